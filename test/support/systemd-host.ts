@@ -44,15 +44,15 @@ export class SystemdHost {
   #process: ChildProcess | undefined;
   #pid = 0;
 
-  private constructor() {
-    this.share = join(this.#folder, "share");
-    mkdirSync(this.share);
+  private constructor(share: string | undefined) {
+    this.share = share ?? join(this.#folder, "share");
+    mkdirSync(this.share, { recursive: true });
     mkdirSync(join(this.#folder, "root"));
   }
 
-  /** Returns when systemd has started all that it starts at a boot. */
-  static async boot(): Promise<SystemdHost> {
-    const host = new SystemdHost();
+  /** Returns when systemd has started all that it starts at a boot. @param share for hosts that share one folder */
+  static async boot(share?: string): Promise<SystemdHost> {
+    const host = new SystemdHost(share);
     const args = ["--mount", script, host.#name, join(host.#folder, "root"), host.share];
     const child = spawn("setpriv", ["--pdeathsig", "KILL", "unshare", ...args], {
       stdio: ["ignore", "ignore", "pipe"],

@@ -1,0 +1,76 @@
+/**
+ * The machines of the manual: Debian with systemd and libvirt and nothing of Berth, in one network of their own. Each has this checkout's package in root's
+ * folder, and all have one folder as `/srv/guests`, in the place of a storage server's export.
+ */
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { buildDebianPackage } from "../debian-package.ts";
+import { Fabric } from "../fleet/fabric.ts";
+import { type Said, SystemdHost } from "../systemd-host.ts";
+import { tinyGuestXml, tinyRom, tinyRomFile } from "../tiny-guest.ts";
+
+/** `open` it before all tests, and `close` it after them. */
+export class MachineRoom {
+  readonly #hosts = new Map<string, SystemdHost>();
+  #names: readonly string[] = [];
+  #share = "";
+  #fabric: Fabric | undefined;
+
+  /** The first one gets 192.0.2.1, and so on. */
+  async open(names: readonly string[]): Promise<void> {
+    this.#names = names;
+    this.#share = mkdtempSync(join(tmpdir(), "berth-room-"));
+    for (const folder of ["guests", "stick"]) mkdirSync(join(this.#share, folder));
+    writeFileSync(join(this.#share, "guests/tiny.rom"), tinyRom());
+    buildDebianPackage(this.#share);
+    this.#fabric = await Fabric.start();
+    await Promise.all(names.map((name) => this.replace(name)));
+  }
+
+  /** Puts a fresh machine in the place of this one. `/media/stick` is carried from one to the other. */
+  async replace(name: string): Promise<void> {
+    await this.lose(name);
+    const host = await SystemdHost.boot(this.#share);
+    this.#hosts.set(name, host);
+    const number = this.#names.indexOf(name) + 1;
+    await this.#fabric?.connect(name, host.pid, `192.0.2.${number}`, `52:54:00:00:02:${10 + number}`);
+    // No name server is in this network. An index of manuals would be made anew after each installation.
+    host.must(`set -e; hostname ${name}; echo ${name} > /etc/hostname; echo "127.0.1.1 ${name}" >> /etc/hosts
+      rm -f /etc/resolv.conf /var/lib/man-db/auto-update; mkdir -p /srv/guests /media/stick
+      mount --bind /share/guests /srv/guests; mount --bind /share/stick /media/stick; ln -s /share/*.deb /root/`);
+  }
+
+  /** It is gone at once, with its disk. */
+  async lose(name: string): Promise<void> {
+    await this.#fabric?.disconnect(name);
+    await this.#hosts.get(name)?.[Symbol.asyncDispose]();
+    this.#hosts.delete(name);
+  }
+
+  /** As root types it, in bash and in root's folder. */
+  run(name: string, command: string): Said {
+    return this.host(name).run(`cd; USER=root exec bash -c '${command.replaceAll("'", "'\\''")}'`);
+  }
+
+  /** A guest from before Berth: defined and started by virsh, with its disk on the shared storage. */
+  startGuest(host: string, name: string): void {
+    const disk = `/srv/guests/${name}.img`;
+    const devices = `<disk type='file'><driver type='raw'/><source file='${disk}'/><target dev='vda'/></disk>`;
+    const xml = tinyGuestXml({ name, type: "qemu", devices }).replace(tinyRomFile(), "/srv/guests/tiny.rom");
+    writeFileSync(join(this.#share, `${name}.xml`), xml);
+    this.host(host).must(`truncate -s 1M ${disk} && virsh define /share/${name}.xml && virsh start ${name}`);
+  }
+
+  host(name: string): SystemdHost {
+    const host = this.#hosts.get(name);
+    if (host === undefined) throw new Error(`there is no machine ${name} now`);
+    return host;
+  }
+
+  async close(): Promise<void> {
+    for (const name of this.#names) await this.lose(name);
+    await this.#fabric?.close();
+    if (this.#share !== "") rmSync(this.#share, { recursive: true, force: true });
+  }
+}

@@ -1,0 +1,72 @@
+/**
+ * What a page of the manual tells its reader to type. Only blocks marked `console` count:
+ *
+ *     h1# berth get guests      # soon         a command on h1; "soon": typed again until it says what follows
+ *     NAME  HOST  ...                          what it prints (`shown-output.ts`); where nothing follows, anything will do
+ *     h1# berth drain           # exit code 6  without this it must end with 0
+ *
+ * A command goes on after a backslash, and to the end of a here-document. Between blocks, `<!-- meanwhile: TEXT -->` names what happens away from
+ * the keyboard, such as a fire.
+ */
+
+/** One command. */
+export interface TypedStep {
+  readonly kind: "typed";
+  /** In the page, from 1. */
+  readonly line: number;
+  readonly host: string;
+  readonly command: string;
+  readonly shown: readonly string[];
+  readonly exitCode: number;
+  readonly isRepeated: boolean;
+}
+
+/** What is typed, or happens meanwhile. */
+export type Step = TypedStep | { readonly kind: "meanwhile"; readonly line: number; readonly what: string };
+
+/** The steps below one heading. */
+export interface Section {
+  readonly title: string;
+  readonly steps: readonly Step[];
+}
+
+const prompt = /^([a-z][\w-]*)# +(.*)$/;
+
+/** The sections that have steps. @throws Error for a block that does not begin with a command, or does not end */
+export function readTranscript(markdown: string): readonly Section[] {
+  const lines = markdown.split("\n");
+  const sections = [{ title: "", steps: [] as Step[] }];
+  for (let at = 0; at < lines.length; at += 1) {
+    const text = lines[at] ?? "";
+    const what = /^<!-- meanwhile: (.*) -->$/.exec(text)?.[1];
+    if (what !== undefined) sections.at(-1)?.steps.push({ kind: "meanwhile", line: at + 1, what });
+    if (/^#+ /.test(text)) sections.push({ title: text.replace(/^#+ /, ""), steps: [] });
+    if (!text.startsWith("```")) continue;
+    const end = lines.indexOf("```", at + 1);
+    if (end < 0) throw new Error(`line ${at + 1}: this block does not end`);
+    if (text === "```console") sections.at(-1)?.steps.push(...typedSteps(lines.slice(at + 1, end), at + 2));
+    at = end;
+  }
+  return sections.filter(({ steps }) => steps.length > 0);
+}
+
+function typedSteps(block: readonly string[], line: number): readonly TypedStep[] {
+  if (block.length === 0) return [];
+  const [, host, first] = prompt.exec(block[0] ?? "") ?? [];
+  if (host === undefined || first === undefined) throw new Error(`line ${line}: a command begins with "HOST# "`);
+  const typed = commandLength(block);
+  if (typed === 0) throw new Error(`line ${line}: this command does not end`);
+  const next = block.findIndex((text, index) => index >= typed && prompt.test(text));
+  const end = next < 0 ? block.length : next;
+  const command = [first, ...block.slice(1, typed)].join("\n");
+  const remark = / # (.*)$/.exec(command)?.[1] ?? "";
+  const exitCode = Number(/\bexit code (\d+)/.exec(remark)?.[1] ?? 0);
+  const step = { line, host, command, shown: block.slice(typed, end), exitCode, isRepeated: /\bsoon\b/.test(remark) };
+  return [{ kind: "typed", ...step }, ...typedSteps(block.slice(end), line + end)];
+}
+
+/** In lines; 0 where it has no end. */
+function commandLength(block: readonly string[]): number {
+  const lastWord = /(?<!<)<< ?'?(\w+)/.exec(block[0] ?? "")?.[1];
+  return 1 + block.findIndex((text) => (lastWord === undefined ? !text.endsWith("\\") : text === lastWord));
+}
