@@ -2,7 +2,9 @@
  * What goes into a host's machine. Everything it knows of the world comes through these, each with one reading of both
  * clocks; it never asks. Observations are levels, not edges: the whole list, as often as the driver likes.
  */
+
 import type { Message } from "./messages.ts";
+import type { ArrivalEvent } from "./move/move-state.ts";
 import type { Act, DeadManFeed } from "./ready.ts";
 import type { DurableRecord } from "./records.ts";
 import type { Configuration, FleetHost, GuestId, GuestObservation, HostId, PromisedGuest, Voter } from "./words.ts";
@@ -38,6 +40,10 @@ export type OperatorCommand =
   | { readonly kind: "change-voters"; readonly voters: readonly Voter[] }
   /** Stop one guest here and free its claim, for `to` when given. */
   | { readonly kind: "release"; readonly guest: GuestId; readonly to?: HostId }
+  /** Move an owned guest while it runs, to where the plan says unless `to` is given. `boots`: where that cannot be, shut it down and start it there. */
+  | { readonly kind: "move"; readonly guest: GuestId; readonly to?: HostId; readonly boots: boolean }
+  /** Take that wish back. */
+  | { readonly kind: "stay"; readonly guest: GuestId }
   /** Ask to run a guest here although another host ranks higher; a live owner is not disturbed. */
   | { readonly kind: "claim"; readonly guest: GuestId }
   | { readonly kind: "drain" }
@@ -62,6 +68,7 @@ export interface PeerHeard {
 /** Everything that can happen to a host. */
 export type HostEvent =
   | StartEvent
+  | ArrivalEvent
   /**
    * Time has passed: at the latest at `nextWakeMs`, as often as the driver likes. With `aheadMs` also what would be due within so
    * long and may come early is done now, so that it needs no wake-up of its own. @default 0
@@ -79,6 +86,10 @@ export type HostEvent =
       readonly reason?: string;
       /** Of a start that failed: what it waits for. Another host would wait as well, so it is tried again soon, and here. */
       readonly awaits?: StartAwaits;
+      /** Of a move: what the destination gave for it. */
+      readonly ticket?: string;
+      /** Of a move that failed: it cannot go live, however often it is tried. */
+      readonly boots?: true;
     }
   /** The whole set of promised guests; replaces the one before. A guest no longer in it is left alone from then on. */
   | { readonly kind: "policy"; readonly guests: readonly PromisedGuest[] }

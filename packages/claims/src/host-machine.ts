@@ -2,10 +2,12 @@
  * The small machines of one host put together. Each event goes to those it concerns; then everything that is due is done,
  * and whatever came of it is in the outbox, in order. Nothing here decides anything about safety.
  */
+
 import type { HostEvent, OperatorCommand, StartEvent } from "./events.ts";
 import { buildFeed } from "./guests/feed.ts";
 import type { GuestView, HeardEntry, Host, HostInit, HostStanding, HostView } from "./host.ts";
 import type { Life } from "./life.ts";
+import { onArrival, refusesArrival } from "./move/arrival.ts";
 import { onConfigChange, onMessage } from "./on-message.ts";
 import { Outbox } from "./outbox.ts";
 import { Random } from "./random.ts";
@@ -14,7 +16,7 @@ import type { Rules } from "./rules.ts";
 import { type LifeComponents, startLife } from "./start-life.ts";
 import type { Now } from "./time.ts";
 import { guestView, hostStanding, hostView } from "./view.ts";
-import type { GuestId } from "./words.ts";
+import type { GuestId, HostId } from "./words.ts";
 
 type ConfirmDead = Extract<OperatorCommand, { readonly kind: "confirm-dead" }>;
 
@@ -37,8 +39,7 @@ export class HostMachine implements Host {
 
   step(event: HostEvent, now: Now): void {
     if (event.kind === "start") this.#life = startLife(this.#components, this.#init, event, now);
-    const life = this.#life;
-    if (life === undefined) throw new TypeError("the first event of a host must be `start`");
+    const life = this.#started;
     if (event.kind !== "start") this.#dispatch(life, event, now);
     this.#finish(life, now, event.kind === "wake" ? (event.aheadMs ?? 0) : 0);
   }
@@ -48,13 +49,11 @@ export class HostMachine implements Host {
   }
 
   view(now: Now): HostView {
-    if (this.#life === undefined) throw new TypeError("the first event of a host must be `start`");
-    return hostView(this.#life, now);
+    return hostView(this.#started, now);
   }
 
   standing(now: Now): HostStanding {
-    if (this.#life === undefined) throw new TypeError("the first event of a host must be `start`");
-    return hostStanding(this.#life, now);
+    return hostStanding(this.#started, now);
   }
 
   guest(guest: GuestId): GuestView | undefined {
@@ -64,6 +63,15 @@ export class HostMachine implements Host {
 
   heard(now: Now): readonly HeardEntry[] {
     return this.#life?.gossip.heard(now) ?? [];
+  }
+
+  refusesArrival(guest: GuestId, from: HostId, now: Now): string | undefined {
+    return refusesArrival(this.#started.guests.parts, guest, from, now);
+  }
+
+  get #started(): Life {
+    if (this.#life === undefined) throw new TypeError("the first event of a host must be `start`");
+    return this.#life;
   }
 
   #dispatch(life: Life, event: Exclude<HostEvent, StartEvent>, now: Now): void {
@@ -79,6 +87,10 @@ export class HostMachine implements Host {
         return;
       case "act-done":
         guests.onActDone(event, now);
+        return;
+      case "arrival":
+      case "arrival-over":
+        onArrival(guests.parts, event, now);
         return;
       case "policy":
         guests.onPolicy(event.guests, now);
@@ -119,10 +131,10 @@ export class HostMachine implements Host {
     const { guests, here, change } = life;
     switch (command.kind) {
       case "release":
-        guests.wish(command.guest, command);
-        return;
       case "claim":
-        guests.wish(command.guest, command);
+      case "move":
+      case "stay":
+        guests.wish(command);
         return;
       case "drain":
       case "undrain":

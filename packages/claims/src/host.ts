@@ -31,6 +31,8 @@ export interface Host {
   standing(now: Now): HostStanding;
   /** One guest of the view; undefined for one that nothing is known of. */
   guest(guest: GuestId): GuestView | undefined;
+  /** Why this host would not take the guest live from its owner now; undefined when it would. */
+  refusesArrival(guest: GuestId, from: HostId, now: Now): string | undefined;
   /** The newest word of every host about itself and its guests, this one's included; a copy for status, without effect. */
   heard(now: Now): readonly HeardEntry[];
 }
@@ -56,7 +58,9 @@ export type GuestPhase =
   | "stopping"
   | "releasing"
   | "losing"
-  | "adopting";
+  | "adopting"
+  | "moving"
+  | "arriving";
 
 /** One guest in a {@link HostView}. */
 export interface GuestView {
@@ -70,6 +74,8 @@ export interface GuestView {
   readonly reason: string;
   /** What keeps a guest that this host owns from running as policy wants; absent while nothing does, and where a single guest is asked for. */
   readonly trouble?: string;
+  /** A copy is expected here. */
+  readonly arrival?: { readonly from: HostId; readonly ticket: string };
 }
 
 /** A host's own view, for status, the planner and tests. */

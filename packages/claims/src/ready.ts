@@ -33,6 +33,10 @@ export type Act = {
   /** Have the operator's command keep `host` from the guest's disks. */
   | { readonly kind: "fence-disk"; readonly host: HostId }
   | { readonly kind: "clear-autostart" }
+  /** Get a ticket from `to` and send the guest there, to arrive paused. `done` only when that copy is whole and this one is stopped for good. It has no time limit. */
+  | { readonly kind: "move"; readonly to: HostId }
+  /** Make the move under way fail. */
+  | { readonly kind: "cancel-move" }
 );
 
 /** One guest that the dead-man must stop. */

@@ -30,6 +30,8 @@ export interface OwnedClaim {
   readonly pausedByHand?: true;
   /** Its memory was saved under this very claim: the next start may go on from there. */
   readonly saved?: true;
+  /** It was claimed with a copy that another host may have run past meanwhile: that copy must not be resumed. */
+  readonly staleCopy?: true;
   /** In gossip mode: the claim that the voters had granted before, by its epoch. Their register names this host until it tells them otherwise. */
   readonly registered?: number;
 }
@@ -39,6 +41,8 @@ export interface ReleasedClaim {
   readonly inc: number;
   readonly epoch: number;
   readonly next?: HostId;
+  /** For the next owner, in place of a run's name: the ticket of a move that is complete. */
+  readonly word?: string;
   /** As in {@link OwnedClaim}. */
   readonly registered?: number;
 }

@@ -5,9 +5,11 @@
  * and the simulator can weaken exactly one of them at a time. Production builds have only the frozen
  * {@link productionRules}: the entry that takes others (`@berth/claims/testing`) is not imported by any product package.
  */
+
 import { ballotFloor, compareBallots } from "./ballot.ts";
 import { runName } from "./claimant/unfenced.ts";
 import type { DeadManObservation } from "./dead-man/boundary.ts";
+import type { ActOutcome } from "./events.ts";
 import { claimLeaseMs, grantMs } from "./profile.ts";
 import { isQuorum } from "./quorum.ts";
 import type { DeadManFeed, FeedGuest } from "./ready.ts";
@@ -159,6 +161,17 @@ export const productionRules = Object.freeze({
   keepsFoundCopy: (epoch: number): boolean => epoch <= 1,
   /** Release: told only when the process is confirmed gone. */
   confirmedGone: (state: "running" | "paused" | "off"): boolean => state === "off",
+
+  // Moves: protocol, step 14.
+
+  /** The owner's word is given for a move that the hypervisor calls complete: after any other end the guest may have run on here. */
+  vouchesForCopy: (outcome: ActOutcome): boolean => outcome === "done",
+  /** A copy that has arrived is resumed only by a claim that follows directly on that word. */
+  resumesArrived: (ticket: string, before: ClaimValue | undefined): boolean => runName(before?.runId ?? "") === ticket,
+  /** Without the word it is dropped after a while. */
+  dropsUnvouched: (): boolean => true,
+  /** A move is called off while there is still time to pause the guest in order. */
+  goesOnMoving: (spareLeaseMs: number): boolean => spareLeaseMs > 0,
 
   // Dead-man: protocol, step 4.
 

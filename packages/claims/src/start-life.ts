@@ -106,6 +106,7 @@ function circumstances(hypervisor: boolean, event: StartEvent, now: Now): Circum
     deadManStoppedMs: undefined,
     observedOnce: !hypervisor,
     confirmedOff: new Map(),
+    moving: new Set(),
     policySeen: false,
     samePolicySinceMs: undefined,
     clearing: false,

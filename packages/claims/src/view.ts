@@ -10,10 +10,12 @@ import { bothPassed } from "./time.ts";
 
 /** What is shown of one guest. */
 export function guestView(g: GuestState): GuestView {
-  const { guest, phase, known, claim, startProblem } = g;
+  const { guest, phase, known, claim, startProblem, arrival } = g;
   const failed = startProblem !== undefined && !isActive(g);
   const reason = failed ? `${g.reason}; its last start here failed: ${startProblem}` : g.reason;
-  const view = { guest, phase, reason, owned: claim.is === "owned" };
+  const expected = arrival !== undefined &&
+    arrival.dropped === undefined && { arrival: { from: arrival.from, ticket: arrival.ticket } };
+  const view = { guest, phase, reason, owned: claim.is === "owned", ...expected };
   return known === undefined ? view : { ...view, claim: known };
 }
 

@@ -131,6 +131,8 @@ export interface PromisedGuest {
    */
   readonly guarded?: boolean;
   readonly memoryKib: number;
+  /** Its hypervisor can move guests while they run. @default false */
+  readonly movable?: boolean;
   /** Names of the disks that only it may write on, the same on every host that reaches them. @default none is known */
   readonly disks?: readonly string[];
   /**

@@ -5,7 +5,7 @@ import type { Now } from "../time.ts";
 import { type Attempt, attemptKey } from "./attempt.ts";
 import type { Claiming } from "./claiming.ts";
 import { decideHold, decideLook } from "./on-mark.ts";
-import type { Try } from "./try.ts";
+import type { Intent, Try } from "./try.ts";
 import { runName, unfencedAfter, unfencedOf, withUnfenced } from "./unfenced.ts";
 import { accept, fenceFirst, isLeftOver, tooManyUnfenced } from "./writing.ts";
 
@@ -61,7 +61,7 @@ function onPromise(
 function decide(claimant: Claiming, attempt: Attempt, t: Try, now: Now): void {
   switch (t.intent.kind) {
     case "claim":
-      decideClaim(claimant, attempt, t, t.intent.evenIfReserved, now);
+      decideClaim(claimant, attempt, t, t.intent, now);
       return;
     case "refresh":
       decideRefresh(claimant, attempt, t, t.intent.runId, now);
@@ -79,7 +79,13 @@ function decide(claimant: Claiming, attempt: Attempt, t: Try, now: Now): void {
 }
 
 /** Free, or already (me, my inc): accept. Another owner: fence it at a majority first. */
-function decideClaim(claimant: Claiming, attempt: Attempt, t: Try, evenIfReserved: boolean, now: Now): void {
+function decideClaim(
+  claimant: Claiming,
+  attempt: Attempt,
+  t: Try,
+  { evenIfReserved, ticket }: Extract<Intent, { kind: "claim" }>,
+  now: Now,
+): void {
   const { rules, self, holder } = claimant.parts;
   const current = t.best?.value;
   const reserved = current?.owner === null && current.next !== undefined && current.next !== self;
@@ -92,11 +98,12 @@ function decideClaim(claimant: Claiming, attempt: Attempt, t: Try, evenIfReserve
     claimant.fail(attempt, t, tooManyUnfenced, now);
     return;
   }
+  const isVouched = ticket !== undefined && rules.resumesArrived(ticket, current);
   t.value = {
     owner: self,
     inc: holder.identity.inc,
     epoch: rules.nextEpoch(current?.epoch ?? 0),
-    runId: withUnfenced(claimant.newRunId(), unfenced),
+    runId: withUnfenced(isVouched ? ticket : claimant.newRunId(), unfenced),
   };
   if (current === undefined || current.owner === null || !rules.needsFence(current, self, holder.identity.inc)) {
     accept(claimant, attempt, t, now);
@@ -132,7 +139,7 @@ function decideRelease(
   claimant: Claiming,
   attempt: Attempt,
   t: Try,
-  intent: { readonly epoch: number; readonly next?: string },
+  intent: Extract<Intent, { kind: "release" }>,
   now: Now,
 ): void {
   const { rules, self } = claimant.parts;
@@ -150,7 +157,7 @@ function decideRelease(
         inc: 0,
         epoch: rules.nextEpoch(current?.epoch ?? intent.epoch),
         // A host that gives it up without a start has fenced no other for it.
-        runId: withUnfenced("", unfencedOf(current?.runId ?? "")),
+        runId: withUnfenced(intent.word ?? "", unfencedOf(current?.runId ?? "")),
         ...(next === undefined ? {} : { next }),
       };
   accept(claimant, attempt, t, now);

@@ -7,16 +7,26 @@ import type { Unfenced } from "./unfenced.ts";
 export type Intent =
   /**
    * Own it. `evenIfReserved`: the 5 s for the host named by a hand-over are over (protocol, step 10). `leavesMissing`: an owner that
-   * may still turn up after the start of the whole fleet keeps it for that time.
+   * may still turn up after the start of the whole fleet keeps it for that time. `ticket`: the run's name, if the register vouches for the copy that came under it.
    */
-  | { readonly kind: "claim"; readonly evenIfReserved: boolean; readonly leavesMissing?: boolean }
+  | {
+      readonly kind: "claim";
+      readonly evenIfReserved: boolean;
+      readonly leavesMissing?: boolean;
+      readonly ticket?: string;
+    }
   /**
    * Repeat the claim that is ours, to repair lagging voters and to find out if it is not. Ends when every voter has it, or,
    * chosen all the same, when one was given the time to answer. `runId`: the run as its owner has it, with the hosts that are still to be fenced.
    */
   | { readonly kind: "refresh"; readonly runId?: string }
   /** Give it up; the guest is already forgotten here (protocol, step 10). */
-  | { readonly kind: "release"; readonly epoch: number; readonly next?: HostId };
+  | {
+      readonly kind: "release";
+      readonly epoch: number;
+      readonly next?: HostId | undefined;
+      readonly word?: string | undefined;
+    };
 
 /** What one claim wants of further registers (`marks.ts`): hold a mark for a guest, or look at another guest that seems to hold some of them. */
 export type SideIntent =

@@ -4,7 +4,7 @@ import type { Now } from "../time.ts";
 import type { ClaimValue, GuestId } from "../words.ts";
 import type { Attempt } from "./attempt.ts";
 import type { Claiming } from "./claiming.ts";
-import { heldBy } from "./marks.ts";
+import { heldBy, markHolder } from "./marks.ts";
 import type { Try } from "./try.ts";
 import { allUnfenced, runName, unfencedOf, withUnfenced } from "./unfenced.ts";
 
@@ -88,8 +88,15 @@ export function accept(claimant: Claiming, attempt: Attempt, t: Try, now: Now): 
     claimant.fail(attempt, leader, tooManyUnfenced, now);
     return;
   }
-  leader.value = { ...leader.value, runId: withUnfenced(leader.value.runId, unfenced) };
+  const runId = isTicketVoid(leader, marks) ? claimant.newRunId() : leader.value.runId;
+  leader.value = { ...leader.value, runId: withUnfenced(runId, unfenced) };
   write(claimant, attempt, group);
+}
+
+/** A guest of another name has had its UUID or a disk since the move. */
+function isTicketVoid({ intent, guest }: Try, marks: readonly Try[]): boolean {
+  if (intent.kind !== "claim" || intent.ticket === undefined) return false;
+  return marks.some(({ best }) => (markHolder(best?.value)?.guest ?? guest) !== guest);
 }
 
 /** A whole group is ready: its values go out together. */

@@ -58,6 +58,7 @@ export class Gossip {
   /** Of those that connected: which have said since then, directly, who they are now. Before that a link says nothing of what they do. */
   readonly #spoken = new Set<HostId>();
   readonly #pending = new Map<string, GossipEntry>();
+  readonly #hurried = new Map<string, HostId>();
   readonly #texts = new Map<string, string>();
   readonly #arrivedMs = new WeakMap<GossipEntry, number>();
   /** Hosts that were told to speak of too many guests. */
@@ -117,6 +118,11 @@ export class Gossip {
     this.#pending.set(key, entry);
   }
 
+  /** What this step says under the key also goes straight to a host that waits for it. */
+  hurry(key: string, to: HostId): void {
+    this.#hurried.set(key, to);
+  }
+
   /** Everything that is in the store, with its age here. */
   heard(now: Now): readonly HeardEntry[] {
     return this.store.all().map((entry) => {
@@ -136,6 +142,12 @@ export class Gossip {
   flush(): void {
     if (this.#pending.size === 0) return;
     const entries = [...this.#pending.values()].sort((a, b) => Number(a.key === "host") - Number(b.key === "host"));
+    for (const [key, to] of this.#hurried)
+      this.#push(
+        to,
+        entries.filter((entry) => entry.key === key),
+      );
+    this.#hurried.clear();
     this.#pending.clear();
     this.#push("*", entries);
   }

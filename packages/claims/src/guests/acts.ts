@@ -30,8 +30,9 @@ export function shutdownMsOf(g: GuestState): number {
   return ruling(g)?.shutdownMs ?? shutdownDefaultMs;
 }
 
-/** A shutdown lasts as long as the guest may take for it. */
+/** A shutdown lasts as long as the guest may take for it, a move as long as its disks need. */
 function limitMsOf(g: GuestState): number {
+  if (g.act?.kind === "move") return Number.POSITIVE_INFINITY;
   return g.act?.kind === "shutdown" ? Math.max(actLimitMs, shutdownMsOf(g)) : actLimitMs;
 }
 
@@ -49,13 +50,14 @@ export function begin(
   g: GuestState,
   act:
     | { readonly kind: "start-paused" | "shutdown" | "resume"; readonly why: string; readonly restores?: true }
-    | { readonly kind: "fence-disk"; readonly why: string; readonly host: HostId },
+    | { readonly kind: "fence-disk"; readonly why: string; readonly host: HostId }
+    | { readonly kind: "move"; readonly why: string; readonly to: HostId },
   now: Now,
 ): void {
   const notAfter = parts.holder.isLeased(now) ? (parts.holder.validUntil ?? now) : after(now, resumeBeginMs);
   const { guest } = g;
   const { kind } = act;
-  if (kind === "fence-disk") g.act = parts.outbox.act({ ...act, guest });
+  if (kind === "fence-disk" || kind === "move") g.act = parts.outbox.act({ ...act, guest });
   else if (kind === "resume") g.act = parts.outbox.act({ ...act, kind, guest, notAfter });
   else g.act = parts.outbox.act({ ...act, kind, guest });
   g.actSinceMs = now.bootMs;

@@ -13,6 +13,8 @@ const memoryStepKib = 65_536;
 
 /** The advert of one guest: what it owns, runs (promised or not) or has just released; null when there is nothing to say. */
 export function guestAdvert(parts: GuestParts, g: GuestState): GuestAdvert | null {
+  // Until it is claimed a copy that arrives is no second one.
+  if (g.arrival !== undefined) return null;
   const claim = claimToTell(parts, g);
   if (claim === undefined && !isActive(g)) return null;
   const promise = ruling(g);
@@ -74,6 +76,7 @@ export function learnFromGossip(parts: GuestParts, g: GuestState, entry: GossipE
   const { owner, inc, epoch, runId, next } = body;
   g.known = { owner, inc, epoch, runId, ...(next === undefined ? {} : { next }) };
   g.knownSinceMs = now.bootMs;
+  if (g.arrival !== undefined) g.nextTryMs = 0;
   const outdated = g.claim.is === "released" && g.claim.claim.epoch < epoch;
   if (owner !== null && outdated && owner !== parts.self) g.nextTryMs = 0;
   return true;

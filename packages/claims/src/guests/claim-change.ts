@@ -13,6 +13,7 @@ export function become(parts: GuestParts, g: GuestState, claim: Claim): void {
   const record = recordOf(g.guest, claim);
   if (record !== undefined) parts.outbox.persist(record);
   g.claim = claim;
+  if (claim.is !== "owned") g.departure = undefined;
   parts.feedChanged();
   parts.advertChanged(g);
 }

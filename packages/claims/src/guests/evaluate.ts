@@ -2,6 +2,7 @@
  * One look at one guest: what policy wants, what the registers say, what runs and whether the lease holds are compared, and at
  * most one act is ordered. Each case has a file of its own.
  */
+import { evaluateArrival } from "../move/arrival.ts";
 import type { Now } from "../time.ts";
 import type { PromisedGuest } from "../words.ts";
 import { evaluateAbsent } from "./absent.ts";
@@ -18,6 +19,7 @@ import { evaluateUnowned } from "./unowned.ts";
 
 /** Looks at the guest and does what is due. */
 export function evaluate(parts: GuestParts, g: GuestState, now: Now): void {
+  if (evaluateArrival(parts, g, now)) return;
   const isStray =
     g.promise === undefined &&
     isActive(g) &&

@@ -30,13 +30,13 @@ export function buildFeed(
 }
 
 /**
- * Owned guests, and promised ones that have a process here; not production from before Berth that is being adopted (it may only be touched
+ * Owned and arriving guests, and promised ones that have a process here; not production from before Berth that is being adopted (it may only be touched
  * once it is claimed), and not those whose policy is to run on in isolation.
  */
 function isProtected({ rules }: GuestParts, g: GuestState): boolean {
   const promise = ruling(g);
   if (promise?.onIsolated.kind === "run") return false;
-  if (g.claim.is === "owned") return true;
+  if (g.claim.is === "owned" || g.arrival !== undefined) return true;
   if (!isActive(g) || (g.claim.is === "adopting" && !rules.protectsAdopted(g.claim.ours))) return false;
   return promise?.mode === "quorum" || (promise === undefined && g.earlier !== undefined);
 }

@@ -28,7 +28,7 @@ export function isForgettable(parts: GuestParts, g: GuestState, now: Now): boole
 /** Nothing of it is here, nothing is under way, and no other part waits for anything. */
 function isQuiet({ here, claimant }: GuestParts, g: GuestState): boolean {
   if (!here.policySeen || !here.observedOnce || isActive(g)) return false;
-  const kept = [g.act, g.forced, g.release, g.earlier];
+  const kept = [g.act, g.forced, g.release, g.earlier, g.arrival];
   if (g.claim.is !== "free" || kept.some((each) => each !== undefined)) return false;
   return !g.resumeInFlight && !g.awaitsLook && !g.wished && !claimant.isTrying(g.guest);
 }

@@ -4,7 +4,7 @@
  */
 import { type MarkId, marksOf } from "../claimant/marks.ts";
 import type { Intent, Outcome } from "../claimant/try.ts";
-import type { HostEvent } from "../events.ts";
+import type { HostEvent, OperatorCommand } from "../events.ts";
 import type { GossipEntry } from "../messages.ts";
 import type { DeadManFeed } from "../ready.ts";
 import type { DurableRecord } from "../records.ts";
@@ -135,8 +135,11 @@ export class Guests {
   }
 
   /** An operator's wish about one guest. */
-  wish(guest: GuestId, wish: { readonly kind: "release"; readonly to?: HostId } | { readonly kind: "claim" }): void {
-    const g = stateOf(this.parts, guest);
+  wish(wish: Extract<OperatorCommand, { readonly guest: GuestId }>): void {
+    const g = stateOf(this.parts, wish.guest);
+    if (wish.kind === "move" && g.claim.is === "owned" && wish.to !== this.parts.self)
+      g.departure = { wish: { to: wish.to, boots: wish.boots } };
+    if (wish.kind === "stay" && g.departure !== undefined) g.departure.wish = undefined;
     if (wish.kind === "release" && g.claim.is === "owned") g.release = { to: wish.to };
     if (wish.kind === "claim") g.wished = true;
     g.nextTryMs = 0;

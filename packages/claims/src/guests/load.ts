@@ -23,7 +23,7 @@ export class LoadCount {
   /** Counts one guest anew. */
   count(g: GuestState): void {
     const claiming = g.phase === "claiming" && this.#claimant.isTrying(g.guest);
-    const load = g.claim.is === "owned" || g.claim.is === "adopting" || claiming ? 1 : 0;
+    const load = g.claim.is === "owned" || g.claim.is === "adopting" || claiming || g.arrival !== undefined ? 1 : 0;
     const waits = load === 1 && !isActive(g);
     const memoryPromisedKib = load === 1 ? (ruling(g)?.memoryKib ?? 0) : 0;
     const memoryPendingKib = waits ? memoryPromisedKib : 0;

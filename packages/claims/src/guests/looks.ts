@@ -1,5 +1,7 @@
 /** What the hypervisor shows of the guests, and what became of the acts that were ordered there. */
+
 import type { HostEvent } from "../events.ts";
+import { onMoveDone } from "../move/departure.ts";
 import type { Act } from "../ready.ts";
 import type { Now } from "../time.ts";
 import type { GuestId, GuestObservation } from "../words.ts";
@@ -61,6 +63,10 @@ export function noteActDone(parts: GuestParts, done: Extract<HostEvent, { kind: 
   const before = g.awaits;
   onActDone(g, done, parts.here.hypervisorUp, now);
   parts.touch(g);
+  if (act.kind === "move") {
+    onMoveDone(parts, g, done, now);
+    return;
+  }
   if (act.kind === "fence-disk") {
     onDiskFenced(parts, g, done, now);
     return;

@@ -8,7 +8,7 @@ import { become } from "./claim-change.ts";
 import { askAgainAt, askRegisters } from "./doubt.ts";
 import { refreshDueMs, refreshMs, refreshSettledMs } from "./owned.ts";
 import type { GuestParts } from "./parts.ts";
-import { type GuestState, isActive } from "./state.ts";
+import { type GuestState, guestKey, isActive } from "./state.ts";
 
 /** Takes note of one outcome; what to do about it is decided at the next look. */
 export function onOutcome(parts: GuestParts, g: GuestState, outcome: Outcome, now: Now): void {
@@ -43,6 +43,7 @@ function onChosen(
   parts.advertChanged(g);
   if (intent === "release") {
     if (!parts.rules.forgetsBeforeTelling()) parts.outbox.persist({ kind: "owned", guest: g.guest, value: null });
+    if (value.next !== undefined && runName(value.runId) !== "") parts.gossip.hurry(guestKey(g.guest), value.next);
     if (g.claim.is === "released") become(parts, g, free);
     return;
   }
@@ -57,8 +58,23 @@ function onChosen(
   const { inc, epoch, runId } = value;
   // A copy that never stopped is as new as its disks, whichever host claimed the guest before.
   const neverStopped = g.claim.is === "adopting" && g.observed?.state === "running";
-  g.staleCopy = isActive(g) && !neverStopped && !parts.rules.keepsFoundCopy(epoch);
-  become(parts, g, { is: "owned", claim: { inc, epoch, runId, by: "quorum" } });
+  const { arrival } = g;
+  const hasArrived = arrival !== undefined && arrival.dropped === undefined && runName(runId) === arrival.ticket;
+  const staleCopy =
+    arrival === undefined ? isActive(g) && !neverStopped && !parts.rules.keepsFoundCopy(epoch) : !hasArrived;
+  become(parts, g, { is: "owned", claim: { inc, epoch, runId, by: "quorum", ...(staleCopy && { staleCopy }) } });
+  g.arrival = undefined;
+  // The last look may be older than the copy.
+  if (arrival !== undefined && !isActive(g)) g.awaitsLook = true;
+  if (hasArrived) {
+    g.runs.runningMs = undefined;
+    parts.outbox.note({
+      level: "info",
+      code: "MOVED",
+      guest: g.guest,
+      text: `${g.guest} has come live from ${arrival.from}`,
+    });
+  }
   g.wished = false;
   g.awaits = undefined;
   g.takenFrom = known?.owner === parts.self ? undefined : (known?.owner ?? undefined);
@@ -79,6 +95,8 @@ function onElsewhere(
     if (g.claim.is === "released") become(parts, g, free);
     return;
   }
+  // A copy that arrives is another host's until the end of its move.
+  if (g.arrival !== undefined) return;
   const other = value !== undefined && value.owner !== null && value.owner !== parts.self;
   if (intent === "refresh" && g.claim.is === "owned") loseClaim(parts, g, value);
   if (value?.owner && other && isActive(g) && g.claim.is !== "owned") become(parts, g, { is: "lost", to: value.owner });

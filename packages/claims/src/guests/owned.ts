@@ -1,17 +1,18 @@
 /** A guest that this host owns under its present incarnation: keep it as policy wants it, or let it go in order. */
+import { watchMove } from "../move/departure.ts";
 import type { Now } from "../time.ts";
-import type { HostId, PromisedGuest } from "../words.ts";
+import type { PromisedGuest } from "../words.ts";
 import { begin, failuresBeforeAlarm, force, isFree } from "./acts.ts";
-import { bestOther } from "./candidates.ts";
 import { ownedClaim } from "./claim.ts";
+import { become } from "./claim-change.ts";
 import { fenceDisks } from "./disk-fence.ts";
 import { leaveToLibvirt } from "./dropped.ts";
 import { isolate } from "./isolation.ts";
+import { leave } from "./leaving.ts";
 import { deadManAlive, type GuestParts } from "./parts.ts";
 import { noteDiskWell, staysPaused } from "./pauses.ts";
 import { awaitsText, forgetPause, nextStartMs, runsText, seconds } from "./runs.ts";
 import { type GuestState, isActive, say } from "./state.ts";
-import { type Leaving, stop } from "./stopping.ts";
 
 /** Owners repeat their claims this often while a voter of the set has not acknowledged them: it may lag. */
 export const refreshMs = 60_000;
@@ -28,41 +29,25 @@ export function refreshDueMs(now: Now, everyMs: number): number {
 
 /** A guest whose class holds here no longer goes as soon as another host can have it. */
 const unwantedLookMs = 500;
-/** After this many failed starts another host is given the chance. */
-const startFailuresMax = 3;
-/** How long a host that could not start a guest stays away from it. */
-const avoidMs = 60_000;
 /**
  * A start that waits is tried again this soon. @default 1 s for another host's lock: it costs one QEMU that ends at once; 10 s for a file of
  * the operator's, which brings the guest back without this host
  */
 const heldAgainMs = { disk: 1_000, memory: 10_000 };
-/** The one reason to leave that this host remembers. */
-const cannotStart = "it cannot be started here";
 
 /** One look at an owned guest: isolate, let go, start, resume, or leave alone. */
 export function evaluateOwned(parts: GuestParts, g: GuestState, promise: PromisedGuest, now: Now): void {
   if (parts.rules.mustSuspend(isEntitled(parts, promise, now))) {
+    watchMove(parts, g, undefined, now);
     isolate(parts, g, promise, now);
     return;
   }
   g.isolatedSinceMs = undefined;
-  const leaving = reasonToLeave(parts, g, promise, now);
-  if (leaving !== undefined) {
-    if (leaving.why === cannotStart) leaveToOthers(g, leaving.next, now);
-    stop(parts, g, leaving, now);
-    return;
-  }
-  g.stoppingSinceMs = undefined;
+  if (leave(parts, g, promise, now)) return;
   if (leaveToLibvirt(parts, g, now)) return;
   refresh(parts, g, now);
   if (!parts.here.observedOnce || !isFree(parts, g, now)) return;
-  if (g.staleCopy && isActive(g)) {
-    say(g, "starting", "an old copy was found; it goes first");
-    force(parts, g, "destroy", "another host may have run the guest since this copy was paused", now);
-    return;
-  }
-  g.staleCopy = false;
+  if (dropStaleCopy(parts, g, now)) return;
   if (!isActive(g)) {
     start(parts, g, promise, now);
     return;
@@ -87,31 +72,18 @@ export function isEntitled(parts: GuestParts, promise: PromisedGuest, now: Now):
   return parts.holder.isLeased(now) || (promise.mode === "gossip" && promise.onIsolated.kind === "run");
 }
 
-/** Why the guest should go, with the host it should go to; undefined when it stays. */
-function reasonToLeave(parts: GuestParts, g: GuestState, promise: PromisedGuest, now: Now): Leaving | undefined {
-  if (promise.wanted === "down") return { why: "policy wants it down", next: undefined };
-  if (g.release !== undefined)
-    return { why: "its release was asked for", next: g.release.to ?? bestOther(parts, g, promise, now) };
-  if (g.promise === undefined)
-    return isActive(g) ? undefined : { why: "policy no longer promises it and it is off", next: undefined };
-  if (promise.guarded === true && !isActive(g))
-    return { why: "policy no longer promises it here and it is off", next: undefined };
-  const failed = g.startFailures >= startFailuresMax && !isActive(g);
-  // Whether another host could have it costs a look at every host: not for a guest that is well where it is.
-  if (!parts.here.draining && !failed && (promise.eligible || promise.guarded === true)) return undefined;
-  const next = bestOther(parts, g, promise, now);
-  if (parts.here.draining) return { why: "this host is being drained", next };
-  if (failed && next !== undefined) return { why: cannotStart, next };
-  // A class that holds nowhere else moves nothing: better on the wrong host than on none.
-  if (!promise.eligible && next !== undefined) return { why: "its class no longer holds here", next };
-  return undefined;
-}
-
-/** Given up for a while, and handed over whatever later looks at it say. */
-function leaveToOthers(g: GuestState, next: HostId | undefined, now: Now): void {
-  g.avoidUntilMs = now.bootMs + avoidMs;
-  g.startFailures = 0;
-  g.release = { to: next };
+/** True while a copy is there that must not be resumed. */
+function dropStaleCopy(parts: GuestParts, g: GuestState, now: Now): boolean {
+  const claim = ownedClaim(g);
+  if (claim?.staleCopy !== true) return false;
+  if (!isActive(g)) {
+    const { staleCopy: _gone, ...rest } = claim;
+    become(parts, g, { is: "owned", claim: rest });
+    return false;
+  }
+  say(g, "starting", "an old copy was found; it goes first");
+  force(parts, g, "destroy", "another host may have run the guest since this copy was paused", now);
+  return true;
 }
 
 function refresh(parts: GuestParts, g: GuestState, now: Now): void {

@@ -67,6 +67,8 @@ export interface Circumstances {
   samePolicySinceMs: number | undefined;
   /** Hosts that an operator called off, with their newest incarnation then. */
   readonly confirmedOff: Map<HostId, number>;
+  /** Hosts to which a guest is moving. */
+  readonly moving: Set<HostId>;
   /** Policy was given at least once in this life. */
   policySeen: boolean;
   /** Boot-time moment at which this life began. */

@@ -78,6 +78,7 @@ export function forgetPause(parts: GuestParts, g: GuestState): void {
 /** Owned, and stopped by neither agent nor dead-man: the latter leaves guests alone while the lease holds. */
 function endedByItself({ holder }: GuestParts, g: GuestState, now: Now): boolean {
   if (g.claim.is !== "owned" || g.forced?.kind === "destroy" || g.stoppingSinceMs !== undefined) return false;
+  if (g.act?.kind === "move") return false;
   return g.act?.kind !== "start-paused" && holder.isSteady(now);
 }
 

@@ -2,6 +2,7 @@
 
 import type { StartAwaits } from "../events.ts";
 import type { GuestPhase } from "../host.ts";
+import type { Arrival, Departure } from "../move/move-state.ts";
 import type { Act, FeedGuest } from "../ready.ts";
 import type { ClaimValue, GuestId, GuestObservation, HostId, PromisedGuest } from "../words.ts";
 import { type Claim, free } from "./claim.ts";
@@ -49,8 +50,8 @@ export interface GuestState {
   hasRun: boolean;
   /** Promised for the first time ever: if it runs already, it is production from before Berth. */
   isNew: boolean;
-  /** It was claimed with a copy that another host may have run past meanwhile: that copy must not be resumed. */
-  staleCopy: boolean;
+  arrival: Arrival | undefined;
+  departure: Departure | undefined;
   /** An operator's or a drain's wish to give the guest up. */
   release: { readonly to: HostId | undefined } | undefined;
   /** An operator's wish to have it here. */
@@ -106,7 +107,8 @@ export function newGuestState(guest: GuestId): GuestState {
     onlyResume: undefined,
     hasRun: false,
     isNew: false,
-    staleCopy: false,
+    arrival: undefined,
+    departure: undefined,
     release: undefined,
     wished: false,
     stoppingSinceMs: undefined,

@@ -15,6 +15,10 @@ import { type GuestState, isActive, ruling, say } from "./state.ts";
 export interface Leaving {
   readonly why: string;
   readonly next: string | undefined;
+  /** It takes its memory along where it can. */
+  readonly live?: true;
+  /** See `ReleasedClaim.word`. */
+  readonly word?: string;
 }
 
 /** A guest that did not hear that it shall shut down is asked again; a short time allows for six times. @default 10 s */
@@ -37,7 +41,7 @@ export function stop(parts: GuestParts, g: GuestState, leaving: Leaving, now: No
     paused ? force(parts, g, "destroy", leaving.why, now) : shutdownOnce(parts, g, leaving, now);
     return;
   }
-  giveUp(parts, g, leaving.next, now);
+  giveUp(parts, g, leaving, now);
 }
 
 function shutdownOnce(parts: GuestParts, g: GuestState, leaving: Leaving, now: Now): void {
@@ -48,7 +52,12 @@ function shutdownOnce(parts: GuestParts, g: GuestState, leaving: Leaving, now: N
 }
 
 /** Forgets, then tells: the record and the first message leave in one batch, the record first. */
-function giveUp(parts: GuestParts, g: GuestState, next: string | undefined, now: Now): void {
+export function giveUp(
+  parts: GuestParts,
+  g: GuestState,
+  { next, word }: Pick<Leaving, "next" | "word">,
+  now: Now,
+): void {
   const { outbox, rules } = parts;
   const owned = ownedClaim(g);
   if (owned === undefined) return;
@@ -57,6 +66,7 @@ function giveUp(parts: GuestParts, g: GuestState, next: string | undefined, now:
     inc,
     epoch,
     ...(next === undefined ? {} : { next }),
+    ...(word !== undefined && { word }),
     ...(registered !== undefined && { registered }),
   };
   if (rules.forgetsBeforeTelling()) become(parts, g, { is: "released", claim });
@@ -91,7 +101,7 @@ export function tell(parts: GuestParts, g: GuestState, now: Now): void {
     parts.wakeGuest(g, g.nextTryMs);
     return;
   }
-  const { registered, next } = released;
+  const { registered, next, word } = released;
   const epoch = registered ?? released.epoch;
-  parts.claimant.propose(g.guest, { kind: "release", epoch, ...(next === undefined ? {} : { next }) });
+  parts.claimant.propose(g.guest, { kind: "release", epoch, next, word });
 }

@@ -337,6 +337,8 @@ export class AgentProcess {
 const actWords: Readonly<Record<Act["kind"], string>> = {
   "start-paused": "starts (paused)",
   resume: "resumes",
+  move: "moves",
+  "cancel-move": "calls off the move of",
   suspend: "suspends",
   shutdown: "asks to stop",
   destroy: "destroys",

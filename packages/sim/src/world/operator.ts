@@ -146,6 +146,10 @@ function commandText(command: OperatorCommand): string {
       return `the voters are to be ${command.voters.map(({ voter }) => voter).join(", ")}`;
     case "release":
       return `release ${command.guest}${command.to === undefined ? "" : ` to ${command.to}`}`;
+    case "move":
+      return `move ${command.guest}${command.to === undefined ? "" : ` to ${command.to}`}`;
+    case "stay":
+      return `keep ${command.guest}`;
     case "claim":
       return `take ${command.guest}`;
     case "drain":

@@ -1,0 +1,67 @@
+/** Why an owned guest should leave this host, and how it goes: live where it can, else shut down and started anew. */
+import { depart, goesLive, refuseMove, watchMove } from "../move/departure.ts";
+import type { Now } from "../time.ts";
+import type { PromisedGuest } from "../words.ts";
+import { bestOther } from "./candidates.ts";
+import type { GuestParts } from "./parts.ts";
+import { type GuestState, isActive } from "./state.ts";
+import { type Leaving, stop } from "./stopping.ts";
+
+/** After this many failed starts another host is given the chance. */
+const startFailuresMax = 3;
+/** How long a host that could not start a guest stays away from it. */
+const avoidMs = 60_000;
+
+/** Does what is due for a guest that leaves. False when it stays, at least for now. */
+export function leave(parts: GuestParts, g: GuestState, promise: PromisedGuest, now: Now): boolean {
+  const leaving = reasonToLeave(parts, g, promise, now);
+  if (watchMove(parts, g, leaving, now)) return true;
+  if (leaving === undefined) {
+    g.stoppingSinceMs = undefined;
+    g.departure = undefined;
+    return false;
+  }
+  if (leaving.next !== undefined && goesLive(g, leaving)) return depart(parts, g, leaving.next, leaving.why, now);
+  const wish = leaving.live === true ? g.departure?.wish : undefined;
+  if (wish !== undefined && (leaving.next === undefined || (!wish.boots && isActive(g)))) {
+    refuseMove(parts, g, leaving.next === undefined ? "no other host can take it" : "it cannot move live");
+    return false;
+  }
+  stop(parts, g, leaving, now);
+  return true;
+}
+
+/** Why the guest should go, with the host it should go to; undefined when it stays. */
+function reasonToLeave(parts: GuestParts, g: GuestState, promise: PromisedGuest, now: Now): Leaving | undefined {
+  const heir = () => bestOther(parts, g, promise, now);
+  if (promise.wanted === "down") return { why: "policy wants it down", next: undefined };
+  if (g.release !== undefined) return { why: "its release was asked for", ...g.release, next: g.release.to ?? heir() };
+  if (g.promise === undefined)
+    return isActive(g) ? undefined : { why: "policy no longer promises it and it is off", next: undefined };
+  if (promise.guarded === true && !isActive(g))
+    return { why: "policy no longer promises it here and it is off", next: undefined };
+  const wish = g.departure?.wish;
+  if (wish !== undefined) return { why: "its move was asked for", next: wish.to ?? heir(), live: true };
+  if (parts.here.draining) return { why: "this host is being drained", next: heir(), live: true };
+  return betterElsewhere(g, promise, heir, now);
+}
+
+/** Reasons that count only where another host can have it: better on the wrong host than on none. */
+function betterElsewhere(
+  g: GuestState,
+  promise: PromisedGuest,
+  heir: () => Leaving["next"],
+  now: Now,
+): Leaving | undefined {
+  const failed = g.startFailures >= startFailuresMax && !isActive(g);
+  // Whether another host could have it costs a look at every host: not for a guest that is well where it is.
+  if (!failed && (promise.eligible || promise.guarded === true)) return undefined;
+  const next = heir();
+  if (next === undefined) return undefined;
+  if (!failed) return { why: "its class no longer holds here", next, live: true };
+  // Given up for a while, and handed over whatever later looks at it say.
+  g.avoidUntilMs = now.bootMs + avoidMs;
+  g.startFailures = 0;
+  g.release = { to: next };
+  return { why: "it cannot be started here", next };
+}

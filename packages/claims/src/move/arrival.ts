@@ -1,0 +1,113 @@
+/** The destination's side of a move: expect a copy, keep it paused, and claim it on the owner's word or drop it. */
+import { runName } from "../claimant/unfenced.ts";
+import { claimDueMs } from "../guests/absent.ts";
+import { force } from "../guests/acts.ts";
+import { mayAdopt } from "../guests/candidates.ts";
+import { type GuestParts, memoryLeftKib } from "../guests/parts.ts";
+import { type GuestState, isActive, ownerOf, say } from "../guests/state.ts";
+import type { Now } from "../time.ts";
+import type { GuestId, HostId } from "../words.ts";
+import type { Arrival, ArrivalEvent } from "./move-state.ts";
+
+/** The owner's word comes by gossip within milliseconds; after this long, and as often, the registers are asked for it. */
+const askMs = 1_000;
+/** So long it is waited for. The copy may hold the locks of disks that its owner needs to start the guest anew. */
+const wordMs = 8_000;
+/** A process that was being made when the move failed has appeared by then. */
+const lingerMs = 1_000;
+
+/** Why this host does not take the guest now; undefined when it does. */
+export function refusesArrival(parts: GuestParts, guest: GuestId, from: HostId, now: Now): string | undefined {
+  const { self, here, all, claimant } = parts;
+  const g = all.get(guest);
+  const promise = g?.promise;
+  if (g === undefined || promise === undefined || promise.wanted === "down")
+    return `the policy of ${self} does not want it to run`;
+  if (promise.mode !== "quorum") return "in gossip mode no voters hand its claim over";
+  if (!promise.classMatch) return `${promise.placementKey} does not hold on ${self}`;
+  if (!promise.eligible || !here.observedOnce) return `hypervisor or definition is missing on ${self}`;
+  if (here.draining) return `${self} is being drained`;
+  if (!mayAdopt(parts, now)) return `${self} has no lease, or its dead-man or hypervisor is silent`;
+  if (
+    isActive(g) ||
+    g.arrival !== undefined ||
+    g.act !== undefined ||
+    g.claim.is !== "free" ||
+    claimant.isTrying(guest)
+  )
+    return `${self} is still busy with an earlier copy or claim of it`;
+  if (g.known?.owner !== from) return `${self} has not heard yet that ${from} owns it`;
+  return memoryLeftKib(here) < promise.memoryKib ? `${self} has too little memory left` : undefined;
+}
+
+/** An offer, or the end of the journey. */
+export function onArrival(parts: GuestParts, event: ArrivalEvent, now: Now): void {
+  const g = parts.all.get(event.guest);
+  if (g === undefined) return;
+  parts.touch(g);
+  if (event.kind === "arrival-over") {
+    if (g.arrival?.ticket !== event.ticket) return;
+    g.arrival.overMs ??= now.bootMs;
+    if (event.failed) drop(parts, g, g.arrival, "the move failed", now);
+    return;
+  }
+  if (refusesArrival(parts, g.guest, event.from, now) !== undefined) return;
+  const { inc } = parts.holder.identity;
+  g.arrival = { from: event.from, ticket: parts.claimant.newRunId(), inc, overMs: undefined, dropped: undefined };
+  g.nextTryMs = 0;
+  parts.feedChanged();
+}
+
+/** One look at a guest that may be on its way here. False when it is not. */
+export function evaluateArrival(parts: GuestParts, g: GuestState, now: Now): boolean {
+  const { arrival } = g;
+  if (arrival === undefined) return false;
+  // `virsh migrate` lets it run when it has arrived.
+  if (g.observed?.state === "running") force(parts, g, "suspend", "its claim has not followed it yet", now);
+  const why = reasonToDrop(parts, g, arrival, now);
+  if (why !== undefined) drop(parts, g, arrival, why, now);
+  if (arrival.dropped !== undefined) return clearAway(parts, g, arrival.dropped, now);
+  say(g, "arriving", `is moving here from ${arrival.from}`);
+  // While this host cannot ask, it cannot miss the word either.
+  if (arrival.overMs !== undefined && !parts.holder.isLeased(now)) arrival.overMs = now.bootMs;
+  const askedMs = Math.min((arrival.overMs ?? Number.POSITIVE_INFINITY) + askMs, claimDueMs(parts, g));
+  const atMs = Math.max(hasWord(g, arrival) ? 0 : askedMs, g.nextTryMs);
+  if (atMs <= now.bootMs && mayAdopt(parts, now))
+    parts.claimant.propose(g.guest, { kind: "claim", evenIfReserved: false, ticket: arrival.ticket }, ownerOf(g));
+  parts.wakeGuest(g, Math.min(now.bootMs + askMs, atMs > now.bootMs ? atMs : Number.POSITIVE_INFINITY));
+  return true;
+}
+
+function hasWord({ known }: GuestState, { ticket }: Arrival): boolean {
+  return runName(known?.runId ?? "") === ticket;
+}
+
+function reasonToDrop(parts: GuestParts, g: GuestState, arrival: Arrival, now: Now): string | undefined {
+  if (g.promise?.mode !== "quorum" || g.promise.wanted === "down") return "its promise has changed";
+  // After a `reset-quorum` the registers may have forgotten who ran it since the word was given.
+  if (parts.here.clearing || arrival.inc !== parts.holder.identity.inc) return "this host was fenced";
+  const taken = parts.claimant.takenBy(g.guest);
+  if (hasWord(g, arrival)) return taken;
+  if (g.known?.owner !== arrival.from) return "its claim has gone another way";
+  const isLate = arrival.overMs !== undefined && now.bootMs - arrival.overMs >= wordMs;
+  return isLate && parts.rules.dropsUnvouched() ? `${arrival.from} never said that the move was complete` : undefined;
+}
+
+function drop({ outbox }: GuestParts, { guest }: GuestState, arrival: Arrival, why: string, now: Now): void {
+  if (arrival.dropped !== undefined) return;
+  arrival.dropped = { why, sinceMs: now.bootMs };
+  const text = `${guest} does not come from ${arrival.from}: ${why}`;
+  outbox.note({ level: "warning", code: "ARRIVAL_DROPPED", guest, text });
+}
+
+/** True while something of it may be left. */
+function clearAway(parts: GuestParts, g: GuestState, dropped: NonNullable<Arrival["dropped"]>, now: Now): boolean {
+  say(g, "losing", dropped.why);
+  if (isActive(g)) force(parts, g, "destroy", dropped.why, now);
+  else if (now.bootMs < dropped.sinceMs + lingerMs) parts.wakeGuest(g, dropped.sinceMs + lingerMs);
+  else {
+    g.arrival = undefined;
+    parts.feedChanged();
+  }
+  return g.arrival !== undefined;
+}

@@ -1,0 +1,117 @@
+/** The owner's side of a move: begin it, call it off in time, and hand the claim over when it is complete. */
+import type { HostEvent } from "../events.ts";
+import { begin, isFree } from "../guests/acts.ts";
+import { ownedClaim } from "../guests/claim.ts";
+import type { GuestParts } from "../guests/parts.ts";
+import { type GuestState, isActive, say } from "../guests/state.ts";
+import { giveUp, type Leaving } from "../guests/stopping.ts";
+import { claimLeaseMs } from "../profile.ts";
+import type { Now } from "../time.ts";
+import type { HostId } from "../words.ts";
+
+/** So many guests leave a host at a time, each for another host: more would only share the link, and each would take longer to converge. */
+const movesMost = 2;
+/** A move that was called off, and goes on, is called off again after this long. */
+const againMs = 1_000;
+/** After a failed move the next waits this long, and twice as long after each further one. */
+const failedPauseMs = 2_000;
+const failedPauseMostMs = 60_000;
+
+/**
+ * Looks after a move that is under way; false when none is. It is called off before the lease ends: a hypervisor resumes a guest whose move fails,
+ * so the dead-man would have to kill one that is still moving.
+ */
+export function watchMove(parts: GuestParts, g: GuestState, leaving: Leaving | undefined, now: Now): boolean {
+  const { act, departure } = g;
+  if (act?.kind !== "move" || departure === undefined) return false;
+  say(g, "moving", `is moving to ${act.to}: ${act.why}`);
+  const spareMs = spareLeaseMs(parts, now);
+  const isWanted = leaving?.live === true && ownedClaim(g)?.by === "quorum";
+  if (isWanted && parts.rules.goesOnMoving(spareMs)) {
+    if (spareMs > 0) parts.wakeGuest(g, now.bootMs + spareMs);
+    return true;
+  }
+  if (departure.cancelledMs === undefined || now.bootMs >= departure.cancelledMs + againMs) {
+    departure.cancelledMs = now.bootMs;
+    const why = spareMs > 0 ? "the move is no longer wanted" : "this host's lease is running out";
+    parts.outbox.act({ kind: "cancel-move", guest: g.guest, why });
+  }
+  parts.wakeGuest(g, departure.cancelledMs + againMs);
+  return true;
+}
+
+function spareLeaseMs({ holder, membership }: GuestParts, now: Now): number {
+  return holder.remainingMs(now) - claimLeaseMs(membership.config.profile);
+}
+
+/** Whether a guest that has to leave takes its memory along. */
+export function goesLive(g: GuestState, { live, next }: Leaving): boolean {
+  const claim = ownedClaim(g);
+  if (live !== true || next === undefined || g.promise?.movable !== true || claim?.by !== "quorum") return false;
+  const isWell = isActive(g) && (g.observed?.cause ?? "job") === "job" && claim.staleCopy !== true;
+  return isWell && g.departure?.boots !== true && g.stoppingSinceMs === undefined;
+}
+
+/** Begins the move when it is this guest's turn. False where the guest is to be resumed first. */
+export function depart(parts: GuestParts, g: GuestState, to: HostId, why: string, now: Now): boolean {
+  const restsHere = g.promise?.wanted === "suspended" || ownedClaim(g)?.pausedByHand === true;
+  if (g.observed?.state !== "running" && !restsHere) return false;
+  const { moving } = parts.here;
+  g.departure ??= {};
+  const { failed } = g.departure;
+  const isTurn = moving.size < movesMost && !moving.has(to) && now.bootMs >= (failed?.againMs ?? 0);
+  if (!isTurn || spareLeaseMs(parts, now) <= 0 || !isFree(parts, g, now)) {
+    say(
+      g,
+      "moving",
+      `waits to move to ${to}: ${why}${failed === undefined ? "" : `; the last try failed: ${failed.why}`}`,
+    );
+    parts.wakeGuest(g, now.bootMs + againMs);
+    return true;
+  }
+  moving.add(to);
+  begin(parts, g, { kind: "move", to, why }, now);
+  parts.touch(g);
+  return true;
+}
+
+/** An operator's wish that cannot be met is forgotten: he decides what comes next. */
+export function refuseMove({ outbox }: GuestParts, g: GuestState, why: string): void {
+  if (g.departure !== undefined) g.departure.wish = undefined;
+  outbox.note({ level: "warning", code: "MOVE_FAILED", guest: g.guest, text: `${g.guest} stays here: ${why}` });
+}
+
+/** The hypervisor's part of a move has ended. */
+export function onMoveDone(
+  parts: GuestParts,
+  g: GuestState,
+  done: Extract<HostEvent, { kind: "act-done" }>,
+  now: Now,
+): void {
+  const { act, outcome, ticket, reason = "no reason given" } = done;
+  if (act.kind !== "move") return;
+  parts.here.moving.delete(act.to);
+  for (const other of parts.all.values()) if (other.departure !== undefined) parts.touch(other);
+  const { departure } = g;
+  if (departure === undefined) return;
+  departure.cancelledMs = undefined;
+  // The hypervisor paused it for the last round, and may have left it so.
+  g.runs.suspendedMs = now.bootMs;
+  if (ticket !== undefined && parts.rules.vouchesForCopy(outcome)) {
+    // Without a look or a lease: the guest stands still meanwhile, and `done` says that it never executes here again.
+    giveUp(parts, g, { next: act.to, word: ticket }, now);
+    g.observed = undefined;
+    return;
+  }
+  if (done.boots === true && departure.wish?.boots !== false) {
+    departure.boots = true;
+    g.failedMs = Number.NEGATIVE_INFINITY;
+    const text = `${g.guest} boots anew on ${act.to}: ${reason}`;
+    parts.outbox.note({ level: "info", code: "MOVE_BOOTS", guest: g.guest, text });
+    return;
+  }
+  const count = departure.failed?.count ?? 0;
+  const pauseMs = Math.min(failedPauseMostMs, failedPauseMs * 2 ** count);
+  departure.failed = { count: count + 1, why: reason, againMs: now.bootMs + pauseMs };
+  refuseMove(parts, g, `its move to ${act.to} failed: ${reason}`);
+}
