@@ -1,4 +1,5 @@
-import type { EnvironmentState, GuestType, NetworkType } from "./environment-type.ts";
+import type { GuestType, NetworkType } from "./environment-type.ts";
+import type { GuestAttributeAt } from "./guest-attributes.ts";
 import type { SourcePosition } from "./source-position.ts";
 
 /** Where a definition's XML comes from, already read: the policy side resolves paths through its file access. */
@@ -16,44 +17,40 @@ export interface EnvironmentSpec {
   readonly position: SourcePosition;
 }
 
-/** `body environment_resources`, checked and in the units of the language. */
-export interface EnvironmentResources {
-  readonly cpus?: number;
-  readonly memoryKib?: number;
-  /** Size of the guest's disk in MB as CFEngine documents it; Berth makes a qcow2 volume of that many MiB. */
-  readonly diskMb?: number;
-  /** Absolute path of the backing image for a new disk. */
-  readonly baseline?: string;
-  readonly spec?: EnvironmentSpec;
+/** What an attribute of each type comes to. */
+interface AttributeValues {
+  readonly class: string;
+  readonly int: number;
+  readonly path: string;
+  readonly spec: EnvironmentSpec;
+  readonly text: string;
+  readonly list: readonly string[];
 }
+
+type ValueOf<Row> = Row extends { readonly options: readonly (infer Word)[] }
+  ? Word
+  : Row extends { readonly type: keyof AttributeValues }
+    ? AttributeValues[Row["type"]]
+    : never;
+
+/** One field for each row that the table of attributes has for a place; units and defaults stand there. */
+type FieldsAt<Place> = { readonly [Row in GuestAttributeAt<Place> as Row["field"]]: ValueOf<Row> };
+
+/** `body environment_resources`, checked and in the units of the language. */
+export type EnvironmentResources = Partial<FieldsAt<"environment_resources">>;
 
 /** `body environment_interface`. */
-export interface EnvironmentInterface {
+export interface EnvironmentInterface extends Partial<FieldsAt<"environment_interface">> {
   readonly addresses: readonly string[];
-  readonly name?: string;
-  readonly network?: string;
 }
 
-/** `body action`, the parts that concern a guest. */
-export interface PromiseAction {
-  /** `warn` and `nop` change nothing and say what would change. @default "fix" as in CFEngine */
-  readonly policy: "fix" | "warn" | "nop";
-  /**
-   * Minutes that must pass between two evaluations. @default 0: a pass over thousands of guests takes a fraction of a
-   * second, so there is nothing to protect, and drift is to be repaired at once (CFEngine's default is 1)
-   */
-  readonly ifElapsedMinutes: number;
-  /** Minutes after which a running evaluation counts as stuck. @default 1 as in CFEngine */
-  readonly expireAfterMinutes: number;
-}
+/** `body action`, the parts that concern a guest, with their defaults filled in. */
+export type PromiseAction = FieldsAt<"action">;
 
 /** What guests and networks have in common: one evaluated promise of `guest_environments`. */
-interface EnvironmentPromiseBase {
+interface EnvironmentPromiseBase extends Omit<FieldsAt<"promise">, "resources" | "interface"> {
   /** The promiser: the libvirt name. */
   readonly name: string;
-  readonly state: EnvironmentState;
-  /** The text of `environment_host`: a class name, or (our extension) a class expression. */
-  readonly hostClass: string;
   /** Whether {@link hostClass} holds on this host. */
   readonly hostHolds: boolean;
   readonly resources: EnvironmentResources;

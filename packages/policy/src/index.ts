@@ -1,4 +1,6 @@
 /** The CFEngine policy language: text to tree, tree to what one host promises. Pure. */
+
+export { type GuestAttribute, guestAttributes } from "@berth/model";
 export {
   type ClassAnd,
   type ClassExpression,
@@ -30,7 +32,6 @@ export type { NotHandledPromises } from "./evaluate/not-handled.ts";
 export * from "./evaluate/policy-world.ts";
 export { type FormatResult, formatPolicy } from "./format/format-policy.ts";
 export { contradictionOf, environmentKey } from "./guest-environments/contradiction.ts";
-export { type GuestAttribute, guestAttributes } from "./guest-environments/guest-attributes.ts";
 export { canonify } from "./hard-classes/canonify.ts";
 export { hardClasses, hostNames } from "./hard-classes/hard-classes.ts";
 export type { BrokenDownTime, HostFacts, InterfaceFacts, UserFacts } from "./hard-classes/host-facts.ts";

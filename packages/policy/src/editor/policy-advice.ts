@@ -1,8 +1,9 @@
 /** What may be written at a place of a policy, what the word there means, and where it is defined. */
+
+import { guestAttributes } from "@berth/model";
 import { functionDoc } from "../functions/function-docs.ts";
 import { functionTable } from "../functions/function-table.ts";
 import type { PolicyFunction } from "../functions/function-types.ts";
-import { guestAttributes } from "../guest-environments/guest-attributes.ts";
 import { systemVariableTable } from "../hard-classes/system-variable-rows.ts";
 import {
   type AttributeTable,

@@ -1,6 +1,6 @@
+import { type GuestAttribute, guestAttribute } from "@berth/model";
 import { classExpressionDiagnostic, parseClassExpression } from "../class-expression/parse-class-expression.ts";
 import { attributeProblems } from "../guest-environments/attribute-problem.ts";
-import { type GuestAttribute, guestAttribute } from "../guest-environments/guest-attributes.ts";
 import { definitionAndSize, sizeAttributes, suspendedNetwork } from "../guest-environments/guest-combinations.ts";
 import {
   bodyAttributesOf,

@@ -1,7 +1,7 @@
+import { type GuestAttribute, memoryKibSuspicious } from "@berth/model";
 import { parseClassExpression } from "../class-expression/parse-class-expression.ts";
 import { parseInteger } from "../functions/number-text.ts";
 import { closestWord } from "../syntax/closest-word.ts";
-import { type GuestAttribute, memoryKibSuspicious } from "./guest-attributes.ts";
 import { classOfHostName } from "./host-name.ts";
 
 /** An image of a cloud: `ami-` in EC2, `emi-` in Eucalyptus. */

@@ -1,4 +1,5 @@
 import type { SourcePosition } from "@berth/model";
+import { type GuestAttribute, guestAttribute } from "@berth/model";
 import { evaluateValue } from "../evaluate/evaluate-value.ts";
 import type { EvaluationContext } from "../evaluate/evaluation-state.ts";
 import { type ResolvedBody, resolveBody } from "../evaluate/resolve-body.ts";
@@ -6,7 +7,6 @@ import type { PromiseRound } from "../evaluate/run-promise.ts";
 import { hasReference } from "../evaluate/text-template.ts";
 import type { Attribute } from "../syntax/ast.ts";
 import { attributeProblems } from "./attribute-problem.ts";
-import { type GuestAttribute, guestAttribute } from "./guest-attributes.ts";
 
 /**
  * Reads the attributes of one promise, from the promise and from the bodies it names, checks each against the table and
@@ -72,13 +72,9 @@ export class AttributeReader {
 
   /** A body's attributes as they hold here; undefined where the promise names none. */
   body(name: string): ResolvedBody | undefined {
-    if (!this.#bodies.has(name)) {
-      const attribute = this.#round.attributes.get(name);
-      this.#bodies.set(
-        name,
-        attribute === undefined ? undefined : resolveBody(name, attribute.value, this.#round.context),
-      );
-    }
+    const attribute = this.#round.attributes.get(name);
+    if (attribute === undefined) return undefined;
+    if (!this.#bodies.has(name)) this.#bodies.set(name, resolveBody(name, attribute.value, this.#round.context));
     return this.#bodies.get(name);
   }
 

@@ -2,8 +2,10 @@ import {
   type EnvironmentInterface,
   type EnvironmentPromise,
   type EnvironmentState,
+  guestAttribute,
   isGuestType,
   isNetworkType,
+  minutesMax,
   type PromiseAction,
 } from "@berth/model";
 import { evaluateClassExpression } from "../class-expression/class-expression.ts";
@@ -16,12 +18,12 @@ import { hostNames } from "../hard-classes/hard-classes.ts";
 import { hostByName } from "./attribute-problem.ts";
 import { contradictionOf, environmentKey } from "./contradiction.ts";
 import { AttributeReader, type PlacedText } from "./environment-attributes.ts";
-import { guestAttribute, minutesMax } from "./guest-attributes.ts";
 import { suspendedNetwork } from "./guest-combinations.ts";
 import { checkHostClass } from "./host-class-warnings.ts";
 import { classOfHostName } from "./host-name.ts";
 import { warnOfLacks } from "./lacking-attributes.ts";
 import { readResources } from "./read-resources.ts";
+import { statedFields } from "./stated-fields.ts";
 
 /** Turns rounds of `guest_environments` promises into what the agent keeps: one guest or network each, checked. */
 
@@ -60,16 +62,17 @@ function readPromise(
   const shared = {
     name: round.promiser,
     state,
-    ...host,
+    hostClass: host.hostClass,
+    hostHolds: host.hostHolds,
     resources,
     action: readAction(reader, round),
     classes: readClasses(reader),
-    ...(comment === undefined ? {} : { comment }),
-    ...(handle === undefined ? {} : { handle }),
     meta: reader.items("promise", "meta"),
     dependsOn: reader.items("promise", "depends_on").filter((each) => !sink.handles.has(each)),
     bundle: scope.replace(/^default:/, ""),
     position: round.promise.position,
+    ...(comment !== undefined && { comment }),
+    ...(handle !== undefined && { handle }),
   };
   if (isNetworkType(type)) {
     checkNetwork(round, type, state, reader);
@@ -78,12 +81,8 @@ function readPromise(
   if (!isGuestType(type)) return undefined;
   const environmentInterface = readInterface(reader);
   warnOfLacks(type, state, reader);
-  return {
-    kind: "guest",
-    type,
-    ...shared,
-    ...(environmentInterface === undefined ? {} : { interface: environmentInterface }),
-  };
+  const guest = Object.assign(shared, { kind: "guest" as const, type });
+  return environmentInterface === undefined ? guest : { ...guest, interface: environmentInterface };
 }
 
 /**
@@ -187,13 +186,11 @@ function readClasses(reader: AttributeReader): Readonly<Record<string, readonly 
 
 function readInterface(reader: AttributeReader): EnvironmentInterface | undefined {
   if (reader.body("environment_interface") === undefined) return undefined;
-  const name = reader.text("environment_interface", "env_name")?.text;
-  const network = reader.text("environment_interface", "env_network")?.text;
-  return {
+  return statedFields<EnvironmentInterface>({
     addresses: reader.items("environment_interface", "env_addresses"),
-    ...(name === undefined ? {} : { name }),
-    ...(network === undefined ? {} : { network }),
-  };
+    name: reader.text("environment_interface", "env_name")?.text,
+    network: reader.text("environment_interface", "env_network")?.text,
+  });
 }
 
 /** A network runs or not: there is nothing to suspend, and it has no processors. */

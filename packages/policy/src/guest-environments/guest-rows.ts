@@ -1,4 +1,6 @@
 /** The guests' own attributes in the form that all attributes of the language have. */
+
+import { type GuestAttribute, guestAttributes } from "@berth/model";
 import {
   type AttributeRow,
   type AttributeRows,
@@ -7,7 +9,6 @@ import {
   text,
   texts,
 } from "../language/attribute-type.ts";
-import { type GuestAttribute, guestAttributes } from "./guest-attributes.ts";
 
 /** The attributes of one place. Their values are checked by `attributeProblems`, which knows what a guest needs. */
 export function guestRows(place: GuestAttribute["place"]): AttributeRows {

@@ -1,31 +1,34 @@
-import { type EnvironmentResources, type EnvironmentSpec, isCloudType, type SourcePosition } from "@berth/model";
+import {
+  type EnvironmentResources,
+  type EnvironmentSpec,
+  type GuestAttributeAt,
+  guestAttribute,
+  isCloudType,
+  type SourcePosition,
+} from "@berth/model";
 import { evaluateValue } from "../evaluate/evaluate-value.ts";
 import type { PolicyWorld } from "../evaluate/policy-world.ts";
 import { hasReference } from "../evaluate/text-template.ts";
 import { parseInteger } from "../functions/number-text.ts";
 import { attributeProblems, datastoreDisk, imageId } from "./attribute-problem.ts";
 import type { AttributeReader } from "./environment-attributes.ts";
-import { guestAttribute } from "./guest-attributes.ts";
 import { definitionAndSize, sizeAttributes } from "./guest-combinations.ts";
+import { statedFields } from "./stated-fields.ts";
 
 /** `body environment_resources`: sizes, or a definition, but not both. */
 export function readResources(reader: AttributeReader, world: PolicyWorld, type: string): EnvironmentResources {
-  const cpus = integer(reader, "env_cpus");
-  const memoryKib = integer(reader, "env_memory");
-  const diskMb = integer(reader, "env_disk");
-  const baseline = readBaseline(reader, type);
-  const spec = readSpec(reader, world);
+  const resources = statedFields<EnvironmentResources>({
+    cpus: integer(reader, "env_cpus"),
+    memoryKib: integer(reader, "env_memory"),
+    diskMb: integer(reader, "env_disk"),
+    baseline: readBaseline(reader, type),
+    spec: readSpec(reader, world),
+  });
   refuseSizes(reader);
-  return {
-    ...(cpus === undefined ? {} : { cpus }),
-    ...(memoryKib === undefined ? {} : { memoryKib }),
-    ...(diskMb === undefined ? {} : { diskMb }),
-    ...(baseline === undefined ? {} : { baseline }),
-    ...(spec === undefined ? {} : { spec }),
-  };
+  return resources;
 }
 
-function integer(reader: AttributeReader, name: string): number | undefined {
+function integer(reader: AttributeReader, name: GuestAttributeAt<"environment_resources">["name"]): number | undefined {
   const read = reader.text("environment_resources", name);
   return read === undefined ? undefined : parseInteger(read.text)?.value;
 }

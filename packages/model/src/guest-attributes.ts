@@ -1,11 +1,13 @@
-import { environmentStates, guestTypes, networkTypes } from "@berth/model";
+import { environmentStates, guestTypes, networkTypes } from "./environment-type.ts";
 
 /**
- * The one table of what a `guest_environments` promise may say. The checks before evaluation, the checks after it and the
- * reference of the language are all read from here.
+ * The one table of what a `guest_environments` promise may say. Checks, completion, the manual and the types of an evaluated
+ * promise all come from here: a new row does not compile until it is read.
  */
 export interface GuestAttribute {
   readonly name: string;
+  /** Its name in the evaluated promise. */
+  readonly field: string;
   /** Where it stands: in the promise itself, or in the body that the promise names. */
   readonly place: "promise" | "environment_resources" | "environment_interface" | "action" | "classes";
   readonly type: GuestAttributeType;
@@ -37,10 +39,10 @@ export const minutesMax = 99_999_999_999;
 /** Below this a guest of any system will hardly boot: most likely the number was meant in MiB. */
 export const memoryKibSuspicious = 16 * 1024;
 
-/** All attributes, those of the promise first. */
-export const guestAttributes: readonly GuestAttribute[] = [
+const rows = [
   {
     name: "environment_host",
+    field: "hostClass",
     place: "promise",
     type: "class",
     default: "required",
@@ -48,6 +50,7 @@ export const guestAttributes: readonly GuestAttribute[] = [
   },
   {
     name: "environment_state",
+    field: "state",
     place: "promise",
     type: "option",
     options: environmentStates,
@@ -56,6 +59,7 @@ export const guestAttributes: readonly GuestAttribute[] = [
   },
   {
     name: "environment_type",
+    field: "type",
     place: "promise",
     type: "option",
     options: [...guestTypes, ...networkTypes],
@@ -64,6 +68,7 @@ export const guestAttributes: readonly GuestAttribute[] = [
   },
   {
     name: "environment_resources",
+    field: "resources",
     place: "promise",
     type: "body",
     default: "none",
@@ -71,6 +76,7 @@ export const guestAttributes: readonly GuestAttribute[] = [
   },
   {
     name: "environment_interface",
+    field: "interface",
     place: "promise",
     type: "body",
     default: "none",
@@ -78,22 +84,25 @@ export const guestAttributes: readonly GuestAttribute[] = [
   },
   {
     name: "env_cpus",
+    field: "cpus",
     place: "environment_resources",
     type: "int",
     range: [1, cpusMax],
-    default: "as the definition says",
+    default: "1 for a new guest",
     doc: "Virtual processors.",
   },
   {
     name: "env_memory",
+    field: "memoryKib",
     place: "environment_resources",
     type: "int",
     range: [1, memoryKibMax],
-    default: "as the definition says",
-    doc: "Memory in KiB.",
+    default: "1 GiB for a new guest",
+    doc: "Memory in KiB. A suffix multiplies once more: 512M is 512 GiB, and is warned of.",
   },
   {
     name: "env_disk",
+    field: "diskMb",
     place: "environment_resources",
     type: "int",
     range: [1, diskMbMax],
@@ -102,6 +111,7 @@ export const guestAttributes: readonly GuestAttribute[] = [
   },
   {
     name: "env_baseline",
+    field: "baseline",
     place: "environment_resources",
     type: "path",
     default: "an empty disk",
@@ -109,6 +119,7 @@ export const guestAttributes: readonly GuestAttribute[] = [
   },
   {
     name: "env_spec",
+    field: "spec",
     place: "environment_resources",
     type: "spec",
     default: "a definition made for the type and size",
@@ -116,21 +127,31 @@ export const guestAttributes: readonly GuestAttribute[] = [
   },
   {
     name: "env_spec_file",
+    field: "spec",
     place: "environment_resources",
     type: "spec",
     default: "see env_spec",
-    doc: "The name of env_spec before CFEngine 3.3.0.",
+    doc: "The name of env_spec before CFEngine 3.3.0, accepted with a warning.",
   },
   {
     name: "env_addresses",
+    field: "addresses",
     place: "environment_interface",
     type: "list",
     default: "none",
     doc: "Addresses of the guest's interface.",
   },
-  { name: "env_name", place: "environment_interface", type: "text", default: "none", doc: "Host name of the guest." },
+  {
+    name: "env_name",
+    field: "name",
+    place: "environment_interface",
+    type: "text",
+    default: "none",
+    doc: "Host name of the guest.",
+  },
   {
     name: "env_network",
+    field: "network",
     place: "environment_interface",
     type: "text",
     default: "the hypervisor's default network",
@@ -138,6 +159,7 @@ export const guestAttributes: readonly GuestAttribute[] = [
   },
   {
     name: "action_policy",
+    field: "policy",
     place: "action",
     type: "option",
     options: ["fix", "warn", "nop"],
@@ -146,6 +168,7 @@ export const guestAttributes: readonly GuestAttribute[] = [
   },
   {
     name: "ifelapsed",
+    field: "ifElapsedMinutes",
     place: "action",
     type: "int",
     range: [0, minutesMax],
@@ -154,13 +177,20 @@ export const guestAttributes: readonly GuestAttribute[] = [
   },
   {
     name: "expireafter",
+    field: "expireAfterMinutes",
     place: "action",
     type: "int",
     range: [0, minutesMax],
     default: "1, or what body agent control says",
     doc: "Minutes after which a running evaluation counts as stuck.",
   },
-];
+] as const satisfies readonly GuestAttribute[];
+
+/** All attributes, those of the promise first. */
+export const guestAttributes: readonly GuestAttribute[] = rows;
+
+/** The rows of one place, as types. */
+export type GuestAttributeAt<Place> = Extract<(typeof rows)[number], { readonly place: Place }>;
 
 const byPlace = new Map<string, Map<string, GuestAttribute>>();
 for (const attribute of guestAttributes) {
