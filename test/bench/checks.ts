@@ -18,13 +18,17 @@ export interface CheckBench {
   readonly targets: readonly Target[];
 }
 
-/** @param runs of each program */
-export async function benchChecks(folder: string, runs: number, progress: (text: string) => void): Promise<CheckBench> {
+/** @param usualRuns of each program */
+export async function benchChecks(
+  folder: string,
+  usualRuns: number,
+  progress: (text: string) => void,
+): Promise<CheckBench> {
   const count = 1000;
   const figures: Figure[] = [];
-  const compare = async (fleet: string, guests: number, policy: string) => {
+  const compare = async (fleet: string, guests: number, policy: string, runs = usualRuns, environment = {}) => {
     progress(`check of ${fleet}`);
-    const programs = [berthCheck(policy), cfPromises(policy)];
+    const programs = [{ ...berthCheck(policy), environment }, cfPromises(policy)];
     const samples = await measureInTurns(programs.map((program) => ({ program, runs })));
     for (const [index, sample] of samples.entries())
       figures.push({ program: index === 0 ? "berth check" : "cf-promises -c", fleet, guests, ...sample, runs });
@@ -38,7 +42,15 @@ export async function benchChecks(folder: string, runs: number, progress: (text:
     writePolicy(folder, count, { state: "running", withSpec: true }),
   );
   await compare(`1 promise, ${count} times`, count, writeIteratedPolicy(folder, count));
+  const many = writePolicy(folder, count * 10, { state: "running", withSpec: true });
+  const tenfold = await compare(`${count * 10} promises`, count * 10, many, 1);
   const targets: Target[] = [
+    {
+      what: "ten times the promises",
+      limit: 10,
+      seen: tenfold.ours.wallSeconds / writtenOut.ours.wallSeconds,
+      unit: "x",
+    },
     {
       what: `berth check on the policy of ${count} promises`,
       limit: 3.5,
@@ -49,8 +61,10 @@ export async function benchChecks(folder: string, runs: number, progress: (text:
   cpSync(masterfiles, join(folder, "framework"), { recursive: true });
   const entry = join(folder, "framework", "promises.cf");
   const { ours } = await compare(framework, 0, entry);
-  const unchanged = await secondsUnchanged(entry, folder, runs);
-  const common = { fleet: framework, guests: 0, cpuSeconds: Number.NaN, peakMib: 0, runs };
+  // No folder can be made there, so each run is like the first after an installation.
+  await compare(`${framework}, no compiled code`, 0, entry, 5, { NODE_COMPILE_CACHE: "/dev/null" });
+  const unchanged = await secondsUnchanged(entry, folder, usualRuns);
+  const common = { fleet: framework, guests: 0, cpuSeconds: Number.NaN, peakMib: 0, runs: usualRuns };
   figures.push({ program: "berth, nothing changed, in one process", wallSeconds: unchanged, ...common });
   targets.push(
     { what: `berth check on ${framework}`, limit: 0.5, seen: ours.wallSeconds, unit: "s" },

@@ -11,11 +11,13 @@ const lazy: readonly string[] = ["node:child_process", "node:crypto"];
 const lazyFunctions: readonly string[] = ["node:http", "node:net"];
 
 const namedImport = /^import \{([^}]*)\} from "(node:[^"]+)";$/gm;
+const mixedImport = /^import ([\w$]+), (\{[^}]*\}) from ("node:[^"]+");$/gm;
 const defaultImport = /^import ([\w$]+) from "(node:[^"]+)";$/gm;
 
 /** Rewrites the imports of built-in modules in the code of a chunk; any other form of import stays as it is. */
 export function fetchBuiltinsDirectly(code: string): string {
   return code
+    .replace(mixedImport, "import $1 from $3;\nimport $2 from $3;")
     .replace(namedImport, (_line, names: string, module: string) => namedFetch(names.split(","), module))
     .replace(defaultImport, (_line, name: string, module: string) => defaultFetch(name, module));
 }

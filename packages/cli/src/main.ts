@@ -3,7 +3,7 @@ import { CliError, type UnknownWord } from "./cli-error.ts";
 import { type ExitCode, exitCodes } from "./exit-code.ts";
 import { buildProgram } from "./program.ts";
 import { Session } from "./session.ts";
-import { processTerminal, type Terminal } from "./terminal.ts";
+import { outputTerminal, processTerminal, type Terminal } from "./terminal.ts";
 
 /**
  * Runs one `berth` command line and returns how the process shall end. Never rejects for a mistake of the user or for
@@ -11,13 +11,17 @@ import { processTerminal, type Terminal } from "./terminal.ts";
  *
  * @param argv what follows `berth` on the command line
  */
-export async function main(argv: readonly string[], terminal: Terminal = processTerminal()): Promise<ExitCode> {
+export async function main(
+  argv: readonly string[],
+  terminal: Terminal = argv[0] === "check" ? outputTerminal() : processTerminal(),
+): Promise<ExitCode> {
   const session: Session = new Session({
     terminal,
     run: (inner) => main(inner, terminal),
     wholeProgram: () => buildProgram(session, () => true),
   });
-  const words = new Set(argv);
+  // What follows `check` are files, also one that is called `plan`.
+  const words = new Set(argv[0] === "check" ? ["check"] : argv);
   let program: Command | undefined;
   try {
     program = await buildProgram(session, (entry) => words.has(entry.name));

@@ -1,3 +1,4 @@
+import { fstatSync, statSync, writeSync } from "node:fs";
 import { isAskedByScript } from "./asked-by-script.ts";
 
 /** Where the command's texts go. Data to `stdout`, everything else to `stderr`; tests put strings here. */
@@ -42,6 +43,37 @@ export function processTerminal(): Terminal {
   };
 }
 
+/** For a short command that asks nothing: loading Node's streams would take a tenth of its time. */
+export function outputTerminal(): Terminal {
+  return {
+    stdout: descriptorSink(1, () => process.stdout),
+    stderr: descriptorSink(2, () => process.stderr),
+    environment: process.env,
+    nowMs: Date.now,
+    interruptSignal,
+  };
+}
+
+function descriptorSink(descriptor: number, stream: () => NodeJS.WriteStream): TextSink {
+  const status = fstatSync(descriptor);
+  if (status.isCharacterDevice() && status.rdev !== statSync("/dev/null").rdev) return streamSink(stream());
+  let slow: ReturnType<typeof streamSink> | undefined;
+  return {
+    isTerminal: false,
+    columns: undefined,
+    write(text) {
+      let rest = Buffer.from(text);
+      try {
+        while (slow === undefined && rest.length > 0) rest = rest.subarray(writeSync(descriptor, rest));
+      } catch {
+        // The pipe is full or its reader has gone: the stream knows what to do.
+        slow = streamSink(stream());
+      }
+      slow?.write(rest);
+    },
+  };
+}
+
 async function askOnTerminal(question: string, hidden = false): Promise<string | undefined> {
   const { createInterface } = await import("node:readline");
   const { Writable } = await import("node:stream");
@@ -58,7 +90,7 @@ async function askOnTerminal(question: string, hidden = false): Promise<string |
   return answer;
 }
 
-function streamSink(stream: NodeJS.WriteStream): TextSink {
+function streamSink(stream: NodeJS.WriteStream): TextSink & { write(bytes: Uint8Array): void } {
   let open = true;
   stream.on("error", (error: NodeJS.ErrnoException) => {
     if (error.code !== "EPIPE") throw error;
@@ -67,7 +99,7 @@ function streamSink(stream: NodeJS.WriteStream): TextSink {
   return {
     isTerminal: stream.isTTY === true,
     columns: stream.columns,
-    write(text) {
+    write(text: string | Uint8Array) {
       if (open) stream.write(text);
     },
   };

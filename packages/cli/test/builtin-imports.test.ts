@@ -20,6 +20,10 @@ describe("imports of built-in modules in the bundle", () => {
       'const { Socket, connect } = process.getBuiltinModule("node:net");',
     ],
     ['import fs from "node:fs";', 'const fs = process.getBuiltinModule("node:fs");'],
+    [
+      'import fs, { statSync } from "node:fs";',
+      'const fs = process.getBuiltinModule("node:fs");\nconst { statSync } = process.getBuiltinModule("node:fs");',
+    ],
     ['import process from "node:process";', ""],
     ['import process$1 from "node:process";', "const process$1 = process;"],
     ['import { Command } from "./options.mjs";', 'import { Command } from "./options.mjs";'],

@@ -2,12 +2,15 @@ import { spawnSync } from "node:child_process";
 import {
   appendFileSync,
   cpSync,
+  globSync,
   mkdirSync,
   mkdtempSync,
   readdirSync,
   readFileSync,
   rmSync,
+  statSync,
   symlinkSync,
+  truncateSync,
   writeFileSync,
 } from "node:fs";
 import { isBuiltin } from "node:module";
@@ -66,6 +69,36 @@ describe("the bundle", () => {
     expect(libraries).toEqual([]);
     const { status, stderr } = run(launcher, "agent", "--config", join(copy, "no.yaml"));
     expect({ status, stderr }).toMatchObject({ status: 1, stderr: expect.stringMatching(/^bundled\n.*no\.yaml/) });
+  });
+
+  it("checks alike without compiled code, with it, with a broken one, and with no place for it", () => {
+    const check = (cache: string) => {
+      const env = { ...process.env, NODE_COMPILE_CACHE: cache };
+      const args = ["check", "--config", join(copy, "deploy/config.yaml"), join(copy, "deploy/examples/web-shop.cf")];
+      const { status, stderr } = spawnSync(launcher, args, { encoding: "utf8", env });
+      expect({ status, stderr }).toEqual({ status: 0, stderr: "1 file checked: no findings\n" });
+    };
+    const cache = join(copy, "cache");
+    check(cache);
+    const kept = globSync(`${cache}/*/*.v8`);
+    const files = () => kept.map((path) => statSync(path).ino);
+    const first = files();
+    expect(first.length).toBeGreaterThan(3);
+    check(cache);
+    expect(files()).toEqual(first);
+    for (const path of kept) truncateSync(path, 100);
+    check(cache);
+    expect(kept.filter((path) => statSync(path).size === 100)).toEqual([]);
+    check(join(launcher, "no-folder"));
+  });
+
+  it("checks a policy that needs what is loaded late: YAML, a hash, a command", () => {
+    const policy = join(copy, "late.cf");
+    const vars = `"d" data => parseyaml("a: b"); "h" string => hash("$(d[a])", "md5"); "s" string => execresult("/bin/echo $(h)", "noshell");`;
+    const guest = `"g" environment_host => "any", environment_state => "$(s)";`;
+    writeFileSync(policy, `bundle agent main { vars: ${vars} guest_environments: ${guest} }`);
+    const { status, stdout } = run("env", "BERTH_ALLOW_EXECRESULT=true", launcher, "check", policy);
+    expect({ status, stdout }).toEqual({ status: 1, stdout: expect.stringContaining('not "92eb5ffee6ae2fec') });
   });
 
   it("is left alone as soon as a source differs from what it was made of", () => {

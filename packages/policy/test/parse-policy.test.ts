@@ -117,18 +117,6 @@ describe("a bundle", () => {
   it("takes a promise type that it does not know: other files may declare it", () => {
     expect(promisesOf('custom_type:\n "x" anything => "y";')).toHaveLength(1);
   });
-
-  it("freezes its nodes", () => {
-    const { ast } = parsePolicy(inBundle('vars: "x" slist => { "a" };'), "p.cf");
-    const pending: object[] = [ast];
-    let count = 0;
-    for (let node = pending.pop(); node !== undefined; node = pending.pop()) {
-      expect(Object.isFrozen(node)).toBe(true);
-      count++;
-      for (const child of Object.values(node)) if (typeof child === "object" && child !== null) pending.push(child);
-    }
-    expect(count).toBeGreaterThan(20);
-  });
 });
 
 describe("a body", () => {

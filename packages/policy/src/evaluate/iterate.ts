@@ -23,12 +23,14 @@ export class ReferenceCollector {
   readonly #names = new Map<string, ReferenceName & { readonly context: EvaluationContext }>();
 
   addText(text: string, context: EvaluationContext, mayWait = false): void {
+    if (!text.includes("$")) return;
     const { state } = context;
     this.#add(state.references.ofText(text, state.template), context, mayWait);
   }
 
   /** @param mayWait whether the promise waits for what is not known yet. @default false */
   addValue(value: Value, context: EvaluationContext, mayWait = false): void {
+    if (value.kind === "name" || (value.kind === "string" && !value.text.includes("$"))) return;
     const { state } = context;
     this.#add(state.references.ofValue(value, state.template), context, mayWait);
   }

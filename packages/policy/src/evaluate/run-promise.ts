@@ -34,7 +34,8 @@ export function runPromise(
   mayWait = true,
 ): void {
   if (!plainGuardHolds(promise, context)) return;
-  const attributes = new Map(promise.attributes.map((attribute) => [attribute.name.text, attribute]));
+  const attributes = new Map<string, Attribute>();
+  for (const attribute of promise.attributes) attributes.set(attribute.name.text, attribute);
   const plan = collect(promise, context, bodies, mayWait).plan();
   iterate(plan, context, promise.position, (roundContext) => {
     if (!context.state.budget.takeSteps(1)) return;

@@ -6,7 +6,7 @@ import type { SourcePosition } from "@berth/model";
  * evaluation needs, and nothing is evaluated yet: variables stay as text inside strings, and `name(...)` on a right side
  * is a {@link Call} whether it turns out to be a function, a body or a bundle.
  *
- * Nodes are frozen. Every node has a `kind` to switch on and a `position` that a person can open.
+ * Every node has a `kind` to switch on and a `position` that a person can open.
  */
 export interface PolicyFile {
   readonly kind: "policy-file";

@@ -58,6 +58,9 @@ const code = {
   closeBrace: 125,
 } as const;
 
+/** A pattern is machine code from the start, and most policies are read before a loop would be. */
+const word = /[\w\x80-\uffff]+(?::[\w\x80-\uffff]+)?/y;
+
 const punctuation: Readonly<Record<number, TokenKind>> = { 40: "(", 41: ")", 44: ",", 59: ";", 123: "{", 125: "}" };
 
 /** Reads one text. The current token is looked at through its fields; {@link Lexer.advance} goes to the next one. */
@@ -172,13 +175,9 @@ export class Lexer {
   }
 
   #wordEnd(from: number): number {
-    const { text } = this;
-    let at = from + 1;
-    while (wordTable[text.charCodeAt(at)] === 1) at++;
-    if (text.charCodeAt(at) !== code.colon || wordTable[text.charCodeAt(at + 1)] !== 1) return at;
-    at += 2;
-    while (wordTable[text.charCodeAt(at)] === 1) at++;
-    return at;
+    word.lastIndex = from;
+    word.test(this.text);
+    return word.lastIndex;
   }
 
   #readString(quote: number): void {

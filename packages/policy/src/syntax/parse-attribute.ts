@@ -12,7 +12,7 @@ import { closingQuote } from "./text-search.ts";
  */
 export function parseAttribute(context: ParseContext, guard: Guard | undefined): Attribute | undefined {
   const { lexer } = context;
-  if (blockWords.has(lexer.tokenText())) {
+  if (lexer.end - lexer.start <= "promise".length && blockWords.has(lexer.tokenText())) {
     context.reportHere("POLICY_RESERVED_WORD", `\`${lexer.tokenText()}\` starts a block and names no attribute`);
   }
   const name = takeName(context);
@@ -21,7 +21,7 @@ export function parseAttribute(context: ParseContext, guard: Guard | undefined):
   const value = parseValue(context, "right-side");
   if (value === undefined) return undefined;
   const mended = value.kind === "string" ? mendString(context, name.text, value, start) : value;
-  return freezeAttribute({ kind: "attribute", position: name.position, name, value: mended }, guard);
+  return withGuard({ kind: "attribute", position: name.position, name, value: mended }, guard);
 }
 
 /** The attribute's name; `environment-type` is reported and taken as `environment_type`. */
@@ -36,7 +36,7 @@ function takeName(context: ParseContext): Identifier {
   const end = start + hyphened.length;
   sink.report("POLICY_BAD_ATTRIBUTE_NAME", start, end, "an attribute's name is letters, digits and _", { hint: text });
   lexer.moveTo(end);
-  return Object.freeze({ kind: "identifier", position, text });
+  return { kind: "identifier", position, text };
 }
 
 const hyphenedPattern = /^(\w+(?:-\w+)+)[ \t]*=>/;
@@ -44,8 +44,8 @@ const hyphenedPattern = /^(\w+(?:-\w+)+)[ \t]*=>/;
 /** Longer words are no attributes. */
 const nameLengthMax = 80;
 
-function freezeAttribute(attribute: Attribute, guard: Guard | undefined): Attribute {
-  return Object.freeze(guard === undefined ? attribute : { ...attribute, guard });
+function withGuard(attribute: Attribute, guard: Guard | undefined): Attribute {
+  return guard === undefined ? attribute : { ...attribute, guard };
 }
 
 /** Goes past the `=>`, or past what stands in its place. False where no value follows either. */

@@ -42,7 +42,7 @@ export function parseBlockAfterWord(
     skipToBlock(context);
     return undefined;
   }
-  const head = { position, name, namespace: context.namespace, parameters: Object.freeze(parameters) };
+  const head = { position, name, namespace: context.namespace, parameters };
   const block = parseInside(context, word, type, head);
   closeBlock(context, `${word} ${type.text} ${name.text}`, open);
   return block;
@@ -54,29 +54,29 @@ function parseInside(context: ParseContext, word: BlockWord, type: Identifier, h
   switch (word) {
     case "bundle": {
       const bundleType = type === head.name ? agentType(type) : type;
-      return Object.freeze({ kind: "bundle", ...head, bundleType, sections: parseBundleBody(context) });
+      return { kind: "bundle", ...head, bundleType, sections: parseBundleBody(context) };
     }
     case "body": {
       const attributes = parseBodyAttributes(context, type.text);
       if (type.text === "file" && head.name.text === "control") readNamespace(context, attributes);
-      return Object.freeze({ kind: "body", ...head, bodyType: type, attributes });
+      return { kind: "body", ...head, bodyType: type, attributes };
     }
     case "promise": {
       const { position, name } = head;
-      return Object.freeze({
+      return {
         kind: "promise-block",
         position,
         blockType: type,
         name,
         attributes: parseBodyAttributes(context),
-      });
+      };
     }
   }
 }
 
 /** The type of a bundle that names none, so that its promises are still checked. */
 function agentType(name: Identifier): Identifier {
-  return Object.freeze({ ...name, text: "agent" });
+  return { ...name, text: "agent" };
 }
 
 /** A `body file control` names the namespace of every block below it in its file. */

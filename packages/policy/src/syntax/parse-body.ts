@@ -22,7 +22,7 @@ export function parseBodyAttributes(context: ParseContext, type = ""): readonly 
     else parseBodyStatement(context, attributes, guard);
   }
   reportDuplicates(context, attributes, { what: "body", type });
-  return Object.freeze(attributes);
+  return attributes;
 }
 
 function takeBodyGuard(context: ParseContext): Guard | undefined {

@@ -34,7 +34,7 @@ export function parseBundleBody(context: ParseContext): readonly Section[] {
   const { lexer } = context;
   while (lexer.kind !== "}" && lexer.kind !== "end" && !context.atBlock()) parseStatement(state);
   closeSection(state);
-  return Object.freeze(state.sections);
+  return state.sections;
 }
 
 function parseStatement(state: BundleState): void {
@@ -106,7 +106,7 @@ function takeBrokenHeading(state: BundleState): boolean {
     : `a colon is missing behind the promise type ${text}`;
   context.sink.report("POLICY_BAD_PROMISE_TYPE", lexer.start, end, message, { hint: `${text}:` });
   closeSection(state);
-  state.heading = Object.freeze({ kind: "identifier", position: context.here(), text });
+  state.heading = { kind: "identifier", position: context.here(), text };
   lexer.moveTo(end);
   return true;
 }
@@ -130,8 +130,8 @@ function openSection(state: BundleState): void {
 function closeSection(state: BundleState): void {
   const { heading, drafts } = state;
   if (heading !== undefined) {
-    const promises = Object.freeze(drafts.map((draft) => finishPromise(state.context, draft, heading.text)));
-    state.sections.push(Object.freeze({ kind: "section", position: heading.position, promiseType: heading, promises }));
+    const promises = drafts.map((draft) => finishPromise(state.context, draft, heading.text));
+    state.sections.push({ kind: "section", position: heading.position, promiseType: heading, promises });
   }
   state.heading = undefined;
   state.drafts = [];

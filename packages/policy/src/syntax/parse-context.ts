@@ -1,4 +1,4 @@
-import type { SourcePosition } from "@berth/model";
+import { guestAttributes, type SourcePosition } from "@berth/model";
 import type { Identifier } from "./ast.ts";
 import { DiagnosticSink, type FindingDetails } from "./diagnostic-sink.ts";
 import { Lexer, type TokenKind } from "./lexer.ts";
@@ -18,6 +18,9 @@ const unterminatedMax = 8;
 
 /** How often one text may be searched ahead for the quote that a broken string was meant to end with. Same reason. */
 const searchesMax = 32;
+
+/** The words that a large policy has thousands of times. */
+const languageWords = new Map(guestAttributes.map(({ name }) => [name, name]));
 
 /** CFEngine reads no longer one. */
 const nameLengthMax = 1023;
@@ -63,7 +66,7 @@ export class ParseContext {
 
   /** The current word as a node; goes past it. */
   takeIdentifier(): Identifier {
-    const node: Identifier = Object.freeze({ kind: "identifier", position: this.here(), text: this.lexer.tokenText() });
+    const node: Identifier = { kind: "identifier", position: this.here(), text: this.#word() };
     if (node.text.length > nameLengthMax)
       this.reportHere(
         "POLICY_NAME_TOO_LONG",
@@ -71,6 +74,12 @@ export class ParseContext {
       );
     this.lexer.advance();
     return node;
+  }
+
+  /** V8 compares the table's own strings by their address, and slices of a text letter by letter. */
+  #word(): string {
+    const text = this.lexer.tokenText();
+    return languageWords.get(text) ?? text;
   }
 
   /** Whether the token after the current one is of this kind. */

@@ -28,7 +28,7 @@ function takePlainGuard(context: ParseContext, end: number): Guard {
   const text = lexer.text.slice(start, end - 2).trimEnd();
   checkExpression(context, text, start);
   lexer.moveTo(end);
-  return Object.freeze({ kind: "guard", position, text, quoted: false });
+  return { kind: "guard", position, text, quoted: false };
 }
 
 function takeQuotedGuard(context: ParseContext): Guard {
@@ -48,7 +48,7 @@ function takeQuotedGuard(context: ParseContext): Guard {
   }
   context.take("::");
   if (!holdsVariable(literal.text)) checkExpression(context, literal.text, start + 1, "warning");
-  return Object.freeze({ kind: "guard", position, text: literal.text, quoted: true });
+  return { kind: "guard", position, text: literal.text, quoted: true };
 }
 
 function holdsVariable(text: string): boolean {
@@ -96,5 +96,5 @@ function takeJunkGuard(context: ParseContext, end: number): Guard {
     checkExpression(context, text, start);
   }
   lexer.moveTo(end);
-  return Object.freeze({ kind: "guard", position, text, quoted: false });
+  return { kind: "guard", position, text, quoted: false };
 }

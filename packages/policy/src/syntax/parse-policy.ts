@@ -28,7 +28,7 @@ export const policyLengthMax = 8 * 1024 * 1024;
  * @param file the name that positions carry
  */
 export function parsePolicy(text: string, file: string): ParseResult {
-  const position = Object.freeze({ file, line: 1, column: 1 });
+  const position = { file, line: 1, column: 1 };
   const unreadable = findUnreadable(text);
   const context = new ParseContext(unreadable === undefined ? text : "", file);
   const blocks: Block[] = [];
@@ -36,7 +36,7 @@ export function parsePolicy(text: string, file: string): ParseResult {
     const block = parseTopLevel(context);
     if (block !== undefined) blocks.push(block);
   }
-  const ast: PolicyFile = Object.freeze({ kind: "policy-file", position, blocks: Object.freeze(blocks) });
+  const ast: PolicyFile = { kind: "policy-file", position, blocks };
   const diagnostics = unreadable === undefined ? context.sink.finish() : [{ ...unreadable, position }];
   return { ast, diagnostics };
 }

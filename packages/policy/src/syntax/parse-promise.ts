@@ -38,14 +38,14 @@ export function parsePromiseRest(
 export function finishPromise(context: ParseContext, draft: PromiseDraft, promiseType: string): PolicyPromise {
   const { guard, promiser, promisee, attributes } = draft;
   reportDuplicates(context, attributes, { what: "promise", type: promiseType });
-  return Object.freeze({
+  return {
     kind: "promise",
     position: promiser.position,
     ...(guard === undefined ? {} : { guard }),
     promiser,
     ...(promisee === undefined ? {} : { promisee }),
-    attributes: Object.freeze(attributes),
-  });
+    attributes,
+  };
 }
 
 function parsePromisee(context: ParseContext): Value | undefined {

@@ -89,12 +89,12 @@ function cutLength(line: string, lineLength: number): number {
 
 /** The node for a string whose text between the quotes is known. */
 export function stringNode(context: ParseContext, start: number, end: number, inner: string): StringLiteral {
-  return Object.freeze({
+  return {
     kind: "string",
     position: context.source.positionAt(start),
     text: removeEscapes(inner),
     raw: context.lexer.text.slice(start, end),
-  });
+  };
 }
 
 /** `\"`, `\'` and `\\` lose their backslash, backslash-newline vanishes, any other pair stays: `\n` is two characters. */

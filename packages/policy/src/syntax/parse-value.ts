@@ -57,7 +57,7 @@ function parseWrongList(context: ParseContext, close: "]" | ")", depth: number):
   const position = context.here();
   context.reportHere("POLICY_LIST_BRACKETS", "a list stands in braces", { hint: "{ ... }" });
   const elements = parseElements(context, close, "element", depth);
-  return Object.freeze({ kind: "list", position, elements: Object.freeze(elements) });
+  return { kind: "list", position, elements };
 }
 
 /** Whether the current token can start a value. */
@@ -88,7 +88,7 @@ function parseWord(context: ParseContext, depth: number): Value {
   if (glued) return takeUnquoted(context, start);
   const mended = takeMissingOpeningQuote(context, start);
   if (mended !== undefined) return mended;
-  const node: Name = Object.freeze({ kind: "name", position: name.position, text });
+  const node: Name = { kind: "name", position: name.position, text };
   return node;
 }
 
@@ -97,13 +97,13 @@ function parseVariable(context: ParseContext, depth: number): Value {
   const raw = lexer.tokenText();
   const name = context.takeIdentifier();
   if (lexer.kind === "(") return parseCall(context, name, depth);
-  const node: VariableReference = Object.freeze({
+  const node: VariableReference = {
     kind: "variable",
     position: name.position,
     sigil: raw.startsWith("@") ? "@" : "$",
     name: raw.slice(2, -1),
     raw,
-  });
+  };
   return node;
 }
 
@@ -118,13 +118,13 @@ function reportMisplacedList(context: ParseContext, place: ValuePlace): void {
 function parseList(context: ParseContext, depth: number): ListLiteral {
   const position = context.here();
   const elements = parseElements(context, "}", "element", depth);
-  return Object.freeze({ kind: "list", position, elements: Object.freeze(elements) });
+  return { kind: "list", position, elements };
 }
 
 function parseCall(context: ParseContext, name: Identifier, depth: number): Value {
   if (depth >= callDepthMax) return skipTooDeep(context);
   const args = parseElements(context, ")", "argument", depth);
-  const node: Call = Object.freeze({ kind: "call", position: name.position, name, args: Object.freeze(args) });
+  const node: Call = { kind: "call", position: name.position, name, args };
   return node;
 }
 
@@ -231,5 +231,5 @@ function skipTooDeep(context: ParseContext): Value {
   context.reportHere("POLICY_TOO_DEEP", `calls nest deeper than ${callDepthMax}; put the inner part into a variable`);
   context.lexer.advance();
   skipToClose(context, close);
-  return Object.freeze({ kind: "list", position, elements: Object.freeze([]) });
+  return { kind: "list", position, elements: [] };
 }

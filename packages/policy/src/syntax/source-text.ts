@@ -19,7 +19,7 @@ export class SourceText {
   /** @param offset UTF-16 code units from the start, 0 up to and including the text's length */
   positionAt(offset: number): SourcePosition {
     const index = this.#lineIndexOf(offset);
-    return Object.freeze({ file: this.file, line: index + 1, column: offset - (this.#lineStarts[index] ?? 0) + 1 });
+    return { file: this.file, line: index + 1, column: offset - (this.#lineStarts[index] ?? 0) + 1 };
   }
 
   /** The offset of a position in this text. */

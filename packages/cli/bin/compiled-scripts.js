@@ -1,0 +1,65 @@
+// Node's own cache keeps what V8 has compiled before a file runs, which is none of its functions. This one keeps what is
+// compiled after the run, so that the next `berth check` compiles next to nothing.
+const { mkdirSync, readFileSync, renameSync, writeFileSync } = process.getBuiltinModule("node:fs");
+const { Script } = process.getBuiltinModule("node:vm");
+
+/**
+ * Loads the CommonJS files that build/check-scripts.ts made. Their names hold a hash of their text, and V8 refuses code of
+ * another version or other flags, so what is kept cannot be stale.
+ */
+export class CompiledScripts {
+  #folder;
+  #cache;
+  #modules = new Map();
+  #unsaved = new Map();
+
+  constructor(folder, cache) {
+    this.#folder = folder;
+    this.#cache = cache;
+  }
+
+  /** The exports of `./file` in the folder, or of a module of Node. */
+  require = (name) => {
+    if (!name.startsWith("./")) return process.getBuiltinModule(name);
+    if (!this.#modules.has(name)) {
+      const module = { exports: {} };
+      const filename = this.#folder + name.slice(2);
+      this.#modules.set(name, module);
+      this.#compile(name, filename).runInThisContext()(module.exports, this.require, module, filename, this.#folder);
+    }
+    return this.#modules.get(name).exports;
+  };
+
+  /** Keeps the code of the files that had none. */
+  save() {
+    try {
+      for (const [path, script] of this.#unsaved) {
+        mkdirSync(this.#cache, { recursive: true, mode: 0o700 });
+        // Whole or not at all, also after a power cut: V8 trusts what it is given.
+        writeFileSync(`${path}.${process.pid}`, script.createCachedData(), { flush: true });
+        renameSync(`${path}.${process.pid}`, path);
+      }
+    } catch {
+      // Without a cache the next run is only slower.
+    }
+  }
+
+  #compile(name, filename) {
+    const text = readFileSync(filename, "latin1");
+    const code = `(function (exports, require, module, __filename, __dirname) {"use strict";${text}\n})`;
+    // The entry has no hash in its name, and only names the file that has.
+    if (name === "./check.cjs") return new Script(code, { filename });
+    const path = `${this.#cache}/${name}.v8`;
+    const script = new Script(code, { filename, cachedData: readIfThere(path) });
+    if (script.cachedDataRejected !== false) this.#unsaved.set(path, script);
+    return script;
+  }
+}
+
+function readIfThere(path) {
+  try {
+    return readFileSync(path);
+  } catch {
+    return undefined;
+  }
+}

@@ -1,0 +1,32 @@
+/**
+ * `berth check` once more, as CommonJS: editors and hooks run it at every save, and only of a script does V8 hand out the compiled
+ * functions (bin/compiled-scripts.js).
+ */
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import type { InputOptions, OutputOptions, RolldownBuild } from "rolldown";
+
+/** What `check` never loads: the other commands, and the adapters that are not probed for classes. */
+const unused = /^\.\/commands\/(?!check\.ts$)|^\.\/(?:ec2|esx)\//;
+
+/** Writes `check.cjs` and what it loads beside the bundle, with the bundle's own options. */
+export async function writeCheckScripts(
+  rolldown: (input: InputOptions) => Promise<RolldownBuild>,
+  input: InputOptions,
+  output: OutputOptions & { readonly dir: string },
+): Promise<void> {
+  const plugins = [input.plugins, { name: "lazy-builtins", renderChunk: requireLazily }];
+  const build = await rolldown({ ...input, plugins, external: unused });
+  const names = "[name]-[hash].cjs";
+  const written = await build.write({ ...output, format: "cjs", entryFileNames: names, chunkFileNames: names });
+  await build.close();
+  writeFileSync(join(output.dir, "check.cjs"), `module.exports = require("./${written.output[0].fileName}");\n`);
+}
+
+const heavyRequire =
+  /^let ([\w$]+) = (require\("node:(?:child_process|crypto|http|net|process|worker_threads|fs\/promises|timers\/promises)"\));(?:\n\1 = .*__toESM\(.*)?$/gm;
+
+/** Node's heavy modules are loaded when something of them is used. */
+function requireLazily(code: string): string {
+  return code.replace(heavyRequire, 'let $1 = new Proxy({}, { get: (_, key) => (key === "default" ? $2 : $2[key]) });');
+}
