@@ -9,6 +9,8 @@
 
 # Members of this group may ask the agent everything and order everything without being root: status, and takeover as well.
 socket_group: berth
+# Members of this one may only look.
+# observer_group: adm
 
 # Takes the host down when a guest cannot be stopped any other way. Without it status says so. Its time-out must fit the fleet's
 # profile: docs/deploy.md, "A watchdog device".

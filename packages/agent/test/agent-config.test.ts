@@ -22,6 +22,7 @@ test("every key of the daemon reaches its setting", async () => {
     `state_dir: /srv/berth
 run_dir: /run/other
 socket_group: libvirt
+observer_group: adm
 listen: [/ip4/192.0.2.7/tcp/7946]
 peer_addresses: { h2: [/dns/h2.example.org/tcp/7946] }
 mdns: true
@@ -45,6 +46,7 @@ remote_orders: false
     runDir: "/run/other",
     socketPath: "/run/other/agent.sock",
     socketGroup: "libvirt",
+    observerGroup: "adm",
     listen: ["/ip4/192.0.2.7/tcp/7946"],
     peerAddresses: { h2: ["/dns/h2.example.org/tcp/7946"] },
     mdns: true,

@@ -1,5 +1,7 @@
 /** How a command finds this host's agent, and what it does where there is none. */
+import { accessSync, constants } from "node:fs";
 import type { AgentClient } from "@berth/agent/api/client";
+import { observerSocket } from "@berth/agent/config/agent-config";
 import type { Command } from "commander";
 import { CliError } from "./cli-error.ts";
 import { exitCodes } from "./exit-code.ts";
@@ -34,7 +36,7 @@ export async function connect(options: AgentOptions, session: Session): Promise<
   const named = namedSocket(options, session);
   if (named !== undefined) return agentClient({ socketPath: named });
   const { socketPath, isInFleet: known } = await look(options, session);
-  if (known) return agentClient({ socketPath });
+  if (known) return agentClient({ socketPath: [socketPath, observerSocket(socketPath)].find(mayUse) ?? socketPath });
   throw new CliError("NO_FLEET", `no agent runs on this host (${socketPath}), and it belongs to no fleet`, {
     exitCode: exitCodes.agentUnreachable,
     remedy: "`berth fleet init` makes one of it, `berth sim up` shows one on this machine.",
@@ -52,6 +54,15 @@ export async function isInFleet(options: AgentOptions & HostOptions, session: Se
 /** The flag over the variable; the configuration is read only where neither says it. */
 export function namedSocket({ socket }: AgentOptions, session: Session): string | undefined {
   return [socket, session.terminal.environment.BERTH_SOCKET].find((path) => path !== undefined && path !== "");
+}
+
+function mayUse(socketPath: string): boolean {
+  try {
+    accessSync(socketPath, constants.W_OK);
+    return true;
+  } catch {
+    return false;
+  }
 }
 
 async function look(

@@ -2,6 +2,7 @@
  * The agent's socket file. A file that a dead agent left is replaced; one behind which an agent answers is not, for two agents on
  * one host would each show half of the truth.
  */
+import { spawnSync } from "node:child_process";
 import { chmodSync, chownSync, lstatSync, readFileSync, unlinkSync } from "node:fs";
 import type { Server } from "node:http";
 import { connect } from "node:net";
@@ -59,7 +60,9 @@ function groupId(group: string): number | undefined {
   const line = readFileSync("/etc/group", "utf8")
     .split("\n")
     .find((one) => one.startsWith(`${group}:`));
-  return line === undefined ? undefined : Number(line.split(":")[2]);
+  // One of a directory, such as LDAP. Its server may be a guest that waits for this agent.
+  const entry = line ?? spawnSync("getent", ["group", "--", group], { encoding: "utf8", timeout: 1_000 }).stdout;
+  return entry ? Number(entry.split(":")[2]) : undefined;
 }
 
 async function clearPath(path: string): Promise<void> {

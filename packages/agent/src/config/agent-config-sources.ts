@@ -28,6 +28,7 @@ const variables: Readonly<Record<string, Reader>> = {
   BERTH_RUN_DIR: (runDir) => ({ runDir }),
   BERTH_SOCKET: (socketPath) => ({ socketPath }),
   BERTH_SOCKET_GROUP: (socketGroup) => ({ socketGroup }),
+  BERTH_OBSERVER_GROUP: (observerGroup) => ({ observerGroup }),
   BERTH_LISTEN: (text) => ({ listen: text.split(",").map((address) => address.trim()) }),
   BERTH_MDNS: (text, name) => ({ mdns: oneOf(name, text, ["true", "false"]) === "true" }),
   BERTH_NETWORK_KEY: (networkKeyFile) => ({ networkKeyFile }),

@@ -8,6 +8,8 @@ export interface AgentConfig {
   readonly socketPath: string;
   /** Group that may use the socket; root always may. @default "": only the agent's own user */
   readonly socketGroup: string;
+  /** Group that may only look, by a second socket. @default "": there is no such socket */
+  readonly observerGroup: string;
   /** Multiaddrs to listen on for peers; overrides what the fleet's files say. @default none */
   readonly listen: readonly string[];
   /** Where to dial a member, in place of what the signed list says: NAT, a second network, a simulated one. */
@@ -51,12 +53,18 @@ export interface GuestRule {
   readonly keep: "longest_running" | "newest_epoch";
 }
 
+/** The socket of those who may only look, named as libvirt names its own. */
+export function observerSocket(socketPath: string): string {
+  return `${socketPath}-ro`;
+}
+
 /** What applies where nothing else is said; the reasons stand at each setting. */
 export function defaultAgentConfig(runDir = "/run/berth"): AgentConfig {
   return {
     runDir,
     socketPath: `${runDir}/agent.sock`,
     socketGroup: "",
+    observerGroup: "",
     listen: [],
     peerAddresses: {},
     mdns: "missing",

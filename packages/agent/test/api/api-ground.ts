@@ -25,12 +25,17 @@ export class ApiGround {
       httpListen?: string;
       httpNames?: string[];
       socketGroup?: string;
+      observerGroup?: string;
     } = {},
   ) {
     const { socketPath } = this;
-    const { agent = shownAgent(), httpListen = "", httpNames = [], socketGroup = "" } = change;
+    const { agent = shownAgent(), httpListen = "", httpNames = [], socketGroup = "", observerGroup = "" } = change;
     const { log, lines } = keptLog();
-    const api: RunningApi = await startApi({ agent, config: { socketPath, socketGroup, httpListen, httpNames }, log });
+    const api: RunningApi = await startApi({
+      agent,
+      config: { socketPath, socketGroup, observerGroup, httpListen, httpNames },
+      log,
+    });
     onTestFinished(() => api.close());
     return { agent, api, lines, client: agentClient({ socketPath }) };
   }

@@ -1,0 +1,23 @@
+import { existsSync } from "node:fs";
+import { expect, it } from "vitest";
+import { agentClient } from "../../src/api/client.ts";
+import { observerSocket } from "../../src/config/agent-config.ts";
+import { ApiGround } from "./api-ground.ts";
+
+it("an observer sees the fleet, gives no order, and gets no definition of a guest", async () => {
+  const ground = new ApiGround();
+  const { agent, client } = await ground.serve({ observerGroup: String(process.getgid?.()) });
+  const observer = agentClient({ socketPath: observerSocket(ground.socketPath) });
+  expect(await observer.list("guests")).toEqual(await client.list("guests"));
+  const refused = { code: "NOT_AUTHORISED" };
+  await expect(observer.operate({ kind: "drain" })).rejects.toMatchObject(refused);
+  await expect(observer.order("h2", { kind: "drain" }, "ann")).rejects.toMatchObject(refused);
+  await expect(observer.snapshot()).rejects.toMatchObject(refused);
+  expect([...agent.operated, ...agent.ordered]).toEqual([]);
+});
+
+it("there is no socket for observers where no group is named", async () => {
+  const ground = new ApiGround();
+  await ground.serve();
+  expect(existsSync(observerSocket(ground.socketPath))).toBe(false);
+});
