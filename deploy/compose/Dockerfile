@@ -24,6 +24,13 @@ RUN if [ -n "$PACKAGE" ]; then \
  && echo "$COMMIT" > packages/cli/build/commit.txt \
  && mv "$(DEB_COMPRESS=-Znone deploy/deb.sh /tmp)" /berth.deb
 
+# `--target witness`: a vote and nothing else, for a machine that takes containers and no packages.
+FROM ${BASE} AS witness
+COPY --from=package /berth.deb /tmp/
+RUN dpkg -i /tmp/berth.deb && rm /tmp/berth.deb
+VOLUME /var/lib/berth
+ENTRYPOINT ["berth", "witness"]
+
 FROM ${BASE}
 RUN { command -v libvirtd && command -v qemu-system-x86_64 && command -v tini; } > /dev/null || { apt-get update -q \
  && DEBIAN_FRONTEND=noninteractive apt-get install -y -q --no-install-recommends \

@@ -61,7 +61,7 @@ found_or_join() {
   fi
   say "waiting for a token"
   until [ -s "$tokens/$name.token" ]; do sleep 0.2; done
-  until berth fleet join "$(cat "$tokens/$name.token")" --listen "$listen" ${BERTH_WITNESS:+--witness}; do
+  until berth fleet join - --listen "$listen" ${BERTH_WITNESS:+--witness} < "$tokens/$name.token"; do
     # The founder's agent may not listen yet.
     sleep 1
   done

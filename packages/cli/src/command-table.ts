@@ -103,6 +103,11 @@ export const commandTable: readonly CommandEntry[] = [
     load: () => import("./commands/fleet.ts"),
   },
   {
+    name: "witness",
+    summary: "make this machine a witness: a third vote for two hosts, without guests",
+    load: () => import("./commands/witness.ts"),
+  },
+  {
     name: "token",
     summary: "make, list and revoke the tokens by which hosts join",
     load: () => import("./commands/token.ts"),

@@ -46,7 +46,12 @@ describe("the command line", () => {
       'berth get: <kind> is one of guests, hosts, networks, claims, promises, not "guets"\n' +
         "  Did you mean guests?\n  See `berth get --help`.\n",
     ],
-    [["fleet", "join"], "berth fleet join: missing required argument 'token'\n  See `berth fleet join --help`.\n"],
+    [["fleet", "remove"], "berth fleet remove: missing required argument 'host'\n  See `berth fleet remove --help`.\n"],
+    [
+      ["fleet", "join"],
+      "berth fleet join: a token is needed: in BERTH_TOKEN, on stdin with `-`, or as the argument\n" +
+        "  `berth token create` makes one, on the host with the fleet key.\n  See `berth fleet join --help`.\n",
+    ],
     [
       ["token", "create", "--ttl", "0s"],
       "berth token create: --ttl: a token that is good for 0s opens nothing\n  See `berth token create --help`.\n",

@@ -3,6 +3,7 @@ import { type ActOptions, addActOption, tellActs } from "../act-answer.ts";
 import { addConfirmOption, type ConfirmOptions } from "../confirm.ts";
 import { type Insistence, recordDone } from "../membership/fleet-knowledge.ts";
 import { addFleetOptions, type FleetOptions, stateDirOf } from "../membership/fleet-options.ts";
+import { givenToken } from "../membership/given-token.ts";
 import { removeMember } from "../membership/member-commands.ts";
 import { addOutputOptions, outputChoice } from "../options.ts";
 import type { ListView } from "../output/list-view.ts";
@@ -26,7 +27,10 @@ export function define(command: Command, session: Session): void {
     .description(
       "Lets a new fleet key follow the present one, which signs it; members follow. Open tokens are revoked.",
     )
-    .option("--host-key <token>", "this host's own key instead, with a token made by `berth token create --for`")
+    .option(
+      "--host-key <token>",
+      "this host's own key instead, with a token made by `berth token create --for`; `-`: from stdin",
+    )
     .option("--wait <time>", "how long to look for the host that made the token", "60s")
     .action((options: RotateOptions) => rotate(options, session));
   addFleetOptions(
@@ -86,7 +90,7 @@ async function rotate(options: RotateOptions, session: Session): Promise<void> {
   if (options.hostKey !== undefined) {
     const { rekeyHost } = await import("@berth/agent/fleet/join-fleet");
     const { self } = await rekeyHost(stateDir, {
-      ...{ token: options.hostKey, release: version, nowMs: session.terminal.nowMs },
+      ...{ token: await givenToken(options.hostKey, session), release: version, nowMs: session.terminal.nowMs },
       waitMs: parsePeriod("--wait", options.wait) * 1_000,
     });
     session.note(`${self} has a new key; the old one opens nothing any more. Start its agent again.`);

@@ -13,16 +13,23 @@ export type AgentUnit = "started" | "failed" | "absent";
  * the last step and may fail without undoing the others.
  */
 export function startAgentUnit(stateDir: string, session: Session): AgentUnit {
-  const systemctl = (...argv: string[]) =>
-    spawnSync("systemctl", argv, { env: session.terminal.environment as NodeJS.ProcessEnv, stdio: "ignore" }).status;
-  if (stateDir !== unitStateDir || systemctl("cat", unit) !== 0) {
+  if (!hasAgentUnit(stateDir, session)) {
     session.note(`Now start the agent here: \`berth agent --state-dir ${stateDir}\`, and a dead-man beside it.`);
     return "absent";
   }
-  if (systemctl("start", unit) === 0) {
+  if (systemctl("start", session)) {
     session.note(`The agent runs (${unit}).`);
     return "started";
   }
   session.note(`The agent did not start: see \`systemctl status ${unit}\`.`);
   return "failed";
+}
+
+/** Whether systemd runs the agent of this folder. */
+export function hasAgentUnit(stateDir: string, session: Session): boolean {
+  return stateDir === unitStateDir && systemctl("cat", session);
+}
+
+function systemctl(verb: string, { terminal }: Session): boolean {
+  return spawnSync("systemctl", [verb, unit], { env: terminal.environment, stdio: "ignore" }).status === 0;
 }

@@ -9,6 +9,7 @@ import type { Session } from "../session.ts";
 import { version } from "../version.ts";
 import { startAgentUnit } from "./agent-unit.ts";
 import { addFleetOptions, collect, type FleetOptions, stateDirOf } from "./fleet-options.ts";
+import { givenToken, tokenSources } from "./given-token.ts";
 import { type MadeToken, noteTokens, tokenDetails } from "./token-text.ts";
 
 interface PlaceOptions extends FleetOptions, ActOptions {
@@ -27,7 +28,8 @@ interface InitOptions extends PlaceOptions {
   readonly networkKey?: true;
 }
 
-interface JoinOptions extends PlaceOptions {
+/** What `berth fleet join` is told. */
+export interface JoinOptions extends PlaceOptions {
   readonly observer?: true;
   readonly member?: true;
   readonly wait: string;
@@ -45,22 +47,26 @@ export function defineEntryCommands(fleet: Command, session: Session): void {
     .option("--network-key", "make a private-network key too: who does not have it cannot even begin to talk")
     .addHelpText("after", initHelp)
     .action((options: InitOptions) => initFleet(options, session));
-  addPlaceOptions(fleet.command("join").argument("<token>", "as `berth fleet init` or `berth token create` printed it"))
+  addPlaceOptions(fleet.command("join").argument("[token]", tokenSources))
     .summary("bring this host into a fleet")
     .description("Brings this host into a fleet. It speaks only to the host that made the token.")
     .option("--observer", "only read: no guests, no vote")
     .addOption(new Option("--member", "hold guests and never a vote").conflicts(["observer", "witness"]))
     .option("--wait <time>", "how long to look for the host that made the token", "60s")
-    .action((token: string, options: JoinOptions) => joinFleet(token, options, session));
+    .action((token: string | undefined, options: JoinOptions) => joinFleet(token, options, session));
 }
 
 const profileNames = ["fast", "lan", "lan-watchdog", "standard", "wan"] as const;
 const tokensMost = 64;
 
 function addPlaceOptions(command: Command): Command {
-  return addFleetOptions(addActOption(command))
+  return addAddressOptions(addActOption(command)).option("--witness", "no hypervisor here: this agent only votes");
+}
+
+/** Who and where this host is. */
+export function addAddressOptions(command: Command): Command {
+  return addFleetOptions(command)
     .option("--host <name>", "name of this host in the fleet (otherwise its host name)")
-    .option("--witness", "no hypervisor here: this agent only votes")
     .option("--listen <address>", "listen for peers here, such as /ip4/192.0.2.7/tcp/7946; may be repeated", collect)
     .option("--advertise <address>", "tell others this address in place of it; may be repeated", collect)
     .option("--join-listen <address>", "listen for joining hosts here (otherwise the port after the peers')", collect);
@@ -103,12 +109,15 @@ async function initFleet(options: InitOptions, session: Session): Promise<void> 
     noteTokens(made, options, session);
   }
   const agent = startAgentUnit(stateDir, session);
+  session.note(nextSteps);
   const details = { host: home.self, state_dir: stateDir, agent, tokens: made.map(tokenDetails) };
   const act = { act: "fleet init", target: `fleet/${home.fleet}`, outcome: "done", details } as const;
   await tellActs([act], options, session, home.self);
 }
 
-async function joinFleet(token: string, options: JoinOptions, session: Session): Promise<void> {
+/** Brings this host into the token's fleet, and starts nothing. @throws as the agent's `joinFleet` */
+export async function enterFleet(typed: string | undefined, options: JoinOptions, session: Session) {
+  const token = await givenToken(typed, session);
   const stateDir = await stateDirOf(options, session);
   const agent = await import("@berth/agent/fleet/join-fleet");
   const role = options.observer === true ? "observer" : options.member === true ? "member" : "voter";
@@ -127,6 +136,11 @@ async function joinFleet(token: string, options: JoinOptions, session: Session):
   const others = members.members.map(({ hostId }) => hostId).filter((host) => host !== self);
   const what = options.witness === true ? "witness" : role;
   session.note(`${self} belongs to fleet ${fleet} now, as ${what}, beside ${others.join(", ")}. Files: ${stateDir}.`);
+  return { self, fleet, role, stateDir };
+}
+
+async function joinFleet(token: string | undefined, options: JoinOptions, session: Session): Promise<void> {
+  const { self, fleet, role, stateDir } = await enterFleet(token, options, session);
   const details = { host: self, role, witness: options.witness === true, state_dir: stateDir };
   const unit = startAgentUnit(stateDir, session);
   const act = {
@@ -142,10 +156,13 @@ function addressesText(addresses: readonly string[]): string {
   return addresses.length === 0 ? "no address: it will dial the others itself" : addresses.join(", ");
 }
 
+const nextSteps = `Next, with a token each: \`berth fleet join\` on the other hosts.
+Two hosts need a third vote: \`berth witness\` on the storage server, or on any other machine.`;
+
 const initHelp = `
 A fleet of two hosts with a witness:
   berth fleet init --tokens 2          on the first host; prints two tokens
-  berth fleet join TOKEN               on the second host
-  berth fleet join TOKEN --witness     on a third machine without guests
+  berth fleet join                     on the second host; asks for a token
+  berth witness                        on a third machine, such as the storage server
 Where systemd has berth-agent.service, the agent is started too. Tokens go to stdout, everything else to stderr. The door for joining hosts is open only while tokens are.
 `;

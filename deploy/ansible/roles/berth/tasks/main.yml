@@ -62,7 +62,8 @@
 
 - name: Join the fleet
   ansible.builtin.command:
-    cmd: berth fleet join {{ berth_token.stdout }} {{ berth_join_options }}
+    cmd: berth fleet join - {{ berth_join_options }}
+    stdin: "{{ berth_token.stdout }}"
     creates: /var/lib/berth/fleet.json
   no_log: true
   when: not berth_fleet.stat.exists

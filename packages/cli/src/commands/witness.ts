@@ -1,0 +1,48 @@
+import { existsSync } from "node:fs";
+import type { Command } from "commander";
+import { CliError } from "../cli-error.ts";
+import { exitCodes } from "../exit-code.ts";
+import { fleetSign } from "../fleet-sign.ts";
+import { readDaemonConfig } from "../host-config.ts";
+import { hasAgentUnit, startAgentUnit } from "../membership/agent-unit.ts";
+import { addAddressOptions, enterFleet, type JoinOptions } from "../membership/entry-commands.ts";
+import { tokenSources } from "../membership/given-token.ts";
+import type { Session } from "../session.ts";
+
+/** `berth witness [TOKEN]`: joins where it has not yet, and sees to it that the agent runs. */
+export function define(command: Command, session: Session): void {
+  addAddressOptions(command.argument("[token]", tokenSources))
+    .option("--wait <time>", "how long to look for the host that made the token", "60s")
+    .addHelpText("after", help)
+    .action((token: string | undefined, options: JoinOptions) => beWitness(token, options, session));
+}
+
+async function beWitness(token: string | undefined, options: JoinOptions, session: Session): Promise<void> {
+  const { config, agent } = await readDaemonConfig(options, session);
+  const { stateDir } = config;
+  if (fleetSign(stateDir) === "absent") await enterFleet(token, { ...options, witness: true }, session);
+  else await requireWitness(stateDir, session);
+  if (existsSync("/run/systemd/system") && hasAgentUnit(stateDir, session)) {
+    if (startAgentUnit(stateDir, session) === "failed") session.exitCode = exitCodes.error;
+    return;
+  }
+  const { runDaemon } = await import("@berth/agent/daemon/run-daemon");
+  await runDaemon({ config, agent: { ...agent, socketPath: options.socket ?? agent.socketPath }, withDeadMan: false });
+}
+
+/** @throws CliError REFUSED */
+async function requireWitness(stateDir: string, session: Session): Promise<void> {
+  const { openFleetHome } = await import("@berth/agent/fleet/fleet-home");
+  const { self, fleet, hypervisor } = openFleetHome(stateDir);
+  if (hypervisor) {
+    throw new CliError("REFUSED", `${self} is a host of fleet ${fleet} that runs guests`, {
+      remedy: "A witness belongs on a third machine, so that no loss takes two votes.",
+    });
+  }
+  session.note(`${self} belongs to fleet ${fleet} already; no token is used.`);
+}
+
+const help = `
+A witness votes, and needs neither libvirt nor policy. Where systemd has Berth's unit, that is started; anywhere else,
+as in a container, this command stays and is the agent. It may be typed again, and needs no token then.
+`;

@@ -1,0 +1,17 @@
+import { readFileSync } from "node:fs";
+import { CliError } from "../cli-error.ts";
+import type { Session } from "../session.ts";
+
+/** For the help of an argument. */
+export const tokenSources =
+  "`-`: from stdin; left out: from BERTH_TOKEN, or asked for. Those keep it out of process lists";
+
+/** The token of a joining host. @throws CliError USAGE where there is none */
+export async function givenToken(typed: string | undefined, { terminal }: Session): Promise<string> {
+  const said = typed === "-" ? readFileSync(0, "utf8") : (typed ?? terminal.environment.BERTH_TOKEN);
+  const token = (said ?? (await terminal.person?.ask("Token: ", true)))?.trim();
+  if (token) return token;
+  throw new CliError("USAGE", "a token is needed: in BERTH_TOKEN, on stdin with `-`, or as the argument", {
+    remedy: "`berth token create` makes one, on the host with the fleet key.",
+  });
+}
