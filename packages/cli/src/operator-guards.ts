@@ -53,6 +53,27 @@ export function refuseLiving(name: string, fleet: FleetHosts): void {
   });
 }
 
+/**
+ * A fence is the voters' act: without their majority an operator's word moves nothing.
+ *
+ * @throws CliError REFUSED, with the command that helps and the host for it
+ */
+export async function requireMajority(client: AgentClient, { hosts, self }: FleetHosts): Promise<void> {
+  const { voters, voters_needed: needed = 0, held } = (await client.status()).items[0]?.lease ?? {};
+  const silent = hosts.filter(({ state }) => state !== "up").map(({ name }) => name);
+  const left = voters?.filter((voter) => hosts.some(({ name, state }) => name === voter && state === "up"));
+  if (left === undefined || held === true || left.length >= needed) return;
+  const dead = silent.map((name) => `--dead ${name} --i-have-fenced ${name}`).join(" ");
+  const where = left.includes(self) ? self : (left[0] ?? self);
+  throw new CliError(
+    "REFUSED",
+    `${self} hears ${left.length} of the voters, and a fence takes ${needed}: no guest would move`,
+    {
+      remedy: `Bring a voter back. If they are lost for good, run on ${where}: berth reset-quorum ${dead} --reason TEXT`,
+    },
+  );
+}
+
 /** The name must be typed twice, so that no operator vouches for a host by accident. @throws CliError USAGE */
 export function requireFenced(host: string, fenced: readonly string[] | undefined): void {
   if (fenced?.includes(host) === true) return;

@@ -146,6 +146,17 @@ describe("what is refused for safety, with exit code 6", () => {
     ["confirm-dead h1 --i-have-fenced h1 --operator ann", () => {}, /this very host/],
     ["takeover web3 --from h3 --i-have-fenced h3 --operator ann", allAnswer, /h3 answers/],
     ["takeover web2 --from h3 --i-have-fenced h3 --operator ann", () => {}, /h2 owns web2, not h3/],
+    [
+      "confirm-dead h3 --i-have-fenced h3 --operator ann",
+      () => majorityLost(),
+      /no guest would move\n.*run on h1: berth reset-quorum --dead h2 /,
+    ],
+    ["takeover web3 --from h3 --i-have-fenced h3 --operator ann", () => majorityLost(["h2", "h3", "w"]), /run on w: /],
+    [
+      "takeover web3 --from h3 --i-have-fenced h3 --operator ann",
+      () => agent.show(fleetSnapshot({ hypervisorProblem: "gone" })),
+      /h1 would not start web3/,
+    ],
     ["release batch1", () => {}, /no host owns batch1/],
     [
       "release web1",

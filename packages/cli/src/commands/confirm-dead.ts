@@ -2,7 +2,7 @@ import type { Command } from "commander";
 import { type ActOptions, addActOption, tellActs } from "../act-answer.ts";
 import { type AgentOptions, addAgentOptions, connect } from "../agent-session.ts";
 import { addConfirmOption, type ConfirmOptions, confirmAct, someOf } from "../confirm.ts";
-import { operatorName, readHosts, refuseLiving, requireFenced } from "../operator-guards.ts";
+import { operatorName, readHosts, refuseLiving, requireFenced, requireMajority } from "../operator-guards.ts";
 import type { Session } from "../session.ts";
 
 interface Options extends AgentOptions, ActOptions, ConfirmOptions {
@@ -24,16 +24,17 @@ export function define(command: Command, session: Session): void {
       const client = await connect(options, session);
       const fleet = await readHosts(client);
       refuseLiving(host, fleet);
+      await requireMajority(client, fleet);
       const owned = (await client.list("claims")).items.filter(({ owner }) => owner === host).map(({ guest }) => guest);
-      const starts = owned.length === 0 ? "It owned no guest." : `Started on other hosts at once: ${someOf(owned)}.`;
+      const starts = owned.length === 0 ? "It owned no guest." : `Other hosts may start at once: ${someOf(owned)}.`;
       const sentence = `${host} is fenced. ${starts} What still runs there would run twice.`;
       await confirmAct([sentence], options, session);
       await client.operate({ kind: "confirm-dead", host, operator });
-      session.note(`${operator} vouches that ${host} is off: a majority of the voters fences it at once.`);
+      session.note(`${operator} vouches that ${host} is off: the voters are asked to fence it at once.`);
       session.note(
         owned.length === 0
           ? `${host} owned no guest, as far as ${fleet.self} knows.`
-          : `Its guests move: ${owned.join(", ")}.`,
+          : `Free for other hosts then: ${owned.join(", ")}. \`berth get guests\` shows who takes them.`,
       );
       const details = { operator, guests: owned };
       const act = { act: "confirm-dead", target: `host/${host}`, outcome: "asked", details } as const;
@@ -44,5 +45,5 @@ export function define(command: Command, session: Session): void {
 const help = `
 Berth fences a silent host by itself once its lease has run out at the voters; this only saves the waiting, or ends it
 where the voters cannot know. If HOST still runs its guests, they will run twice: make sure first.
-A host that answers is refused (exit code 6).
+Run it on any host that hears a majority of the voters. Without one, or if HOST answers, it is refused (exit code 6).
 `;

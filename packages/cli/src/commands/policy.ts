@@ -94,8 +94,11 @@ async function pushRest(options: PushOptions, session: Session): Promise<void> {
 async function rollBack(options: SignOptions & { readonly to?: number }, session: Session): Promise<void> {
   const { earlierPolicy } = await import("@berth/agent/rollout/policy-push");
   const { number: before, entry, bundle, digest } = earlierPolicy(await stateDirOf(options, session), options.to);
-  session.note(before === 0 ? "Back to each host's own files." : `Back to policy ${before}.`);
-  await sign({ act: "policy rollback", options }, () => ({ entry, bundle, digest }), session);
+  const wish = () => {
+    session.note(before === 0 ? "Back to each host's own files." : `Back to policy ${before}.`);
+    return { entry, bundle, digest };
+  };
+  await sign({ act: "policy rollback", options }, wish, session);
 }
 
 /** What was typed. */
@@ -161,6 +164,7 @@ async function waitForHosts(
     return behind.length === 0 ? { done: true } : { done: false, left: `not yet followed by ${behind.join(", ")}` };
   };
   await waitUntil({ look, timeoutSeconds, what: "the rollout" }, session);
+  session.note(`The rollout of policy ${signed} is over.`);
 }
 
 /** A policy with errors is not signed. @throws CliError POLICY_INVALID, NO_POLICY */

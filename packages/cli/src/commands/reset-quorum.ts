@@ -44,12 +44,13 @@ async function reset(options: Options, session: Session): Promise<void> {
   refuseUnnamed(dead, fleet);
   const { fleet: name, voter } = await readQuorum(client, fleet.self, dead);
   await requireTyped(name, options.confirm, fleet.self, session);
+  const sinceId = (await client.events()).items.at(-1)?.id ?? 0;
   await client.operate({ kind: "reset-quorum", voters: [voter], deadHosts: dead, operator, reason });
-  const fenced = dead.length === 0 ? "" : `; ${dead.join(", ")} fenced`;
-  session.note(`${operator}: the voters of fleet ${name} are founded anew from ${fleet.self} alone${fenced}.`);
-  session.note(
-    "Every host that is left takes its paused guests down, begins anew and claims again. See `berth status -w`.",
-  );
+  const refusal = (await client.events({ sinceId })).items.find(({ code }) => code === "RESET_REFUSED");
+  if (refusal !== undefined) throw new CliError("REFUSED", `the agent of ${fleet.self} refuses: ${refusal.text}`);
+  const without = dead.length === 0 ? "" : `, without ${dead.join(", ")}`;
+  session.note(`${operator} asks ${fleet.self} to found the voters of fleet ${name} anew${without}.`);
+  session.note("Every host that is left will take its paused guests down and claim anew. See `berth status -w`.");
   const details = { voters: [fleet.self], dead, operator, reason };
   const act = { act: "reset-quorum", target: `fleet/${name}`, outcome: "asked", details } as const;
   await tellActs([act], options, session, fleet.self);

@@ -1,9 +1,17 @@
+import type { AgentClient } from "@berth/agent/api/client";
 import type { Command } from "commander";
 import { type ActOptions, addActOption, tellActs } from "../act-answer.ts";
 import { type AgentOptions, addAgentOptions, connect } from "../agent-session.ts";
 import { CliError } from "../cli-error.ts";
 import { addConfirmOption, type ConfirmOptions, confirmAct, someOf } from "../confirm.ts";
-import { hostNamed, operatorName, readHosts, refuseLiving, requireFenced } from "../operator-guards.ts";
+import {
+  hostNamed,
+  operatorName,
+  readHosts,
+  refuseLiving,
+  requireFenced,
+  requireMajority,
+} from "../operator-guards.ts";
 import type { Session } from "../session.ts";
 import { parseGuest } from "../thing-name.ts";
 
@@ -37,6 +45,7 @@ async function takeOver(guest: string, options: Options, session: Session): Prom
     });
   }
   refuseLiving(from, fleet);
+  await requireMajority(client, fleet);
   const claims = (await client.list("claims")).items;
   const claim = claims.find((one) => one.guest === guest);
   if (claim === undefined) {
@@ -49,6 +58,7 @@ async function takeOver(guest: string, options: Options, session: Session): Prom
       remedy: `\`berth explain guest/${guest}\` says where it stands.`,
     });
   }
+  await refuseUnfit(guest, from, client);
   const others = claims.filter((one) => one.owner === from && one.guest !== guest).map((one) => one.guest);
   const danger = `If ${from} still runs, ${[guest, ...others].length === 1 ? "it runs" : "they run"} twice.`;
   const also = others.length === 0 ? "" : ` ${someOf(others)} may start elsewhere too.`;
@@ -63,6 +73,17 @@ async function takeOver(guest: string, options: Options, session: Session): Prom
   const details = { from, to: fleet.self, operator, may_move_too: others };
   const act = { act: "takeover", target: `guest/${guest}`, outcome: "asked", details } as const;
   await tellActs([act], options, session, fleet.self);
+}
+
+/** @throws CliError REFUSED where this host would not start the guest */
+async function refuseUnfit(guest: string, from: string, client: AgentClient): Promise<void> {
+  const { items, asSeenBy } = await client.explain(guest);
+  const decisive = ["promise", "class", "hypervisor"];
+  const obstacle = items[0]?.steps.find(({ check, verdict }) => verdict === "no" && decisive.includes(check));
+  if (obstacle === undefined) return;
+  throw new CliError("REFUSED", `${asSeenBy} would not start ${guest}: ${obstacle.text}`, {
+    remedy: `Run it on a host that would, or let the fleet choose: berth confirm-dead ${from}`,
+  });
 }
 
 const help = `

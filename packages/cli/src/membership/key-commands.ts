@@ -37,6 +37,7 @@ async function exportKey(file: string, options: KeyOptions, session: Session): P
   const { fleet, self, fingerprint } = await exportFleetKey(stateDir, {
     ...{ file: path, nowMs: session.terminal.nowMs(), passphrase },
   });
+  await recordDone("fleet key export", { reason: path }, options, session);
   session.note(`${path} has the key of fleet ${fleet}. Keep it on another machine: its holder decides who belongs.`);
   const details = { host: self, kept_in: path, fingerprint, sealed: passphrase !== undefined };
   await tellActs(
