@@ -21,6 +21,11 @@ describe("health", () => {
     expect(findings({ hosts: ["h1"], guests: { web1: "h1" } })).toEqual([]);
   });
 
+  it("asks a new fleet for a policy, and speaks of none before it", () => {
+    const policy = { ...fleetMoment(three).policy, generation: 0, bad: true, promises: [] };
+    expect(told({ guests: {}, change: { policy } })).toEqual(["NO_POLICY today"]);
+  });
+
   it("names a promised guest that runs nowhere, and what to type", () => {
     const [first] = findings({ guests: { ...three.guests, db1: null } });
     expect(first).toMatchObject({

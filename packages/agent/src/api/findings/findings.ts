@@ -132,7 +132,7 @@ export const findingRules = {
     level: "today",
     alert: { of: "host", after: "15m" },
     title: "No policy is in force",
-    whatToDo: "Write one (`berth import --all` begins with what runs now), then `berth reload`.",
+    whatToDo: "Write or mend one (`berth import --all` begins with what runs now), then `berth policy push FILE`.",
     find: policy.noPolicy,
   },
   POLICIES_DIFFER: {

@@ -46,7 +46,7 @@ function oneVoter({ status }: FleetLook): Found | undefined {
   return {
     headline: `If ${voter} fails, the guests of ${others[0]} pause too`,
     lines: [`${voter} has the only vote`],
-    what_to_do: "A witness on any third machine mends that: `berth fleet join TOKEN --witness` there.",
+    what_to_do: "A witness on any third machine mends that: `berth token create`, then `berth witness` there.",
     level: "note",
     isQuiet: true,
   };
@@ -120,7 +120,7 @@ export function fleetKeyAlone({ status: { troubles = [] } }: FleetLook): Found |
   if (owner === undefined) return undefined;
   return {
     headline: `The fleet key is on the disk of ${owner.host} only`,
-    lines: [`${owner.host}: ${owner.text}`],
+    lines: [`${owner.host} has the only copy`],
     on: owner.host,
     command: "berth fleet key export FILE",
   };
@@ -183,7 +183,9 @@ export function silentHypervisors({ status }: FleetLook): Found | undefined {
 /** The process that stops guests when the agent cannot. */
 export function deadMan({ status }: FleetLook): Found | undefined {
   const { dead_man: sign, lease, hypervisor_host: runsGuests, host } = status;
-  if (!runsGuests || (sign.sign === "alive" && !(lease.held && sign.expired === true))) return undefined;
+  // Before the first policy it is given no deadline, and has nothing to stop.
+  const isOverdue = lease.held && sign.expired === true && status.policy.generation > 0;
+  if (!runsGuests || (sign.sign === "alive" && !isOverdue)) return undefined;
   return {
     headline: `The dead-man of ${host} ${sign.sign === "alive" ? "stops its guests" : `is ${sign.sign}`}`,
     lines: [deadManText(status)],

@@ -4,8 +4,8 @@ import { atMost, type FleetLook, type Found, listed, plural, remark, verb } from
 
 /** The newest policy was refused, or has something in it that a person should know. */
 export function policyFindings({ status: { policy, host } }: FleetLook): Found | undefined {
-  if (!policy.bad && policy.findings.length === 0) return undefined;
-  const lines = policy.findings.map(({ place, severity, message }) => `${place}: ${severity}: ${message}`);
+  if (policy.generation === 0 || (!policy.bad && policy.findings.length === 0)) return undefined;
+  const lines = findingLines(policy);
   const [file] = policy.files;
   const title = policy.bad ? "The newest policy has errors; the one before is in force" : "The policy has findings";
   return {
@@ -20,8 +20,15 @@ export function policyFindings({ status: { policy, host } }: FleetLook): Found |
 
 /** A host that promises nothing takes no guest. */
 export function noPolicy({ status: { policy, hypervisor_host: runsGuests, host } }: FleetLook): Found | undefined {
-  if (policy.generation > 0 || policy.bad || !runsGuests) return undefined;
-  return { headline: `No policy is in force on ${host}`, lines: ["nothing is promised by this host"] };
+  if (policy.generation > 0 || !(runsGuests || policy.bad)) return undefined;
+  return {
+    headline: `No policy is in force on ${host}`,
+    lines: atMost(["nothing is promised by this host", ...findingLines(policy)]),
+  };
+}
+
+function findingLines({ findings }: FleetLook["status"]["policy"]): readonly string[] {
+  return findings.map(({ place, severity, message }) => `${place}: ${severity}: ${message}`);
 }
 
 /** Hosts with another policy than this one, or with one that is refused. */
