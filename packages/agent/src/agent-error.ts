@@ -26,6 +26,8 @@ export type AgentErrorCode =
   | "STATE_FILE_LOCKED"
   /** The store of the protocol's records is damaged: what it still holds may be an older state, so nothing of it is used. */
   | "STORE_CORRUPT"
+  /** The store is whole, and a copy that may lack what was promised since. */
+  | "STORE_SET_BACK"
   /** Another process has the store open. */
   | "STORE_LOCKED"
   /** The store cannot be read or written here: permissions, a full or failing disk. Nothing is said of its content. */

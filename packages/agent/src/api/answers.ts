@@ -47,6 +47,8 @@ export interface HostItem {
   /** Others that say that they hear it, while the answering host does not: then the link is broken and not the host. */
   readonly heard_by: readonly string[];
   readonly role: string;
+  /** It has the fleet key, by its last word; absent where it has not said. */
+  readonly signer?: boolean;
   /** False for a witness. */
   readonly hypervisor: boolean;
   readonly hypervisor_up: boolean | null;

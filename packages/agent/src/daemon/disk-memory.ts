@@ -27,6 +27,11 @@ export class DiskMemory {
     return isNews ? { level: "alarm", code: "DISK_SET_BACK", host, text: setBackText(host) } : undefined;
   }
 
+  /** The furthest that a host's store was seen to come. */
+  newest(host: HostId): DiskMark | undefined {
+    return this.#newest.get(host);
+  }
+
   /** A sentence for each host whose disk was set back and has not been founded anew since. */
   get troubles(): readonly string[] {
     return [...this.#setBack].map(setBackText);
@@ -49,6 +54,6 @@ export class DiskMemory {
 function setBackText(host: HostId): string {
   return (
     `${host} has an older copy of its disk than it had, from a backup, a snapshot or another machine's image. What it promised as a voter since ` +
-    "is lost, so a guest could run twice: stop its agent, move the folder `store` in its state folder away, and start it again"
+    "is lost, so that copy must not vote: stop its agent, move the folder `store` in its state folder away, and start it again"
   );
 }

@@ -1,4 +1,6 @@
 import type { GuestId, HostId, Note } from "@berth/claims";
+import { canonify } from "@berth/policy";
+import type { PolicyInForce } from "../policy/policy-in-force.ts";
 import type { HostTroubles } from "../ports/agent-notice.ts";
 import type { MemberStatus } from "../ports/peer-network.ts";
 
@@ -7,6 +9,7 @@ export interface TroubleSources {
   readonly diskProblem: string | undefined;
   /** The fleet key is on this disk only. */
   readonly keyProblem?: string | undefined;
+  readonly nameProblem?: string | undefined;
   readonly peers: readonly MemberStatus[];
   /** Of other hosts whose disk was set back. */
   readonly setBack: readonly string[];
@@ -16,12 +19,25 @@ export interface TroubleSources {
 
 /** @returns what a person should look at on this host, or what this host noticed of others */
 export function ownTroubles(sources: TroubleSources): HostTroubles {
-  const { diskProblem, keyProblem, peers, setBack, startFaults } = sources;
-  const own = [diskProblem, keyProblem].filter((problem) => problem !== undefined);
+  const { diskProblem, keyProblem, nameProblem, peers, setBack, startFaults } = sources;
+  const own = [diskProblem, keyProblem, nameProblem].filter((problem) => problem !== undefined);
   return {
     host: [...own, ...twins(peers).map(({ text }) => text), ...setBack],
     guests: [...startFaults].map(([guest, why]) => ({ guest, why })),
   };
+}
+
+/** A host that is renamed keeps its name in the fleet, but the class of that name is gone, and with it the guests that ask for it. */
+export function lostNameProblem(self: HostId, { classes, promises }: PolicyInForce): string | undefined {
+  const name = canonify(self.toLowerCase());
+  if (classes.has(name)) return undefined;
+  const asksForIt = new RegExp(`(?<![!\\w])${name}\\b`);
+  const stranded = promises.find(({ hostHolds, hostClass }) => !hostHolds && asksForIt.test(hostClass));
+  if (stranded === undefined) return undefined;
+  return (
+    `${stranded.name} is promised to ${name}, but this machine has another host name now: ` +
+    `put \`classes: [${name}]\` into its configuration and restart its agent, or use the new name in the policy`
+  );
 }
 
 /** Tells once of each pair of machines that have one key. */

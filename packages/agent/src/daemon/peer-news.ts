@@ -3,9 +3,11 @@
  * host has to complain of, of itself and of others.
  */
 import type { HostId, Note } from "@berth/claims";
+import { fleetPaths } from "../fleet/fleet-files.ts";
 import { KeyCopyWatch } from "../fleet/key-copies.ts";
-import type { AgentNotice, HostFactsNotice, HostTroubles, ToldEvent } from "../ports/agent-notice.ts";
+import type { AgentNotice, DiskMark, HostFactsNotice, HostTroubles, ToldEvent } from "../ports/agent-notice.ts";
 import type { MemberDocument } from "../ports/member-document.ts";
+import { condemnStore } from "../store/old-copy-guard.ts";
 import type { AgentComponents } from "./agent-components.ts";
 import { DiskMemory } from "./disk-memory.ts";
 import { FactsExchange } from "./facts-exchange.ts";
@@ -13,7 +15,7 @@ import { fleetHosts } from "./fleet-hosts.ts";
 import type { HostWorks } from "./host-works.ts";
 import { JournalExchange } from "./journal-exchange.ts";
 import { ownFacts } from "./own-facts.ts";
-import { ownTroubles, TwinNotes } from "./own-troubles.ts";
+import { lostNameProblem, ownTroubles, TwinNotes } from "./own-troubles.ts";
 import { RoomWatch } from "./room-watch.ts";
 import { TroubleExchange } from "./trouble-exchange.ts";
 
@@ -23,6 +25,8 @@ export interface PeerNewsLinks {
   readonly members: () => MemberDocument;
   /** Why the promise is weaker here than it should be. */
   readonly degraded: () => readonly string[];
+  /** Ends the agent. */
+  readonly failed: (error: unknown) => void;
 }
 
 /** The news of one host and of its peers. */
@@ -68,7 +72,8 @@ export class PeerNews {
     this.facts.take(from, notice, this.#parts.clock.now());
     this.#troubles.take(from, notice);
     this.#journals.take(from, notice);
-    if (notice.kind === "troubles") this.#note(this.#disks.heard(from, notice.disk));
+    if (notice.kind === "troubles") this.#compareDisk(from, notice.disk);
+    if (notice.kind === "set-back") this.#doubtOwnDisk(from, notice.disk);
   }
 
   peerUp(host: HostId): void {
@@ -108,16 +113,34 @@ export class PeerNews {
     });
   }
 
+  #compareDisk(host: HostId, said: DiskMark): void {
+    this.#note(this.#disks.heard(host, said));
+    const disk = this.#disks.newest(host) ?? said;
+    if (disk.commit > said.commit) this.#parts.network.sendNotice(host, { kind: "set-back", disk });
+  }
+
+  #doubtOwnDisk(witness: HostId, seen: DiskMark): void {
+    const { store, home } = this.#parts;
+    if (seen.id !== store.diskId || seen.commit <= store.commit) return;
+    const why = `it is at commit ${store.commit}, and ${witness} has seen it at ${seen.commit}`;
+    this.#links.failed(condemnStore(fleetPaths(home.stateDir).store, why));
+  }
+
   #ownTroubles(): HostTroubles {
-    const { startFaults, policy } = this.#links.works;
+    const { startFaults, policy, schedule } = this.#links.works;
     startFaults.retain((guest) => policy.promises.has(guest));
-    return ownTroubles({
+    const pending = (schedule.last?.promises ?? [])
+      .filter((report) => report.pending.length > 0 && report.kind === "guest")
+      .flatMap(({ name, pending: changes }) => changes.map(({ what, why, tag }) => ({ name, what, why, tag })));
+    const troubles = ownTroubles({
+      nameProblem: this.#parts.home.hypervisor ? lostNameProblem(this.#parts.home.self, policy.inForce) : undefined,
       diskProblem: this.room.room?.problem,
       keyProblem: this.#keyCopies.trouble(this.#links.members()),
       peers: this.#parts.network.members(),
       setBack: this.#disks.troubles,
       startFaults: startFaults.all,
     });
+    return { ...troubles, pending, signs: this.#keyCopies.isHere };
   }
 
   #note(note: Note | undefined): void {

@@ -1,8 +1,8 @@
 import type { HostId } from "@berth/claims";
 import type { AgentNotice, DiskMark, HostTroubles, NoticeChannel } from "../ports/agent-notice.ts";
 
-/** Lines about the host, guests, characters of a line. Together they fit into one notice. */
-const most = { host: 64, guests: 300, text: 1_000 };
+/** Lines about the host, guests, characters of a line, changes that wait and their characters. Together they fit into one notice. */
+const most = { host: 64, guests: 300, text: 1_000, pending: 200, change: 200 };
 
 /** Where the store stands is told at most this often, ms: it moves with every claim. */
 const markMs = 10_000;
@@ -36,7 +36,7 @@ export class TroubleExchange {
   tick(): void {
     const notice = this.#notice();
     const { commit } = notice.disk;
-    const text = JSON.stringify([notice.host, notice.guests]);
+    const text = JSON.stringify([notice.host, notice.guests, notice.pending, notice.signs]);
     const isDue = commit !== this.#toldCommit && this.#parts.nowMs() - this.#toldMs >= markMs;
     if (text === this.#toldText && !isDue) return;
     this.#toldText = text;
@@ -52,7 +52,7 @@ export class TroubleExchange {
   }
 
   take(from: HostId, notice: AgentNotice): void {
-    if (notice.kind === "troubles") this.#heard.set(from, { host: notice.host, guests: notice.guests });
+    if (notice.kind === "troubles") this.#heard.set(from, notice);
   }
 
   /** Who is no member any more is forgotten. */
@@ -61,12 +61,16 @@ export class TroubleExchange {
   }
 
   #notice(): Extract<AgentNotice, { readonly kind: "troubles" }> {
-    const { host, guests } = this.#parts.own();
+    const { host, guests, pending = [], signs = false } = this.#parts.own();
     return {
       kind: "troubles",
       disk: this.#parts.disk(),
       host: host.slice(0, most.host).map((text) => text.slice(0, most.text)),
       guests: guests.slice(0, most.guests).map(({ guest, why }) => ({ guest, why: why.slice(0, most.text) })),
+      pending: pending.slice(0, most.pending).map(({ name, what, why, tag }) => {
+        return { name, what: what.slice(0, most.change), why: why.slice(0, most.change), tag };
+      }),
+      signs,
     };
   }
 }

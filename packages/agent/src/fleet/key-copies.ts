@@ -73,10 +73,13 @@ export class KeyCopyWatch {
     this.#watch = new FileWatch(keyCopiesPath(stateDir));
   }
 
+  get isHere(): boolean {
+    return existsSync(join(this.#stateDir, fleetKeyFile));
+  }
+
   /** @returns as {@link fleetKeyTrouble} */
   trouble(members: MemberDocument): string | undefined {
     if (this.#watch.hasChanged()) this.#copies = readKeyCopies(this.#stateDir);
-    const isHere = existsSync(join(this.#stateDir, fleetKeyFile));
-    return fleetKeyTrouble({ members, isHere, copies: this.#copies });
+    return fleetKeyTrouble({ members, isHere: this.isHere, copies: this.#copies });
   }
 }

@@ -72,7 +72,7 @@ function parseNotice(text: string): Decoded<AgentNotice> {
   return { kind: "malformed", reason: `${issue?.path.join(".") ?? ""}: ${issue?.message ?? "does not fit"}` };
 }
 
-/** Not for observers, neither way: definitions and policy hold secrets of guests, orders stop them. */
+/** Not for observers, neither way: definitions and policy hold secrets of guests, orders stop them, `set-back` ends an agent. */
 const membersOnly: ReadonlySet<AgentNotice["kind"]> = new Set([
   "definition",
   "definition-want",
@@ -80,6 +80,7 @@ const membersOnly: ReadonlySet<AgentNotice["kind"]> = new Set([
   "order-answer",
   "policy-standing",
   "policy",
+  "set-back",
 ] as const);
 
 /** Whether a member of this role may say this, or be told it. */
@@ -89,7 +90,7 @@ export function isNoticeAllowed(role: "voter" | "member" | "observer", notice: A
 
 /** What the other side's release must know, beside notices, to take this one: to it, any other kind is malformed. */
 export function featureOfNotice({ kind }: AgentNotice): string {
-  if (kind === "troubles") return kind;
+  if (kind === "troubles" || kind === "set-back") return "troubles";
   if (kind === "policy" || kind === "policy-standing") return "policy";
   if (kind === "journal") return "journals";
   return kind === "order" || kind === "order-answer" ? "orders" : "notices";

@@ -60,7 +60,8 @@ describe("troubles", () => {
 
   it("fit the wire however many and long they are", () => {
     const guests = Array.from({ length: 2_000 }, (_, index) => ({ guest: `web${index}`, why: "x".repeat(3_000) }));
-    const { told, troubles } = exchange(() => ({ host: Array(100).fill("y".repeat(3_000)), guests }));
+    const pending = guests.map(({ guest, why }) => ({ name: guest, what: why, why, tag: "next boot" }));
+    const { told, troubles } = exchange(() => ({ host: Array(100).fill("y".repeat(3_000)), pending, guests }));
     troubles.tick();
     expect(noticeSchema.safeParse(told[0]).success).toBe(true);
     expect(JSON.stringify(told[0]).length).toBeLessThan(noticeTextMax);

@@ -1,3 +1,4 @@
+import type { PromiseReport } from "@berth/agent/pass/pass-report";
 import type { Command } from "commander";
 import { type AgentOptions, addSocketOption, connect, isInFleet } from "../agent-session.ts";
 import { CliError } from "../cli-error.ts";
@@ -29,25 +30,45 @@ async function plan(files: readonly string[], options: Options, session: Session
     if (files.length === 0) return showFleet(options, session);
     throw new CliError("USAGE", "--fleet and --without ask the running fleet: they take no policy file");
   }
-  await runPass(
-    {
-      files,
-      options,
-      dryRun: true,
-      ignoreLocks: true,
-      loudness: "quiet",
-      columns: planColumns,
-      printReports: false,
-    },
-    session,
-  );
+  const pass = {
+    files,
+    options,
+    dryRun: true,
+    ignoreLocks: true,
+    loudness: "quiet",
+    columns: planColumns,
+    printReports: false,
+  } as const;
   // Data for scripts stays the plan of this host.
-  if (files.length > 0 || options.output !== "table" || !(await isInFleet(options, session))) return;
+  if (files.length > 0 || options.output !== "table" || !(await isInFleet(options, session)))
+    return runPass(pass, session);
+  const fleet = await askFleet(options, session);
+  if (fleet === undefined) {
+    await runPass(pass, session);
+    return session.note("The fleet's plan is not shown: no agent answers here.");
+  }
+  if (!fleet.isWitness) await runPass({ ...pass, elsewhere: fleet.elsewhere }, session);
+  await showFleet(options, session, "\n");
+}
+
+/** Undefined where no agent answers. */
+async function askFleet(options: Options, session: Session) {
   try {
-    await showFleet(options, session, "\n");
+    const client = await connect(options, session);
+    const [hosts, guests, promises] = await Promise.all([
+      readHosts(client),
+      client.list("guests"),
+      client.list("promises"),
+    ]);
+    const away = new Set(
+      guests.items.filter(({ owner }) => owner !== null && owner !== hosts.self).map(({ name }) => name),
+    );
+    const waiting = promises.items.filter(({ kind, name }) => kind === "guest" && away.has(name));
+    const elsewhere = new Map(waiting.map(({ name, pending }) => [name, pending as PromiseReport["pending"]]));
+    return { isWitness: !hostNamed(hosts.self, hosts).hypervisor, elsewhere };
   } catch (error) {
-    if (!(error instanceof Error) || !("code" in error) || error.code !== "AGENT_UNREACHABLE") throw error;
-    session.note("The fleet's plan is not shown: no agent answers here.");
+    if (error instanceof Error && "code" in error && error.code === "AGENT_UNREACHABLE") return undefined;
+    throw error;
   }
 }
 

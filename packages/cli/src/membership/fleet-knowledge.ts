@@ -15,17 +15,23 @@ export interface VotersKnown {
   readonly config: DiskView["config"];
   /** The store's word may be old: no process has listened since the agent ended. */
   readonly from: "agent" | "store";
+  /** Whether a host has the fleet key; undefined where it has not said. */
+  readonly signs: (host: string) => boolean | undefined;
 }
 
 /** The configuration in force as far as this host knows. */
 export async function votersKnown(options: FleetOptions, session: Session): Promise<VotersKnown> {
   try {
-    const { claims } = await (await connect(options, session)).snapshot();
-    return { config: claims.config, from: "agent" };
+    const { claims, troubles } = await (await connect(options, session)).snapshot();
+    return { config: claims.config, from: "agent", signs: (host) => troubles?.get(host)?.signs };
   } catch (error) {
     if (!hasCode(error, "AGENT_UNREACHABLE")) throw error;
     const { readDiskView } = await import("@berth/agent/fleet/leave-fleet");
-    return { config: (await readDiskView(await stateDirOf(options, session))).config, from: "store" };
+    return {
+      config: (await readDiskView(await stateDirOf(options, session))).config,
+      from: "store",
+      signs: () => undefined,
+    };
   }
 }
 

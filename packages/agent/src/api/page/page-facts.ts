@@ -1,22 +1,15 @@
 /** What the page is made of, and what several of its parts need, worked out once. */
+import type { WaitingChange } from "../../ports/agent-notice.ts";
 import type { ExplanationItem, FindingItem, GuestItem, PeerItem } from "../answers.ts";
 import type { JudgedStatus } from "../views/status-item.ts";
 import type { StoryEntry } from "./outages.ts";
-
-/** A change that a running guest takes at its next start only. */
-export interface PendingChange {
-  readonly name: string;
-  readonly what: string;
-  readonly why: string;
-  readonly tag: string;
-}
 
 /** One agent's answers at one moment. */
 export interface PageInput {
   readonly status: JudgedStatus;
   readonly guests: readonly GuestItem[];
   readonly peers: readonly PeerItem[];
-  readonly pending: readonly PendingChange[];
+  readonly pending: readonly WaitingChange[];
   /** Of all journals that are known here. */
   readonly entries: readonly StoryEntry[];
   /** Why a guest is, or is not, where it is. */

@@ -6,6 +6,7 @@ import type { AgentSnapshot, RunningAgent } from "../running-agent.ts";
 import { explainGuest } from "../views/explain-guest.ts";
 import { guestItems, guestItemsByName } from "../views/fleet-guests.ts";
 import { peerItems } from "../views/fleet-hosts.ts";
+import { changesElsewhere } from "../views/waiting-changes.ts";
 import type { StoryEntry } from "./outages.ts";
 import { pageScript, pageStyle } from "./page-assets.ts";
 import type { PageInput } from "./page-facts.ts";
@@ -62,9 +63,12 @@ function pageInput(agent: RunningAgent, query: URLSearchParams): PageInput {
     status: agentStatus(agent, snapshot),
     guests: guestItems(snapshot),
     peers: peerItems(snapshot),
-    pending: (snapshot.lastPass?.promises ?? []).flatMap(({ name, pending }) =>
-      pending.map(({ what, why, tag }) => ({ name, what, why, tag })),
-    ),
+    pending: [
+      ...(snapshot.lastPass?.promises ?? []).flatMap(({ name, pending }) =>
+        pending.map(({ what, why, tag }) => ({ name, what, why, tag })),
+      ),
+      ...[...changesElsewhere(snapshot).values()].flat(),
+    ],
     entries: storyEntries(agent, snapshot),
     explain: (guest) => explainWhereItIs(snapshot, guest),
     ...(asked !== "" && { asked }),

@@ -95,7 +95,13 @@ function silentYet({ host }: Hearing): string {
 
 function definitionStep(promise: EnvironmentPromise, { on, known, snapshot }: Question): ExplainStep {
   const check = "definition";
-  if (!on.self) return { check, verdict: "unknown", text: `whether it is defined on ${on.host} is only known there` };
+  if (!on.self) {
+    const waiting = snapshot.troubles?.get(on.host)?.pending?.filter(({ name }) => name === promise.name) ?? [];
+    if (!on.heard || waiting.length === 0)
+      return { check, verdict: "unknown", text: `whether it is defined on ${on.host} is only known there` };
+    const text = `defined on ${on.host}; for its next start waits ${waiting.map(({ what }) => what).join("; ")}`;
+    return { check, verdict: "yes", text };
+  }
   const problem = promise.resources.spec?.problem;
   if (problem !== undefined) return { check, verdict: "no", text: problem };
   const report = snapshot.lastPass?.promises.find(({ kind, name }) => kind === "guest" && name === promise.name);

@@ -6,6 +6,7 @@ import type { AgentSnapshot } from "../running-agent.ts";
 import { copyText, guestItemsByName } from "./fleet-guests.ts";
 import { matchingHosts, passAgeSeconds } from "./host-things.ts";
 import { explainedMost, nowhereText, runsNowhere } from "./runs-nowhere.ts";
+import { changesElsewhere } from "./waiting-changes.ts";
 
 /** The items of `berth get promises`. */
 export function promiseItems(snapshot: AgentSnapshot): PromiseItem[] {
@@ -13,6 +14,7 @@ export function promiseItems(snapshot: AgentSnapshot): PromiseItem[] {
   const guests = guestItemsByName(snapshot);
   const reports = new Map(lastPass?.promises.map((report) => [`${report.kind}/${report.name}`, report]));
   const ageSeconds = passAgeSeconds(snapshot);
+  const elsewhere = changesElsewhere(snapshot);
   let told = 0;
   return policy.promises.map((promise) => {
     const report = reports.get(`${promise.kind}/${promise.name}`);
@@ -32,7 +34,7 @@ export function promiseItems(snapshot: AgentSnapshot): PromiseItem[] {
         report?.failure?.message ??
         (isNowhere ? nowhereText(snapshot, copies, told <= explainedMost) : (report?.reason ?? "")),
       now: nowText(promise, report, copies),
-      pending: report?.pending ?? [],
+      pending: (promise.kind === "guest" ? elsewhere.get(promise.name) : undefined) ?? report?.pending ?? [],
       place: formatPosition(promise.position),
       age_seconds: ageSeconds,
     };

@@ -1,0 +1,55 @@
+/** A voter whose store was put back has forgotten promises, and must not vote with it. */
+import { cpSync, readdirSync, renameSync, rmSync } from "node:fs";
+import { join } from "node:path";
+import { expect, test } from "vitest";
+import { fleetPolicy } from "../fleet-policy.ts";
+import { DaemonFleet } from "./daemon-fleet.ts";
+import { builtGuest } from "./daemon-guests.ts";
+
+test("a store that is put back is refused: in the same boot, after a reboot, and with its whole machine", async () => {
+  await using fleet = await DaemonFleet.start({ guests: [builtGuest("web0")], witnesses: ["h3"] });
+  const { config, agentConfig } = fleet.host("h3");
+  const store = join(config.stateDir, "store");
+  const backup = `${store}.backup`;
+  const hears = () => fleet.snapshot("h1").troubles?.has("h3") && fleet.snapshot("h3").troubles?.has("h1");
+  const putBack = () => {
+    rmSync(store, { recursive: true });
+    cpSync(backup, store, { recursive: true });
+  };
+  const reboot = () => {
+    for (const name of readdirSync(agentConfig.runDir))
+      if (name.startsWith("commit-")) rmSync(join(agentConfig.runDir, name));
+  };
+  const refused = (text: string) => ({ code: "STORE_SET_BACK", message: expect.stringContaining(text) });
+  await fleet.stopAgent("h3");
+  cpSync(store, backup, { recursive: true });
+  await fleet.startAgent("h3");
+  const guests = ["web0"];
+  while (guests.length < 8) {
+    guests.push(`web${guests.length}`);
+    fleet.writePolicy(fleetPolicy(guests.map((name) => builtGuest(name))));
+    await Promise.all(["h1", "h2"].map((host) => fleet.agent(host).reload()));
+    await fleet.settled(guests);
+  }
+  // A host says where its store stands as soon as it is up.
+  await fleet.stopAgent("h3");
+  await fleet.startAgent("h3");
+  await fleet.until(hears, true);
+  await fleet.stopAgent("h3");
+
+  putBack();
+  await expect(fleet.startAgent("h3")).rejects.toMatchObject(refused("and was at"));
+  putBack();
+  reboot();
+  await expect(fleet.startAgent("h3")).rejects.toMatchObject(refused("is a copy"));
+  // A snapshot of the machine brings the very same files back.
+  rmSync(join(store, "born"));
+  await expect(fleet.startAgent("h3").then(({ ended }) => ended)).rejects.toMatchObject(refused("has seen it at"));
+  await fleet.stopAgent("h3");
+  await expect(fleet.startAgent("h3")).rejects.toMatchObject(refused("has seen it at"));
+
+  renameSync(store, `${store}.old`);
+  await fleet.startAgent("h3");
+  await fleet.until(() => fleet.snapshot("h3").claims.voter?.active, true, 60_000);
+  await fleet.settled(guests);
+});
