@@ -1,48 +1,44 @@
 import { execFileSync } from "node:child_process";
-import { describe, expect, it } from "vitest";
+import { fileURLToPath } from "node:url";
+import { expect, it } from "vitest";
+import { showFleet } from "./support/shown-agent.ts";
 import { run } from "./terminal-double.ts";
 
-/** What bash offers after `words`, the last of which is being typed. */
-async function completions(words: readonly string[]): Promise<string[]> {
-  const { stdout: script } = await run(["completion", "bash"]);
-  const list = words.map((word) => `'${word}'`).join(" ");
-  const ask = `COMP_WORDS=(${list}); COMP_CWORD=${words.length - 1}; _berth; printf '%s\\n' "\${COMPREPLY[@]}"`;
-  return execFileSync("bash", ["-c", `${script}\n${ask}`], { encoding: "utf8" })
-    .split("\n")
-    .filter(Boolean);
+async function offered(line: string, socket: string): Promise<string> {
+  const environment = { BERTH_SOCKET: socket };
+  const { stdout, stderr } = await run(["completion", "bash", "--", ...line.split(" ")], { environment });
+  return (stdout + stderr).replace(/(\t.*)?\n/g, " ").trim();
 }
 
-describe("completion in bash", () => {
-  it("offers commands", async () => {
-    expect(await completions(["berth", "c"])).toEqual(["check", "converge", "confirm-dead", "classes", "completion"]);
-  });
-
-  it("offers the options of the command that was typed", async () => {
-    expect(await completions(["berth", "plan", "--de"])).toEqual(["--detailed-exitcode", "--define"]);
-    expect(await completions(["berth", "check", "--de"])).toEqual(["--define"]);
-  });
-
-  it("offers the values of an option", async () => {
-    expect(await completions(["berth", "get", "guests", "-o", "j"])).toEqual(["json"]);
-  });
-
-  it("offers the values of an argument", async () => {
-    expect(await completions(["berth", "get", "ne"])).toEqual(["networks"]);
-  });
-
-  it("offers files where a file is wanted", async () => {
-    expect(await completions(["berth", "check", "/etc/host"])).toContain("/etc/hosts");
-    expect(await completions(["berth", "converge", "-f", "/etc/host"])).toContain("/etc/hosts");
-  });
+it.each([
+  ["c", "check converge confirm-dead classes completion"],
+  ["fleet key ex", "export"],
+  ["plan --de", "--detailed-exitcode --define"],
+  ["check --de", "--define"],
+  ["policy push --f", "--first"],
+  ["get guests -o j", "json"],
+  ["get ne", "networks"],
+  ["fleet role h2 ", "voter member observer"],
+  ["converge -f ", ":file"],
+  ["explain -o json we", "web1 web2 web3"],
+  ["explain guest/b", "guest/batch1"],
+  ["release web1 --to h", "h1 h2 h3"],
+  ["get hosts h1 w", "w"],
+  ["describe host/w", "host/w"],
+])("`berth %s` is completed by: %s", async (line, words) => {
+  const { agent } = await showFleet();
+  expect(await offered(line, agent.socketPath)).toBe(words);
 });
 
-describe("completion in zsh and fish", () => {
-  it("names every command with its summary and every option with its values", async () => {
-    const { stdout: zsh } = await run(["completion", "zsh"]);
-    expect(zsh).toContain("'check:find mistakes in policy files'");
-    expect(zsh).toContain("'*--output[how to print]:value:(table wide json yaml name)'");
-    const { stdout: fish } = await run(["completion", "fish"]);
-    expect(fish).toContain("complete -c berth -n '__fish_use_subcommand' -a check -d 'find mistakes in policy files'");
-    expect(fish).toContain("-s o -l output -d 'how to print' -x -a 'table wide json yaml name'");
-  });
+it("no names are offered where no agent answers, and nothing is said", async () => {
+  const { folder } = await showFleet();
+  expect(await offered("explain we", `${folder}/gone.sock`)).toBe("");
+});
+
+it("bash shows what is offered, and files where a file is wanted", async () => {
+  const { stdout: script } = await run(["completion", "bash"]);
+  const berth = `berth() { "${fileURLToPath(new URL("../bin/berth.js", import.meta.url))}" "$@"; }`;
+  const ask = (words: string) => `COMP_WORDS=(berth ${words}); COMP_CWORD=2; _berth; echo "\${COMPREPLY[@]}"`;
+  const lines = [script, berth, ask("policy ro"), ask("check /proc/upti")];
+  expect(execFileSync("bash", ["-c", lines.join("\n")], { encoding: "utf8" })).toBe("rollback\n/proc/uptime\n");
 });

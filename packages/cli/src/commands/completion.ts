@@ -1,18 +1,43 @@
 import type { Command } from "commander";
-import { completionScript, type Shell, shells } from "../completion/completion-script.ts";
-import { wordTree } from "../completion/word-tree.ts";
+import { connect } from "../agent-session.ts";
+import { anyFile, completionScripts, type Shell, shells } from "../completion/completion-script.ts";
+import { type NamedKind, nextWord, type Offer } from "../completion/next-word.ts";
 import { choiceArgument } from "../options.ts";
+import { printable } from "../output/printable.ts";
 import type { Session } from "../session.ts";
 
-/** `berth completion SHELL`: the script that makes a shell complete `berth` commands and options. */
+/** `berth completion SHELL`: the script that makes a shell complete commands, options, and names of guests and hosts. */
 export function define(command: Command, session: Session): void {
   command
     .addArgument(choiceArgument("<shell>", "the shell that shall complete", shells))
+    .argument("[word...]", "for the script itself, after `--`: a line whose last word is to be completed")
     .addHelpText("after", help)
-    .action(async (shell: Shell) => {
-      const program = await session.wholeProgram();
-      session.data(completionScript(shell, wordTree(program)));
+    .action(async (shell: Shell, words: string[]) => {
+      session.data(words.length === 0 ? completionScripts[shell] : await offerLines(words, session));
     });
+}
+
+async function offerLines(words: readonly string[], session: Session): Promise<string> {
+  const current = words.at(-1) ?? "";
+  const next = nextWord(await session.wholeProgram(), words.slice(0, -1), current);
+  if (next.is === "file") return `${anyFile}\n`;
+  const offers =
+    next.is === "one of"
+      ? next.offers
+      : (await Promise.all(next.kinds.map((kind) => namesOf(kind, next.prefixed, session)))).flat();
+  return offers
+    .filter(({ word }) => word.startsWith(current))
+    .map(({ word, summary }) => `${printable(word)}${summary ? `\t${summary}` : ""}\n`)
+    .join("");
+}
+
+/** None where no agent tells them: a press of the tab key is no place for an error. */
+async function namesOf(kind: NamedKind, prefixed: boolean, session: Session): Promise<readonly Offer[]> {
+  const list = await connect({}, session)
+    .then((client) => client.list(`${kind}s`))
+    .catch(() => undefined);
+  const names = new Set(list?.items.map(({ name }) => name));
+  return [...names].map((name) => ({ word: prefixed ? `${kind}/${name}` : name }));
 }
 
 const help = `

@@ -1,20 +1,51 @@
-import { bashScript } from "./bash-script.ts";
-import { fishScript } from "./fish-script.ts";
-import type { WordTree } from "./word-tree.ts";
-import { zshScript } from "./zsh-script.ts";
+/** Each shell hands the words of its line to `berth completion`, and shows what that offers: a word on each line, and after a tab what it is. */
 
 /** Shells that `berth completion` writes for. */
 export const shells = ["bash", "zsh", "fish"] as const;
 export type Shell = (typeof shells)[number];
 
-/** @returns the whole script, to be sourced */
-export function completionScript(shell: Shell, tree: WordTree): string {
-  switch (shell) {
-    case "bash":
-      return bashScript(tree);
-    case "zsh":
-      return zshScript(tree);
-    case "fish":
-      return fishScript(tree);
-  }
+/** The only line where a file is wanted: shells know best how to offer those. */
+export const anyFile = ":file";
+
+/** To be sourced. */
+export const completionScripts: Readonly<Record<Shell, string>> = {
+  bash: `# bash completion for berth
+_berth() {
+  local word
+  COMPREPLY=()
+  while IFS=$'\\t' read -r word _; do
+    if [[ $word == ${anyFile} ]]; then
+      compopt -o filenames 2> /dev/null
+      mapfile -t COMPREPLY < <(compgen -f -- "\${COMP_WORDS[COMP_CWORD]}")
+    else
+      printf -v word %q "$word"
+      COMPREPLY+=("$word")
+    fi
+  done < <(berth completion bash -- "\${COMP_WORDS[@]:1:COMP_CWORD}" 2> /dev/null)
 }
+complete -F _berth berth
+`,
+  zsh: `#compdef berth
+# zsh completion for berth
+_berth() {
+  local -a offers
+  offers=(\${(f)"$(berth completion zsh -- "\${(@)words[2,CURRENT]}" 2> /dev/null)"})
+  if [[ $offers[1] == ${anyFile} ]]; then _files; return; fi
+  offers=(\${\${offers//:/\\\\:}/$'\\t'/:})
+  _describe berth offers
+}
+if [ "$funcstack[1]" = _berth ]; then _berth "$@"; else compdef _berth berth; fi
+`,
+  fish: `# fish completion for berth
+function __berth_offers
+  set -l current (commandline -ct)
+  set -l offers (berth completion fish -- (commandline -opc)[2..] "$current" 2> /dev/null)
+  if test "$offers[1]" = ${anyFile}
+    __fish_complete_path "$current"
+  else
+    string join \\n -- $offers
+  end
+end
+complete -c berth -f -a '(__berth_offers)'
+`,
+};

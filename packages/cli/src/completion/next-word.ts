@@ -1,0 +1,71 @@
+/** What may be typed next, taken from the commands themselves: no option is offered that a command lacks, and none is missed. */
+import type { Command, Option } from "commander";
+
+/** One word, and what it is. */
+export interface Offer {
+  readonly word: string;
+  readonly summary?: string;
+}
+
+/** Things whose names the agent knows. */
+export type NamedKind = "guest" | "host" | "network";
+
+/** `prefixed`: as `guest/web1`. */
+export type NextWord =
+  | { readonly is: "one of"; readonly offers: readonly Offer[] }
+  | { readonly is: "name"; readonly kinds: readonly NamedKind[]; readonly prefixed: boolean }
+  | { readonly is: "file" };
+
+const namedKinds: readonly NamedKind[] = ["guest", "host", "network"];
+
+/** @param before the whole words after `berth` @param current as much of the next one as is typed */
+export function nextWord(program: Command, before: readonly string[], current: string): NextWord {
+  const { command, operands, option } = readLine(program, before);
+  if (option !== undefined) return valueFor(option.argChoices, /<(\w+)/.exec(option.flags)?.[1] ?? "", current);
+  if (current.startsWith("-")) {
+    const offers = optionsOf(command).flatMap(({ short, long, description: summary }) =>
+      [short, long].flatMap((word) => (word ? [{ word, summary }] : [])),
+    );
+    return { is: "one of", offers };
+  }
+  const below = command.createHelp().visibleCommands(command);
+  if (below.length > 0)
+    return { is: "one of", offers: below.map((one) => ({ word: one.name(), summary: one.summary() })) };
+  const argument = command.registeredArguments.find(({ variadic }, index) => variadic || index === operands.length);
+  // In `get guests NAME` the word before says what it names.
+  const placeholder = argument?.name() === "name" ? operands[0] : argument?.name();
+  return valueFor(argument?.argChoices, placeholder ?? "", current);
+}
+
+/** The command that the words lead to, its arguments so far, and the option that waits for its value. */
+function readLine(program: Command, words: readonly string[]) {
+  let command = program;
+  let option: Option | undefined;
+  const operands: string[] = [];
+  for (const word of words) {
+    const below = command.commands.find((one) => one.name() === word);
+    if (option !== undefined) option = undefined;
+    else if (word.startsWith("-"))
+      option = optionsOf(command).find(({ short, long, required }) => required && (short === word || long === word));
+    else if (below !== undefined) command = below;
+    else operands.push(word);
+  }
+  return { command, operands, option };
+}
+
+function optionsOf(command: Command): readonly Option[] {
+  const help = command.createHelp();
+  return [...help.visibleOptions(command), ...help.visibleGlobalOptions(command)];
+}
+
+/** Placeholders such as `<file>` and `<host>` say what is expected. */
+function valueFor(choices: readonly string[] | undefined, placeholder: string, current: string): NextWord {
+  if (choices !== undefined) return { is: "one of", offers: choices.map((word) => ({ word })) };
+  if (/file|dir|path/.test(placeholder)) return { is: "file" };
+  if (placeholder === "thing" || placeholder === "target") return { is: "name", kinds: namedKinds, prefixed: true };
+  return {
+    is: "name",
+    kinds: namedKinds.filter((kind) => placeholder.startsWith(kind)),
+    prefixed: current.includes("/"),
+  };
+}
