@@ -8,6 +8,10 @@ import { defaultAgentConfig } from "../src/config/agent-config.ts";
 import { defaultConfig } from "../src/config/berth-config.ts";
 import { examine } from "../src/doctor/examine.ts";
 import type { CheckedHost } from "../src/doctor/host-check.ts";
+import { storageOf } from "../src/doctor/protection.ts";
+import { parseMounts } from "../src/host-facts/mounts.ts";
+import { fleetPolicy } from "./fleet-policy.ts";
+import { guestPromise } from "./guest-promise.ts";
 
 type Change = Partial<Pick<CheckedHost, "hostname" | "isMember">> & {
   readonly listen?: string;
@@ -95,4 +99,29 @@ test("a port that another program has is an error before the agent meets it", as
 test("a policy with errors is told with its place", async () => {
   const of = await findings({ "/promises.cf": "bundle agent main\n{\nguest_environments:\n  web1\n}\n" });
   expect(of("policy").join()).toMatch(/^error: .*promises.cf:4: /);
+});
+
+test("each guest is named with what protects it", async () => {
+  const guest = { type: "kvm", state: "running" };
+  const policy = fleetPolicy([
+    { ...guest, name: "db1" },
+    { ...guest, name: "dns1", extra: { meta: '{ "mode=gossip" }' } },
+  ]);
+  const of = await findings({ "/promises.cf": policy }, { isMember: true, watchdog: "/dev/watchdog" });
+  expect(of("protection")).toEqual([
+    "ok: db1: on one host, by a majority's lease, the dead-man, the watchdog device",
+    "ok: dns1: mode=gossip, so on both sides of a cut network",
+  ]);
+});
+
+test.each([
+  ["nfs4 nas:/guests rw,local_lock=none", "ok", "is shared"],
+  ["nfs nas:/guests rw,nolock", "warning", "do not see QEMU's locks"],
+  ["ext4 /dev/sdb rw", "warning", "/srv/berth-none/db1.img is not there"],
+])("a disk on %s is %s: %s", (mounted, health, text) => {
+  const xml = "<domain><devices><disk type='file'><source file='/srv/berth-none/db1.img'/></disk></devices></domain>";
+  const plain = guestPromise("db1");
+  const guest = { ...plain, resources: { spec: { xml, position: plain.position } } };
+  const mounts = parseMounts(`1 0 8:1 / / rw - ext4 /dev/sda rw\n2 1 0:9 / /srv rw - ${mounted}`);
+  expect(storageOf([guest], mounts)).toMatchObject([{ health, text: expect.stringContaining(text) }]);
 });

@@ -86,7 +86,7 @@ async function agent({ agent: { socketPath }, isMember }: CheckedHost): Promise<
     const [status] = items;
     if (status === undefined) return failure("it answers with nothing", "`journalctl -u berth-agent` says why");
     const { peers, fleet, release, hosts } = status;
-    const others = hosts.filter((host) => host.release !== undefined && host.release !== release);
+    const others = hosts.filter((host) => host.release !== null && host.release !== release);
     const versions = others.map(({ name: host, release: other }) => `${host} ${other}`);
     const heard = `fleet ${fleet}, ${peers.up} of ${peers.total} other hosts heard, release ${release}`;
     if (peers.up < peers.total) return warning(heard, "`berth status` names those that are not");
@@ -105,7 +105,7 @@ async function agent({ agent: { socketPath }, isMember }: CheckedHost): Promise<
 export const berthChecks: readonly HostCheck[] = [
   { name: "state", look: state },
   { name: "port", look: port },
-  { name: "hook", look: hook },
+  { name: "hook", look: hook, forGuests: true },
   { name: "units", look: units },
   { name: "agent", look: agent },
 ];

@@ -1,4 +1,8 @@
 /** Everything that is looked at before a host joins a fleet, and after. */
+import { join } from "node:path";
+import { AgentError } from "../agent-error.ts";
+import { openFleetHome } from "../fleet/fleet-home.ts";
+import type { FleetHome } from "../ports/member-document.ts";
 import { berthChecks } from "./berth-checks.ts";
 import { guestChecks } from "./guest-checks.ts";
 import type { CheckedHost, CheckResult, HostCheck } from "./host-check.ts";
@@ -12,9 +16,22 @@ export interface Finding extends CheckResult {
 const checks: readonly HostCheck[] = [...machineChecks, ...guestChecks, ...berthChecks];
 
 /** All checks side by side; the findings in the order of the table. Changes nothing. */
-export async function examine(host: CheckedHost): Promise<readonly Finding[]> {
+export async function examine(given: CheckedHost): Promise<readonly Finding[]> {
+  const home = homeOf(given);
+  const host = { ...given, memberName: home?.self };
+  const needed = checks.filter(({ forGuests }) => forGuests !== true || home?.hypervisor !== false);
   const found = await Promise.all(
-    checks.map(async ({ name, look }) => (await look(host)).map((result) => ({ part: name, ...result }))),
+    needed.map(async ({ name, look }) => (await look(host)).map((result) => ({ part: name, ...result }))),
   );
   return found.flat();
+}
+
+/** Undefined without a fleet, and where its files cannot be read: the look at the agent tells of that. */
+function homeOf({ root, config, isMember }: CheckedHost): FleetHome | undefined {
+  try {
+    return isMember ? openFleetHome(join(root, config.stateDir)) : undefined;
+  } catch (error) {
+    if (error instanceof AgentError) return undefined;
+    throw error;
+  }
 }

@@ -2,11 +2,14 @@
 import { existsSync } from "node:fs";
 import { type Diagnostic, hypervisorOf } from "@berth/model";
 import { typesToAsk } from "../config/berth-config.ts";
+import { readMounts } from "../host-facts/mounts.ts";
 import { BerthHost } from "../pass/converge.ts";
 import { identityFindings } from "../policy/identity-findings.ts";
 import { loadPolicy } from "../policy/policy-load.ts";
 import { storageFindings } from "../policy/storage-findings.ts";
+import { withFollowedPolicy } from "../rollout/followed-policy.ts";
 import { type CheckedHost, type CheckResult, type HostCheck, ok, warning } from "./host-check.ts";
+import { protectionOf, storageOf } from "./protection.ts";
 
 async function hypervisors({ config }: CheckedHost): Promise<readonly CheckResult[]> {
   await using host = new BerthHost({ config });
@@ -22,7 +25,9 @@ async function hypervisors({ config }: CheckedHost): Promise<readonly CheckResul
   });
 }
 
-async function policy({ config, agent, isMember }: CheckedHost): Promise<readonly CheckResult[]> {
+async function policy(host: CheckedHost): Promise<readonly CheckResult[]> {
+  const { agent, isMember } = host;
+  const config = withFollowedPolicy(host.config);
   const { policyPath } = config;
   if (!existsSync(policyPath))
     return warning(
@@ -37,10 +42,15 @@ async function policy({ config, agent, isMember }: CheckedHost): Promise<readonl
     ...storageFindings(promises, agent, isMember, sources),
   ];
   const bad = findings.filter(({ severity }) => severity !== "info");
-  const guests = promises.filter(({ kind }) => kind === "guest");
+  const guests = promises.filter((promise) => promise.kind === "guest");
   const types = [...new Set(guests.map(({ type }) => hypervisorOf(type)))].join(", ");
-  if (bad.length === 0) return ok(`${policyPath}: guests: ${guests.length}${types === "" ? "" : ` (${types})`}`);
-  return bad.map((finding) => resultOf(finding, policyPath));
+  const fine = ok(`${policyPath}: guests: ${guests.length}${types === "" ? "" : ` (${types})`}`);
+  const kept = guests.filter(({ state }) => state !== "delete");
+  return [
+    ...(bad.length === 0 ? fine : bad.map((finding) => resultOf(finding, policyPath))),
+    ...storageOf(kept, readMounts()).map((result) => ({ ...result, part: "storage" })),
+    ...protectionOf(kept, host).map((result) => ({ ...result, part: "protection" })),
+  ];
 }
 
 function resultOf({ severity, position, message, hint }: Diagnostic, policyPath: string): CheckResult {
@@ -53,6 +63,6 @@ function resultOf({ severity, position, message, hint }: Diagnostic, policyPath:
 
 /** Last, for they rest on all others. */
 export const guestChecks: readonly HostCheck[] = [
-  { name: "hypervisor", look: hypervisors },
-  { name: "policy", look: policy },
+  { name: "hypervisor", look: hypervisors, forGuests: true },
+  { name: "policy", look: policy, forGuests: true },
 ];

@@ -9,6 +9,8 @@ export type Health = "ok" | "warning" | "error";
 export interface CheckResult {
   readonly health: Health;
   readonly text: string;
+  /** Where one look tells of several parts. @default the name of the check */
+  readonly part?: string;
   /** What to do about it, for all that is not well. */
   readonly remedy?: string;
 }
@@ -20,6 +22,8 @@ export interface CheckedHost {
   readonly hostname: string;
   /** Whether it belongs to a fleet. */
   readonly isMember: boolean;
+  /** What its fleet calls it. */
+  readonly memberName?: string | undefined;
   /** Folder that has the host's files, for one that is looked at from outside. @default "": this host */
   readonly root: string;
 }
@@ -27,6 +31,8 @@ export interface CheckedHost {
 /** One row of the table: a part of the host, and how it is looked at. Rejects for nothing but a bug. */
 export interface HostCheck {
   readonly name: string;
+  /** A witness does without it. */
+  readonly forGuests?: true;
   readonly look: (host: CheckedHost) => Promise<readonly CheckResult[]>;
 }
 

@@ -15,7 +15,9 @@ const clockKeepers = [
   "run/openntpd.pid",
 ];
 
-async function name({ hostname }: CheckedHost): Promise<readonly CheckResult[]> {
+async function name({ hostname, memberName = hostname }: CheckedHost): Promise<readonly CheckResult[]> {
+  if (memberName !== hostname && !hostname.startsWith(`${memberName}.`))
+    return ok(`${hostname}, and ${memberName} in its fleet`);
   if (hostname !== "" && !hostname.startsWith("localhost")) return ok(hostname);
   return failure(
     `this host is called "${hostname}", as any other may be`,
@@ -61,6 +63,6 @@ async function watchdog({ agent, root }: CheckedHost): Promise<readonly CheckRes
 export const machineChecks: readonly HostCheck[] = [
   { name: "name", look: name },
   { name: "clock", look: clock },
-  { name: "virtualization", look: virtualization },
-  { name: "watchdog", look: watchdog },
+  { name: "virtualization", look: virtualization, forGuests: true },
+  { name: "watchdog", look: watchdog, forGuests: true },
 ];

@@ -13,6 +13,8 @@ export interface Mount {
   readonly type: string;
   /** Device, or server and export. */
   readonly source: string;
+  /** The option by which locks of files stay on this host, such as `nolock`. */
+  readonly localLocks?: string;
 }
 
 /** Where a path leads. */
@@ -29,9 +31,10 @@ export function parseMounts(text: string): readonly Mount[] {
   return text.split("\n").flatMap((line) => {
     const [left = "", right = ""] = line.split(" - ");
     const [, , , root, point] = left.split(" ").map(unescaped);
-    const [type, source] = right.split(" ").map(unescaped);
+    const [type, source, options = ""] = right.split(" ").map(unescaped);
     if (root === undefined || point === undefined || type === undefined || source === undefined) return [];
-    return [{ root, point, type, source }];
+    const localLocks = /\b(?:nolock|nobrl|localflocks|local_lock=(?:all|posix))\b/.exec(options)?.[0];
+    return [{ root, point, type, source, ...(localLocks !== undefined && { localLocks }) }];
   });
 }
 

@@ -1,0 +1,56 @@
+/** What keeps each promised guest from running twice, and whether its storage helps with that. */
+import { existsSync } from "node:fs";
+import { type GuestPromise, isManagedType } from "@berth/model";
+import { listed } from "../api/findings/finding.ts";
+import { isShared, type Mount, placeOfPath } from "../host-facts/mounts.ts";
+import { promisedDefinition } from "../policy/promised-definition.ts";
+import { guestRule } from "../policy/promised-guests.ts";
+import { type CheckedHost, type CheckResult, ok, warning } from "./host-check.ts";
+
+/** One line for the guests that are protected alike. */
+export function protectionOf(
+  guests: readonly GuestPromise[],
+  { agent, isMember }: CheckedHost,
+): readonly CheckResult[] {
+  const means = ["a majority's lease", "the dead-man"];
+  if (agent.watchdog !== "") means.push("the watchdog device");
+  if (agent.diskFence !== "none") means.push("disk_fence");
+  const alike = Map.groupBy(guests, (guest) => {
+    if (isManagedType(guest.type)) return "on no host; one host at a time manages it";
+    const { mode, onIsolated } = guestRule(guest, agent).rule;
+    if (mode === "gossip") return "mode=gossip, so on both sides of a cut network";
+    return onIsolated.kind === "run"
+      ? "on_isolated=run, so not stopped when its host is cut off"
+      : `on one host, by ${means.join(", ")}`;
+  });
+  return [...alike].flatMap(([how, group]) => ok(`${namesOf(group)}: ${isMember ? "" : "in a fleet "}${how}`));
+}
+
+/** One line for each file system with disks of guests. What a server gives is not touched: that may hang. */
+export function storageOf(guests: readonly GuestPromise[], mounts: readonly Mount[]): readonly CheckResult[] {
+  const disks = guests
+    .filter(({ hostHolds }) => hostHolds)
+    .flatMap((guest) => promisedDefinition(guest).disks.map((disk) => ({ ...disk, guest, name: guest.name })))
+    .filter(({ type, exclusive }) => type === "file" && exclusive);
+  return [...Map.groupBy(disks, ({ place }) => placeOfPath(place, mounts)?.mount)].flatMap(([mount, group]) => {
+    if (mount === undefined) return [];
+    const what = `${namesOf(group)}: ${mount.point} (${mount.type})`;
+    if (mount.localLocks !== undefined) {
+      const text = `${what} is mounted with ${mount.localLocks}: other hosts do not see QEMU's locks of disks`;
+      return warning(text, `mount ${mount.point} without ${mount.localLocks}`);
+    }
+    if (isShared(mount)) return ok(`${what} is shared, and no mount option keeps its locks on this host`);
+    const missing = group.find(({ place }) => !existsSync(place));
+    if (missing !== undefined) return warning(`${missing.name}: ${missing.place} is not there`, "mount its storage");
+    const roaming = group.filter(({ guest }) => guest.hostClass === "any" || guest.hostClass.includes("|"));
+    if (roaming.length === 0) return ok(`${what} is this host's own`);
+    return warning(
+      `${namesOf(roaming)}: ${mount.point} (${mount.type}) is this host's own, so no other host has their disks`,
+      "put them on storage that the hosts share, or name this host in `environment_host`",
+    );
+  });
+}
+
+function namesOf(guests: readonly { readonly name: string }[]): string {
+  return listed([...new Set(guests.map(({ name }) => name))], 8);
+}
