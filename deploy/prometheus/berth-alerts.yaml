@@ -107,7 +107,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "No policy is in force ({{ $labels.instance }})"
-          description: "Write one (`berth import --all` begins with what runs now), then `berth reload`. `berth status` has the details."
+          description: "Write or mend one (`berth import --all` begins with what runs now), then `berth policy push FILE`. `berth status` has the details."
       - alert: BerthPoliciesDiffer
         expr: 'max by (fleet) (berth_finding{code="POLICIES_DIFFER",level!="itself"}) > 0'
         for: 30m
