@@ -53,6 +53,12 @@ export class Session {
     return painter(this.wantsColourOn(this.terminal.stdout));
   }
 
+  /** Columns that a table may take; undefined in a pipe. */
+  get room(): number | undefined {
+    const { isTerminal, columns } = this.terminal.stdout;
+    return isTerminal ? columns || 100 : undefined;
+  }
+
   /** Writes what the user asked for. Texts that come from outside are made printable by their renderer. */
   data(text: string): void {
     if (text !== "") this.terminal.stdout.write(text);
@@ -71,12 +77,19 @@ export class Session {
   /** Items as `-o` wants them, as one text. */
   async render<T>(view: ListView<T>, items: readonly T[], choice: OutputChoice, rest: ListRest = {}): Promise<string> {
     const { output: format, headers } = choice;
-    return await renderList(view, items, { format, headers, paint: this.paint, asSeenBy: this.host, ...rest });
+    return await renderList(view, items, {
+      format,
+      headers,
+      paint: this.paint,
+      room: this.room,
+      asSeenBy: this.host,
+      ...rest,
+    });
   }
 
   /** Writes rows that are a table and nothing else: what JSON says of them has another shape. */
   table<T>(columns: readonly Column<T>[], rows: readonly T[], { output, headers }: OutputChoice): void {
-    this.data(renderTable(columns, rows, { wide: output === "wide", headers, paint: this.paint }));
+    this.data(renderTable(columns, rows, { wide: output === "wide", headers, paint: this.paint, room: this.room }));
   }
 
   private wantsColourOn(sink: TextSink): boolean {

@@ -30,7 +30,7 @@ export function define(command: Command, session: Session): void {
         await refuseUnknown(items[0], client);
         const isScreen = options.output === "table" || options.output === "wide";
         const screen = isScreen
-          ? items.map((item) => explanationScreen(item, options.headers, session.paint)).join("")
+          ? items.map((item) => explanationScreen(item, options.headers, session.paint, session.room)).join("")
           : await session.render(explanationView, items, outputChoice(options), { asSeenBy, unreachable });
         return { text: screen, notes: [] };
       });

@@ -26,7 +26,7 @@ export function define(command: Command, session: Session): void {
         if (options.detailedExitcode === true) session.exitCode = isWell ? exitCodes.fine : exitCodes.changes;
         const isScreen = options.output === "table" || options.output === "wide";
         const text = isScreen
-          ? statusScreen({ status, findings }, session.paint)
+          ? statusScreen({ status, findings }, session.paint, session.room)
           : await session.render(statusView, [status], outputChoice(options), { asSeenBy, unreachable });
         return { text, notes: [] };
       });

@@ -23,6 +23,8 @@ export interface ListOptions {
   readonly format: OutputFormat;
   readonly headers: boolean;
   readonly paint: Painter;
+  /** Columns that a table may take. */
+  readonly room?: number | undefined;
   /** The host that answers. */
   readonly asSeenBy: string;
   readonly unreachable?: readonly Unreachable[];
@@ -39,6 +41,7 @@ export async function renderList<T>(view: ListView<T>, items: readonly T[], opti
         wide: options.format === "wide",
         headers: options.headers,
         paint: options.paint,
+        room: options.room,
       });
     case "name":
       return items.map((item) => `${view.name(item)}\n`).join("");

@@ -14,9 +14,9 @@ const columns: readonly Column<Row>[] = [
 ];
 
 /** The sentence first, then the questions that lead to it, then what cannot be known from here. */
-export function explanationScreen(item: ExplanationItem, headers: boolean, paint: Painter): string {
+export function explanationScreen(item: ExplanationItem, headers: boolean, paint: Painter, room?: number): string {
   const rows = item.steps.map((step) => ({ ...step, decides: step.check === item.decided_by }));
-  const table = renderTable(columns, rows, { wide: false, headers, paint });
+  const table = renderTable(columns, rows, { wide: false, headers, paint, room });
   const obstacles = (item.nowhere ?? [])
     .map(({ hosts, why }) => `  ${printable(`${hosts.join(", ")}: ${why}`)}\n`)
     .join("");

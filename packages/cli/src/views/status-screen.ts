@@ -17,8 +17,8 @@ export interface JudgedScreen {
 }
 
 /** @returns the screen; what comes from outside is made printable */
-export function statusScreen({ status, findings }: JudgedScreen, paint: Painter): string {
-  const wide = { wide: false, headers: true, paint };
+export function statusScreen({ status, findings }: JudgedScreen, paint: Painter, room?: number): string {
+  const wide = { wide: false, headers: true, paint, room };
   const [pressing, quiet] = [true, false].map((needed) => findings.filter(({ needs_look }) => needs_look === needed));
   return [
     `${headline(status, pressing?.length ?? 0, paint)}\n`,
