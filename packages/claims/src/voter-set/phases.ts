@@ -135,7 +135,12 @@ export function onChangeReply(parts: ChangeParts, change: Change, from: HostId, 
       onInstalled(parts, change, reply);
       return;
     case "activate-reply":
-      if (change.phase !== "activating" || reply.copy !== change.copy || !reply.active) return;
+      if (change.phase !== "activating" || reply.copy !== change.copy) return;
+      // It missed the copy, and may be needed now: one that has it can have been lost since.
+      if (!reply.active) {
+        sendPages(parts, change, { voter: reply.voter, host: from });
+        return;
+      }
       change.activated.push(reply.voter);
       advance(parts, change, change.next.voters, reply.voter, "complete");
       return;
