@@ -3,6 +3,7 @@
  * clocks; it never asks. Observations are levels, not edges: the whole list, as often as the driver likes.
  */
 
+import type { HoldSubject } from "./hold/hold-messages.ts";
 import type { Message } from "./messages.ts";
 import type { ArrivalEvent } from "./move/move-state.ts";
 import type { Act, DeadManFeed } from "./ready.ts";
@@ -44,8 +45,14 @@ export type OperatorCommand =
   | { readonly kind: "move"; readonly guest: GuestId; readonly to?: HostId; readonly boots: boolean }
   /** Take that wish back. */
   | { readonly kind: "stay"; readonly guest: GuestId }
+  /** Forget the crashes and failed starts of an owned guest, and start it now. */
+  | { readonly kind: "retry"; readonly guest: GuestId }
   /** Ask to run a guest here although another host ranks higher; a live owner is not disturbed. */
   | { readonly kind: "claim"; readonly guest: GuestId }
+  /** Hold something still for so long; 0 ends the hold. `stamp` grows from order to order: the time of day will do. */
+  | { readonly kind: "hold"; readonly subject: HoldSubject; readonly forMs: number; readonly stamp: number }
+  /** This host is being switched off in order: it gives its long lease back, and stays held. */
+  | { readonly kind: "switching-off" }
   | { readonly kind: "drain" }
   | { readonly kind: "undrain" };
 

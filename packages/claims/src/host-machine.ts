@@ -4,12 +4,14 @@
  */
 
 import type { HostEvent, OperatorCommand, StartEvent } from "./events.ts";
+import { booksOf } from "./guests/bookkeeping.ts";
 import { buildFeed } from "./guests/feed.ts";
 import type { GuestView, HeardEntry, Host, HostInit, HostStanding, HostView } from "./host.ts";
 import type { Life } from "./life.ts";
 import { onArrival, refusesArrival } from "./move/arrival.ts";
 import { onConfigChange, onMessage } from "./on-message.ts";
 import { Outbox } from "./outbox.ts";
+import type { Books } from "./placement/books.ts";
 import { Random } from "./random.ts";
 import type { Ready } from "./ready.ts";
 import type { Rules } from "./rules.ts";
@@ -63,6 +65,10 @@ export class HostMachine implements Host {
 
   heard(now: Now): readonly HeardEntry[] {
     return this.#life?.gossip.heard(now) ?? [];
+  }
+
+  books(now: Now): Books {
+    return booksOf(this.#started.guests.parts, now);
   }
 
   refusesArrival(guest: GuestId, from: HostId, now: Now): string | undefined {
@@ -134,7 +140,8 @@ export class HostMachine implements Host {
       case "claim":
       case "move":
       case "stay":
-        guests.wish(command);
+      case "retry":
+        guests.wish(command, now);
         return;
       case "drain":
       case "undrain":
@@ -142,6 +149,17 @@ export class HostMachine implements Host {
         this.#outbox.persist({ kind: "draining", value: here.draining ? true : null });
         guests.hostDirty = true;
         guests.touchAll();
+        return;
+      case "hold": {
+        const { subject, forMs: remainingMs, stamp: serial } = command;
+        const owner = subject.startsWith("guest/")
+          ? guests.parts.all.get(subject.slice("guest/".length))?.known?.owner
+          : undefined;
+        life.holds.order({ subject, serial, remainingMs, ...(typeof owner === "string" && { owner }) }, now);
+        return;
+      }
+      case "switching-off":
+        life.longLease.giveBack();
         return;
       case "confirm-dead":
         this.#confirmDead(life, command, now);
@@ -168,6 +186,8 @@ export class HostMachine implements Host {
     here.clearing = clearing !== "none";
     holder.pause(clearing === "reboot" || !here.hypervisor);
     change.tick(now);
+    life.voter?.state.long.tick(now);
+    if (life.longLease.tick(now)) guests.onLeaseChange();
     const leased = holder.isLeased(now);
     if (leased !== this.#wasLeased) {
       this.#wasLeased = leased;
@@ -227,6 +247,8 @@ export class HostMachine implements Host {
         guests.nextMs,
         change.nextWakeMs,
         lease,
+        life.longLease.nextMs,
+        life.holds.nextMs,
         clearing,
       ),
     );

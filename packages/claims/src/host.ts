@@ -4,8 +4,11 @@
  *     const host = createHost({ host: "h1", fleet: "f", seed: 7, hypervisor: true });
  *     host.step({ kind: "start", ... }, now);  const batch = host.takeReady();
  */
+
 import type { HostEvent } from "./events.ts";
+import type { HoldOrder } from "./hold/hold-messages.ts";
 import type { GossipEntry } from "./messages.ts";
+import type { Books } from "./placement/books.ts";
 import type { Ready } from "./ready.ts";
 import type { Now } from "./time.ts";
 import type { ClaimValue, Configuration, GuestId, HostId } from "./words.ts";
@@ -18,6 +21,10 @@ export interface HostInit {
   readonly seed: number;
   /** False for a witness: it votes and gossips and never runs a guest. */
   readonly hypervisor: boolean;
+  /** For so long after its boot it leaves guests to owners that it has not heard since. @default 0 */
+  readonly powerUpWaitMs?: number;
+  /** It sends guests away by itself when it has too many. @default false */
+  readonly balances?: boolean;
 }
 
 /** A machine without timers, sockets or disks. One reading of both clocks per event. */
@@ -31,6 +38,8 @@ export interface Host {
   standing(now: Now): HostStanding;
   /** One guest of the view; undefined for one that nothing is known of. */
   guest(guest: GuestId): GuestView | undefined;
+  /** Hosts and guests as the plan sees them now; without effect. */
+  books(now: Now): Books;
   /** Why this host would not take the guest live from its owner now; undefined when it would. */
   refusesArrival(guest: GuestId, from: HostId, now: Now): string | undefined;
   /** The newest word of every host about itself and its guests, this one's included; a copy for status, without effect. */
@@ -85,6 +94,8 @@ export interface HostView {
   readonly life: number;
   /** What is left of the lease, 0 when none. */
   readonly leaseRemainingMs: number;
+  /** The holds in force, where there are or were any. `isSettled`: a majority knows of them, and this host's lease is as long as they say. */
+  readonly holds?: { readonly orders: readonly HoldOrder[]; readonly isSettled: boolean };
   readonly votersHeard: number;
   readonly votersNeeded: number;
   readonly guests: readonly GuestView[];

@@ -2,6 +2,8 @@ import type { Claimant } from "./claimant/claimant.ts";
 import type { Gossip } from "./gossip/gossip.ts";
 import type { Guests } from "./guests/guests.ts";
 import type { Circumstances } from "./guests/parts.ts";
+import type { HoldOrders } from "./hold/hold-orders.ts";
+import type { LongLease } from "./hold/long-lease.ts";
 import type { Holder } from "./holder/holder.ts";
 import type { Membership } from "./membership.ts";
 import type { Gathering } from "./placement/gathering.ts";
@@ -19,6 +21,8 @@ export interface Life {
   rebootPending: boolean;
   readonly membership: Membership;
   readonly holder: Holder;
+  readonly holds: HoldOrders;
+  readonly longLease: LongLease;
   readonly claimant: Claimant;
   readonly gossip: Gossip;
   readonly gathering: Gathering;

@@ -6,6 +6,7 @@
  * a count of messages. One PREPARE or ACCEPT carries many guests under one ballot and one FENCE covers all guests of a
  * host, so that a takeover of a thousand guests costs a handful of messages (`voter/`).
  */
+import type { Hold, HoldReply } from "./hold/hold-messages.ts";
 import type { Ballot, ClaimValue, Configuration, GuestId, HostId, KnownHost, Register, VoterId } from "./words.ts";
 
 /** Guests per message: 96 answers of at most 530 bytes, owners included, stay below the 64 KiB that a peer may send. */
@@ -269,10 +270,21 @@ export interface GossipWant extends Addressed {
 }
 
 /** What is asked of a voter. */
-export type VoterRequest = Renew | Prepare | Fence | Accept | ProposeConfig | Seal | Snapshot | Install | Activate;
+export type VoterRequest =
+  | Renew
+  | Hold
+  | Prepare
+  | Fence
+  | Accept
+  | ProposeConfig
+  | Seal
+  | Snapshot
+  | Install
+  | Activate;
 /** What a voter answers. */
 export type VoterReply =
   | RenewReply
+  | HoldReply
   | PrepareReply
   | FenceReply
   | AcceptReply

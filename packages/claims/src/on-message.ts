@@ -55,6 +55,7 @@ function onReply(life: Life, from: HostId, reply: VoterReply, now: Now): void {
     if (changed) guests.touchAll();
     else if (late.size > 0) guests.touchOwnedBy(late);
   } else if (reply.kind === "prepare-reply") claimant.onPrepareReply(reply, now);
+  else if (reply.kind === "hold-reply") life.longLease.onReply(reply, now);
   else if (reply.kind === "accept-reply") claimant.onAcceptReply(reply, now);
   else if (reply.kind === "fence-reply") {
     claimant.onFenceReply(reply, now);
@@ -83,6 +84,7 @@ function isGossip(message: Message): message is GossipMessage {
 
 const requestKinds: ReadonlySet<string> = new Set<VoterRequest["kind"]>([
   "renew",
+  "hold",
   "prepare",
   "fence",
   "accept",

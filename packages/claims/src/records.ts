@@ -5,6 +5,7 @@
  * driver hands back every record that is left. Persisting means: on the disk (fsync), before anything of the same batch
  * is sent or done.
  */
+import type { HoldOrder, StoredLease } from "./hold/hold-messages.ts";
 import type { SnapshotPage } from "./messages.ts";
 import type { Ballot, Configuration, GuestId, HostId, KnownHost, Mode, Register, VoterId } from "./words.ts";
 
@@ -41,7 +42,7 @@ export interface ReleasedClaim {
   readonly inc: number;
   readonly epoch: number;
   readonly next?: HostId;
-  /** For the next owner, in place of a run's name: the ticket of a move that is complete. */
+  /** For the next owner, in place of a run's name: the ticket of a move that is complete, or that the guest crashes. */
   readonly word?: string;
   /** As in {@link OwnedClaim}. */
   readonly registered?: number;
@@ -59,6 +60,8 @@ export type DurableRecord =
   | { readonly kind: "promised"; readonly value: readonly GuestId[] }
   /** Drain state survives a restart: a drained host must not take guests because its agent was restarted. */
   | { readonly kind: "draining"; readonly value: true | null }
+  | { readonly kind: "holds"; readonly value: readonly HoldOrder[] }
+  | { readonly kind: "voter-holds"; readonly value: readonly StoredLease[] }
   /** Written once by the command that founds the voter (`berth init`), never by the machine: see `voter.ts`. */
   | { readonly kind: "voter-disk"; readonly value: { readonly voter: VoterId } }
   /** The configuration that this voter answers for; absent until it is activated. */

@@ -10,12 +10,14 @@ import { ballotFloor, compareBallots } from "./ballot.ts";
 import { runName } from "./claimant/unfenced.ts";
 import type { DeadManObservation } from "./dead-man/boundary.ts";
 import type { ActOutcome } from "./events.ts";
+import type { Hold, HoldOrder } from "./hold/hold-messages.ts";
+import { placementRules } from "./placement/placement-rules.ts";
 import { claimLeaseMs, grantMs } from "./profile.ts";
 import { isQuorum } from "./quorum.ts";
 import type { DeadManFeed, FeedGuest } from "./ready.ts";
 import type { DurableRecord } from "./records.ts";
 import { bothPassed, eitherPassed } from "./time.ts";
-import type { Ballot, ClaimValue, Configuration, HostId, KnownHost, VoterId } from "./words.ts";
+import type { Ballot, ClaimValue, Configuration, HostId, KnownHost, Profile, VoterId } from "./words.ts";
 
 /** The voter's view of a lease when a claimant wants it ended. */
 export interface LeaseView {
@@ -25,6 +27,8 @@ export interface LeaseView {
   readonly quarantined: boolean;
   /** The voter was deaf to most hosts and hears them again since less than 5 s. */
   readonly heldDown: boolean;
+  /** An operator holds the host: its guests wait for it, lease or not. */
+  readonly onHold: boolean;
 }
 
 /** What stands before a resume. */
@@ -74,8 +78,8 @@ export const productionRules = Object.freeze({
   isClone: (known: KnownHost, inc: number, nonce: string): boolean => inc === known.inc && nonce !== known.nonce,
   /** A newer incarnation only when the old one's lease is not live here. */
   mayAdvance: (lease: LeaseView): boolean => !lease.live && !lease.quarantined,
-  /** A fence only when the lease is not live here, never in quarantine, never while held down. */
-  mayFence: (lease: LeaseView): boolean => !lease.live && !lease.quarantined && !lease.heldDown,
+  /** A fence only when the lease is not live here, never in quarantine, never while held down or on hold. */
+  mayFence: (lease: LeaseView): boolean => !lease.live && !lease.quarantined && !lease.heldDown && !lease.onHold,
   /** A fence found on the own disk says nothing in quarantine: it may be a copied one, and the host's old lease runs on. */
   fenceStands: (lease: LeaseView): boolean => !lease.quarantined,
   /** No promise and no accept below this number, whatever the register says. */
@@ -172,6 +176,52 @@ export const productionRules = Object.freeze({
   dropsUnvouched: (): boolean => true,
   /** A move is called off while there is still time to pause the guest in order. */
   goesOnMoving: (spareLeaseMs: number): boolean => spareLeaseMs > 0,
+
+  // Holds: protocol, step 15.
+
+  /** A hold is a lease, and comes from a majority like any other: the word of it alone keeps no guest running. */
+  isHoldGranted: isQuorum,
+  /** D_A for that time, with its share of the clocks' drift. */
+  longGrantMs: (profile: Profile, leaseMs: number): number =>
+    grantMs({ ...profile, fenceMs: Math.max(leaseMs, profile.fenceMs) }),
+  /** The host's lease is cut before the voters are asked to cut theirs. */
+  cutsBeforeAsking: (): boolean => true,
+  /** A request that comes late does not cut the lease that a later one got. */
+  isLaterHold: (asked: Pick<Hold, "life" | "attempt">, before: Pick<Hold, "life" | "attempt">): boolean =>
+    asked.life > before.life || (asked.life === before.life && asked.attempt >= before.attempt),
+  /** New voters wait D_A and no longer, so the old ones are not sealed while a long lease runs. */
+  maySeal: (longLeases: number): boolean => longLeases === 0,
+  /** A held guest is claimed by the host that had it, or not at all. */
+  mayClaimHeld: (hold: Pick<HoldOrder, "owner"> | undefined, host: HostId | null): boolean =>
+    hold === undefined || host === null || host === hold.owner,
+  /** Berth neither starts nor stops it. */
+  leavesHeldAlone: (isHeld: boolean): boolean => isHeld,
+  /** The guests of a held host wait for it also when it has begun anew. */
+  awaitsHeldHost: (isHeld: boolean): boolean => isHeld,
+
+  // Where guests go and when they start: docs/placement.md. No second copy comes of weakening these, and each has its story in the simulator.
+
+  placement: placementRules,
+  /** Whatever the plan says, a host looks in its own books: old news then costs time, never memory. */
+  fitsOwnBooks: (leftKib: number, memoryKib: number): boolean => leftKib >= memoryKib,
+  /** A host that is late with a renewal gets no guests. */
+  shunsLateHost: (isLate: boolean): boolean => isLate,
+  /** What no host has taken is planned again. */
+  plansAgain: (): boolean => true,
+  /** New guests wait for the hosts that their policy has yet to reach. */
+  awaitsPolicy: (isSpreading: boolean): boolean => isSpreading,
+  /** Until this time after its own boot a host leaves guests to an owner that it has not heard since. */
+  powerUpMs: (settingMs: number): number => settingMs,
+  /** A start waits for the guests that it depends on, two minutes at most. */
+  startWaits: (waitedMs: number): boolean => waitedMs < 120_000,
+  /** To run is not yet to be up, where the promise says what is. */
+  isUp: (asPromised: boolean): boolean => asPromised,
+  /** After the second short run in a row 10 s, doubled up to 5 min. After the first none: a guest may reboot by powering off. */
+  crashPauseMs: (shortRuns: number): number => (shortRuns < 2 ? 0 : Math.min(300_000, 10_000 * 2 ** (shortRuns - 2))),
+  /** After the third another host gets it, once: what crashes on two hosts is the guest. */
+  triesAnotherHost: (shortRuns: number, hasTried: boolean): boolean => shortRuns >= 3 && !hasTried,
+  /** Guests move by themselves only in a fleet that is whole and still. */
+  mayBalance: (isCalm: boolean): boolean => isCalm,
 
   // Dead-man: protocol, step 4.
 

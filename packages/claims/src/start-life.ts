@@ -1,10 +1,13 @@
 /** The first event of a life: everything that an agent's machine consists of, made from what the last life left on the disk. */
+
 import { Claimant } from "./claimant/claimant.ts";
 import type { ClaimantParts } from "./claimant/parts.ts";
 import type { StartEvent } from "./events.ts";
 import { Gossip } from "./gossip/gossip.ts";
 import { Guests } from "./guests/guests.ts";
 import type { Circumstances } from "./guests/parts.ts";
+import { HoldOrders } from "./hold/hold-orders.ts";
+import { LongLease } from "./hold/long-lease.ts";
 import { Holder } from "./holder/holder.ts";
 import type { HostInit } from "./host.ts";
 import type { Life } from "./life.ts";
@@ -15,7 +18,7 @@ import { hashText } from "./placement/rendezvous.ts";
 import type { Random } from "./random.ts";
 import type { Identity } from "./records.ts";
 import type { Rules } from "./rules.ts";
-import type { Now } from "./time.ts";
+import { after, earlier, type Now } from "./time.ts";
 import { Voter } from "./voter/voter.ts";
 import { VoterSetChange } from "./voter-set/voter-set-change.ts";
 
@@ -40,8 +43,17 @@ export function startLife(components: LifeComponents, init: HostInit, event: Sta
   const isWiped = before === undefined && (earlierFeed?.guests.length ?? 0) > 0;
   const identity = nextIdentity(rules, before, isWiped ? { ...event, bootId: noBoot } : event);
   outbox.persist({ kind: "identity", value: identity });
-  const holder = new Holder({ rules, outbox, membership }, { host, identity, validUntil: earlierFeed?.deadline });
-  const gathering = new Gathering({ late: holder.late, membership }, { self: host }, now);
+  const holds = new HoldOrders({ outbox }, durable, now);
+  // What the last life had beyond an ordinary lease was a hold's, and can be cut.
+  const validUntil = earlierFeed && earlier(earlierFeed.deadline, after(now, config.profile.fenceMs));
+  const holder = new Holder({ rules, outbox, membership }, { host, identity, validUntil });
+  if (earlierFeed !== undefined && !holds.isEmpty) holder.hold(earlierFeed.deadline);
+  const longLease = new LongLease({ self: host, hypervisor, rules, outbox, membership, holder, holds });
+  const gathering = new Gathering(
+    { late: holder.late, membership },
+    { self: host, powerUpMs: rules.powerUpMs(init.powerUpWaitMs ?? 0) },
+    now,
+  );
   const marks: ClaimantParts["marksOf"] = (guest, intent) => guests.marksOf(guest, intent);
   const claimant = new Claimant({
     ...{ rules, outbox, membership, holder, random, gathering },
@@ -50,7 +62,7 @@ export function startLife(components: LifeComponents, init: HostInit, event: Sta
     fencesDisks: (guest) => guests.fencesDisks(guest),
   });
   const gossip = new Gossip({ outbox, membership, random }, { self: host, life: identity.life }, now);
-  const here = circumstances(hypervisor, event, now);
+  const here = circumstances(init, event, now);
   const guests: Guests = new Guests({
     self: host,
     rules,
@@ -61,17 +73,20 @@ export function startLife(components: LifeComponents, init: HostInit, event: Sta
     gossip,
     gathering,
     here,
+    holds,
   });
   guests.load(durable, earlierFeed);
   const disk = durable.find((r) => r.kind === "voter-disk")?.value.voter;
   const voter =
-    disk === undefined ? undefined : new Voter({ rules, outbox, membership }, { disk, self: host, durable }, now);
+    disk === undefined
+      ? undefined
+      : new Voter({ rules, outbox, membership }, { disk, self: host, holds, durable }, now);
   const members = () => [...gathering.listed, ...gossip.store.hosts.keys()];
-  const parts = { rules, outbox, membership, holder, voter, random, self: host, hypervisor, members };
+  const parts = { rules, outbox, membership, holder, voter, random, self: host, hypervisor, members, holds };
   const change = new VoterSetChange(parts, now);
   return {
     ...{ bootId, nonce, earlierFeed, rebootPending: identity.bootId !== bootId },
-    ...{ membership, holder, claimant, gossip, gathering, guests, voter, change, here },
+    ...{ membership, holder, holds, longLease, claimant, gossip, gathering, guests, voter, change, here },
   };
 }
 
@@ -94,7 +109,7 @@ function firstLife(nonce: string): number {
   return 1 + (hashText(nonce) % 65_536) * 4_294_967_296 + hashText(`${nonce}/life`);
 }
 
-function circumstances(hypervisor: boolean, event: StartEvent, now: Now): Circumstances {
+function circumstances({ hypervisor, balances = false }: HostInit, event: StartEvent, now: Now): Circumstances {
   return {
     hypervisor,
     hypervisorUp: hypervisor,
@@ -114,8 +129,15 @@ function circumstances(hypervisor: boolean, event: StartEvent, now: Now): Circum
     load: 0,
     memoryPendingKib: 0,
     memoryPromisedKib: 0,
-    pending: 0,
+    claiming: 0,
+    starting: 0,
     matches: [],
-    wanted: 0,
+    prefers: [],
+    policy: "",
+    newlyWanted: 0,
+    policyHeardMs: 0,
+    plans: { isUrgent: false, fresh: new Set(), nextMs: Number.POSITIVE_INFINITY },
+    balances,
+    balanceMs: 0,
   };
 }

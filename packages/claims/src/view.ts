@@ -40,13 +40,16 @@ function secondsToDestroy(g: GuestState, now: Now): number | undefined {
 
 /** The same without its guests. */
 export function hostStanding(life: Life, now: Now): HostStanding {
-  const { holder, membership, voter } = life;
+  const { holder, membership, voter, holds, longLease } = life;
   const { config } = membership;
   const view: HostStanding = {
     config,
     inc: holder.identity.inc,
     life: holder.identity.life,
     leaseRemainingMs: holder.remainingMs(now),
+    ...(!holds.isEmpty && {
+      holds: { orders: holds.list(now).filter(({ remainingMs }) => remainingMs > 0), isSettled: longLease.isSettled },
+    }),
     votersHeard: holder.votersHeard(now),
     votersNeeded: majority(config.voters.length),
   };

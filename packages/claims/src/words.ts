@@ -109,6 +109,18 @@ export type OnIsolated =
   | { readonly kind: "pause-then-down"; readonly afterMs: number }
   | { readonly kind: "run" };
 
+/** What a promise says of a guest's place beside its class. */
+export interface Wishes {
+  /** 0 to 99: the higher one is placed and started first, and 0 gives way to others. @default 50 */
+  readonly priority?: number;
+  /** Groups whose guests go to different hosts. */
+  readonly apart?: readonly string[];
+  /** Groups whose guests go to one host. */
+  readonly with?: readonly string[];
+  /** Placement keys of the hosts on which it would rather be. */
+  readonly prefer?: readonly string[];
+}
+
 /** One guest as policy wants it, seen from this host. */
 export interface PromisedGuest {
   readonly guest: GuestId;
@@ -131,6 +143,15 @@ export interface PromisedGuest {
    */
   readonly guarded?: boolean;
   readonly memoryKib: number;
+  readonly wishes?: Wishes;
+  /** Those of `wishes.prefer` that hold here. */
+  readonly preferred?: readonly string[];
+  /** Guests that are to be up before it is started; they form no circle. */
+  readonly after?: readonly GuestId[];
+  /** When it counts as up for others: once its guest agent has answered, or after so many ms. @default when it runs */
+  readonly up?: "agent" | number;
+  /** Changes with its promised definition: another one may not crash. */
+  readonly definition?: string;
   /** Its hypervisor can move guests while they run. @default false */
   readonly movable?: boolean;
   /** Names of the disks that only it may write on, the same on every host that reaches them. @default none is known */
@@ -162,6 +183,8 @@ export interface GuestObservation {
   /** Signed start by the host's wall clock, as data for the survivor order; never compared with a local clock. */
   readonly startedAtMs?: number;
   readonly autostart?: boolean;
+  /** Its guest agent has answered since it started; asked only where a promise waits for that. */
+  readonly agentUp?: boolean;
   /**
    * Why it is paused or off, where the hypervisor says so and it matters. Paused: `io-error`, `crashed` (and kept), `watchdog` (the guest's own), `job` (a save,
    * snapshot or migration is under way). Off: `crashed`, `destroyed`, or `saved`, its memory being in a file.

@@ -5,21 +5,22 @@ import { promised } from "./small-machine.ts";
 
 const names = (count: number) => Array.from({ length: count }, (_, i) => `vm${i}`);
 
-/** Guests that this host owns and that do not run yet. */
+/** Starts that were ordered and have not ended. */
 function pending(fleet: SmallFleet, host: string): number {
-  const { store, domains } = fleet.machine(host);
-  const owned = [...store.values()].filter((r) => r.kind === "owned" && r.value !== null);
-  return owned.filter((r) => r.kind === "owned" && !domains.has(r.guest)).length;
+  const { acts, domains } = fleet.machine(host);
+  return acts.filter((act) => act.startsWith("start-paused")).length - domains.size;
 }
 
-test("three hundred guests are claimed as far as they can be started, never more than 96 at a time", () => {
+test("three hundred guests are claimed at once, and started 96 at a time at most", () => {
   const guests = names(300).map((g) => promised(g));
   const fleet = new SmallFleet({ hosts: ["h1"], voters: ["h1"], guests });
   let most = 0;
   const watch = () => {
     most = Math.max(most, pending(fleet, "h1"));
   };
-  for (let second = 0; second < 9; second += 1) fleet.pass(1_000, watch);
+  fleet.pass(4_200, watch);
+  expect(fleet.view("h1")?.guests.filter(({ owned }) => owned)).toHaveLength(300);
+  fleet.pass(4_800, watch);
   expect(names(300).every((g) => fleet.running(g).length === 1)).toBe(true);
   expect(most).toBeGreaterThan(50);
   expect(most).toBeLessThanOrEqual(96);

@@ -1,114 +1,162 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { type Copy, compareCopies, survivor } from "../src/guests/survivor-order.ts";
-import { type Candidate, loadBound, placementOrder, rankOf } from "../src/placement/placement.ts";
-import { rendezvousScore } from "../src/placement/rendezvous.ts";
+import {
+  type BookedGuest,
+  type BookedHost,
+  type Books,
+  balance,
+  plan,
+  planLeaving,
+  planLoss,
+  unmetWishes,
+} from "../src/index.ts";
 
-const candidate = (host: string, change: Partial<Candidate> = {}): Candidate => ({
-  host,
-  weight: 1,
-  load: 0,
-  memoryFreeKib: 1_000_000,
-  ...change,
-});
-const hosts = ["h1", "h2", "h3", "h4", "h5"].map((h) => candidate(h));
-const placed = (guest: string, guestsTotal = 100) => ({ guest, memoryKib: 1_000, guestsTotal });
+const gib = 1024 * 1024;
 
-test("every host computes the same order, whatever the order in which it knows the hosts", () => {
-  fc.assert(
-    fc.property(fc.string(), fc.shuffledSubarray(hosts, { minLength: 5 }), (guest, shuffled) => {
-      expect(placementOrder(placed(guest), shuffled)).toEqual(placementOrder(placed(guest), hosts));
-    }),
+function guest(
+  name: string,
+  sizeGib: number,
+  host: string | null = null,
+  wishes: BookedGuest["wishes"] = {},
+): BookedGuest {
+  return { guest: name, placementKey: "any", memoryKib: sizeGib * gib, wishes, host };
+}
+
+/** Hosts h1, h2 and so on, of these sizes. */
+function books(
+  sizesGib: readonly number[],
+  guests: readonly BookedGuest[],
+  changes: Record<string, Partial<BookedHost>> = {},
+): Books {
+  const hosts = sizesGib.map((size, at) => ({
+    ...{ host: `h${at + 1}`, weight: 1, capacityKib: size * gib, freeKib: Number.MAX_SAFE_INTEGER },
+    ...{ matches: new Set(["any"]), prefers: new Set<string>(), closed: undefined, isHeld: false },
+    ...changes[`h${at + 1}`],
+  }));
+  return { hosts, guests };
+}
+
+const many = (count: number, sizeGib: number, host: string | null = null) =>
+  Array.from({ length: count }, (_, at) => guest(`${host}-${at}`, sizeGib, host));
+const planned = (fleet: Books) =>
+  plan(
+    fleet,
+    fleet.guests.filter(({ host }) => host === null),
   );
-});
+const counts = ({ hosts }: Books, places: Iterable<{ host: string | null }>) => {
+  const all = [...places];
+  return hosts.map(({ host }) => all.filter((place) => place.host === host).length);
+};
 
-test("a host that leaves moves only its own guests", () => {
-  for (let i = 0; i < 200; i += 1) {
-    const all = placementOrder(placed(`g${i}`), hosts);
-    const without = placementOrder(
-      placed(`g${i}`),
-      hosts.filter((h) => h.host !== "h3"),
-    );
-    expect(without).toEqual(all.filter((h) => h !== "h3"));
-  }
-});
-
-test("guests spread by weight", () => {
-  const weighted = [candidate("h1", { weight: 1 }), candidate("h2", { weight: 3 })];
-  let second = 0;
-  for (let i = 0; i < 4_000; i += 1) if (placementOrder(placed(`g${i}`, 100_000), weighted)[0] === "h2") second += 1;
-  expect(second / 4_000).toBeGreaterThan(0.71);
-  expect(second / 4_000).toBeLessThan(0.79);
-});
-
-test("a host that has more than 1.25 times its share goes to the back", () => {
-  const order = placementOrder(placed("g", 10), hosts);
-  const first = order[0] ?? "";
-  const loaded = hosts.map((h) => (h.host === first ? { ...h, load: 3 } : h));
-  expect(loadBound(candidate(first), loaded, 10)).toBe(3);
-  expect(placementOrder(placed("g", 10), loaded).at(-1)).toBe(first);
-});
-
-test("a host without enough memory is not asked at all, and the rest keep their order", () => {
-  const small = hosts.map((h) => (h.host === "h2" ? { ...h, memoryFreeKib: 10 } : h));
-  expect(rankOf("h2", placed("g"), small)).toBeUndefined();
-  expect(placementOrder(placed("g"), small)).toEqual(placementOrder(placed("g"), hosts).filter((h) => h !== "h2"));
-});
-
-test("a host of weight 0 comes last", () => {
-  const parked = hosts.map((h) => (h.host === "h4" ? { ...h, weight: 0 } : h));
-  for (let i = 0; i < 20; i += 1) expect(placementOrder(placed(`g${i}`), parked).at(-1)).toBe("h4");
-});
-
-test("10,000 guests on 10 hosts: the busiest host has less than 1.25 times its share", () => {
-  const loads = new Map(Array.from({ length: 10 }, (_, i) => [`h${i}`, 0]));
-  for (let i = 0; i < 10_000; i += 1) {
-    const now = [...loads].map(([host, load]) => candidate(host, { load }));
-    const first = placementOrder(placed(`g${i}`, 10_000), now)[0] ?? "";
-    loads.set(first, (loads.get(first) ?? 0) + 1);
-  }
-  expect(Math.max(...loads.values())).toBeLessThanOrEqual(1_250);
-});
-
-const copy: fc.Arbitrary<Copy> = fc.record({
-  host: fc.constantFrom("h1", "h2", "h3", "h4"),
-  holdsClaim: fc.boolean(),
-  classMatch: fc.boolean(),
-  startedAtMs: fc.constantFrom(1, 2, 3, Number.POSITIVE_INFINITY),
-  epoch: fc.integer({ min: 0, max: 3 }),
-});
-const keep = fc.constantFrom("longest_running" as const, "newest_epoch" as const);
-
-test("the survivor order is total: every host that sees the same copies keeps the same one", () => {
-  fc.assert(
-    fc.property(keep, fc.uniqueArray(copy, { selector: (c) => c.host, minLength: 1 }), fc.nat(), (k, copies, seed) => {
-      const rotated = copies
-        .map((_, i) => copies[(i + seed) % copies.length] ?? copies[0])
-        .filter((c) => c !== undefined);
-      expect(survivor("g", k, rotated)).toBe(survivor("g", k, copies));
-    }),
+const fleets = fc
+  .record({
+    sizes: fc.array(fc.constantFrom(16, 32, 64), { minLength: 2, maxLength: 6 }),
+    guests: fc.array(
+      fc.tuple(
+        fc.integer({ min: 1, max: 16 }),
+        fc.constantFrom({}, { apart: ["a"] }, { with: ["b"] }, { priority: 80 }),
+      ),
+      { maxLength: 40, size: "max" },
+    ),
+  })
+  .map(({ sizes, guests }) =>
+    books(
+      sizes,
+      guests.map(([size, wishes], at) => guest(`g${at}`, size, null, wishes)),
+    ),
   );
+const forAll = (holds: (fleet: Books) => void) => fc.assert(fc.property(fleets, holds), { seed: 16, numRuns: 200 });
+const settled = (fleet: Books, places = planned(fleet)): Books => ({
+  ...fleet,
+  guests: fleet.guests.map((g) => ({ ...g, host: places.get(g.guest)?.host ?? null })),
 });
-
-test("the survivor order is transitive", () => {
-  fc.assert(
-    fc.property(keep, copy, copy, copy, (k, a, b, c) => {
-      if (compareCopies("g", k, a, b) <= 0 && compareCopies("g", k, b, c) <= 0)
-        expect(compareCopies("g", k, a, c)).toBeLessThanOrEqual(0);
-    }),
+const fullness = ({ hosts, guests }: Books) =>
+  hosts.map(
+    ({ host, capacityKib }) => guests.reduce((sum, g) => sum + (g.host === host ? g.memoryKib : 0), 0) / capacityKib,
   );
+
+test("every host makes the same plan, in whatever order it has heard of hosts and guests", () => {
+  forAll((fleet) => {
+    expect([...planned({ hosts: fleet.hosts.toReversed(), guests: fleet.guests.toReversed() })]).toEqual([
+      ...planned(fleet),
+    ]);
+  });
 });
 
-test("claim beats class, class beats age, age beats score", () => {
-  const a: Copy = { host: "h1", holdsClaim: true, classMatch: false, startedAtMs: 9, epoch: 0 };
-  const b: Copy = { host: "h2", holdsClaim: false, classMatch: true, startedAtMs: 8, epoch: 5 };
-  const c: Copy = { host: "h3", holdsClaim: false, classMatch: false, startedAtMs: 1, epoch: 9 };
-  expect(survivor("g", "longest_running", [a, b, c])).toBe(a);
-  expect(survivor("g", "longest_running", [b, c])).toBe(b);
-  const older = { ...b, host: "h4", startedAtMs: 7 };
-  expect(survivor("g", "longest_running", [b, older])).toBe(older);
-  expect(survivor("g", "newest_epoch", [{ ...b, epoch: 6 }, older])).toMatchObject({ host: "h2" });
-  const twin = { ...b, host: "h5" };
-  const better = rendezvousScore("h2", "g", 1) > rendezvousScore("h5", "g", 1) ? b : twin;
-  expect(survivor("g", "longest_running", [b, twin])).toBe(better);
+test("no host is promised more than it has, and no guest is left out that has room", () => {
+  forAll((fleet) => {
+    const after = settled(fleet);
+    const leftKib = fullness(after).map((share, at) => (1 - share) * (fleet.hosts[at]?.capacityKib ?? 0));
+    expect(Math.min(...leftKib)).toBeGreaterThanOrEqual(0);
+    for (const { memoryKib } of after.guests.filter(({ host }) => host === null))
+      expect(memoryKib).toBeGreaterThan(Math.max(...leftKib));
+  });
+});
+
+test.each([0.01, 8])("the guests of a lost host, of %s GiB each, go to different empty hosts", (size) => {
+  const fleet = books([64, 64, 64, 64], many(3, size, "h1"));
+  expect(counts(fleet, planLoss(fleet, ["h1"]).values())).toEqual([0, 1, 1, 1]);
+});
+
+test.each([0.01, 4])("guests of %s GiB spread by weight, and a host of weight 0 comes last", (size) => {
+  const fleet = books([64, 64, 64], many(12, size), { h2: { weight: 2 }, h3: { weight: 0 } });
+  expect(counts(fleet, planned(fleet).values())).toEqual([4, 8, 0]);
+});
+
+test("free memory in pieces is no room for a large guest", () => {
+  const fleet = books([16, 16, 16], [guest("db", 8, "h1"), guest("a", 10, "h2"), guest("b", 10, "h3")]);
+  expect(planLoss(fleet, ["h1"]).get("db")).toEqual({
+    host: null,
+    lacksMemory: true,
+    why: "it needs 8192 MiB, which h2, h3 would not have free",
+  });
+});
+
+test("guests of priority 0 give way on the host where the fewest must go, and not to a drain", () => {
+  const zeros = [guest("z1", 4, "h2"), guest("z2", 4, "h2"), guest("z3", 8, "h3")].map((g) => ({
+    ...g,
+    wishes: { priority: 0 },
+  }));
+  const fleet = books([8, 8, 8], [guest("db", 8, "h1"), ...zeros]);
+  expect(planLoss(fleet, ["h1"]).get("db")).toMatchObject({ host: "h3", stops: ["z3"] });
+  expect(planLoss(fleet, ["h3"]).get("z3")?.host).toBeNull();
+  expect(planLeaving(fleet, ["db"]).get("db")?.host).toBeNull();
+});
+
+test("a wish that no host can meet is passed over, and named", () => {
+  const fleet = settled(
+    books(
+      [64, 64],
+      ["a", "b", "c"].map((name) => guest(name, 1, null, { apart: ["web"], prefer: ["ssd"] })),
+    ),
+  );
+  expect(counts(fleet, fleet.guests).sort()).toEqual([1, 2]);
+  expect(unmetWishes(fleet, "c")).toEqual(["apart=web", "prefer=ssd"]);
+  expect(fleet.guests.filter(({ guest }) => !unmetWishes(fleet, guest).includes("apart=web"))).toHaveLength(1);
+});
+
+test.each([0.01, 8])("balance gives a host that is back its part of nine guests of %s GiB", (size) => {
+  const moves = balance(books([64, 64, 64], [...many(5, size, "h1"), ...many(4, size, "h2")]));
+  expect(moves.map(({ from, to }) => `${from}>${to}`).sort()).toEqual(["h1>h3", "h1>h3", "h2>h3"]);
+});
+
+test("balance parts no group, and sends nothing to a host that is held or drained", () => {
+  const group = many(4, 8, "h1").map((g) => ({ ...g, wishes: { with: ["shop"] } }));
+  expect(balance(books([64, 64], group))).toEqual([]);
+  expect(
+    balance(books([64, 64, 64], many(4, 8, "h1"), { h2: { isHeld: true }, h3: { closed: "is being drained" } })),
+  ).toEqual([]);
+});
+
+test("balance never makes the fullest host fuller, and comes to rest", () => {
+  forAll((fleet) => {
+    let now = { ...settled({ ...fleet, hosts: fleet.hosts.slice(1) }), hosts: fleet.hosts };
+    for (let round = 0; round < 5; round += 1) {
+      const moves = new Map(balance(now).map(({ guest, to }) => [guest, to]));
+      const before = Math.max(...fullness(now));
+      now = { ...now, guests: now.guests.map((g) => ({ ...g, host: moves.get(g.guest) ?? g.host })) };
+      expect(Math.max(...fullness(now))).toBeLessThanOrEqual(before);
+    }
+    expect(balance(now)).toEqual([]);
+  });
 });

@@ -141,21 +141,40 @@ test("memory that was saved before another host had the guest is not used", () =
   expect(fleet.lastAct(owner)).not.toHaveProperty("restores");
 });
 
-test("a guest that crashes after each start waits twice as long each time, stays on its host, and is shown as what it is", () => {
-  const { fleet, owner, seen, notes } = steady();
-  const startsMs: number[] = [];
-  for (let crashes = 0; crashes < 6; crashes += 1) {
-    end(fleet, owner, "crashed");
-    fleet.passUntil(() => fleet.running("g").length === 1, 60_000);
-    startsMs.push(fleet.nowMs);
+/** Crashes the guest so often, each time just after its start. Where it ran next, and after how many seconds. */
+function crashed(fleet: SmallFleet, times: number) {
+  return Array.from({ length: times }, () => {
+    end(fleet, fleet.running("g")[0] ?? "", "crashed");
+    const afterS = Math.floor(fleet.passUntil(() => fleet.running("g").length === 1, 310_000) / 1_000);
     fleet.pass(500);
-  }
-  expect(fleet.running("g")).toEqual([owner]);
-  const gaps = startsMs.slice(1).map((atMs, index) => atMs - (startsMs[index] ?? 0));
-  expect(gaps.at(-1)).toBeGreaterThan(4 * (gaps[0] ?? 0));
-  expect(seen()?.reason).toContain("crashed soon after each of its last 6 starts");
-  expect(fleet.view(owner)?.guests[0]?.trouble).toContain("crashed");
-  expect(notes("GUEST_CRASHED")).toHaveLength(6);
+    return { afterS, host: fleet.running("g")[0] ?? "" };
+  });
+}
+
+test("a guest that crashes after each start waits twice as long each time, tries one other host, and is shown as what it is", () => {
+  const { fleet, owner, notes } = steady();
+  const runs = crashed(fleet, 8);
+  const other = runs[2]?.host ?? "";
+  expect(runs.map(({ afterS }) => afterS)).toEqual([0, 10, 20, 40, 80, 160, 300, 300]);
+  expect(other).not.toBe(owner);
+  expect(runs.map(({ host }) => host)).toEqual([owner, owner, ...Array(6).fill(other)]);
+  expect(fleet.view(other)?.guests[0]?.trouble).toContain("crashed soon after each of its last 8 starts");
+  expect(notes("GUEST_CRASHED")).toHaveLength(3);
+});
+
+test.each<[string, (fleet: SmallFleet, owner: string) => void]>([
+  ["ten minutes of running", (fleet) => fleet.pass(602_000)],
+  ["another definition", (fleet) => fleet.setPolicy([promised("g", { definition: "mended" })])],
+  [
+    "an operator's retry",
+    (fleet, owner) => fleet.give(owner, { kind: "operator", command: { kind: "retry", guest: "g" } }),
+  ],
+])("the crashes of a guest are forgotten after %s", (_what, mend) => {
+  const { fleet, owner } = steady();
+  crashed(fleet, 2);
+  mend(fleet, owner);
+  expect(fleet.view(owner)?.guests[0]?.trouble).toBeUndefined();
+  expect(crashed(fleet, 1)).toEqual([{ afterS: 0, host: owner }]);
 });
 
 test("a guest that crashed and is to be kept is left as it is", () => {

@@ -1,4 +1,5 @@
 import { expect, test } from "vitest";
+import { HoldOrders } from "../src/hold/hold-orders.ts";
 import { Membership } from "../src/membership.ts";
 import { guestsPerMessage, type Message, type VoterRequest } from "../src/messages.ts";
 import { Outbox } from "../src/outbox.ts";
@@ -27,7 +28,7 @@ class OneVoter {
     const durable = [...this.store.values()];
     return new Voter(
       { rules: productionRules, outbox: this.outbox, membership },
-      { disk: "disk-v1", self: "v1", durable },
+      { disk: "disk-v1", self: "v1", durable, holds: new HoldOrders({ outbox: this.outbox }, durable, this.now) },
       this.now,
     );
   }

@@ -26,8 +26,8 @@ export function fenceFirst(
     return;
   }
   const { gathering } = claimant.parts;
-  if (t.intent.kind === "claim" && t.intent.leavesMissing === true && gathering.awaits(owner, now)) {
-    claimant.finish(attempt, t, { kind: "elsewhere", value: current, retryAtMs: gathering.endsMs });
+  if (t.intent.kind === "claim" && t.intent.leavesMissing === true && now.bootMs < gathering.leftToMs(owner)) {
+    claimant.finish(attempt, t, { kind: "elsewhere", value: current, retryAtMs: now.bootMs + 1_000 });
     return;
   }
   if (!fences.isAsked(owner, current.inc)) {

@@ -1,14 +1,16 @@
 /** A promised guest that is off here and not this host's: whose turn is it to claim it, and when? */
+
 import { reservedMs } from "../claimant/on-prepare-reply.ts";
+import { heldAway } from "../hold/held-guests.ts";
 import { settleMs } from "../placement/gathering.ts";
 import type { Now } from "../time.ts";
 import type { PromisedGuest } from "../words.ts";
-import { avoidsUntilMs, mayClaim, staggerFor } from "./candidates.ts";
+import { avoidsUntilMs, mayClaim } from "./candidates.ts";
 import { become } from "./claim-change.ts";
 import { runsElsewhere } from "./copies.ts";
 import { askRegisters, doubtDueMs, silenceDueMs } from "./doubt.ts";
-import { freshTurn, type Turn } from "./fresh.ts";
-import { type GuestParts, hasRoom } from "./parts.ts";
+import { type GuestParts, memoryLeftKib, memoryUnusedKib, roomLeft } from "./parts.ts";
+import { isOwnTurn, noteOccupied, noteVacant } from "./planning.ts";
 import { type GuestState, ownerOf, say } from "./state.ts";
 
 /** How often it looks whether a copy that another host runs without a claim is still heard of. */
@@ -24,83 +26,115 @@ export function evaluateAbsent(parts: GuestParts, g: GuestState, promise: Promis
     return;
   }
   const knownDueMs = claimDueMs(parts, g);
-  const silentMs = Number.isFinite(knownDueMs) ? undefined : silenceDueMs(parts, g);
+  const silentMs = Number.isFinite(knownDueMs) ? undefined : Math.max(silenceDueMs(parts, g), leftToOwnerMs(parts, g));
   const dueMs = silentMs ?? knownDueMs;
-  if (silentMs !== undefined && (silentMs > now.bootMs || !mayClaim(parts, g, promise, now))) {
-    say(g, "idle", `owned by ${g.known?.owner ?? "no host"}`);
-    const doubtMs = doubtDueMs(parts, g);
-    const lookMs = Math.min(doubtMs ?? Number.POSITIVE_INFINITY, silentMs > now.bootMs ? silentMs : now.bootMs + 1_000);
-    if (doubtMs !== undefined && doubtMs <= now.bootMs) askRegisters(parts, g, now);
-    else parts.wakeGuest(g, lookMs);
+  if (isAnothers(parts, g, promise, silentMs, now)) {
+    noteOccupied(g, now);
     return;
   }
+  const isOwn = g.wished || g.known?.owner === parts.self || g.known?.next === parts.self;
+  const isReserved = g.known?.next !== undefined && dueMs > now.bootMs;
+  const vacancy = isOwn || isReserved || promise.wanted === "down" ? undefined : noteVacant(g, dueMs);
+  g.vacancy = vacancy;
+  if (!isDue(parts, g, promise, dueMs, now)) return;
+  if (!(vacancy === undefined ? hasMemory(parts, g, promise, now) : isOwnTurn(parts, g, promise, vacancy, now))) return;
+  if (claim(parts, g, now) && silentMs !== undefined) g.silenceAskedMs = now.bootMs;
+}
+
+/** Whether another host has it, as far as is known. @param silentMs from when on an owner that the voters do not call late is asked for */
+function isAnothers(
+  parts: GuestParts,
+  g: GuestState,
+  promise: PromisedGuest,
+  silentMs: number | undefined,
+  now: Now,
+): boolean {
+  const held = heldAway(parts, g);
+  if (held !== undefined) {
+    say(g, "idle", held);
+    return true;
+  }
+  if (silentMs !== undefined && (silentMs > now.bootMs || !mayClaim(parts, g, promise, now))) {
+    say(g, "idle", `owned by ${g.known?.owner ?? "no host"}`);
+    const doubtMs = doubtDueMs(parts, g) ?? Number.POSITIVE_INFINITY;
+    if (doubtMs <= now.bootMs) askRegisters(parts, g, now);
+    else parts.wakeGuest(g, Math.min(doubtMs, silentMs > now.bootMs ? silentMs : now.bootMs + lookMs));
+    return true;
+  }
+  if (!runsElsewhere(parts, g, now)) return false;
+  say(g, "idle", "runs on another host that has not claimed it yet");
+  parts.wakeGuest(g, now.bootMs + lookMs);
+  return true;
+}
+
+function isDue(parts: GuestParts, g: GuestState, promise: PromisedGuest, dueMs: number, now: Now): boolean {
   if (!mayClaim(parts, g, promise, now)) {
     say(g, "idle", whyNot(parts, g, promise, now.bootMs));
     if (avoidsUntilMs(g) > now.bootMs) parts.wakeGuest(g, avoidsUntilMs(g));
-    return;
+    return false;
   }
-  if (dueMs > now.bootMs) {
-    say(g, "idle", whyLater(g));
-    parts.wakeGuest(g, dueMs);
-    return;
+  if (dueMs <= now.bootMs) return true;
+  say(g, "idle", whyLater(parts, g, now));
+  parts.wakeGuest(g, dueMs);
+  return false;
+}
+
+/** Of a guest that needs no plan: asked for by an operator, handed to this host, or its own from before. */
+function hasMemory(parts: GuestParts, g: GuestState, { memoryKib }: PromisedGuest, now: Now): boolean {
+  // What ran here comes back, also where more was promised than there is: such fleets have lived with it.
+  const leftKib = g.known?.owner === parts.self ? memoryUnusedKib(parts.here) : memoryLeftKib(parts.here);
+  if (g.wished || parts.rules.fitsOwnBooks(leftKib, memoryKib)) return true;
+  say(g, "idle", "too little memory here");
+  parts.wakeGuest(g, now.bootMs + memoryLookMs);
+  return false;
+}
+
+/** True when the voters are asked now. */
+function claim(parts: GuestParts, g: GuestState, now: Now): boolean {
+  if (g.nextTryMs > now.bootMs) {
+    say(g, "idle", parts.claimant.takenBy(g.guest) ?? "no host runs it; the voters are asked again in a moment");
+    parts.wakeGuest(g, g.nextTryMs);
+    return false;
   }
-  if (runsElsewhere(parts, g, now)) {
-    say(g, "idle", "runs on another host that has not claimed it yet");
-    parts.wakeGuest(g, now.bootMs + lookMs);
-    return;
-  }
-  const turn = turnOf(parts, g, promise, dueMs, now);
-  if (turn === undefined) {
-    say(g, "idle", "too little memory here");
-    parts.wakeGuest(g, now.bootMs + memoryLookMs);
-    return;
-  }
-  const atMs = Math.max(turn.atMs, g.nextTryMs);
-  if (atMs > now.bootMs) {
-    say(g, "idle", parts.claimant.takenBy(g.guest) ?? "no host runs it; better placed hosts go first");
-    parts.wakeGuest(g, Math.min(atMs, Math.max(turn.lookMs, g.nextTryMs)));
-    return;
-  }
-  if (!hasRoom(parts.here)) {
-    say(g, "idle", "no host runs it; others that are being started here come first");
-    parts.awaitRoom(g);
-    return;
+  if (roomLeft(parts.here, "claiming") === 0) {
+    say(g, "idle", "no host runs it; others that are being claimed here come first");
+    parts.awaitRoom(g, "claiming");
+    return false;
   }
   say(g, "claiming", "no host runs it; the voters are being asked");
-  if (silentMs !== undefined) g.silenceAskedMs = now.bootMs;
-  const waited = now.bootMs >= g.knownSinceMs + reservedMs;
-  parts.claimant.propose(g.guest, { kind: "claim", evenIfReserved: waited, leavesMissing: true }, ownerOf(g));
+  const evenIfReserved = now.bootMs >= g.knownSinceMs + reservedMs;
+  parts.claimant.propose(
+    g.guest,
+    { kind: "claim", evenIfReserved, leavesMissing: !isVouchedFor(parts, g) },
+    ownerOf(g),
+  );
   parts.advertChanged(g);
+  return true;
 }
 
-/** When it is this host's turn, the guest being free to claim from `dueMs` on; undefined where it cannot have it. */
-function turnOf(parts: GuestParts, g: GuestState, promise: PromisedGuest, dueMs: number, now: Now): Turn | undefined {
-  if (isFresh(g)) return freshTurn(parts, g, promise, Math.max(dueMs, g.wantedSinceMs), now);
-  const staggered = staggerFor(parts, g, promise, now);
-  if (staggered === undefined) return undefined;
-  const own = g.known?.owner === parts.self || g.known?.next === parts.self;
-  const atMs = own ? dueMs : dueMs + staggered;
-  return { atMs, lookMs: atMs };
+/** An operator has asked for it here, or has said that its owner is off: that one is not waited for. */
+function isVouchedFor({ here }: GuestParts, { wished, known }: GuestState): boolean {
+  return wished || (here.confirmedOff.get(known?.owner ?? "") ?? -1) >= (known?.inc ?? 0);
 }
 
-/** No host has it, and none was named to get it. */
-function isFresh({ known }: GuestState): boolean {
-  return known === undefined || (known.owner === null && known.next === undefined);
+function leftToOwnerMs(parts: GuestParts, g: GuestState): number {
+  const owner = g.known?.owner ?? null;
+  return owner === null || isVouchedFor(parts, g) ? 0 : parts.gathering.leftToMs(owner);
 }
 
 /** From when on (boot-time) every host may claim the guest; infinity while its owner lives. */
 export function claimDueMs(parts: GuestParts, g: GuestState): number {
   const { known } = g;
-  const { self, holder, membership, here, claimant, gathering } = parts;
+  const { self, holder, membership, here, claimant } = parts;
   if (known === undefined) return here.startedMs + settleMs;
   if (known.owner === self) return 0;
   const presentInc = known.owner === null ? 0 : (parts.gossip.store.hosts.get(known.owner)?.inc ?? 0);
-  if (parts.rules.isOutlived(known, presentInc)) return 0;
+  if (parts.rules.isOutlived(known, presentInc)) return leftToOwnerMs(parts, g);
   // Seen fenced by a majority (`confirm-dead`): that holds, whatever voters in quarantine say of their own disks.
   if (known.owner !== null && claimant.fences.isFenced(known.owner, known.inc)) return 0;
   if (known.owner !== null) {
     const fenceableMs = holder.late.fenceableFromMs(membership.voterIds, known.owner, known.inc);
-    return gathering.isMissing(known.owner) ? Math.max(fenceableMs, gathering.endsMs) : fenceableMs;
+    return Math.max(fenceableMs, leftToOwnerMs(parts, g));
   }
   if (known.next === self) return 0;
   return known.next === undefined ? g.knownSinceMs : g.knownSinceMs + reservedMs;
@@ -120,8 +154,13 @@ function tellOrphan(parts: GuestParts, g: GuestState, now: Now): void {
 }
 
 /** Another host's turn comes first. */
-function whyLater(g: GuestState): string {
+function whyLater(parts: GuestParts, g: GuestState, now: Now): string {
   if (g.known === undefined) return "nothing is known of it yet";
+  const leftS = Math.ceil((leftToOwnerMs(parts, g) - now.bootMs) / 1_000);
+  const { owner } = g.known;
+  if (leftS > 0)
+    return `left for ${leftS} s to ${owner}, which may still be booting; \`berth confirm-dead ${owner}\` ends the wait`;
+  if (owner !== null && parts.holds.holdsHost(owner)) return `its owner ${owner} is late, and held`;
   if (g.known.owner !== null) return `its owner ${g.known.owner} is late`;
   return `left to ${g.known.next ?? "others"} for a moment`;
 }

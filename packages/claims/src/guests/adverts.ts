@@ -1,6 +1,9 @@
 /** What this host gossips of its guests and itself, and what it takes from others' gossip. */
+
 import { runName } from "../claimant/unfenced.ts";
 import type { GossipEntry, GuestAdvert, HostAdvert } from "../messages.ts";
+import { matchesMost } from "../messages.ts";
+import { markTexts } from "../placement/host-marks.ts";
 import type { Now } from "../time.ts";
 import type { ClaimValue, HostId } from "../words.ts";
 import { ownedClaim } from "./claim.ts";
@@ -40,7 +43,12 @@ function claimToTell(parts: GuestParts, g: GuestState): ClaimValue | undefined {
   const owned = ownedClaim(g);
   if (owned !== undefined) {
     const { inc, epoch, runId } = owned;
-    return { owner: parts.self, inc, epoch, runId: runName(runId) };
+    return {
+      owner: parts.self,
+      inc,
+      epoch,
+      runId: g.stage === undefined ? runName(runId) : `${runName(runId)}\t${g.stage}`,
+    };
   }
   const { known } = g;
   if (known === undefined) return undefined;
@@ -61,20 +69,25 @@ export function hostAdvert(parts: GuestParts, now: Now): HostAdvert {
     load: here.load,
     draining: here.draining,
     hypervisor: here.hypervisor && here.hypervisorUp,
-    matches: here.matches,
+    matches: [...markTexts(here.memoryForGuestsKib, here.policy, here.prefers), ...here.matches].slice(0, matchesMost),
     leased: holder.isLeased(now),
   };
 }
 
 /** Others' word about a promised guest: a newer epoch replaces what was known. True when it did. */
-export function learnFromGossip(parts: GuestParts, g: GuestState, entry: GossipEntry, now: Now): boolean {
+export function learnFromGossip(
+  parts: GuestParts,
+  g: GuestState,
+  entry: Pick<GossipEntry, "origin" | "body">,
+  now: Now,
+): boolean {
   const { body, origin } = entry;
   if (body?.kind !== "guest" || body.epoch === 0) return false;
   if (body.owner !== null && body.owner !== origin && body.owner !== parts.self) return false;
   if (g.known !== undefined && g.known.epoch >= body.epoch) return false;
   if ((ownedClaim(g)?.epoch ?? 0) >= body.epoch) return false;
   const { owner, inc, epoch, runId, next } = body;
-  g.known = { owner, inc, epoch, runId, ...(next === undefined ? {} : { next }) };
+  g.known = { owner, inc, epoch, runId: runName(runId), ...(next === undefined ? {} : { next }) };
   g.knownSinceMs = now.bootMs;
   if (g.arrival !== undefined) g.nextTryMs = 0;
   const outdated = g.claim.is === "released" && g.claim.claim.epoch < epoch;

@@ -13,7 +13,11 @@ export function become(parts: GuestParts, g: GuestState, claim: Claim): void {
   const record = recordOf(g.guest, claim);
   if (record !== undefined) parts.outbox.persist(record);
   g.claim = claim;
-  if (claim.is !== "owned") g.departure = undefined;
+  if (claim.is !== "owned") {
+    g.departure = undefined;
+    g.heir = undefined;
+    g.startWait = undefined;
+  }
   parts.feedChanged();
   parts.advertChanged(g);
 }

@@ -2,6 +2,7 @@
  * One look at one guest: what policy wants, what the registers say, what runs and whether the lease holds are compared, and at
  * most one act is ordered. Each case has a file of its own.
  */
+
 import { evaluateArrival } from "../move/arrival.ts";
 import type { Now } from "../time.ts";
 import type { PromisedGuest } from "../words.ts";
@@ -13,13 +14,19 @@ import { isAnothers } from "./copies.ts";
 import { evaluateGossipMode } from "./gossip-mode.ts";
 import { evaluateOwned } from "./owned.ts";
 import type { GuestParts } from "./parts.ts";
+import { noteStage } from "./start-order.ts";
 import { type GuestState, isActive, ruling, say } from "./state.ts";
 import { tell } from "./stopping.ts";
 import { evaluateUnowned } from "./unowned.ts";
 
 /** Looks at the guest and does what is due. */
 export function evaluate(parts: GuestParts, g: GuestState, now: Now): void {
-  if (evaluateArrival(parts, g, now)) return;
+  if (g.claim.is !== "free" || isActive(g) || g.promise === undefined) g.vacancy = undefined;
+  if (!evaluateArrival(parts, g, now)) evaluateClaim(parts, g, now);
+  if (g.claim.is === "owned") noteStage(parts, g, now);
+}
+
+function evaluateClaim(parts: GuestParts, g: GuestState, now: Now): void {
   const isStray =
     g.promise === undefined &&
     isActive(g) &&

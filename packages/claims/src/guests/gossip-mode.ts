@@ -1,19 +1,21 @@
 /**
- * Gossip mode: always one executing where a matching host lives. No votes: a host that hears of no copy waits its
- * rank, says that it claims, listens for a better bid and starts. During a partition each side may run a copy, which
+ * Gossip mode: always one executing where a matching host lives. No votes: a host that hears of no copy and
+ * that the plan gives it to says that it claims, listens for a better bid and starts. During a partition each side may run a copy, which
  * status says plainly; after the heal every host sorts the copies it hears of in the same order and all but the first go.
  */
+import { heldAway } from "../hold/held-guests.ts";
 import type { GuestAdvert } from "../messages.ts";
 import type { OwnedClaim } from "../records.ts";
 import type { Now } from "../time.ts";
 import type { HostId, PromisedGuest } from "../words.ts";
 import { force } from "./acts.ts";
-import { avoidsUntilMs, staggerFor } from "./candidates.ts";
+import { avoidsUntilMs } from "./candidates.ts";
 import { free, ownedClaim } from "./claim.ts";
 import { become } from "./claim-change.ts";
 import { isFresh } from "./copies.ts";
 import { evaluateOwned } from "./owned.ts";
-import { deadManAlive, type GuestParts } from "./parts.ts";
+import { deadManAlive, type GuestParts, memoryLeftKib } from "./parts.ts";
+import { isOwnTurn, noteOccupied, noteVacant } from "./planning.ts";
 import { type GuestState, isActive, say } from "./state.ts";
 import { tell } from "./stopping.ts";
 import { type Copy, survivor } from "./survivor-order.ts";
@@ -67,24 +69,23 @@ function evaluateAbsence(
 ): void {
   const { here } = parts;
   const best = survivor(g.guest, promise.keep, others);
-  if (best !== undefined || promise.wanted === "down" || !promise.eligible || here.draining || !here.hypervisor) {
+  const away = best === undefined ? heldAway(parts, g) : `runs on ${best.host}`;
+  parts.wakeGuest(g, now.bootMs + lookMs);
+  if (away !== undefined || promise.wanted === "down" || !promise.eligible || here.draining || !here.hypervisor) {
     g.knownSinceMs = now.bootMs;
-    say(g, "idle", best === undefined ? "not for this host" : `runs on ${best.host}`);
-    parts.wakeGuest(g, now.bootMs + lookMs);
+    noteOccupied(g, now);
+    say(g, "idle", away ?? "not for this host");
     return;
   }
-  const staggered = staggerFor(parts, g, promise, now);
-  if (staggered === undefined || !here.hypervisorUp || !deadManAlive(here, now) || avoidsUntilMs(g) > now.bootMs) {
-    parts.wakeGuest(g, now.bootMs + lookMs);
+  if (!here.hypervisorUp || !deadManAlive(here, now) || avoidsUntilMs(g) > now.bootMs) return;
+  const next = g.known?.owner === null ? g.known.next : undefined;
+  const dueMs = Math.max(g.knownSinceMs, here.startedMs + lookMs) + (next === undefined ? 0 : 5_000);
+  const isHeir = next === parts.self && memoryLeftKib(here) >= promise.memoryKib;
+  if (!isHeir && dueMs > now.bootMs) {
+    parts.wakeGuest(g, dueMs);
     return;
   }
-  const reserved = g.known?.owner === null && g.known.next !== undefined && g.known.next !== parts.self;
-  const sinceMs = Math.max(g.knownSinceMs, here.startedMs + lookMs) + (reserved ? 5_000 : 0);
-  const atMs = g.known?.next === parts.self ? now.bootMs : sinceMs + staggered;
-  if (atMs > now.bootMs) {
-    parts.wakeGuest(g, atMs);
-    return;
-  }
+  if (!isHeir && !g.wished && !isOwnTurn(parts, g, promise, noteVacant(g, dueMs), now)) return;
   claim(parts, g, now);
   g.nextTryMs = now.bootMs + bidMs;
   say(g, "claiming", "no host is heard to run it; claimed by gossip");

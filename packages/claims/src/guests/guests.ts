@@ -2,6 +2,7 @@
  * All guests of this host, looked at whenever something about them may have changed: the level, never the edge. Each look
  * compares what policy wants, what the registers say, what runs and whether the lease holds, and orders at most one act.
  */
+
 import { type MarkId, marksOf } from "../claimant/marks.ts";
 import type { Intent, Outcome } from "../claimant/try.ts";
 import type { HostEvent, OperatorCommand } from "../events.ts";
@@ -10,6 +11,7 @@ import type { DeadManFeed } from "../ready.ts";
 import type { DurableRecord } from "../records.ts";
 import type { Now } from "../time.ts";
 import type { GuestId, GuestObservation, HostId, PromisedGuest } from "../words.ts";
+import { balanceByItself } from "./auto-balance.ts";
 import { confirmOff } from "./disk-fence.ts";
 import { recallGuests } from "./earlier-life.ts";
 import { evaluate } from "./evaluate.ts";
@@ -20,8 +22,10 @@ import { News } from "./news.ts";
 import { onOutcome } from "./outcomes.ts";
 import { refreshDueMs, refreshMs } from "./owned.ts";
 import { type GuestParts, stateOf } from "./parts.ts";
+import { makePlan } from "./planning.ts";
 import { Promises } from "./promises.ts";
 import { clearOldIncarnation } from "./rebirth.ts";
+import { retry } from "./runs.ts";
 import { ruling } from "./state.ts";
 import { Turns } from "./turns.ts";
 
@@ -44,7 +48,7 @@ export class Guests {
     this.parts = {
       ...components,
       all: new Map(),
-      awaitRoom: (g) => this.#turns.awaitRoom(g.guest),
+      awaitRoom: (g, portion) => this.#turns.awaitRoom(g.guest, portion),
       wakeGuest: (g, atMs) => this.#turns.wake(g.guest, atMs),
       touch: (g) => this.#turns.touch(g.guest),
       forgetName: (g) => this.#promises.forget(g.guest),
@@ -60,7 +64,7 @@ export class Guests {
 
   /** Boot-time moment of the next look at some guest. */
   get nextMs(): number {
-    return this.#turns.nextMs;
+    return Math.min(this.#turns.nextMs, this.parts.here.plans.nextMs);
   }
 
   /** What the last life left behind; `feed` when it was the same boot. */
@@ -135,12 +139,13 @@ export class Guests {
   }
 
   /** An operator's wish about one guest. */
-  wish(wish: Extract<OperatorCommand, { readonly guest: GuestId }>): void {
+  wish(wish: Extract<OperatorCommand, { readonly guest: GuestId }>, now: Now): void {
     const g = stateOf(this.parts, wish.guest);
     if (wish.kind === "move" && g.claim.is === "owned" && wish.to !== this.parts.self)
       g.departure = { wish: { to: wish.to, boots: wish.boots } };
     if (wish.kind === "stay" && g.departure !== undefined) g.departure.wish = undefined;
     if (wish.kind === "release" && g.claim.is === "owned") g.release = { to: wish.to };
+    if (wish.kind === "retry" && g.claim.is === "owned") retry(this.parts, g, now);
     if (wish.kind === "claim") g.wished = true;
     g.nextTryMs = 0;
     this.parts.touch(g);
@@ -186,6 +191,8 @@ export class Guests {
       this.#turns.forget(name);
       this.#news.withdraw(name, now);
     }
+    makePlan(this.parts, now);
+    balanceByItself(this.parts, now);
   }
 
   /** Gossips what changed. */

@@ -1,9 +1,12 @@
 /** Why an owned guest should leave this host, and how it goes: live where it can, else shut down and started anew. */
+
+import { isHeld } from "../hold/held-guests.ts";
 import { depart, goesLive, refuseMove, watchMove } from "../move/departure.ts";
 import type { Now } from "../time.ts";
 import type { PromisedGuest } from "../words.ts";
-import { bestOther } from "./candidates.ts";
+import { heirOf } from "./heirs.ts";
 import type { GuestParts } from "./parts.ts";
+import { crashWord } from "./runs.ts";
 import { type GuestState, isActive } from "./state.ts";
 import { type Leaving, stop } from "./stopping.ts";
 
@@ -14,13 +17,15 @@ const avoidMs = 60_000;
 
 /** Does what is due for a guest that leaves. False when it stays, at least for now. */
 export function leave(parts: GuestParts, g: GuestState, promise: PromisedGuest, now: Now): boolean {
-  const leaving = reasonToLeave(parts, g, promise, now);
+  const leaving = isHeld(parts, g) ? undefined : reasonToLeave(parts, g, promise, now);
   if (watchMove(parts, g, leaving, now)) return true;
   if (leaving === undefined) {
     g.stoppingSinceMs = undefined;
     g.departure = undefined;
+    if (g.heir?.host !== undefined) g.heir = undefined;
     return false;
   }
+  if (leaving.next === undefined && awaitsHeir(parts, g, leaving, now)) return false;
   if (leaving.next !== undefined && goesLive(g, leaving)) return depart(parts, g, leaving.next, leaving.why, now);
   const wish = leaving.live === true ? g.departure?.wish : undefined;
   if (wish !== undefined && (leaving.next === undefined || (!wish.boots && isActive(g)))) {
@@ -31,30 +36,46 @@ export function leave(parts: GuestParts, g: GuestState, promise: PromisedGuest, 
   return true;
 }
 
+/** A drain stops no guest because the only other hosts are held, or have just missed a renewal. */
+function awaitsHeir(parts: GuestParts, g: GuestState, { live }: Leaving, now: Now): boolean {
+  if (live !== true || g.departure?.wish !== undefined || g.stoppingSinceMs !== undefined || !isActive(g)) return false;
+  const { self, gossip, holds, holder, membership } = parts;
+  parts.wakeGuest(g, now.bootMs + 500);
+  return [...gossip.store.hosts].some(([host, { inc, matches }]) => {
+    const goneMs = holder.late.fenceableFromMs(membership.voterIds, host, inc);
+    const isAway = goneMs > now.bootMs && (Number.isFinite(goneMs) || holds.holdsHost(host));
+    return host !== self && isAway && matches.includes(g.promise?.placementKey ?? "");
+  });
+}
+
 /** Why the guest should go, with the host it should go to; undefined when it stays. */
 function reasonToLeave(parts: GuestParts, g: GuestState, promise: PromisedGuest, now: Now): Leaving | undefined {
-  const heir = () => bestOther(parts, g, promise, now);
+  const heir = () => (g.act?.kind === "move" ? g.act.to : heirOf(parts, g, now));
   if (promise.wanted === "down") return { why: "policy wants it down", next: undefined };
   if (g.release !== undefined) return { why: "its release was asked for", ...g.release, next: g.release.to ?? heir() };
   if (g.promise === undefined)
     return isActive(g) ? undefined : { why: "policy no longer promises it and it is off", next: undefined };
   if (promise.guarded === true && !isActive(g))
     return { why: "policy no longer promises it here and it is off", next: undefined };
+  if (parts.holds.holdsHost(parts.self)) return undefined;
   const wish = g.departure?.wish;
   if (wish !== undefined) return { why: "its move was asked for", next: wish.to ?? heir(), live: true };
   if (parts.here.draining) return { why: "this host is being drained", next: heir(), live: true };
-  return betterElsewhere(g, promise, heir, now);
+  return betterElsewhere(parts, g, promise, heir, now);
 }
 
 /** Reasons that count only where another host can have it: better on the wrong host than on none. */
 function betterElsewhere(
+  { rules }: GuestParts,
   g: GuestState,
   promise: PromisedGuest,
   heir: () => Leaving["next"],
   now: Now,
 ): Leaving | undefined {
-  const failed = g.startFailures >= startFailuresMax && !isActive(g);
-  // Whether another host could have it costs a look at every host: not for a guest that is well where it is.
+  const { short, hasTriedElsewhere, isByHand } = g.runs;
+  const crashes = !isByHand && rules.triesAnotherHost(short, hasTriedElsewhere);
+  const failed = (crashes || g.startFailures >= startFailuresMax) && !isActive(g);
+  // Whether another host could have it costs a plan: not for a guest that is well where it is.
   if (!failed && (promise.eligible || promise.guarded === true)) return undefined;
   const next = heir();
   if (next === undefined) return undefined;
@@ -62,6 +83,8 @@ function betterElsewhere(
   // Given up for a while, and handed over whatever later looks at it say.
   g.avoidUntilMs = now.bootMs + avoidMs;
   g.startFailures = 0;
-  g.release = { to: next };
-  return { why: "it cannot be started here", next };
+  g.runs.hasTriedElsewhere ||= crashes;
+  const reason = crashes ? { why: "it does not stay up here", word: crashWord } : { why: "it cannot be started here" };
+  g.release = { to: next, ...reason };
+  return { ...reason, next };
 }

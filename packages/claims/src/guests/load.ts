@@ -6,7 +6,7 @@ import type { Claimant } from "../claimant/claimant.ts";
 import type { Circumstances } from "./parts.ts";
 import { type Counted, type GuestState, isActive, ruling } from "./state.ts";
 
-const names = ["load", "memoryPendingKib", "memoryPromisedKib", "pending"] as const;
+const names = ["load", "memoryPendingKib", "memoryPromisedKib", "claiming", "starting"] as const;
 
 /** Keeps {@link Circumstances.load} and {@link Circumstances.memoryPendingKib} true. */
 export class LoadCount {
@@ -27,8 +27,8 @@ export class LoadCount {
     const waits = load === 1 && !isActive(g);
     const memoryPromisedKib = load === 1 ? (ruling(g)?.memoryKib ?? 0) : 0;
     const memoryPendingKib = waits ? memoryPromisedKib : 0;
-    const pending = waits && g.startFailures === 0 ? 1 : 0;
-    const now: Counted = { load, memoryPendingKib, memoryPromisedKib, pending };
+    const starting = Number(g.act?.kind === "start-paused");
+    const now: Counted = { load, memoryPendingKib, memoryPromisedKib, claiming: Number(claiming), starting };
     const changed = names.filter((name) => now[name] !== g.counted[name]);
     for (const name of changed) this.#here[name] += now[name] - g.counted[name];
     if (changed.length > 0) g.counted = now;
@@ -39,7 +39,7 @@ export class LoadCount {
     const { load, memoryPendingKib, memoryPromisedKib } = this.#here;
     const now = { load, memoryPendingKib, memoryPromisedKib };
     const told = this.#told;
-    if (names.every((name) => name === "pending" || now[name] === told[name])) return false;
+    if (names.every((name) => name === "claiming" || name === "starting" || now[name] === told[name])) return false;
     this.#told = now;
     return true;
   }

@@ -36,6 +36,7 @@ function look(parts: GuestParts, g: GuestState, observation: GuestObservation | 
   const changed =
     before?.state !== g.observed?.state ||
     before?.process?.pid !== g.observed?.process?.pid ||
+    before?.agentUp !== g.observed?.agentUp ||
     before?.cause !== g.observed?.cause;
   if (!changed && !g.awaitsLook && g.forced === undefined && !g.resumeInFlight && observation?.autostart !== true)
     return;

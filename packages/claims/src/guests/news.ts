@@ -1,5 +1,7 @@
 /** What this host tells the others of its guests and itself, and what it hears of theirs. */
+
 import type { GossipEntry } from "../messages.ts";
+import { hostMarks } from "../placement/host-marks.ts";
 import type { Now } from "../time.ts";
 import type { GuestId, HostId } from "../words.ts";
 import { guestAdvert, hostAdvert, learnFromGossip } from "./adverts.ts";
@@ -12,6 +14,7 @@ export class News {
   readonly #parts: GuestParts;
   readonly #toAdvertise = new Set<GuestId>();
   readonly #lives = new Map<HostId, number>();
+  readonly #policies = new Map<HostId, string | undefined>();
   readonly #duplicates: DuplicateWatch;
 
   constructor(parts: GuestParts) {
@@ -46,6 +49,7 @@ export class News {
     for (const entry of news) {
       if (entry.body?.kind === "host") {
         if (entry.origin !== this.#parts.self) this.#parts.gathering.onHost(entry.origin, entry.body.leased, now);
+        this.#onPolicyHeard(entry.origin, hostMarks(entry.body).policy, now);
         this.#onHostHeard(entry);
         continue;
       }
@@ -55,6 +59,13 @@ export class News {
       if (g !== undefined) this.#parts.touch(g);
       if (entry.body !== null) this.#duplicates.look(entry.body.uuid, guest, now);
     }
+  }
+
+  /** While host after host gets this host's policy, the rest are waited for. */
+  #onPolicyHeard(host: HostId, policy: string | undefined, now: Now): void {
+    const { here } = this.#parts;
+    if (policy === here.policy && this.#policies.get(host) !== policy) here.policyHeardMs = now.bootMs;
+    this.#policies.set(host, policy);
   }
 
   /** A host began a new life: what it is known to own and does not speak of is told to it, for it may have forgotten. */

@@ -1,4 +1,5 @@
 /** What became of a try at the registers, and what this host makes of it. */
+
 import type { Outcome } from "../claimant/try.ts";
 import { runName } from "../claimant/unfenced.ts";
 import type { Now } from "../time.ts";
@@ -8,6 +9,7 @@ import { become } from "./claim-change.ts";
 import { askAgainAt, askRegisters } from "./doubt.ts";
 import { refreshDueMs, refreshMs, refreshSettledMs } from "./owned.ts";
 import type { GuestParts } from "./parts.ts";
+import { crashWord } from "./runs.ts";
 import { type GuestState, guestKey, isActive } from "./state.ts";
 
 /** Takes note of one outcome; what to do about it is decided at the next look. */
@@ -62,12 +64,23 @@ function onChosen(
   const hasArrived = arrival !== undefined && arrival.dropped === undefined && runName(runId) === arrival.ticket;
   const staleCopy =
     arrival === undefined ? isActive(g) && !neverStopped && !parts.rules.keepsFoundCopy(epoch) : !hasArrived;
-  become(parts, g, { is: "owned", claim: { inc, epoch, runId, by: "quorum", ...(staleCopy && { staleCopy }) } });
+  become(parts, g, {
+    is: "owned",
+    claim: {
+      inc,
+      epoch,
+      runId,
+      by: "quorum",
+      ...(staleCopy && { staleCopy }),
+      ...(hasArrived && arrival.pausedByHand && { pausedByHand: true }),
+    },
+  });
   g.arrival = undefined;
   // The last look may be older than the copy.
   if (arrival !== undefined && !isActive(g)) g.awaitsLook = true;
   if (hasArrived) {
     g.runs.runningMs = undefined;
+    g.runs.isUp = true;
     parts.outbox.note({
       level: "info",
       code: "MOVED",
@@ -76,6 +89,8 @@ function onChosen(
     });
   }
   g.wished = false;
+  if (known?.runId === crashWord)
+    Object.assign(g.runs, { hasTriedElsewhere: true, short: 3, endedMs: now.bootMs, ended: "crashed" });
   g.awaits = undefined;
   g.takenFrom = known?.owner === parts.self ? undefined : (known?.owner ?? undefined);
   g.nextRefreshMs = refreshDueMs(now, refreshMs);

@@ -1,4 +1,6 @@
 /** A guest that this host owns under its present incarnation: keep it as policy wants it, or let it go in order. */
+
+import { isHeld } from "../hold/held-guests.ts";
 import { watchMove } from "../move/departure.ts";
 import type { Now } from "../time.ts";
 import type { PromisedGuest } from "../words.ts";
@@ -9,9 +11,10 @@ import { fenceDisks } from "./disk-fence.ts";
 import { leaveToLibvirt } from "./dropped.ts";
 import { isolate } from "./isolation.ts";
 import { leave } from "./leaving.ts";
-import { deadManAlive, type GuestParts } from "./parts.ts";
+import { deadManAlive, type GuestParts, roomLeft } from "./parts.ts";
 import { noteDiskWell, staysPaused } from "./pauses.ts";
-import { awaitsText, forgetPause, nextStartMs, runsText, seconds } from "./runs.ts";
+import { awaitsText, forgetPause, runsText, seconds } from "./runs.ts";
+import { awaitsDependencies } from "./start-order.ts";
 import { type GuestState, isActive, say } from "./state.ts";
 
 /** Owners repeat their claims this often while a voter of the set has not acknowledged them: it may lag. */
@@ -49,7 +52,8 @@ export function evaluateOwned(parts: GuestParts, g: GuestState, promise: Promise
   if (!parts.here.observedOnce || !isFree(parts, g, now)) return;
   if (dropStaleCopy(parts, g, now)) return;
   if (!isActive(g)) {
-    start(parts, g, promise, now);
+    if (isHeld(parts, g)) say(g, "idle", "held: it stays off until it is started by hand, or the hold ends");
+    else start(parts, g, promise, now);
     return;
   }
   if (promise.wanted === "suspended") {
@@ -115,13 +119,20 @@ function start(parts: GuestParts, g: GuestState, promise: PromisedGuest, now: No
       return;
     }
   }
-  const waits = startWait(g, now);
+  const waits = startWait(parts, g, now);
   if (waits !== undefined) {
     say(g, "starting", waits.why);
     parts.wakeGuest(g, waits.untilMs);
     return;
   }
   if (fenceDisks(parts, g, promise, now)) return;
+  // One that goes on from its saved memory has booted already.
+  if (ownedClaim(g)?.saved !== true && awaitsDependencies(parts, g, promise, now)) return;
+  if (roomLeft(here, "starting") === 0) {
+    say(g, "starting", "claimed; others that are being started here come first");
+    parts.awaitRoom(g, "starting");
+    return;
+  }
   if (g.awaits === undefined) say(g, "starting", "claimed; starts paused");
   // Memory that was saved under an earlier claim may be older than the disks.
   const restores = parts.rules.restoresSaved(ownedClaim(g)?.saved === true);
@@ -131,10 +142,14 @@ function start(parts: GuestParts, g: GuestState, promise: PromisedGuest, now: No
 }
 
 /** Until when a start is put off for what the last ones came to; undefined where it may begin now. */
-function startWait(g: GuestState, now: Now): { readonly why: string; readonly untilMs: number } | undefined {
+function startWait(
+  { rules }: GuestParts,
+  g: GuestState,
+  now: Now,
+): { readonly why: string; readonly untilMs: number } | undefined {
   const heldUntilMs = g.awaits === undefined ? 0 : g.failedMs + heldAgainMs[g.awaits];
   if (g.awaits !== undefined && now.bootMs < heldUntilMs) return { why: awaitsText(g, g.awaits), untilMs: heldUntilMs };
-  const untilMs = nextStartMs(g);
+  const untilMs = g.runs.endedMs + rules.crashPauseMs(g.runs.short);
   if (now.bootMs >= untilMs) return undefined;
   return {
     why: `${runsText(g)}; started again in ${seconds(untilMs - now.bootMs)}`,

@@ -1,6 +1,8 @@
 /** What the files of this folder share: the small machines next door, and this host's own circumstances. */
+
 import type { Claimant } from "../claimant/claimant.ts";
 import type { Gossip } from "../gossip/gossip.ts";
+import type { HoldOrders } from "../hold/hold-orders.ts";
 import type { Holder } from "../holder/holder.ts";
 import type { Membership } from "../membership.ts";
 import { guestsPerMessage } from "../messages.ts";
@@ -9,7 +11,8 @@ import type { Gathering } from "../placement/gathering.ts";
 import type { Rules } from "../rules.ts";
 import type { Now } from "../time.ts";
 import type { GuestId, HostId } from "../words.ts";
-import { type GuestState, newGuestState } from "./state.ts";
+import { type GuestState, newGuestState, type Portion } from "./state.ts";
+import type { PlansWanted } from "./vacancy.ts";
 
 /** The surroundings of a look at a guest. */
 export interface GuestParts {
@@ -18,6 +21,7 @@ export interface GuestParts {
   readonly outbox: Outbox;
   readonly membership: Membership;
   readonly holder: Holder;
+  readonly holds: HoldOrders;
   readonly claimant: Claimant;
   readonly gossip: Gossip;
   readonly gathering: Gathering;
@@ -27,8 +31,8 @@ export interface GuestParts {
   touch(g: GuestState): void;
   /** Looks at the guest again at this moment (boot-time) at the latest. */
   wakeGuest(g: GuestState, atMs: number): void;
-  /** Looks at the guest again once fewer are {@link Circumstances.pending}. */
-  awaitRoom(g: GuestState): void;
+  /** Looks at the guest again once there is {@link roomLeft}. */
+  awaitRoom(g: GuestState, portion: Portion): void;
   /** Should it be promised again, it counts as new to Berth. */
   forgetName(g: GuestState): void;
   /** The dead-man's list must be written again with this batch. */
@@ -79,28 +83,29 @@ export interface Circumstances {
   memoryPendingKib: number;
   /** Memory of all guests that count as {@link load}: what they do not use yet they may ask for at any moment. */
   memoryPromisedKib: number;
-  /** Guests that are claimed or being claimed here, do not run yet and have not failed to start. */
-  pending: number;
-  /** Placement keys that hold here, in order. */
+  /** Guests for which the voters are being asked, and those that the hypervisor is starting. */
+  claiming: number;
+  starting: number;
+  /** Placement keys that hold here, in order; and those that guests prefer. */
   matches: readonly string[];
-  /** Guests that policy wants somewhere. */
-  wanted: number;
+  prefers: readonly string[];
+  /** Stands for the guests that policy wants somewhere; empty before there is one. */
+  policy: string;
+  /** How many of them came with its last change, and when this host or another was last heard to get it (boot-time). */
+  newlyWanted: number;
+  policyHeardMs: number;
+  readonly plans: PlansWanted;
+  /** `balance: auto`, and when that is next looked at (boot-time). */
+  balances: boolean;
+  balanceMs: number;
 }
 
-/**
- * So many guests are being claimed and started at a time. @default 96, what one ballot carries: who claims a thousand at once can start
- * none of them before its lease is looked at again, and no other host gets any
- */
-const pendingMost = guestsPerMessage;
+/** So many guests are being claimed at a time, and as many started. @default 96, what one ballot carries: no step takes long, and no start waits beyond its limit */
+const portionMost = guestsPerMessage;
 
-/** How many more guests may be claimed now. */
-export function roomLeft(here: Circumstances): number {
-  return Math.max(0, pendingMost - here.pending);
-}
-
-/** Whether another guest may be claimed now. */
-export function hasRoom(here: Circumstances): boolean {
-  return roomLeft(here) > 0;
+/** For how many more guests it may be begun now. */
+export function roomLeft(here: Circumstances, portion: Portion): number {
+  return Math.max(0, portionMost - here[portion]);
 }
 
 /** Memory that is free now and not about to be taken. */

@@ -24,7 +24,7 @@ const earlierLifeMs = 55_000;
 /** Standing causes, in words. The hypervisor tells of the end of each by a change of state. */
 const kept: Readonly<Partial<Record<NonNullable<GuestObservation["cause"]>, string>>> = {
   job: "paused by libvirt for a save, a snapshot or a migration; it goes on by itself",
-  crashed: "crashed, and kept as it is (on_crash=preserve); `virsh destroy` lets it start anew",
+  crashed: "crashed, and kept as it is (on_crash=preserve); `berth retry` lets it start anew",
   watchdog: "paused by its own watchdog, as its definition says; `virsh resume` lets it go on",
 };
 

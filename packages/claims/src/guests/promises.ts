@@ -1,9 +1,11 @@
 /** What policy promises on this host, and the names that it ever did: a guest that runs and was never promised is production from before Berth. */
-import { matchesMost } from "../messages.ts";
+import { hashText } from "../placement/rendezvous.ts";
 import type { Now } from "../time.ts";
 import type { GuestId, PromisedGuest } from "../words.ts";
+import { learnFromGossip } from "./adverts.ts";
 import { rememberNames } from "./forgetting.ts";
 import { type GuestParts, stateOf } from "./parts.ts";
+import { retry } from "./runs.ts";
 import { isActive } from "./state.ts";
 
 /** The promises of one host. */
@@ -35,20 +37,34 @@ export class Promises {
         g.droppedMs = now.bootMs;
         advertChanged(g);
       }
-    for (const promise of promised) {
-      const g = stateOf(this.#parts, promise.guest);
-      if (g.lastPromise?.eligible !== promise.eligible) g.startFailures = 0;
-      if (!this.#ever.has(promise.guest)) g.isNew = true;
-      if (promise.wanted !== "down" && (g.promise?.wanted ?? "down") === "down") g.wantedSinceMs = now.bootMs;
-      g.promise = promise;
-      g.lastPromise = promise;
-      if (isActive(g)) advertChanged(g);
+    const wanted = promised.filter((p) => p.wanted !== "down");
+    const policy = `${wanted.length}.${wanted.reduce((sum, p) => sum ^ hashText(p.guest), 0) >>> 0}`;
+    if (policy !== here.policy) {
+      here.policy = policy;
+      here.policyHeardMs = now.bootMs;
+      here.newlyWanted = wanted.filter((p) => (all.get(p.guest)?.promise?.wanted ?? "down") === "down").length;
     }
+    for (const promise of promised) this.#takeOne(promise, now);
     // Before the first look it is not known what runs: a life that ends before it must leave these names new to the next one.
     if (here.observedOnce) this.#remember(names);
     const matches = new Set(promised.filter((p) => p.eligible).map((p) => p.placementKey));
-    here.matches = [...matches].sort().slice(0, matchesMost);
-    here.wanted = promised.filter((p) => p.wanted !== "down").length;
+    here.matches = [...matches].sort();
+    here.prefers = [...new Set(promised.flatMap((p) => p.preferred ?? []))].sort();
+  }
+
+  #takeOne(promise: PromisedGuest, now: Now): void {
+    const { all, gossip, advertChanged } = this.#parts;
+    const isUnknown = !all.has(promise.guest);
+    const g = stateOf(this.#parts, promise.guest);
+    if (g.lastPromise?.eligible !== promise.eligible) g.startFailures = 0;
+    if (g.lastPromise !== undefined && g.lastPromise.definition !== promise.definition) retry(this.#parts, g, now);
+    if (!this.#ever.has(promise.guest)) g.isNew = true;
+    g.promise = promise;
+    g.lastPromise = promise;
+    if (isActive(g)) advertChanged(g);
+    // Hosts that got this policy sooner may have claimed it.
+    if (isUnknown)
+      for (const [origin, body] of gossip.store.guest(g.guest)) learnFromGossip(this.#parts, g, { origin, body }, now);
   }
 
   /** The first look has been taken: from now on these names are known. */

@@ -12,6 +12,12 @@ export interface Runs {
   suspendedMs: number;
   /** Runs in a row that ended by themselves soon after they began. */
   short: number;
+  /** It came here because it crashed on another host. */
+  hasTriedElsewhere: boolean;
+  /** An operator ended the last one, which says nothing against the host. */
+  isByHand: boolean;
+  /** This run is up, as its promise means that. */
+  isUp: boolean;
   endedMs: number;
   /** How the last one ended, in words. */
   ended: string;
@@ -25,6 +31,7 @@ export interface Runs {
 export function noRuns(): Runs {
   return {
     ...{ sinceMs: undefined, runningMs: undefined, pausedMs: 0, suspendedMs: Number.NEGATIVE_INFINITY },
+    ...{ hasTriedElsewhere: false, isByHand: false, isUp: false },
     ...{ short: 0, endedMs: 0, ended: "", diskTries: 0, diskAgainMs: 0 },
   };
 }

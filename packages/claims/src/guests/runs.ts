@@ -1,21 +1,22 @@
 /**
  * How the runs of an owned guest begin, pause and end, as far as that decides when Berth starts or resumes it again. A guest that does not stay up
- * is tried ever more slowly, and stays where it is: another host would fare no better.
+ * is tried ever more slowly, and once on another host.
  */
+
 import type { StartAwaits } from "../events.ts";
 import type { Now } from "../time.ts";
 import type { GuestObservation } from "../words.ts";
+import { force } from "./acts.ts";
 import { ownedClaim } from "./claim.ts";
 import { become } from "./claim-change.ts";
 import type { GuestParts } from "./parts.ts";
 import type { GuestState } from "./state.ts";
 
-/** A run that ends by itself within this time did not come up. @default 60 s, a slow boot */
-const shortMs = 60_000;
-/** The pause before the third start in a row; twice as long before each further one. The second comes at once: a guest may reboot by powering off. */
-const startPauseMs = 2_000;
-/** And no longer than this. @default 5 min: a mended guest should not have to be started by hand */
-const startPauseMostMs = 300_000;
+/** A run that ends by itself within this time did not stay up. @default 10 min */
+const shortMs = 600_000;
+
+/** In the release of a guest that goes because it crashes: the next host keeps it. */
+export const crashWord = "crashing";
 
 const endings: Readonly<Record<string, string>> = { crashed: "crashed", destroyed: "was destroyed by hand" };
 
@@ -27,12 +28,14 @@ export function noteRun(parts: GuestParts, g: GuestState, seen: GuestObservation
   if (isThere && g.observed?.state !== seen.state) runs.pausedMs = now.bootMs;
   if (isThere) {
     runs.sinceMs ??= now.bootMs;
+    if (now.bootMs - runs.sinceMs >= shortMs) forgetCrashes(g);
     forgetMarks(parts, g, seen.state);
     return;
   }
   const { sinceMs } = runs;
   runs.sinceMs = undefined;
   runs.runningMs = undefined;
+  runs.isUp = false;
   if (sinceMs === undefined) return;
   if (seen?.cause === "saved") {
     noteSaved(parts, g);
@@ -42,8 +45,9 @@ export function noteRun(parts: GuestParts, g: GuestState, seen: GuestObservation
   const forMs = now.bootMs - sinceMs;
   runs.short = forMs < shortMs ? runs.short + 1 : 0;
   runs.endedMs = now.bootMs;
+  runs.isByHand = seen?.cause === "destroyed";
   runs.ended = endings[seen?.cause ?? ""] ?? "ended by itself";
-  const again = runs.short > 1 ? `; it is started again in ${seconds(startPause(g))}` : "";
+  const again = runs.short > 1 ? `; it is started again in ${seconds(parts.rules.crashPauseMs(runs.short))}` : "";
   parts.outbox.note({
     level: runs.short > 1 || seen?.cause === "crashed" ? "warning" : "info",
     code: seen?.cause === "crashed" ? "GUEST_CRASHED" : "GUEST_ENDED",
@@ -76,19 +80,26 @@ export function forgetPause(parts: GuestParts, g: GuestState): void {
 }
 
 /** Owned, and stopped by neither agent nor dead-man: the latter leaves guests alone while the lease holds. */
-function endedByItself({ holder }: GuestParts, g: GuestState, now: Now): boolean {
+function endedByItself({ holder, holds }: GuestParts, g: GuestState, now: Now): boolean {
   if (g.claim.is !== "owned" || g.forced?.kind === "destroy" || g.stoppingSinceMs !== undefined) return false;
-  if (g.act?.kind === "move") return false;
+  if (g.act?.kind === "move" || holds.ofGuest(g.guest) !== undefined) return false;
   return g.act?.kind !== "start-paused" && holder.isSteady(now);
 }
 
-/** Not before this moment it is started again. */
-export function nextStartMs({ runs, ...g }: GuestState): number {
-  return runs.short > 1 ? runs.endedMs + startPause({ runs, ...g }) : 0;
+function forgetCrashes({ runs }: GuestState): void {
+  runs.short = 0;
+  runs.hasTriedElsewhere = false;
 }
 
-function startPause({ runs }: Pick<GuestState, "runs">): number {
-  return Math.min(startPauseMostMs, startPauseMs * 2 ** Math.max(0, runs.short - 2));
+/** An operator's word, or another definition: what went wrong so far says nothing of the next start. */
+export function retry(parts: GuestParts, g: GuestState, now: Now): void {
+  forgetCrashes(g);
+  g.startFailures = 0;
+  g.isImmovable = false;
+  g.runs.diskAgainMs = Math.min(g.runs.diskAgainMs, now.bootMs);
+  const isKept =
+    g.claim.is === "owned" && g.observed?.cause === "crashed" && parts.holds.ofGuest(g.guest) === undefined;
+  if (isKept) force(parts, g, "destroy", "it was kept as it crashed, and is tried again", now);
 }
 
 /** What its last runs say of it, for status; empty while all is well. */

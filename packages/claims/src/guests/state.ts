@@ -7,9 +7,13 @@ import type { Act, FeedGuest } from "../ready.ts";
 import type { ClaimValue, GuestId, GuestObservation, HostId, PromisedGuest } from "../words.ts";
 import { type Claim, free } from "./claim.ts";
 import { noRuns, type Runs } from "./run-history.ts";
+import type { Vacancy } from "./vacancy.ts";
+
+/** What a host does for only so many guests at a time. */
+export type Portion = "claiming" | "starting";
 
 /** What one guest adds to {@link Circumstances} of the same names. */
-export type Counted = Readonly<Record<"load" | "memoryPendingKib" | "memoryPromisedKib" | "pending", number>>;
+export type Counted = Readonly<Record<"load" | "memoryPendingKib" | "memoryPromisedKib" | Portion, number>>;
 
 /** One guest, as this host sees it now. */
 export interface GuestState {
@@ -25,8 +29,6 @@ export interface GuestState {
   knownSinceMs: number;
   /** Since when policy does not promise it any more (boot-time). */
   droppedMs: number;
-  /** Since when policy wants it somewhere (boot-time). */
-  wantedSinceMs: number;
   /** What it adds to the load of this host, as last counted (`load.ts`). */
   counted: Counted;
   /** Not before this moment (boot-time) the registers are asked again. */
@@ -50,10 +52,19 @@ export interface GuestState {
   hasRun: boolean;
   /** Promised for the first time ever: if it runs already, it is production from before Berth. */
   isNew: boolean;
+  vacancy: Vacancy | undefined;
+  /** Where the plan sends it from here, and until when (boot-time) that stands. */
+  heir: { readonly host: HostId | undefined; readonly untilMs: number } | undefined;
+  /** Its last move could not be live. */
+  isImmovable: boolean;
+  /** Its start waits for other guests (`start-order.ts`): since when, and which of them have begun to run. */
+  startWait: { sinceMs: number; readonly begun: Set<GuestId>; isOver: boolean } | undefined;
+  /** What those that wait for it are told while it is not up. */
+  stage: "waits" | "booting" | undefined;
   arrival: Arrival | undefined;
   departure: Departure | undefined;
   /** An operator's or a drain's wish to give the guest up. */
-  release: { readonly to: HostId | undefined } | undefined;
+  release: { readonly to: HostId | undefined; readonly why?: string; readonly word?: string } | undefined;
   /** An operator's wish to have it here. */
   wished: boolean;
   stoppingSinceMs: number | undefined;
@@ -80,7 +91,7 @@ export interface GuestState {
   reason: string;
 }
 
-const nothingCounted: Counted = { load: 0, memoryPendingKib: 0, memoryPromisedKib: 0, pending: 0 };
+const nothingCounted: Counted = { load: 0, memoryPendingKib: 0, memoryPromisedKib: 0, claiming: 0, starting: 0 };
 
 /** A guest of which nothing is known yet. */
 export function newGuestState(guest: GuestId): GuestState {
@@ -93,7 +104,6 @@ export function newGuestState(guest: GuestId): GuestState {
     known: undefined,
     knownSinceMs: 0,
     droppedMs: 0,
-    wantedSinceMs: 0,
     counted: nothingCounted,
     nextTryMs: 0,
     nextRefreshMs: 0,
@@ -107,6 +117,11 @@ export function newGuestState(guest: GuestId): GuestState {
     onlyResume: undefined,
     hasRun: false,
     isNew: false,
+    vacancy: undefined,
+    heir: undefined,
+    isImmovable: false,
+    startWait: undefined,
+    stage: undefined,
     arrival: undefined,
     departure: undefined,
     release: undefined,

@@ -1,11 +1,16 @@
 /** When each guest is looked at: at once when something about it changed, at the moment that it asked for, and now and then without a reason. */
+
+import { priorityOf } from "../placement/books.ts";
 import { Schedule } from "../schedule.ts";
 import type { Now } from "../time.ts";
 import type { GuestId } from "../words.ts";
-import { type Circumstances, hasRoom, roomLeft } from "./parts.ts";
+import { type Circumstances, roomLeft } from "./parts.ts";
+import type { GuestState, Portion } from "./state.ts";
 
 /** In so long every guest is looked at once, whether anything asks for it or not. Milliseconds. */
 const sweepMs = 5_000;
+
+const portions: readonly Portion[] = ["claiming", "starting"];
 
 /** The order of the looks. */
 export class Turns {
@@ -13,7 +18,7 @@ export class Turns {
   readonly #dirty = new Set<GuestId>();
   readonly #schedule = new Schedule();
   /** Guests whose turn it is, once there is room for them; the longest waiting first. */
-  readonly #awaitRoom = new Set<GuestId>();
+  readonly #awaitRoom = { claiming: new Set<GuestId>(), starting: new Set<GuestId>() };
   #sweep: Iterator<GuestId> | undefined;
   #sweptMs: number | undefined;
   /** The guest that is being looked at, and the earliest moment for which this look has asked. */
@@ -34,8 +39,8 @@ export class Turns {
     this.#schedule.set(guest, looking?.wakeMs ?? atMs);
   }
 
-  awaitRoom(guest: GuestId): void {
-    this.#awaitRoom.add(guest);
+  awaitRoom(guest: GuestId, portion: Portion): void {
+    this.#awaitRoom[portion].add(guest);
   }
 
   /** Carries out one look. */
@@ -47,23 +52,25 @@ export class Turns {
 
   forget(guest: GuestId): void {
     this.#schedule.set(guest, Number.POSITIVE_INFINITY);
-    this.#awaitRoom.delete(guest);
+    for (const portion of portions) this.#awaitRoom[portion].delete(guest);
   }
 
   /** Boot-time moment of the next look. */
   get nextMs(): number {
-    const isDue = this.#dirty.size > 0 || (this.#awaitRoom.size > 0 && hasRoom(this.#here));
+    const isDue =
+      this.#dirty.size > 0 ||
+      portions.some((portion) => this.#awaitRoom[portion].size > 0 && roomLeft(this.#here, portion) > 0);
     return isDue ? 0 : this.#schedule.nextMs;
   }
 
-  /** Those whose turn it is now. */
-  take(all: ReadonlyMap<GuestId, unknown>, now: Now): readonly GuestId[] {
+  /** Those whose turn it is now, the higher priority first. */
+  take(all: ReadonlyMap<GuestId, GuestState>, now: Now): readonly GuestId[] {
     for (const name of this.#schedule.take(now.bootMs)) this.#dirty.add(name);
     this.#takeSome(all, now);
-    this.#admit();
+    for (const portion of portions) this.#admit(this.#awaitRoom[portion], roomLeft(this.#here, portion));
     const names = [...this.#dirty];
     this.#dirty.clear();
-    return names;
+    return names.sort((a, b) => priorityOf(all.get(b)?.promise) - priorityOf(all.get(a)?.promise));
   }
 
   /** Every guest is looked at once in a while, so that nothing hangs on a wake that was not thought of: some with each step. */
@@ -80,12 +87,12 @@ export class Turns {
   }
 
   /** Guests that waited for room are looked at again as far as there is some. */
-  #admit(): void {
-    let room = this.#awaitRoom.size === 0 ? 0 : roomLeft(this.#here);
-    for (const name of this.#awaitRoom) {
+  #admit(waiting: Set<GuestId>, most: number): void {
+    let room = most;
+    for (const name of waiting) {
       if (room <= 0) return;
       room -= 1;
-      this.#awaitRoom.delete(name);
+      waiting.delete(name);
       this.#dirty.add(name);
     }
   }

@@ -11,7 +11,7 @@ import type { Outbox } from "../outbox.ts";
 import { majority } from "../quorum.ts";
 import type { Identity } from "../records.ts";
 import type { Rules } from "../rules.ts";
-import { after, type Deadline, holderElapsedMs, holderRemainingMs, type Now } from "../time.ts";
+import { after, type Deadline, earlier, holderElapsedMs, holderRemainingMs, type Now } from "../time.ts";
 import type { HostId, VoterId } from "../words.ts";
 import { LateKnowledge } from "./late-knowledge.ts";
 
@@ -52,6 +52,7 @@ export class Holder {
   #attempts = new Map<number, Attempt>();
   #lastAttempt = 0;
   #validUntil: Deadline | undefined;
+  #heldUntil: Deadline | undefined;
   #fencedBy: VoterId[] = [];
   #fencedInc = 0;
   #corneredSince: Now | undefined;
@@ -81,12 +82,27 @@ export class Holder {
 
   /** End of the lease; absent before the first one of this boot. */
   get validUntil(): Deadline | undefined {
-    return this.#validUntil;
+    return (this.#heldUntil?.bootMs ?? 0) > (this.#validUntil?.bootMs ?? 0) ? this.#heldUntil : this.#validUntil;
+  }
+
+  get isPaused(): boolean {
+    return this.#paused;
+  }
+
+  /** A majority has granted a long lease. */
+  hold(until: Deadline): void {
+    this.#heldUntil = until;
+  }
+
+  /** The long lease ends then at the latest. */
+  cutHold(until: Deadline): void {
+    if (this.#heldUntil !== undefined) this.#heldUntil = earlier(this.#heldUntil, until);
   }
 
   /** A lease is held and neither clock has reached its end. */
   isLeased(now: Now): boolean {
-    return this.#validUntil !== undefined && !this.#parts.rules.holderPassed(this.#validUntil, now);
+    const { validUntil } = this;
+    return validUntil !== undefined && !this.#parts.rules.holderPassed(validUntil, now);
   }
 
   /** Whether the present voter set has granted the lease, as opposed to the one before, whose lease runs on for a while. */
@@ -111,9 +127,7 @@ export class Holder {
 
   /** What is left of the lease, 0 when none. Milliseconds. */
   remainingMs(now: Now): number {
-    return this.isLeased(now) && this.#validUntil !== undefined
-      ? Math.max(0, holderRemainingMs(this.#validUntil, now))
-      : 0;
+    return this.isLeased(now) ? Math.max(0, holderRemainingMs(this.validUntil ?? now, now)) : 0;
   }
 
   /**
@@ -284,6 +298,7 @@ export class Holder {
     this.#identity = { ...this.#identity, inc, nonce: init.nonce, bootId: init.bootId };
     this.#parts.outbox.persist({ kind: "identity", value: this.#identity });
     this.#validUntil = undefined;
+    this.#heldUntil = undefined;
     this.#attempts = new Map();
     this.#forgetFences();
     this.#nextRenewMs = 0;

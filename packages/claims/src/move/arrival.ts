@@ -27,6 +27,7 @@ export function refusesArrival(parts: GuestParts, guest: GuestId, from: HostId, 
   if (!promise.classMatch) return `${promise.placementKey} does not hold on ${self}`;
   if (!promise.eligible || !here.observedOnce) return `hypervisor or definition is missing on ${self}`;
   if (here.draining) return `${self} is being drained`;
+  if (parts.holds.holdsHost(self)) return `${self} is held`;
   if (!mayAdopt(parts, now)) return `${self} has no lease, or its dead-man or hypervisor is silent`;
   if (
     isActive(g) ||
@@ -53,7 +54,14 @@ export function onArrival(parts: GuestParts, event: ArrivalEvent, now: Now): voi
   }
   if (refusesArrival(parts, g.guest, event.from, now) !== undefined) return;
   const { inc } = parts.holder.identity;
-  g.arrival = { from: event.from, ticket: parts.claimant.newRunId(), inc, overMs: undefined, dropped: undefined };
+  g.arrival = {
+    from: event.from,
+    pausedByHand: event.pausedByHand === true,
+    ticket: parts.claimant.newRunId(),
+    inc,
+    overMs: undefined,
+    dropped: undefined,
+  };
   g.nextTryMs = 0;
   parts.feedChanged();
 }

@@ -54,7 +54,8 @@ export function goesLive(g: GuestState, { live, next }: Leaving): boolean {
 
 /** Begins the move when it is this guest's turn. False where the guest is to be resumed first. */
 export function depart(parts: GuestParts, g: GuestState, to: HostId, why: string, now: Now): boolean {
-  const restsHere = g.promise?.wanted === "suspended" || ownedClaim(g)?.pausedByHand === true;
+  const pausedByHand = ownedClaim(g)?.pausedByHand === true;
+  const restsHere = g.promise?.wanted === "suspended" || pausedByHand;
   if (g.observed?.state !== "running" && !restsHere) return false;
   const { moving } = parts.here;
   g.departure ??= {};
@@ -70,7 +71,7 @@ export function depart(parts: GuestParts, g: GuestState, to: HostId, why: string
     return true;
   }
   moving.add(to);
-  begin(parts, g, { kind: "move", to, why }, now);
+  begin(parts, g, { kind: "move", to, why, pausedByHand }, now);
   parts.touch(g);
   return true;
 }
@@ -103,6 +104,7 @@ export function onMoveDone(
     g.observed = undefined;
     return;
   }
+  g.isImmovable = done.boots === true;
   if (done.boots === true && departure.wish?.boots !== false) {
     departure.boots = true;
     g.failedMs = Number.NEGATIVE_INFINITY;
@@ -110,6 +112,7 @@ export function onMoveDone(
     parts.outbox.note({ level: "info", code: "MOVE_BOOTS", guest: g.guest, text });
     return;
   }
+  g.heir = undefined;
   const count = departure.failed?.count ?? 0;
   const pauseMs = Math.min(failedPauseMostMs, failedPauseMs * 2 ** count);
   departure.failed = { count: count + 1, why: reason, againMs: now.bootMs + pauseMs };

@@ -10,7 +10,7 @@ import type { GuestId, HostId } from "../words.ts";
 /** What a destination hears of a move. */
 export type ArrivalEvent =
   /** The owner offers the guest. Unless `Host.refusesArrival` has a reason, the guest's view has a ticket afterwards. */
-  | { readonly kind: "arrival"; readonly guest: GuestId; readonly from: HostId }
+  | { readonly kind: "arrival"; readonly guest: GuestId; readonly from: HostId; readonly pausedByHand?: boolean }
   /** Nothing travels any more. `failed`: the owner is known to keep the guest; else its word is waited for. */
   | { readonly kind: "arrival-over"; readonly guest: GuestId; readonly ticket: string; readonly failed: boolean };
 
@@ -18,6 +18,8 @@ export type ArrivalEvent =
 export interface Arrival {
   readonly from: HostId;
   readonly ticket: string;
+  /** An operator had suspended it there, and that stands. */
+  readonly pausedByHand: boolean;
   /** This host's incarnation when it gave the ticket. */
   readonly inc: number;
   /** Since when nothing travels; undefined before. */

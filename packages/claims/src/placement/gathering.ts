@@ -3,8 +3,8 @@
  *
  * When a whole fleet starts at once, at its first deployment or when the power is back, the first host that holds a lease has
  * heard no other yet. If it claimed what no host has, it would get all of it, and owners are sticky. So for a short time after
- * its own start a host counts members that it has not heard as candidates too, and leaves them what they would be better
- * placed for, and what was theirs.
+ * its own start a host waits for members that it has not heard before it plans, and leaves them
+ * what was theirs.
  *
  * The time is bounded, and no host is waited for that is known not to come: a member that has turned up once in this life is
  * judged by what it says from then on, and one that was over for a majority of the voters when they were first asked was gone
@@ -36,6 +36,7 @@ export interface GatheringParts {
 export class Gathering {
   readonly #parts: GatheringParts;
   readonly #self: HostId;
+  readonly #powerUpMs: number;
   readonly #startedMs: number;
   #listed: ReadonlySet<HostId> | undefined;
   #others: readonly FleetHost[] = [];
@@ -44,9 +45,10 @@ export class Gathering {
   readonly #turnedUpMs = new Map<HostId, number>();
   #firstLeaseMs = Number.POSITIVE_INFINITY;
 
-  constructor(parts: GatheringParts, init: { readonly self: HostId }, now: Now) {
+  constructor(parts: GatheringParts, init: { readonly self: HostId; readonly powerUpMs: number }, now: Now) {
     this.#parts = parts;
     this.#self = init.self;
+    this.#powerUpMs = init.powerUpMs;
     this.#startedMs = now.bootMs;
   }
 
@@ -100,6 +102,15 @@ export class Gathering {
   isMissing(host: HostId): boolean {
     if (this.#turnedUpMs.has(host) || !this.#others.some((other) => other.host === host)) return false;
     return !this.#parts.late.wasGone(this.#parts.membership.voterIds, host);
+  }
+
+  /**
+   * Until when its guests are left to an owner that has not turned up; 0 for any other. After a power cut servers take minutes to boot, and not all the same.
+   * The voters' word does not shorten that: they call every host gone that is slower than they are.
+   */
+  leftToMs(owner: HostId): number {
+    if (this.#turnedUpMs.has(owner) || owner === this.#self || !this.isMember(owner)) return 0;
+    return Math.max(this.#powerUpMs, this.isMissing(owner) ? this.endsMs : 0);
   }
 
   /** It is missing, and there is still time to turn up. */

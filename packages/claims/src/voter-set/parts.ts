@@ -1,3 +1,4 @@
+import type { HoldOrders } from "../hold/hold-orders.ts";
 import type { Holder } from "../holder/holder.ts";
 import type { Membership } from "../membership.ts";
 import type { Outbox } from "../outbox.ts";
@@ -12,6 +13,7 @@ export interface ChangeParts {
   readonly outbox: Outbox;
   readonly membership: Membership;
   readonly holder: Holder;
+  readonly holds: HoldOrders;
   readonly voter: Voter | undefined;
   readonly random: Random;
   readonly self: HostId;

@@ -24,11 +24,11 @@ const unseenIncarnations = 1_000_000;
 export function foundFromReset(
   parts: ChangeParts,
   command: Extract<OperatorCommand, { readonly kind: "reset-quorum" }>,
-  _now: Now,
+  now: Now,
 ): Change | undefined {
   const { membership, outbox, self, holder } = parts;
   const { config } = membership;
-  const refusal = whyNotHere(parts, command);
+  const refusal = whyNotHere(parts, command) ?? whyNotNow(parts, command.deadHosts, now);
   if (refusal !== undefined) {
     outbox.note({ level: "warning", code: "RESET_REFUSED", text: refusal });
     return undefined;
@@ -64,6 +64,20 @@ export function foundFromReset(
 /** The registers of this host's voter, where it has ever had any. */
 function rememberingVoter({ voter }: ChangeParts): VoterState | undefined {
   return voter?.state.activeCfg === undefined ? undefined : voter.state;
+}
+
+/** A survivor with a long lease would run its guests on while the new voters give them away. */
+function whyNotNow(
+  { self, voter, holds, members }: ChangeParts,
+  dead: readonly HostId[],
+  now: Now,
+): string | undefined {
+  const held = [
+    ...[self, ...members()].filter((host) => holds.holdsHost(host)),
+    ...(voter?.state.long.holders(now) ?? []),
+  ];
+  const alive = [...new Set(held)].filter((host) => !dead.includes(host));
+  return alive.length === 0 ? undefined : `held: ${alive.join(", ")}; run \`berth hold --end\` there first`;
 }
 
 function whyNotHere(

@@ -10,11 +10,15 @@ import { type Deadline, type Now, voterRemainingMs } from "../time.ts";
 import type { Configuration, HostId } from "../words.ts";
 import type { VoterState } from "./state.ts";
 
+/** Of a hold no more than this is told at a time: it may be ended early, and those that wait ask again only when their time is over. */
+const heldToldMs = 10_000;
+
 /** The lease of `host` as the rules want to see it. */
 export function leaseView(state: VoterState, rules: Rules, host: HostId, now: Now): LeaseView {
   const lease = state.leases.get(host);
   return {
-    live: lease !== undefined && !rules.voterPassed(lease.expires, now),
+    live: (lease !== undefined && !rules.voterPassed(lease.expires, now)) || state.long.remainingMs(host, now) > 0,
+    onHold: state.holds.holdsHost(host),
     quarantined: !rules.voterPassed(state.quarantineUntil, now),
     heldDown: state.holdDownUntil !== undefined && !rules.voterPassed(state.holdDownUntil, now),
   };
@@ -34,7 +38,8 @@ export function fenceableInMs(state: VoterState, rules: Rules, host: HostId, now
   if (rules.mayFence(leaseView(state, rules, host, now))) return 0;
   const until = [state.quarantineUntil, state.holdDownUntil, state.leases.get(host)?.expires];
   const waits = until.filter((d): d is Deadline => d !== undefined).map((d) => voterRemainingMs(d, now));
-  return Math.max(1, ...waits);
+  const heldMs = Math.max(state.long.remainingMs(host, now), state.holds.hostUntilMs(host) - now.bootMs);
+  return Math.max(1, ...waits, Math.min(heldMs, heldToldMs));
 }
 
 /**

@@ -12,7 +12,8 @@ export function onAccept(parts: VoterParts, accept: Accept): AcceptReply["result
     const promised = promisedFor(state, rules, guest);
     if (!rules.mayAccept(promised, accept.ballot)) return { guest, rejectedBy: promised };
     const known = value.owner === null ? undefined : state.hosts.get(value.owner);
-    if (!rules.acceptsOwner(known, value)) return { guest, fenced: true };
+    if (!rules.acceptsOwner(known, value) || !rules.mayClaimHeld(state.holds.ofGuest(guest), value.owner))
+      return { guest, fenced: true };
     const register = { promised: accept.ballot, acceptedBallot: accept.ballot, value };
     state.registers.set(guest, register);
     outbox.persist({ kind: "voter-register", guest, value: register });

@@ -15,6 +15,7 @@ import type { VoterParts } from "./parts.ts";
 export function onFence(parts: VoterParts, from: HostId, fence: Fence, now: Now): FenceReply["verdict"] {
   const { state, rules, outbox } = parts;
   const known = state.hosts.get(fence.host);
+  if (fence.confirmedBy !== undefined) state.long.end(fence.host, fence.inc, now);
   if (fenceStands(state, rules, fence.host, fence.inc, now)) return { kind: "ack" };
   if (fence.confirmedBy === undefined && !rules.mayFence(leaseView(state, rules, fence.host, now)))
     return { kind: "live", remainingMs: fenceableInMs(state, rules, fence.host, now) };

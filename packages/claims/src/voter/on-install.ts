@@ -35,6 +35,7 @@ export function onActivate(parts: VoterParts, request: Activate, now: Now): Acti
   outbox.persist({ kind: "voter-active", value: { cfg: next.number } });
   forgetChange(parts);
   state.leases.clear();
+  for (const host of next.reset?.deadHosts ?? []) state.long.end(host, Number.MAX_SAFE_INTEGER, now);
   state.heard.clear();
   state.quarantineUntil = after(now, rules.quarantineMs(next));
   membership.adopt(next);

@@ -2,7 +2,10 @@
  * A voter's memory. What is durable here is what two majorities share; what is volatile (leases) is replaced after a
  * restart by waiting: D_A of quarantine is at least as long as any grant that was forgotten (protocol, step 2).
  */
+
 import { noBallot } from "../ballot.ts";
+import type { HoldOrders } from "../hold/hold-orders.ts";
+import type { LongGrants } from "../hold/long-grants.ts";
 import type { SnapshotPage } from "../messages.ts";
 import type { DurableRecord } from "../records.ts";
 import type { Rules } from "../rules.ts";
@@ -29,7 +32,11 @@ export interface VoterState {
   readonly pages: Map<string, SnapshotPage>;
   sealed: Configuration | undefined;
   next: NextRegister;
+  readonly holds: HoldOrders;
+  readonly long: LongGrants;
   /** Volatile. */
+  /** Which life of each host is known to have which version of the holds. */
+  readonly told: Map<HostId, string>;
   readonly leases: Map<HostId, { readonly inc: number; readonly expires: Deadline }>;
   readonly heard: Map<HostId, Now>;
   quarantineUntil: Deadline;
@@ -49,14 +56,13 @@ export function promisedFor(
 
 /** The state after a restart: everything durable, no lease, and a quarantine to make up for them. */
 export function loadVoter(
-  disk: VoterId,
-  self: HostId,
+  init: Pick<VoterState, "disk" | "self" | "holds" | "long">,
   durable: readonly DurableRecord[],
   quarantineUntil: Deadline,
 ): VoterState {
   const state: VoterState = {
-    disk,
-    self,
+    ...init,
+    told: new Map(),
     activeCfg: undefined,
     hosts: new Map(),
     registers: new Map(),

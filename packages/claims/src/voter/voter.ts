@@ -5,6 +5,8 @@
  * ACCEPT), and is that host gone (FENCE). The answers are safe because any two majorities share a voter that remembers,
  * on its disk or by waiting. How the set of voters changes is in the files next door (`on-seal.ts` and following).
  */
+import type { HoldOrders } from "../hold/hold-orders.ts";
+import { LongGrants } from "../hold/long-grants.ts";
 import type { Message, VoterRequest } from "../messages.ts";
 import type { DurableRecord } from "../records.ts";
 import { after, type Now, voterRemainingMs } from "../time.ts";
@@ -12,6 +14,7 @@ import type { HostId, VoterId } from "../words.ts";
 import { LateHosts } from "./lease-view.ts";
 import { onAccept } from "./on-accept.ts";
 import { onFence } from "./on-fence.ts";
+import { lacksOrders, onHold } from "./on-hold.ts";
 import { onActivate, onInstall } from "./on-install.ts";
 import { onPrepare } from "./on-prepare.ts";
 import { onProposeConfig } from "./on-propose-config.ts";
@@ -25,6 +28,7 @@ import { loadVoter, type VoterState } from "./state.ts";
 export interface VoterInit {
   readonly disk: VoterId;
   readonly self: HostId;
+  readonly holds: HoldOrders;
   readonly durable: readonly DurableRecord[];
 }
 
@@ -35,7 +39,8 @@ export class Voter {
 
   constructor(components: Omit<VoterParts, "state">, init: VoterInit, now: Now) {
     const quarantine = after(now, components.rules.quarantineMs(components.membership.config));
-    const state = loadVoter(init.disk, init.self, init.durable, quarantine);
+    const { durable, ...own } = init;
+    const state = loadVoter({ ...own, long: new LongGrants(components, durable, now) }, durable, quarantine);
     this.#parts = { ...components, state };
     this.#late = new LateHosts({ state, rules: components.rules });
   }
@@ -63,7 +68,7 @@ export class Voter {
     if (reply !== undefined) outbox.send(from, reply);
   }
 
-  /** RENEW, PREPARE, FENCE, ACCEPT: only for the configuration that this voter was activated for, never once sealed. */
+  /** RENEW, HOLD, PREPARE, FENCE, ACCEPT: only for the configuration that this voter was activated for, never once sealed. */
   #serve(from: HostId, request: Served, now: Now): Message | undefined {
     const { state, rules, membership } = this.#parts;
     const { config } = membership;
@@ -76,8 +81,20 @@ export class Voter {
     switch (request.kind) {
       case "renew": {
         const verdict = onRenew(this.#parts, config, from, request, now);
+        if (lacksOrders(this.#parts, from, request))
+          this.#parts.outbox.send(from, {
+            ...head,
+            kind: "hold-reply",
+            attempt: 0,
+            granted: false,
+            orders: state.holds.list(now),
+          });
         const late = this.#late.list(config, now);
         return { ...head, kind: "renew-reply", inc: request.inc, attempt: request.attempt, verdict, late };
+      }
+      case "hold": {
+        const granted = onHold(this.#parts, config, from, request, now);
+        return { ...head, kind: "hold-reply", attempt: request.attempt, granted, orders: state.holds.list(now) };
       }
       case "prepare":
         if (request.ballot.host !== from) return undefined;
@@ -94,11 +111,12 @@ export class Voter {
 
   /** Change of the voter set (protocol, step 11). */
   #change(request: Exclude<VoterRequest, Served>, now: Now): Message | undefined {
+    const mayEnd = this.#parts.rules.maySeal(this.state.long.holders(now).length);
     switch (request.kind) {
       case "propose-config":
-        return onProposeConfig(this.#parts, request);
+        return mayEnd ? onProposeConfig(this.#parts, request) : undefined;
       case "seal":
-        return onSeal(this.#parts, request);
+        return mayEnd ? onSeal(this.#parts, request) : undefined;
       case "snapshot":
         return onSnapshot(this.#parts, request);
       case "install":
@@ -109,10 +127,9 @@ export class Voter {
   }
 }
 
-type Served = Extract<VoterRequest, { readonly kind: "renew" | "prepare" | "accept" | "fence" }>;
+const served = ["renew", "hold", "prepare", "accept", "fence"] as const;
+type Served = Extract<VoterRequest, { readonly kind: (typeof served)[number] }>;
 
 function isServed(request: VoterRequest): request is Served {
-  return (
-    request.kind === "renew" || request.kind === "prepare" || request.kind === "accept" || request.kind === "fence"
-  );
+  return served.some((kind) => kind === request.kind);
 }

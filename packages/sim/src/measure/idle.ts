@@ -114,6 +114,7 @@ function counted(core: Host, count: IdleCount): Host {
     },
     view: (now) => core.view(now),
     standing: (now) => core.standing(now),
+    books: (now) => core.books(now),
     refusesArrival: (guest, from, now) => core.refusesArrival(guest, from, now),
     guest: (guest) => core.guest(guest),
     heard: (now) => core.heard(now),

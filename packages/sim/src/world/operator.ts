@@ -150,6 +150,14 @@ function commandText(command: OperatorCommand): string {
       return `move ${command.guest}${command.to === undefined ? "" : ` to ${command.to}`}`;
     case "stay":
       return `keep ${command.guest}`;
+    case "retry":
+      return `try ${command.guest} again`;
+    case "hold":
+      return command.forMs === 0
+        ? `end the hold of ${command.subject}`
+        : `hold ${command.subject} for ${command.forMs / 1000} s`;
+    case "switching-off":
+      return "the host is being switched off";
     case "claim":
       return `take ${command.guest}`;
     case "drain":

@@ -1,0 +1,69 @@
+/** The books of the fleet from what this host has heard: gossip, the voters' late lists, and its own plans that still stand. */
+import type { HostAdvert } from "../messages.ts";
+import type { BookedGuest, BookedHost, Books } from "../placement/books.ts";
+import { hostMarks } from "../placement/host-marks.ts";
+import type { Now } from "../time.ts";
+import type { HostId, Wishes } from "../words.ts";
+import { hostAdvert } from "./adverts.ts";
+import { type GuestParts, memoryLeftKib } from "./parts.ts";
+import { type GuestState, ruling } from "./state.ts";
+
+/** Where memory is no limit a host says a number beyond all machines. */
+const unlimitedKib = 2 ** 50;
+const noWishes: Wishes = {};
+
+/** Where a guest is counted, and whether that host has yet to count it itself. */
+export type Whereabouts = Pick<BookedGuest, "host" | "isExpected" | "avoids">;
+
+/** @param whereOf where each guest is counted. @default where it is */
+export function booksOf(parts: GuestParts, now: Now, whereOf = (g: GuestState) => whereItIs(parts, g)): Books {
+  const { self, all, gossip, gathering, holds, here } = parts;
+  const guests: BookedGuest[] = [];
+  const promised = new Map<HostId | null, number>();
+  for (const g of all.values()) {
+    const promise = ruling(g);
+    if (promise === undefined) continue;
+    const where = whereOf(g);
+    const isWanted = g.promise !== undefined && promise.wanted !== "down";
+    if (!isWanted && where.host === null) continue;
+    const { guest, placementKey, memoryKib, wishes = noWishes } = promise;
+    const isPinned = !isWanted || holds.ofGuest(guest) !== undefined;
+    guests.push({ guest, placementKey, memoryKib, wishes, isPinned, ...where });
+    if (where.isExpected !== true) promised.set(where.host, (promised.get(where.host) ?? 0) + memoryKib);
+  }
+  const adverts = new Map(gossip.store.hosts).set(self, {
+    ...hostAdvert(parts, now),
+    memoryFreeKib: memoryLeftKib(here),
+  });
+  const members = [...adverts].filter(([host]) => host === self || gathering.isMember(host));
+  return { guests, hosts: members.map(([host, advert]) => bookedHost(parts, host, advert, promised.get(host) ?? 0)) };
+}
+
+/** With its owner, or where it runs without one. */
+export function whereItIs({ self, gossip }: GuestParts, g: GuestState): Whereabouts {
+  if (g.counted.load > 0 && g.arrival === undefined) return { host: self };
+  if (typeof g.known?.owner === "string") return { host: g.known.owner };
+  for (const [host, { state }] of gossip.store.guest(g.guest)) if (state === "running") return { host };
+  return { host: null };
+}
+
+function bookedHost(parts: GuestParts, host: HostId, advert: HostAdvert, promisedKib: number): BookedHost {
+  const { weight, memoryFreeKib: freeKib } = advert;
+  const { matches, prefers, capacityKib: saidKib = freeKib + promisedKib } = hostMarks(advert);
+  const capacityKib = saidKib >= unlimitedKib ? Number.POSITIVE_INFINITY : saidKib;
+  const closed = whyClosed(parts, host, advert);
+  return { host, weight, capacityKib, freeKib, matches, prefers, closed, isHeld: parts.holds.holdsHost(host) };
+}
+
+function whyClosed(parts: GuestParts, host: HostId, advert: HostAdvert): string | undefined {
+  if (advert.draining) return "is being drained";
+  if (!advert.hypervisor) return "has no hypervisor that answers";
+  if (host === parts.self) return undefined;
+  if (!advert.leased) return "has no lease";
+  return parts.rules.shunsLateHost(isLate(parts, host, advert)) ? "is not heard by the voters" : undefined;
+}
+
+/** A majority has missed a renewal of it: it may be dying with the host whose guests are being placed. */
+export function isLate({ holder, membership }: GuestParts, host: HostId, { inc }: { readonly inc: number }): boolean {
+  return Number.isFinite(holder.late.fenceableFromMs(membership.voterIds, host, inc));
+}

@@ -1,0 +1,45 @@
+/** Where the guests go that leave this host in order. All that leave for one reason are planned together, so that they do not all name the same empty host. */
+import { planLeaving } from "../placement/plan.ts";
+import type { Now } from "../time.ts";
+import type { HostId } from "../words.ts";
+import { booksOf, isLate } from "./bookkeeping.ts";
+import type { GuestParts } from "./parts.ts";
+import { whereItGoes } from "./planning.ts";
+import type { GuestState } from "./state.ts";
+
+/** An heir stays one while it is well and the guest is still leaving, which each guest's look says at least this often: an operator was shown it. */
+const heirMs = 12_000;
+/** Where there was none, one is looked for again after this long. */
+const noHeirMs = 500;
+
+/** The host that the plan gives an owned guest to; undefined when no other can have it. */
+export function heirOf(parts: GuestParts, g: GuestState, now: Now): HostId | undefined {
+  if (!stands(parts, g, now)) nameHeirs(parts, g, now);
+  const host = g.heir?.host;
+  if (host !== undefined) g.heir = { host, untilMs: now.bootMs + heirMs };
+  return host;
+}
+
+function stands(parts: GuestParts, { heir, promise }: GuestState, now: Now): boolean {
+  if (heir === undefined || heir.untilMs <= now.bootMs) return false;
+  if (heir.host === undefined) return true;
+  const said = parts.gossip.store.hosts.get(heir.host);
+  if (said?.matches.includes(promise?.placementKey ?? "") !== true || parts.holds.holdsHost(heir.host)) return false;
+  return said.leased && said.hypervisor && !said.draining && !isLate(parts, heir.host, said);
+}
+
+function nameHeirs(parts: GuestParts, first: GuestState, now: Now): void {
+  const leaves = (g: GuestState) =>
+    g.claim.is === "owned" && g.act?.kind !== "move" && (parts.here.draining || g.promise?.eligible === false);
+  const leaving = new Set([first, ...[...parts.all.values()].filter((g) => leaves(g) && !stands(parts, g, now))]);
+  const books = booksOf(parts, now, (g) => (leaving.has(g) ? { host: parts.self } : whereItGoes(parts, g, now)));
+  const places = planLeaving(
+    books,
+    [...leaving].map(({ guest }) => guest),
+    parts.rules.placement,
+  );
+  for (const g of leaving) {
+    const host = places.get(g.guest)?.host ?? undefined;
+    g.heir = { host, untilMs: now.bootMs + (host === undefined ? noHeirMs : heirMs) };
+  }
+}

@@ -1,0 +1,182 @@
+/**
+ * Every host makes the same plan, alone, and at once claims its own part of it.
+ *
+ * Looks note which guests wait; then all of them are planned together. A plan stands for longer than news takes. What no host has taken by then is
+ * planned again, without the host that let it pass.
+ */
+import { hostMarks } from "../placement/host-marks.ts";
+import { type Place, plan } from "../placement/plan.ts";
+import type { Now } from "../time.ts";
+import type { HostId, PromisedGuest } from "../words.ts";
+import { shutdownMsOf } from "./acts.ts";
+import { booksOf, type Whereabouts, whereItIs } from "./bookkeeping.ts";
+import { avoidsUntilMs } from "./candidates.ts";
+import { isFresh } from "./copies.ts";
+import { awaitsOthers } from "./fresh.ts";
+import { type GuestParts, memoryLeftKib } from "./parts.ts";
+import { type GuestState, say } from "./state.ts";
+import type { Vacancy } from "./vacancy.ts";
+
+/** A plan stands this long, and longer for each guest in it: many claims take their time, and asking beside them only makes them slower. */
+const standsMs = 1_000;
+const standsEachMs = 30;
+const standsMostMs = 30_000;
+/** A host that let a guest pass is left out for this long. */
+const passedMs = 60_000;
+/** A guest for which there is no host is planned again this often. */
+const nowhereMs = 2_000;
+/** Guests that come free, or were taken, within this time belong to one plan: hosts come to it at slightly different moments. */
+const togetherMs = 2_000;
+/** How often it is seen whether fresh guests still wait for other hosts. */
+const freshLookMs = 100;
+
+/** The guest is any host's from `dueMs` on. Also noted where this host cannot have it: it counts in the plan of all. */
+export function noteVacant(g: GuestState, dueMs: number): Vacancy {
+  const { epoch = 0, owner = null, next } = g.known ?? {};
+  if (g.vacancy?.epoch !== epoch)
+    g.vacancy = {
+      epoch,
+      dueMs,
+      isFresh: owner === null && next === undefined && g.promise?.mode !== "gossip",
+      passed: new Map(),
+    };
+  g.vacancy.dueMs = dueMs;
+  return g.vacancy;
+}
+
+/** It waits no more. One that a quicker host took stays in the plan that is yet to be made here, or that would differ from the others'. */
+export function noteOccupied(g: GuestState, now: Now): void {
+  const { vacancy } = g;
+  if (vacancy === undefined) return;
+  vacancy.takenMs ??= now.bootMs;
+  const isTaken = vacancy.planned === undefined && (g.known?.epoch ?? 0) > vacancy.epoch;
+  if (!isTaken || now.bootMs - vacancy.takenMs > togetherMs) g.vacancy = undefined;
+}
+
+/** Whether this host claims the guest now. Where not, the guest says why, and is looked at again in time. */
+export function isOwnTurn(
+  parts: GuestParts,
+  g: GuestState,
+  promise: PromisedGuest,
+  vacancy: Vacancy,
+  now: Now,
+): boolean {
+  const { self, here, rules } = parts;
+  const { planned } = vacancy;
+  if (planned?.host === self && rules.fitsOwnBooks(memoryLeftKib(here), promise.memoryKib)) return true;
+  const untilMs = planned === undefined ? 0 : Math.max(planned.sinceMs, vacancy.dueMs) + planned.forMs;
+  if (planned !== undefined && (now.bootMs < untilMs || !rules.plansAgain())) {
+    if (planned.host === self) makeRoom(parts, g, planned);
+    say(g, "idle", waitText(self, planned));
+    parts.wakeGuest(g, planned.host === self || untilMs <= now.bootMs ? now.bootMs + 250 : untilMs);
+    return false;
+  }
+  if (typeof planned?.host === "string" && planned.host !== self)
+    vacancy.passed.set(planned.host, now.bootMs + passedMs);
+  vacancy.planned = undefined;
+  say(g, "idle", "no host runs it; the other hosts are waited for a moment");
+  if (!vacancy.isFresh) here.plans.isUrgent = true;
+  else if (!here.plans.fresh.has(promise.placementKey)) {
+    here.plans.fresh.add(promise.placementKey);
+    here.plans.nextMs = now.bootMs;
+  }
+  return false;
+}
+
+function waitText(self: HostId, { host, why, lacksMemory, stops }: Place): string {
+  if (lacksMemory === true || (host === self && stops === undefined)) return "too little memory here";
+  if (host === null) return why;
+  return host === self ? `comes here ${why}` : `no host runs it; the plan gives it to ${host}: ${why}`;
+}
+
+function makeRoom({ all, outbox, touch }: GuestParts, { guest }: GuestState, { stops = [] }: Place): void {
+  for (const other of stops.flatMap((name) => all.get(name) ?? [])) {
+    if (other.claim.is !== "owned" || other.release !== undefined) continue;
+    const why = `its priority is 0, and ${guest} needs its memory`;
+    other.release = { to: undefined, why };
+    outbox.note({
+      level: "warning",
+      code: "GUEST_DISPLACED",
+      guest: other.guest,
+      text: `${other.guest} is shut down: ${why}`,
+    });
+    touch(other);
+  }
+}
+
+/** Makes the plan that the looks of this step have asked for, if it is time. */
+export function makePlan(parts: GuestParts, now: Now): void {
+  const { plans } = parts.here;
+  if (!plans.isUrgent && now.bootMs < plans.nextMs) return;
+  const awaited = new Map<string, boolean>();
+  const waits = (key: string) => awaited.get(key) ?? awaited.set(key, awaitsOthers(parts, key, now)).get(key);
+  const open = [...plans.fresh].filter((key) => !waits(key));
+  for (const key of open) plans.fresh.delete(key);
+  plans.nextMs = plans.fresh.size > 0 ? now.bootMs + freshLookMs : Number.POSITIVE_INFINITY;
+  if (!plans.isUrgent && open.length === 0) return;
+  plans.isUrgent = false;
+  const batch = [...parts.all.values()].filter(({ vacancy, promise }) => {
+    if (vacancy === undefined || vacancy.planned !== undefined || promise === undefined) return false;
+    const isNear =
+      vacancy.dueMs <= now.bootMs + togetherMs && (vacancy.takenMs ?? now.bootMs) >= now.bootMs - togetherMs;
+    return isNear && !(vacancy.isFresh && waits(promise.placementKey));
+  });
+  planBatch(parts, batch, now);
+}
+
+function planBatch(parts: GuestParts, batch: readonly GuestState[], now: Now): void {
+  const { all, rules, gathering } = parts;
+  const usualMs = Math.min(standsMostMs, standsMs + standsEachMs * batch.length);
+  const names = new Set(batch.filter((g) => !goesHome(parts, g, usualMs, now)).map(({ guest }) => guest));
+  const books = booksOf(parts, now, (g) =>
+    names.has(g.guest) ? { ...whereItIs(parts, g), avoids: avoided(parts, g, now) } : whereItGoes(parts, g, now),
+  );
+  for (const [guest, place] of plan(
+    books,
+    books.guests.filter(({ guest }) => names.has(guest)),
+    rules.placement,
+  )) {
+    const g = all.get(guest);
+    if (g?.vacancy === undefined) continue;
+    const stoppingMs = Math.max(0, ...(place.stops ?? []).flatMap((name) => all.get(name) ?? []).map(shutdownMsOf));
+    // All that have no host are planned again at one moment, so that priority decides who gets room that has come free.
+    const forMs = place.host === null ? nowhereMs - (now.bootMs % nowhereMs) : usualMs + stoppingMs;
+    const settledMs = g.vacancy.isFresh ? (gathering.readyMs(place.host ?? "") ?? 0) : 0;
+    g.vacancy.planned = { ...place, sinceMs: Math.max(now.bootMs, settledMs), forMs };
+    parts.touch(g);
+  }
+}
+
+/** Its owner has begun anew: it is left to that host first, which may still have to get its lease or read its policy. */
+function goesHome(parts: GuestParts, g: GuestState, usualMs: number, now: Now): boolean {
+  const { vacancy, known, promise } = g;
+  const host = known?.owner ?? "";
+  const said = parts.gossip.store.hosts.get(host);
+  if (vacancy === undefined || said === undefined || said.inc <= (known?.inc ?? 0) || vacancy.passed.has(host))
+    return false;
+  const { matches, policy } = hostMarks(said);
+  if (said.draining || !isFresh(parts, host, now) || !(policy === "" || matches.has(promise?.placementKey ?? "")))
+    return false;
+  const comingMs = said.leased && policy !== "" ? 0 : parts.rules.grantMs(parts.membership.config.profile);
+  vacancy.planned = { host, why: "it ran there", sinceMs: now.bootMs, forMs: usualMs + comingMs };
+  parts.touch(g);
+  return true;
+}
+
+function avoided(parts: GuestParts, g: GuestState, now: Now): readonly HostId[] {
+  const hosts = [...(g.vacancy?.passed ?? [])].filter(([, untilMs]) => untilMs > now.bootMs).map(([host]) => host);
+  if (g.promise?.eligible !== true || avoidsUntilMs(g) > now.bootMs) hosts.push(parts.self);
+  // No voter may be there to call them late.
+  if (g.promise?.mode === "gossip")
+    hosts.push(...[...parts.gossip.store.hosts.keys()].filter((host) => !isFresh(parts, host, now)));
+  return hosts;
+}
+
+/** Where it will be once what is planned and under way is done. */
+export function whereItGoes(parts: GuestParts, g: GuestState, now: Now): Whereabouts {
+  const is = whereItIs(parts, g);
+  const heir = g.heir !== undefined && g.heir.untilMs > now.bootMs ? g.heir.host : undefined;
+  const handedTo = g.vacancy === undefined && g.known?.owner === null ? g.known.next : undefined;
+  const host = g.act?.kind === "move" ? g.act.to : (g.vacancy?.planned?.host ?? heir ?? handedTo);
+  return host === undefined || host === is.host ? is : { host, isExpected: true };
+}

@@ -1,0 +1,68 @@
+/**
+ * A guest that depends on others is claimed at once and started when they are up, or have had their time. Only starts wait.
+ *
+ * Owners tell how far a guest is behind the name of its run, where hosts of the released format take it for part of that name. Late news only delays.
+ */
+import type { Now } from "../time.ts";
+import type { GuestId, PromisedGuest } from "../words.ts";
+import type { GuestParts } from "./parts.ts";
+import { type GuestState, say } from "./state.ts";
+
+const lookMs = 250;
+
+/** Whether its start has to wait. */
+export function awaitsDependencies(parts: GuestParts, g: GuestState, { after = [] }: PromisedGuest, now: Now): boolean {
+  const stages = after.map((guest) => ({ guest, stage: stageOf(parts, guest) })).filter(({ stage }) => stage !== "up");
+  if (stages.length === 0) return false;
+  const wait = g.startWait ?? { sinceMs: now.bootMs, begun: new Set(), isOver: false };
+  g.startWait = wait;
+  if (wait.isOver) return false;
+  for (const { guest, stage } of stages) {
+    // Its time begins when it runs, once. One that waits itself has a limit of its own.
+    if (wait.begun.has(guest) || stage === "off") continue;
+    if (stage === "booting" || parts.all.get(guest)?.promise?.after !== undefined) wait.sinceMs = now.bootMs;
+    if (stage === "booting") wait.begun.add(guest);
+  }
+  const names = stages.map(({ guest }) => guest).join(", ");
+  wait.isOver = !parts.rules.startWaits(now.bootMs - wait.sinceMs);
+  if (wait.isOver) {
+    const text = `${g.guest} starts without ${names}: not up in 2 min`;
+    parts.outbox.note({ level: "warning", code: "STARTED_WITHOUT", guest: g.guest, text });
+    return false;
+  }
+  say(g, "starting", `waits for ${names} to be up (depends_on)`);
+  parts.wakeGuest(g, now.bootMs + lookMs);
+  return true;
+}
+
+function stageOf(
+  { self, all, gossip, holder, membership }: GuestParts,
+  guest: GuestId,
+): "off" | "waits" | "booting" | "up" {
+  const g = all.get(guest);
+  if (g?.promise?.wanted !== "running") return "up";
+  for (const [host, { state, runId, inc, owner, epoch }] of gossip.store.guest(guest)) {
+    // The last word of a host that has died says "running" for ever.
+    const isGone = host !== self && Number.isFinite(holder.late.fenceableFromMs(membership.voterIds, host, inc));
+    if (isGone || (owner !== null && owner !== host) || epoch < (g.known?.epoch ?? 0)) continue;
+    if (runId.endsWith("\twaits")) return "waits";
+    if (state === "running") return runId.endsWith("\tbooting") ? "booting" : "up";
+  }
+  return "off";
+}
+
+/** Keeps what is told of an owned guest true, after each look at it. */
+export function noteStage(parts: GuestParts, g: GuestState, now: Now): void {
+  const { runs, observed, promise } = g;
+  const up = promise?.up ?? 0;
+  if (observed?.state === "running") {
+    g.startWait = undefined;
+    const upMs = up === "agent" ? Number.POSITIVE_INFINITY : (runs.sinceMs ?? now.bootMs) + up;
+    runs.isUp ||= parts.rules.isUp(up === "agent" ? observed.agentUp === true : now.bootMs >= upMs);
+    if (!runs.isUp) parts.wakeGuest(g, upMs);
+  }
+  const stage =
+    g.startWait?.isOver === false && observed === undefined ? "waits" : up !== 0 && !runs.isUp ? "booting" : undefined;
+  if (stage !== g.stage) parts.advertChanged(g);
+  g.stage = stage;
+}

@@ -1,0 +1,25 @@
+/** What a hold means for the look at one guest. */
+import type { GuestParts } from "../guests/parts.ts";
+import type { GuestState } from "../guests/state.ts";
+
+/** Berth neither starts, stops nor moves it. It still pauses with its host's lease, and goes on with the next. */
+export function isHeld({ holds, rules }: GuestParts, { guest }: GuestState): boolean {
+  return rules.leavesHeldAlone(holds.ofGuest(guest) !== undefined);
+}
+
+/** Why this host does not ask for the guest, whatever became of its owner; undefined where no hold is in the way. */
+export function heldAway(
+  { self, holds, rules, here, gossip, holder, membership }: GuestParts,
+  g: GuestState,
+): string | undefined {
+  if (holds.isEmpty) return undefined;
+  if (!rules.mayClaimHeld(holds.ofGuest(g.guest), self)) return "held: no other host takes it";
+  const { owner = null, inc = 0 } = g.known ?? {};
+  if (owner === null || owner === self || !rules.awaitsHeldHost(holds.holdsHost(owner))) return undefined;
+  if ((here.confirmedOff.get(owner) ?? 0) >= inc) return undefined;
+  // Of the incarnation that has the claim the voters know best: it may have been confirmed dead before this agent started.
+  const isReborn =
+    (gossip.store.hosts.get(owner)?.inc ?? 0) > inc ||
+    holder.late.fenceableFromMs(membership.voterIds, owner, inc) === 0;
+  return isReborn || g.promise?.mode === "gossip" ? `owned by ${owner}, which is held` : undefined;
+}

@@ -1,0 +1,132 @@
+/**
+ * The holds that operators have ordered, as far as this host has heard. Safety rests on none of this: see `long-lease.ts`.
+ *
+ * An order that is over is kept, or a host that was switched off meanwhile would bring it back.
+ */
+import type { Outbox } from "../outbox.ts";
+import type { DurableRecord } from "../records.ts";
+import type { Now } from "../time.ts";
+import type { GuestId, HostId } from "../words.ts";
+import { type HoldOrder, type HoldSubject, holdMostMs, holdsMost, notedMs } from "./hold-messages.ts";
+
+/** Another host's count of the same order is taken when it is shorter by more than the way of a message. */
+const skewMs = 2_000;
+
+interface Kept extends Omit<HoldOrder, "remainingMs"> {
+  /** Boot-time; 0 when it is over. */
+  readonly untilMs: number;
+}
+
+/** What an order comes to, the same on all hosts that agree. */
+export function ordersText(orders: readonly HoldOrder[]): string {
+  return orders.map(({ subject, serial, remainingMs }) => `${subject} ${serial} ${remainingMs > 0}`).join("\n");
+}
+
+/** One host's table of them; its voter reads the same. */
+export class HoldOrders {
+  readonly #outbox: Outbox;
+  #kept = new Map<HoldSubject, Kept>();
+  #notedMs: number;
+  /** Grows with every change. */
+  version = 0;
+  /** Boot-time moment at which one ends, or what is left is written down. */
+  nextMs = Number.POSITIVE_INFINITY;
+
+  constructor(components: { readonly outbox: Outbox }, durable: readonly DurableRecord[], now: Now) {
+    this.#outbox = components.outbox;
+    this.#notedMs = now.bootMs;
+    for (const order of durable.find((r) => r.kind === "holds")?.value ?? [])
+      this.#kept.set(order.subject, kept(order, now));
+    this.#schedule();
+  }
+
+  /** Nothing was ever held. */
+  get isEmpty(): boolean {
+    return this.#kept.size === 0;
+  }
+
+  /** Until when (boot-time) the host is held, by itself or with the fleet; 0 when it is not. */
+  hostUntilMs(host: HostId): number {
+    if (this.isEmpty) return 0;
+    return Math.max(this.#kept.get("fleet")?.untilMs ?? 0, this.#kept.get(`host/${host}`)?.untilMs ?? 0);
+  }
+
+  holdsHost(host: HostId): boolean {
+    return this.hostUntilMs(host) > 0;
+  }
+
+  /** The hold of one guest; undefined when there is none. */
+  ofGuest(guest: GuestId): Pick<HoldOrder, "owner"> | undefined {
+    const found = this.isEmpty ? undefined : this.#kept.get(`guest/${guest}`);
+    return found !== undefined && found.untilMs > 0 ? found : undefined;
+  }
+
+  get holdsAnything(): boolean {
+    return Number.isFinite(this.nextMs);
+  }
+
+  list(now: Now): readonly HoldOrder[] {
+    return [...this.#kept.values()].map(({ untilMs, ...order }) => ({
+      ...order,
+      remainingMs: untilMs === 0 ? 0 : Math.max(1, untilMs - now.bootMs),
+    }));
+  }
+
+  /** An operator's own word: above all that is known of the subject. */
+  order(order: HoldOrder, now: Now): void {
+    this.merge([{ ...order, serial: Math.max(order.serial, (this.#kept.get(order.subject)?.serial ?? 0) + 1) }], now);
+  }
+
+  merge(orders: readonly HoldOrder[], now: Now): void {
+    const news = orders
+      .map((order) => kept(order, now))
+      .filter((heard) => replaces(heard, this.#kept.get(heard.subject)));
+    if (news.length > 0) this.#change(news, now);
+  }
+
+  tick(now: Now): void {
+    if (now.bootMs < this.nextMs) return;
+    const over = [...this.#kept.values()].filter(({ untilMs }) => untilMs > 0 && untilMs <= now.bootMs);
+    this.#change(
+      over.map((order) => ({ ...order, untilMs: 0 })),
+      now,
+    );
+  }
+
+  #change(news: readonly Kept[], now: Now): void {
+    const before = this.#kept;
+    const all = [...new Map([...before, ...news.map((order) => [order.subject, order] as const)]).values()];
+    all.sort((a, b) => b.serial - a.serial || (a.subject < b.subject ? -1 : 1));
+    const some = (inForce: boolean) => all.filter(({ untilMs }) => untilMs > 0 === inForce).slice(0, holdsMost);
+    this.#kept = new Map([...some(true), ...some(false)].map((order) => [order.subject, order]));
+    for (const order of news)
+      if (before.has(order.subject) || this.#kept.has(order.subject)) this.#tell(order, before.get(order.subject), now);
+    this.#outbox.persist({ kind: "holds", value: this.list(now) });
+    this.#notedMs = now.bootMs;
+    this.#schedule();
+  }
+
+  #tell({ subject, serial, untilMs }: Kept, before: Kept | undefined, now: Now): void {
+    this.version += 1;
+    const what = subject === "fleet" ? "the fleet" : subject.replace("/", " ");
+    if (untilMs > 0 && serial !== before?.serial) {
+      const text = `${what} is held for ${Math.ceil((untilMs - now.bootMs) / 60_000)} min`;
+      this.#outbox.note({ level: "info", code: "HOLD_BEGINS", text });
+    } else if (untilMs === 0 && (before?.untilMs ?? 0) > 0)
+      this.#outbox.note({ level: "info", code: "HOLD_ENDS", text: `${what} is held no more` });
+  }
+
+  #schedule(): void {
+    const ends = [...this.#kept.values()].map(({ untilMs }) => untilMs).filter((ms) => ms > 0);
+    this.nextMs = ends.length === 0 ? Number.POSITIVE_INFINITY : Math.min(this.#notedMs + notedMs, ...ends);
+  }
+}
+
+function kept({ remainingMs, ...order }: HoldOrder, now: Now): Kept {
+  return { ...order, untilMs: remainingMs > 0 ? now.bootMs + Math.min(holdMostMs, remainingMs) : 0 };
+}
+
+function replaces(heard: Kept, own: Kept | undefined): boolean {
+  if (own === undefined || heard.serial !== own.serial) return heard.serial > (own?.serial ?? -1);
+  return own.untilMs > 0 && (heard.untilMs === 0 || heard.untilMs < own.untilMs - skewMs);
+}

@@ -1,0 +1,70 @@
+/** The voter's side of a hold: long leases are written down, for waiting D_A after a restart does not make up for hours (protocol, step 15). */
+import type { Outbox } from "../outbox.ts";
+import type { DurableRecord } from "../records.ts";
+import type { Rules } from "../rules.ts";
+import { after, type Deadline, type Now, voterRemainingMs } from "../time.ts";
+import type { HostId, Profile } from "../words.ts";
+import { type Hold, notedMs, type StoredLease } from "./hold-messages.ts";
+
+interface Grant extends Omit<StoredLease, "remainingMs"> {
+  readonly expires: Deadline;
+}
+
+/** The long leases of one voter. One that is over is kept for its number: a request that comes late must not set it again. */
+export class LongGrants {
+  readonly #parts: { readonly rules: Rules; readonly outbox: Outbox };
+  readonly #grants = new Map<HostId, Grant>();
+  /** Boot-time moment at which what is left is written down again. */
+  #nextMs = Number.POSITIVE_INFINITY;
+
+  constructor(parts: { readonly rules: Rules; readonly outbox: Outbox }, durable: readonly DurableRecord[], now: Now) {
+    this.#parts = parts;
+    for (const { remainingMs, ...grant } of durable.find((r) => r.kind === "voter-holds")?.value ?? []) {
+      this.#grants.set(grant.host, { ...grant, expires: after(now, remainingMs) });
+      if (remainingMs > 0) this.#nextMs = now.bootMs + notedMs;
+    }
+  }
+
+  /** What is left of the host's long lease; 0 when it has none. */
+  remainingMs(host: HostId, now: Now): number {
+    const expires = this.#grants.get(host)?.expires;
+    return expires === undefined ? 0 : Math.max(0, voterRemainingMs(expires, now));
+  }
+
+  /** Hosts whose long lease runs. */
+  holders(now: Now): readonly HostId[] {
+    return [...this.#grants.keys()].filter((host) => this.remainingMs(host, now) > 0);
+  }
+
+  /** Sets the lease as asked. False for a request that a later one has overtaken. */
+  set(host: HostId, { inc, life, attempt, leaseMs }: Hold, profile: Profile, now: Now): boolean {
+    const { rules } = this.#parts;
+    const before = this.#grants.get(host);
+    if (before?.inc === inc && !rules.isLaterHold({ life, attempt }, before)) return false;
+    const expires = after(now, leaseMs === 0 ? 0 : rules.longGrantMs(profile, leaseMs));
+    this.#grants.set(host, { host, inc, life, attempt, expires });
+    this.#write(now);
+    return true;
+  }
+
+  /** An operator vouches that this incarnation is over, and all before it. */
+  end(host: HostId, inc: number, now: Now): void {
+    if ((this.#grants.get(host)?.inc ?? Number.POSITIVE_INFINITY) > inc) return;
+    this.#grants.delete(host);
+    this.#write(now);
+  }
+
+  tick(now: Now): void {
+    if (now.bootMs >= this.#nextMs) this.#write(now);
+  }
+
+  #write(now: Now): void {
+    const value = [...this.#grants.values()].map(({ expires: _, ...grant }) => ({
+      ...grant,
+      remainingMs: this.remainingMs(grant.host, now),
+    }));
+    this.#parts.outbox.persist({ kind: "voter-holds", value });
+    const left = value.map(({ remainingMs }) => remainingMs).filter((ms) => ms > 0);
+    this.#nextMs = left.length === 0 ? Number.POSITIVE_INFINITY : now.bootMs + Math.min(notedMs, Math.max(...left));
+  }
+}

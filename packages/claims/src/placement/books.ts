@@ -1,0 +1,49 @@
+/** What a plan is made from: the hosts, and where each guest is. Every host has the same books once it has heard the same. */
+import type { GuestId, HostId, Wishes } from "../words.ts";
+
+/** The priority of a guest whose promise names none. */
+export const usualPriority = 50;
+
+/** One host. */
+export interface BookedHost {
+  readonly host: HostId;
+  readonly weight: number;
+  /** What guests there may be promised together; infinity where memory is no limit. */
+  readonly capacityKib: number;
+  /** What is neither used nor promised, by its own word. */
+  readonly freeKib: number;
+  /** Placement keys that hold there. */
+  readonly matches: ReadonlySet<string>;
+  /** Classes that guests prefer and that hold there. */
+  readonly prefers: ReadonlySet<string>;
+  /** Why it takes no guests now, such as "is being drained"; undefined when it does. */
+  readonly closed: string | undefined;
+  readonly isHeld: boolean;
+}
+
+/** One guest that policy wants somewhere, or that a host still has. */
+export interface BookedGuest {
+  readonly guest: GuestId;
+  readonly placementKey: string;
+  readonly memoryKib: number;
+  readonly wishes: Wishes;
+  /** Where it is, or is going to; null when nowhere. */
+  readonly host: HostId | null;
+  /** That host does not count it yet. */
+  readonly isExpected?: boolean;
+  /** Hosts that are not asked for it. */
+  readonly avoids?: readonly HostId[];
+  /** It is neither moved for balance nor stopped for another guest. */
+  readonly isPinned?: boolean;
+}
+
+/** The fleet as one host knows it. */
+export interface Books {
+  readonly hosts: readonly BookedHost[];
+  readonly guests: readonly BookedGuest[];
+}
+
+/** 0 to 99. */
+export function priorityOf(guest: { readonly wishes?: Wishes } | undefined): number {
+  return guest?.wishes?.priority ?? usualPriority;
+}

@@ -1,0 +1,127 @@
+/** Applies the rules to some guests, one after the other: each counts for the next. */
+import type { GuestId, HostId } from "../words.ts";
+import type { BookedGuest, Books } from "./books.ts";
+import { type Condition, type PlacementRules, placementRules, wishes } from "./placement-rules.ts";
+import { type Room, roomsOf } from "./room.ts";
+
+/** Where one guest goes. */
+export interface Place {
+  /** Null where no host can have it. */
+  readonly host: HostId | null;
+  /** The rule that decided, or why there is no host. */
+  readonly why: string;
+  /** Guests that are shut down there to make room. */
+  readonly stops?: readonly GuestId[];
+  /** Memory is all that it lacks. */
+  readonly lacksMemory?: true;
+}
+
+/** By guest, in the order in which they were placed. */
+export type Plan = ReadonlyMap<GuestId, Place>;
+
+/** Places these guests of the books as if they were nowhere. */
+export function plan(books: Books, guests: readonly BookedGuest[], rules: PlacementRules = placementRules): Plan {
+  const byName = roomsOf(books);
+  const rooms = [...byName.values()];
+  for (const guest of guests) byName.get(guest.host ?? "")?.remove(guest);
+  const places = new Map<GuestId, Place>();
+  for (const guest of guests.toSorted(rules.guestOrder)) places.set(guest.guest, place(rooms, guest, rules));
+  return places;
+}
+
+/** Where the guests of these hosts go when they are lost together. */
+export function planLoss(books: Books, lost: readonly HostId[]): Plan {
+  const hosts = books.hosts.filter(({ host }) => !lost.includes(host));
+  return plan(
+    { ...books, hosts },
+    books.guests.filter(({ host }) => host !== null && lost.includes(host)),
+  );
+}
+
+/** Where these guests go when they leave their host in order: to no host that is held, and no guest is stopped for them. */
+export function planLeaving(books: Books, names: readonly GuestId[], rules: PlacementRules = placementRules): Plan {
+  const leaving = new Set(names);
+  const hosts = books.hosts.map((host) => (host.isHeld ? { ...host, closed: "is held" } : host));
+  const guests = books.guests.map((guest) =>
+    leaving.has(guest.guest) ? { ...guest, avoids: [guest.host ?? ""] } : guest,
+  );
+  return plan(
+    { hosts, guests },
+    guests.filter(({ guest }) => leaving.has(guest)),
+    { ...rules, givesWay: () => false },
+  );
+}
+
+/** The wishes of a guest that do not hold where it is, such as `apart=web`. */
+export function unmetWishes(books: Books, name: GuestId): readonly string[] {
+  const guest = books.guests.find((each) => each.guest === name);
+  const rooms = roomsOf(books);
+  const own = rooms.get(guest?.host ?? "");
+  if (guest === undefined || own === undefined) return [];
+  own.remove(guest);
+  return wishes.flatMap(({ cost, why }) => {
+    const costOf = cost(guest);
+    return costOf !== undefined && costOf(own) > Math.min(0, ...[...rooms.values()].map(costOf)) ? [why(guest)] : [];
+  });
+}
+
+function place(all: readonly Room[], guest: BookedGuest, rules: PlacementRules): Place {
+  let rooms = all;
+  for (const condition of rules.conditions) {
+    const left = rooms.filter((room) => condition.holds(room, guest));
+    if (left.length === 0) return withoutHost(condition, rooms, guest, rules);
+    rooms = left;
+  }
+  const { room, why } = best(rooms, guest, rules);
+  room?.add(guest);
+  return { host: room?.of.host ?? null, why };
+}
+
+function best(able: readonly Room[], guest: BookedGuest, rules: PlacementRules) {
+  if (able.length === 1) return { room: able[0], why: "no further host could" };
+  let rooms = able;
+  for (const { cost, why } of rules.preferences) {
+    const costOf = cost(guest);
+    if (costOf !== undefined) rooms = cheapest(rooms, costOf);
+    if (rooms.length === 1) return { room: rooms[0], why: why(guest) };
+  }
+  return { room: rooms[0], why: "the first by name" };
+}
+
+function cheapest<T>(items: readonly T[], costOf: (item: T) => number): readonly T[] {
+  let least = Number.POSITIVE_INFINITY;
+  let found: T[] = [];
+  for (const item of items) {
+    const cost = costOf(item);
+    if (cost < least) [least, found] = [cost, []];
+    if (cost === least) found.push(item);
+  }
+  return found;
+}
+
+/** Where only memory is short, guests that give way are stopped: on the host where the fewest must go. */
+function withoutHost(failed: Condition, rooms: readonly Room[], guest: BookedGuest, rules: PlacementRules): Place {
+  const why = failed.whyNot(rooms, guest);
+  if (failed.name !== "memory") return { host: null, why };
+  const going = new Map(rooms.map((room) => [room, toStop(room, guest, rules)]));
+  const count = (room: Room) => going.get(room)?.length ?? 0;
+  const { room } = best(cheapest(rooms.filter(count), count), guest, rules);
+  if (room === undefined) return { host: null, why, lacksMemory: true };
+  const gone = going.get(room) ?? [];
+  for (const other of gone) room.remove(other);
+  room.add(guest);
+  const stops = gone.map((other) => other.guest);
+  return { host: room.of.host, why: `in place of ${stops.join(", ")} (priority 0)`, stops };
+}
+
+/** The largest first; none where all of them are not enough. */
+function toStop(room: Room, guest: BookedGuest, rules: PlacementRules): readonly BookedGuest[] {
+  let lackKib = guest.memoryKib - room.leftKib;
+  const stopped: BookedGuest[] = [];
+  for (const other of [...room.guests].filter((each) => rules.givesWay(each, guest)).sort(rules.guestOrder)) {
+    stopped.push(other);
+    lackKib -= other.memoryKib;
+    if (lackKib <= 0) return stopped;
+  }
+  return [];
+}
