@@ -8,6 +8,7 @@ import { EventHub, type Subscription } from "./events.ts";
 import type { Domain, Network } from "./handle.ts";
 import { connectionProcedures, hostProcedures } from "./host.ts";
 import { type KeepAliveInit, keepAliveDefault } from "./keepalive.ts";
+import { migrationProcedures } from "./migration.ts";
 import { type NetworkLifecycleEvent, networkLifecycle, networkLifecycleEvent, networkProcedures } from "./network.ts";
 import { bind, type Methods } from "./procedure.ts";
 import { type QemuMonitor, qemuMonitor } from "./qemu.ts";
@@ -53,6 +54,7 @@ export interface Connection {
   readonly host: Methods<typeof hostProcedures>;
   readonly domains: Domains;
   readonly networks: Networks;
+  readonly migration: Methods<typeof migrationProcedures>;
   readonly pools: Methods<typeof poolProcedures>;
   readonly volumes: Methods<typeof volumeProcedures>;
   /** Guests' own monitors, where the connection is to QEMU's driver. */
@@ -135,6 +137,7 @@ function openConnection(channel: Channel, uri: string, socketPath: string): Conn
       onLifecycle: (listener, network) =>
         networkEvents.subscribe([eventLifecycle, network], (message) => listener(networkLifecycleEvent(message))),
     },
+    migration: bind(channel, migrationProcedures),
     pools: bind(channel, poolProcedures),
     volumes: bind(channel, volumeProcedures),
     monitor: qemuMonitor(channel),

@@ -1,5 +1,5 @@
 /** Bulk statistics: libvirt sends a list of named values for each domain; the ones every pass needs get types. */
-import { type Codec, mapped, struct, text } from "./codec.ts";
+import { array, type Codec, mapped, struct, text } from "./codec.ts";
 import { type DomainStateReason, domainStateReason } from "./domain-state.ts";
 import { clientError } from "./errors.ts";
 import { type Domain, domainHandle } from "./handle.ts";
@@ -85,6 +85,19 @@ export const typedParameters: Codec<ReadonlyMap<string, TypedValue>> = {
     return params;
   },
 };
+
+/** Typed parameters among which a name may stand more than once. */
+export const repeatedParameters = array<readonly [string, TypedValue]>(
+  {
+    bytesMinimum: text.bytesMinimum + valueBytesMinimum,
+    encode: (writer, [name, value]) => {
+      text.encode(writer, name);
+      encodeTypedValue(writer, value, false);
+    },
+    decode: (reader) => [text.decode(reader), decodeTypedValue(reader)],
+  },
+  paramsMaximum,
+);
 
 /** remote_domain_stats_record */
 export const domainStats: Codec<DomainStats> = mapped(

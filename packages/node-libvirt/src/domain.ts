@@ -129,6 +129,12 @@ const info = struct({
   cpuTimeNs: uint64,
 });
 
+/** virDomainJobType */
+const job = struct({
+  type: enumeration(["none", "bounded", "unbounded", "completed", "failed", "cancelled"], "unbounded"),
+  params: typedParameters,
+});
+
 /** The methods of `connection.domains`. */
 export const domainProcedures = {
   /** All domains which pass the filter. */
@@ -243,6 +249,17 @@ export const domainProcedures = {
   setMemoryParameters: procedure("DOMAIN_SET_MEMORY_PARAMETERS", 197, [domain, typedParameters, impact], nothing),
   /** Limits of a disk by the names of `<iotune>`; one that is not named stays. */
   setBlockIoTune: procedure("DOMAIN_SET_BLOCK_IO_TUNE", 252, [domain, text, typedParameters, impact], nothing),
+  /** Of a disk, by target or path. */
+  blockInfo: procedure(
+    "DOMAIN_GET_BLOCK_INFO",
+    194,
+    [domain, withoutFlags(text)],
+    struct({ allocationBytes: uint64, capacityBytes: uint64, physicalBytes: uint64 }),
+  ),
+  /** How far a migration, save or dump is, by libvirt's names such as `memory_remaining`; with `completed`, how the last one went. */
+  jobStats: procedure("DOMAIN_GET_JOB_STATS", 298, [domain, flags({ completed: bit(0), keepCompleted: bit(1) })], job),
+  /** @throws LibvirtError `VIR_ERR_OPERATION_INVALID` where there is no job */
+  abortJob: procedure("DOMAIN_ABORT_JOB", 164, [domain], nothing),
   /** Statistics of all domains which pass the filter, in one call. No group at all means every group. */
   allStats: procedure(
     "CONNECT_GET_ALL_DOMAIN_STATS",

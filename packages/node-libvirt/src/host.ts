@@ -1,5 +1,18 @@
 /** The host and the connection itself. Numbers: libvirt's `src/remote/remote_protocol.x`. */
-import { array, characters, flags, int32, mapped, nothing, nullable, struct, text, truth, uint64 } from "./codec.ts";
+import {
+  array,
+  characters,
+  enumeration,
+  flags,
+  int32,
+  mapped,
+  nothing,
+  nullable,
+  struct,
+  text,
+  truth,
+  uint64,
+} from "./codec.ts";
 import { withoutFlags } from "./handle.ts";
 import { procedure } from "./procedure.ts";
 
@@ -67,6 +80,13 @@ export const hostProcedures = {
     342,
     [withoutFlags(domainCapabilitiesRequest)],
     text,
+  ),
+  /** Whether domains of one kind can have this `<cpu>` here. With `failIncompatible` the error says what is missing. */
+  compareHypervisorCpu: procedure(
+    "CONNECT_COMPARE_HYPERVISOR_CPU",
+    393,
+    [domainCapabilitiesRequest, text, flags({ failIncompatible: 1 })],
+    enumeration(["incompatible", "identical", "superset"], "incompatible"),
   ),
   nodeInfo: procedure("NODE_GET_INFO", 6, [], nodeInfo),
   freeMemoryBytes: procedure("NODE_GET_FREE_MEMORY", 102, [], uint64),

@@ -11,5 +11,6 @@ export type { Domain, Network, StoragePool, StorageVolume } from "./handle.ts";
 export type { DomainCapabilitiesRequest } from "./host.ts";
 export { type ConnectionKeeper, type KeepConnectedOptions, keepConnected } from "./keep-connected.ts";
 export type { KeepAliveInit } from "./keepalive.ts";
+export type { MigrationFlags, MigrationParameters } from "./migration.ts";
 export type { NetworkLifecycleEvent } from "./network.ts";
 export type { QemuMonitor } from "./qemu.ts";
