@@ -1,0 +1,81 @@
+import type { GuestId, HostId } from "@berth/claims";
+import { AgentError } from "../../agent-error.ts";
+import type { Answer, Question } from "../move-calls.ts";
+import { newId } from "../move-exchange.ts";
+import type { MoveParts } from "../move-parts.ts";
+import { Arrival } from "./arrival.ts";
+
+/** The guests that come to this host. The last arrival of each is kept, for its source may still ask. */
+export class Arrivals {
+  readonly #parts: MoveParts;
+  readonly #last = new Map<GuestId, Arrival>();
+  /** Come by hand, and libvirt has not yet asked whether their process may start. */
+  readonly #unstarted = new WeakSet<Arrival>();
+
+  constructor(parts: MoveParts) {
+    this.#parts = parts;
+  }
+
+  /** While it is not over. */
+  of(guest: GuestId): Arrival | undefined {
+    const arrival = this.#last.get(guest);
+    return arrival?.isOver === false ? arrival : undefined;
+  }
+
+  async prepare(from: HostId, question: Question<"prepare">): Promise<Answer<"prepare">> {
+    return (await this.#expect(question.id, question.guest, from)).prepare(question);
+  }
+
+  finish(from: HostId, question: Question<"finish">): Promise<Answer<"finish">> {
+    const arrival = this.#find(from, question.id);
+    if (arrival === undefined) throw new AgentError("NOT_FOUND", "the guest is no longer expected");
+    return arrival.finish(question);
+  }
+
+  landed(from: HostId, id: string): Answer<"landed"> {
+    const arrival = this.#find(from, id);
+    return { over: arrival?.isOver ?? true, cookie: arrival?.cookie };
+  }
+
+  /** Of a move, or of a trial of the link. */
+  drop(from: HostId, id: string): Promise<void> {
+    return this.#find(from, id)?.end(true) ?? this.#parts.links.close(id);
+  }
+
+  /** libvirt asks whether a guest may migrate here that no agent sends. Throws why not. */
+  async byHand(guest: GuestId, owner: HostId): Promise<void> {
+    const arrival = await this.#expect(newId(), guest, owner);
+    try {
+      await this.#parts.exchange.ask(owner, "follow", { id: arrival.id, guest, ticket: arrival.ticket });
+      this.#unstarted.add(arrival);
+    } catch (error) {
+      await arrival.end(true);
+      throw error;
+    }
+  }
+
+  /** True once after {@link byHand}. */
+  takeStart(guest: GuestId): boolean {
+    const arrival = this.of(guest);
+    return arrival !== undefined && this.#unstarted.delete(arrival);
+  }
+
+  tick(): void {
+    for (const arrival of this.#last.values()) if (!arrival.isOver) void arrival.look();
+  }
+
+  async stop(): Promise<void> {
+    await Promise.all([...this.#last.values()].map((arrival) => arrival.end(false)));
+  }
+
+  async #expect(id: string, guest: GuestId, from: HostId): Promise<Arrival> {
+    await this.of(guest)?.look();
+    const arrival = new Arrival(this.#parts, { id, guest, from });
+    this.#last.set(guest, arrival);
+    return arrival;
+  }
+
+  #find(from: HostId, id: string): Arrival | undefined {
+    return [...this.#last.values()].find((arrival) => arrival.id === id && arrival.from === from);
+  }
+}

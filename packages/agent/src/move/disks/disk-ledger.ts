@@ -1,0 +1,112 @@
+/**
+ * While a local disk is copied it lies on two hosts under one name, and only one of them may ever start from it. Both write that down first.
+ * One step decides: the source renames its first disk. Until the destination has heard which way that went, it starts nothing from its copy.
+ */
+import { existsSync, readdirSync, readFileSync, rmSync } from "node:fs";
+import { mkdir, open, rename, rm, writeFile } from "node:fs/promises";
+import { dirname, join } from "node:path";
+import { z } from "zod";
+import { AgentError, reasonOf } from "../../agent-error.ts";
+
+const entrySchema = z.object({
+  ...{ id: z.string(), guest: z.string(), peer: z.string(), at: z.iso.datetime() },
+  /** `left`: all disks have their stale names, and the guest's process here has ended. */
+  side: z.enum(["leaving", "left", "arriving"]),
+  paths: z.array(z.string()),
+});
+
+/** The copied disks of one move, at one end. */
+export type DiskEntry = z.infer<typeof entrySchema>;
+
+/** A destination that comes back later is told that the guest stayed, and keeps its copy under another name. */
+const keptMs = 90 * 86_400_000;
+
+/** The name of a disk that no definition uses. */
+export function asidePath({ side, at, id }: DiskEntry, path: string): string {
+  return `${path}.${side === "arriving" ? "unfinished" : "stale"}-${at.slice(0, 10)}-${id.slice(0, 6)}`;
+}
+
+/** Whether the destination's copy is the guest's disk. */
+export function isDecided(entry: DiskEntry): boolean {
+  return entry.side === "left" || entry.paths.some((path) => existsSync(asidePath(entry, path)));
+}
+
+/** Renames what is not renamed yet. @returns the new names */
+export async function setAside(entry: DiskEntry): Promise<string[]> {
+  for (const path of entry.paths) {
+    if (!existsSync(path) || existsSync(asidePath(entry, path))) continue;
+    await rename(path, asidePath(entry, path));
+    await syncFolderOf(path);
+  }
+  return entry.paths.map((path) => asidePath(entry, path)).filter((path) => existsSync(path));
+}
+
+/** Only for copies that this life of the agent made, and that never were whole. */
+export async function removeCopies(paths: readonly string[]): Promise<void> {
+  for (const path of paths) {
+    await rm(path, { force: true });
+    await syncFolderOf(path);
+  }
+}
+
+/** Makes a new or removed name last. */
+export async function syncFolderOf(path: string): Promise<void> {
+  const folder = await open(dirname(path));
+  await folder.sync().finally(() => folder.close());
+}
+
+/** One file for each move, in `moves` of the state folder. */
+export class DiskLedger {
+  readonly #folder: string;
+  readonly #entries = new Map<string, DiskEntry>();
+
+  /** @throws AgentError STATE_FILE_CORRUPT */
+  constructor(stateDir: string) {
+    this.#folder = join(stateDir, "moves");
+    const names = existsSync(this.#folder) ? readdirSync(this.#folder) : [];
+    for (const name of names.filter((each) => each.endsWith(".json"))) {
+      const entry = readEntry(join(this.#folder, name));
+      if (entry.side === "left" && Date.now() - Date.parse(entry.at) > keptMs) rmSync(join(this.#folder, name));
+      else this.#entries.set(entry.id, entry);
+    }
+  }
+
+  /** Those that are not settled. An operator settles one by removing its file. */
+  get open(): readonly DiskEntry[] {
+    return [...this.#entries.values()].filter(({ side, id }) => side !== "left" && existsSync(this.fileOf(id)));
+  }
+
+  get(id: string): DiskEntry | undefined {
+    return this.#entries.get(id);
+  }
+
+  fileOf(id: string): string {
+    return join(this.#folder, `${id}.json`);
+  }
+
+  /** Not in the agent's own thread: a disk that is being copied to is slow to sync. */
+  async put(entry: DiskEntry): Promise<void> {
+    const file = this.fileOf(entry.id);
+    if (await mkdir(this.#folder, { recursive: true, mode: 0o700 })) await syncFolderOf(this.#folder);
+    await writeFile(`${file}.new`, JSON.stringify(entry), { mode: 0o600, flush: true });
+    await rename(`${file}.new`, file);
+    await syncFolderOf(file);
+    this.#entries.set(entry.id, entry);
+  }
+
+  async remove(id: string): Promise<void> {
+    if (!this.#entries.has(id)) return;
+    await rm(this.fileOf(id), { force: true });
+    await syncFolderOf(this.fileOf(id));
+    this.#entries.delete(id);
+  }
+}
+
+function readEntry(file: string): DiskEntry {
+  try {
+    return entrySchema.parse(JSON.parse(readFileSync(file, "utf8")));
+  } catch (cause) {
+    const remedy = "see to it that only one host has the disks of the guest that moved then, and remove this file";
+    throw new AgentError("STATE_FILE_CORRUPT", `${file} cannot be read: ${reasonOf(cause)}`, { cause, remedy });
+  }
+}

@@ -1,0 +1,30 @@
+/** Ends what the ledger has open, after a move as after a crash. */
+import { AgentError } from "../../agent-error.ts";
+import { type MoveParts, withMover } from "../move-parts.ts";
+import { type DiskEntry, isDecided, setAside } from "./disk-ledger.ts";
+
+/** Throws while it cannot be settled. The move itself must be over on this host. */
+export function settleDisks(parts: MoveParts, entry: DiskEntry): Promise<void> {
+  return entry.side === "arriving" ? settleCopies(parts, entry) : settleOriginals(parts, entry);
+}
+
+async function settleOriginals(parts: MoveParts, entry: DiskEntry): Promise<void> {
+  const { guest, peer, id } = entry;
+  if (!isDecided(entry)) return parts.ledger.remove(id);
+  await withMover(parts, guest, (mover) => mover.destroy());
+  const stale = await setAside(entry);
+  await parts.ledger.put({ ...entry, side: "left" });
+  const text = `${guest} has its disks on ${peer} now. ${parts.self} keeps the old ones until you remove them: rm ${stale.join(" ")}`;
+  parts.note({ level: "info", code: "DISK_STALE", guest, text });
+}
+
+async function settleCopies({ exchange, ledger, note, self }: MoveParts, entry: DiskEntry): Promise<void> {
+  const { guest, peer, id } = entry;
+  const outcome = await exchange.ask(peer, "outcome", { id });
+  if (outcome.guest === "moving") throw new AgentError("OPERATION_INVALID", `${peer} is still sending them`);
+  const unfinished = outcome.guest === "stayed" ? await setAside(entry) : [];
+  await ledger.remove(id);
+  if (unfinished.length === 0) return;
+  const text = `${guest} has kept its disks on ${peer}. What was copied to ${self} is of no use: rm ${unfinished.join(" ")}`;
+  note({ level: "warning", code: "DISK_STALE", guest, text });
+}

@@ -1,0 +1,106 @@
+import type { KeyObject } from "node:crypto";
+import type { HostId } from "@berth/claims";
+import { peerIdFromString } from "@libp2p/peer-id";
+import { AgentError, reasonOf } from "../../agent-error.ts";
+import type { MoveSettings } from "../../config/move-settings.ts";
+import { publicKeyOf } from "../../peers/ed25519.ts";
+import type { Obstacle } from "../../ports/guest-mover.ts";
+import type { MemberStatus, PeerNetwork } from "../../ports/peer-network.ts";
+import type { Door } from "../move-calls.ts";
+import { type MoveExchange, newId } from "../move-exchange.ts";
+import type { Passage } from "./link-ends.ts";
+import { MoveLink } from "./move-link.ts";
+
+/** What links are made of. */
+export interface FleetLinksInit {
+  readonly network: Pick<PeerNetwork, "members">;
+  readonly key: KeyObject;
+  /** Multiaddrs on which this host listens for peers. */
+  readonly listen: readonly string[];
+  readonly settings: MoveSettings;
+}
+
+/** So long a trial keeps the port open at most, and so long its result stands for the other guests of a drain. */
+const trialMs = 10_000;
+
+/** Links by the names of hosts: keys and addresses are those of the member list. */
+export class FleetLinks {
+  readonly #init: FleetLinksInit;
+  readonly #link: MoveLink;
+  readonly #trials = new Map<HostId, Promise<Obstacle | undefined>>();
+
+  constructor(init: FleetLinksInit) {
+    this.#init = init;
+    this.#link = new MoveLink(init.key);
+  }
+
+  isUp(host: HostId): boolean {
+    return this.#peer(host)?.state === "up";
+  }
+
+  knowsMoves(host: HostId): boolean {
+    return this.#peer(host)?.features.includes("moves") === true;
+  }
+
+  async admit(id: string, from: HostId, sockets: Passage["sockets"]): Promise<Door> {
+    const { address, port } = this.#init.settings;
+    const addresses = address === "" ? hostsOf(this.#init.listen) : [address];
+    return { address, port: await this.#link.admit({ id, key: this.#keyOf(from), sockets }, { addresses, port }) };
+  }
+
+  dial(id: string, to: HostId, { address, port }: Door, sockets: Passage["sockets"]): Promise<void> {
+    const addresses = address === "" ? hostsOf(this.#peer(to)?.member.addresses ?? []) : [address];
+    return this.#link.dial({ id, key: this.#keyOf(to), sockets }, { addresses, port });
+  }
+
+  /** For a handshake that leads to no socket. */
+  admitTrial(id: string, from: HostId): Promise<Door> {
+    setTimeout(() => void this.close(id), trialMs).unref();
+    return this.admit(id, from, {});
+  }
+
+  /** Finds a firewall before any guest is touched. */
+  tryOut(to: HostId, exchange: MoveExchange): Promise<Obstacle | undefined> {
+    const known = this.#trials.get(to);
+    if (known !== undefined) return known;
+    const trial = this.#try(to, exchange);
+    const forget = () => this.#trials.delete(to);
+    trial.then(() => setTimeout(forget, trialMs).unref(), forget);
+    this.#trials.set(to, trial);
+    return trial;
+  }
+
+  close(id: string): Promise<void> {
+    return this.#link.close(id);
+  }
+
+  stop(): void {
+    this.#link.stop();
+  }
+
+  async #try(to: HostId, exchange: MoveExchange): Promise<Obstacle | undefined> {
+    const id = newId();
+    const door = await exchange.ask(to, "knock", { id });
+    const failure = await this.dial(id, to, door, {}).then(() => undefined, reasonOf);
+    await this.close(id);
+    // Throws where the whole host is away: that is no reason to boot a guest.
+    await exchange.ask(to, "drop", { id });
+    if (failure === undefined) return undefined;
+    return { why: `port ${door.port} of ${to} is out of reach (${failure})`, remedy: `let TCP port ${door.port} pass between the hosts` };
+  }
+
+  #peer(host: HostId): MemberStatus | undefined {
+    return this.#init.network.members().find(({ member }) => member.hostId === host);
+  }
+
+  #keyOf(host: HostId): KeyObject {
+    const peer = this.#peer(host);
+    const raw = peer && peerIdFromString(peer.member.peerId).publicKey?.raw;
+    if (raw === undefined) throw new AgentError("NOT_AUTHORISED", `${host} is not on the member list`);
+    return publicKeyOf(raw);
+  }
+}
+
+function hostsOf(multiaddrs: readonly string[]): string[] {
+  return [...new Set(multiaddrs.flatMap((address) => /([^/]+)\/tcp\//.exec(address)?.[1] ?? []))];
+}

@@ -1,0 +1,170 @@
+/**
+ * Joins unix sockets of two hosts, each pair by one TLS 1.3 connection. The port is open only while a move is admitted. A connection names its
+ * move and socket in the handshake (ALPN), and both ends must hold the key that the member list has for them.
+ */
+import type { KeyObject } from "node:crypto";
+import { once } from "node:events";
+import { chmodSync, lchownSync, lstatSync, rmSync } from "node:fs";
+import { type AddressInfo, connect, createServer, type Server, type Socket } from "node:net";
+import tls from "node:tls";
+import { AgentError, reasonOf } from "../../agent-error.ts";
+import { holdsKey, hostCertificate } from "./host-certificate.ts";
+
+/** One move at one end. */
+export interface Passage {
+  readonly id: string;
+  /** Of the other host. */
+  readonly key: KeyObject;
+  /** Paths by name; none where the link is only tried. */
+  readonly sockets: Readonly<Record<string, string>>;
+}
+
+/** Where a host listens or is reached. */
+export interface LinkPlace {
+  readonly addresses: readonly string[];
+  readonly port: number;
+}
+
+/** A firewall that drops says nothing: after this long the port counts as closed. */
+const handshakeMs = 4_000;
+const probe = "probe";
+const flow = { allowHalfOpen: true, noDelay: true, highWaterMark: 256 * 1024 };
+
+/** All links of one host. Calls come one after the other, but for `dial`. */
+export class LinkEnds {
+  readonly #tls: tls.SecureContextOptions & tls.CommonConnectionOptions;
+  readonly #admitted = new Map<string, Passage>();
+  readonly #closers = new Map<string, (() => void)[]>();
+  #servers: Server[] = [];
+
+  constructor(key: KeyObject) {
+    // No authority vouches for a host: `holdsKey` stands in for the check of the chain.
+    const trust = { requestCert: true, rejectUnauthorized: false };
+    this.#tls = { ...hostCertificate(key), ...trust, minVersion: "TLSv1.3", ciphers: "TLS_AES_128_GCM_SHA256" };
+  }
+
+  /** At the destination. @returns the port: any free one where the wanted one is taken, as with several agents on one machine */
+  async admit(passage: Passage, { addresses, port }: LinkPlace): Promise<number> {
+    this.#admitted.set(passage.id, passage);
+    this.#closers.set(passage.id, []);
+    for (const path of Object.values(passage.sockets)) rmSync(path, { force: true });
+    for (const address of addresses.slice(this.#servers.length)) {
+      const listening = this.#listen(address, this.#port ?? port);
+      this.#servers.push(await listening.catch(() => this.#listen(address, this.#port ?? 0)));
+    }
+    return this.#port ?? port;
+  }
+
+  /** At the source. @throws AgentError OPERATION_FAILED where no address leads to that host */
+  async dial(passage: Passage, { addresses, port }: LinkPlace): Promise<void> {
+    this.#closers.set(passage.id, []);
+    const host = await Promise.any(addresses.map((each) => this.#probe(passage, each, port))).catch(
+      (all: AggregateError) => {
+        throw new AgentError("OPERATION_FAILED", all.errors.map(reasonOf).join("; ") || "it has no address");
+      },
+    );
+    for (const [name, path] of Object.entries(passage.sockets)) {
+      const server = createServer(flow, (near) => {
+        this.#keep(passage, near);
+        this.#connect(passage, name, host, port).then(
+          (far) => join(near, far),
+          () => near.destroy(),
+        );
+      });
+      rmSync(path, { force: true });
+      await once(server.listen(path), "listening");
+      // The folder says who may come.
+      chmodSync(path, 0o666);
+      this.#onClose(passage, () => server.close());
+    }
+  }
+
+  /** Cuts all that belongs to this move. */
+  close(id: string): void {
+    for (const close of this.#closers.get(id) ?? []) close();
+    this.#closers.delete(id);
+    this.#admitted.delete(id);
+    if (this.#admitted.size === 0) for (const server of this.#servers.splice(0)) server.close();
+  }
+
+  get #port(): number | undefined {
+    return (this.#servers[0]?.address() as AddressInfo | undefined)?.port;
+  }
+
+  async #listen(host: string, port: number): Promise<Server> {
+    const ALPNCallback = ({ protocols }: { protocols: string[] }) => protocols[0];
+    const options = { ...this.#tls, ...flow, ALPNCallback, handshakeTimeout: handshakeMs };
+    const server = tls.createServer(options, (far) => this.#accept(far));
+    server.on("tlsClientError", (_error, socket) => socket.destroy());
+    await once(server.listen({ host, port, ipv6Only: host.includes(":") }), "listening");
+    return server;
+  }
+
+  #accept(far: tls.TLSSocket): void {
+    const [id = "", name = ""] = (far.alpnProtocol || "").split("/");
+    const passage = this.#admitted.get(id);
+    if (passage === undefined || !holdsKey(far, passage.key)) {
+      far.destroy();
+      return;
+    }
+    this.#keep(passage, far);
+    const path = Object.hasOwn(passage.sockets, name) ? passage.sockets[name] : undefined;
+    if (name === probe) far.end("y");
+    else if (path === undefined || !takeSocket(path)) far.destroy();
+    else join(this.#keep(passage, connect({ ...flow, path })), far);
+  }
+
+  /** In TLS 1.3 a client is through before the server has looked at its key, so the server says a word. */
+  async #probe(passage: Passage, host: string, port: number): Promise<string> {
+    const far = await this.#connect(passage, probe, host, port);
+    far.setTimeout(handshakeMs);
+    if ((await far.toArray()).length > 0) return host;
+    throw new AgentError("NOT_AUTHORISED", `${host} does not let this host in`);
+  }
+
+  async #connect(passage: Passage, name: string, host: string, port: number): Promise<Socket> {
+    const options = {
+      ...this.#tls,
+      ...flow,
+      host,
+      port,
+      ALPNProtocols: [`${passage.id}/${name}`],
+      timeout: handshakeMs,
+    };
+    const far = this.#keep(passage, tls.connect(options));
+    far.on("timeout", () => far.destroy(new AgentError("OPERATION_FAILED", `no answer from ${host}`)));
+    await once(far, "secureConnect");
+    if (holdsKey(far, passage.key)) return far.setTimeout(0).setNoDelay();
+    far.destroy();
+    throw new AgentError("NOT_AUTHORISED", `${host} has another key than the member list says`);
+  }
+
+  #keep<Kept extends Socket>(passage: Passage, socket: Kept): Kept {
+    // The hypervisor sees its socket end, and fails the migration.
+    socket.on("error", () => {});
+    this.#onClose(passage, () => socket.destroy(new AgentError("ABORTED", "the link was closed")));
+    return socket;
+  }
+
+  #onClose({ id }: Passage, close: () => void): void {
+    const closers = this.#closers.get(id);
+    if (closers === undefined) close();
+    else closers.push(close);
+  }
+}
+
+function join(near: Socket, far: Socket): void {
+  near.on("error", () => far.destroy()).pipe(far);
+  far.on("error", () => near.destroy()).pipe(near);
+}
+
+/** QEMU's socket belongs to QEMU's user, and the agent's unit may change owners but not pass over them. */
+function takeSocket(path: string): boolean {
+  try {
+    if (!lstatSync(path).isSocket()) return false;
+    lchownSync(path, process.getuid?.() ?? -1, -1);
+    return true;
+  } catch {
+    return false;
+  }
+}

@@ -1,0 +1,116 @@
+/** What agents ask each other about moves, each with its answer. Keys that a later release adds are passed over. */
+import { z } from "zod";
+import { guestId as guest, hostId as host } from "../peers/word-schema.ts";
+
+const id = z.string().regex(/^[0-9a-f]{32}$/);
+const text = z.string();
+const amount = z.number().nonnegative();
+const path = text.startsWith("/");
+const operator = text.min(1).max(256);
+const nothing = z.object({});
+
+const obstacle = z.object({ why: text, remedy: text });
+const door = z.object({ port: z.int().min(1).max(65_535), address: text });
+const speed = { bandwidth: z.int().min(0).max(1_000_000), maxPauseMs: z.int().min(1).max(60_000), autoConverge: z.boolean() };
+const terms = z.object({ ...speed, copied: z.array(text), vouched: z.boolean(), postCopy: z.boolean() });
+const tuning = z.object({
+  bandwidth: speed.bandwidth.exactOptional(),
+  maxPauseMs: speed.maxPauseMs.exactOptional(),
+  autoConverge: speed.autoConverge.exactOptional(),
+  postCopyAfter: amount.exactOptional(),
+});
+
+const image = z.object({
+  path,
+  /** `DiskIdentity.name`. */
+  name: text.optional(),
+  local: z.boolean(),
+  isFile: z.boolean(),
+  inode: text,
+  bytes: amount,
+  usedBytes: amount,
+});
+
+const disk = z.object({
+  ...{ target: text, path, format: text, encrypted: z.boolean(), capacityBytes: amount },
+  access: z.enum(["read", "write", "shared"]),
+  top: image,
+  below: z.array(image),
+});
+
+const plan = z.object({
+  ...{ guest, from: host, to: host.nullable() },
+  /** `stay`: it would run nowhere else. */
+  how: z.enum(["live", "boot", "stay"]),
+  /** Why not live, and what would make it so. */
+  ...{ reason: text.nullable(), remedy: text.nullable() },
+  ...{ memory_bytes: amount, disk_bytes: amount },
+});
+
+const item = z.object({
+  ...{ guest, from: host, to: host.nullable(), reason: text.nullable() },
+  phase: z.enum(["waiting", "preparing", "disks", "memory", "post-copy", "arrived", "boot", "failed"]),
+  ...{ memory_bytes: amount, memory_left_bytes: amount, disk_bytes: amount, disk_left_bytes: amount },
+  ...{ bytes_per_second: amount, left_seconds: amount.nullable(), throttle_percent: amount },
+  stale_disks: z.array(path),
+});
+
+/** Of operators, to a guest's owner. */
+export const operatorCalls = {
+  plan: [z.object({ guest, to: host.optional() }), plan],
+  start: [
+    z.object({
+      moves: z.array(z.object({ guest, to: host.optional(), boots: z.boolean() })),
+      tuning: tuning.optional(),
+      /** They are part of a drain, and `undrain` takes them back. */
+      drain: z.boolean().optional(),
+      /** Seconds after which what has not arrived boots instead. */
+      bootAfter: amount.optional(),
+      operator,
+    }),
+    nothing,
+  ],
+  cancel: [z.object({ guest, operator }), nothing],
+  list: [nothing, z.object({ items: z.array(item) })],
+} as const;
+
+/** Question and answer by name. */
+export const moveCalls = {
+  ...operatorCalls,
+  // The source asks the destination.
+  examine: [
+    z.object({ guest, xml: text.optional(), disks: z.array(disk) }),
+    z.object({ refusal: text.optional(), obstacle: obstacle.optional(), copied: z.array(text), lacksDisk: z.boolean() }),
+  ],
+  knock: [z.object({ id }), door],
+  prepare: [
+    z.object({ id, guest, terms, disks: z.array(disk), xml: text, cookie: text, definition: text.optional() }),
+    z.object({ ticket: text, cookie: text, door }),
+  ],
+  finish: [z.object({ id, cookie: text, postCopy: z.boolean() }), z.object({ cookie: text })],
+  landed: [z.object({ id }), z.object({ over: z.boolean(), cookie: text.optional() })],
+  drop: [z.object({ id }), nothing],
+  // The destination asks the source.
+  outcome: [z.object({ id }), z.object({ guest: z.enum(["moving", "left", "stayed"]) })],
+  follow: [z.object({ id, guest, ticket: text }), nothing],
+} as const;
+
+/** Name of a call. */
+export type Call = keyof typeof moveCalls;
+/** Name of a call that the local API passes on. */
+export type OperatorCall = keyof typeof operatorCalls;
+/** What a call carries. */
+export type Question<Name extends Call> = z.infer<(typeof moveCalls)[Name][0]>;
+/** What comes back. */
+export type Answer<Name extends Call> = z.infer<(typeof moveCalls)[Name][1]>;
+
+/** A file or device as one host finds it. */
+export type Image = z.infer<typeof image>;
+/** A disk with its images as the source finds them. */
+export type OfferedDisk = z.infer<typeof disk>;
+/** Where the destination waits for the link. */
+export type Door = z.infer<typeof door>;
+/** How a guest would go. */
+export type MovePlan = z.infer<typeof plan>;
+/** How a move stands. */
+export type MoveItem = z.infer<typeof item>;

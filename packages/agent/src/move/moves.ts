@@ -1,0 +1,129 @@
+/** Live moves, as the rest of the agent sees them. The protocol says when a guest moves and when its copy may execute; this room gets it there. */
+import { type Act, eitherPassed, type GuestId, type Note } from "@berth/claims";
+import { reasonOf } from "../agent-error.ts";
+import type { ActEnd } from "../guests/act-performer.ts";
+import type { NoticeChannel } from "../ports/agent-notice.ts";
+import type { PeerNetwork } from "../ports/peer-network.ts";
+import { Arrivals } from "./destination/arrivals.ts";
+import { examine } from "./destination/examine.ts";
+import { type DiskEntry, DiskLedger } from "./disks/disk-ledger.ts";
+import { settleDisks } from "./disks/disk-settling.ts";
+import { FleetLinks, type FleetLinksInit } from "./link/fleet-links.ts";
+import { MoveBoard } from "./move-board.ts";
+import { type Answerers, MoveExchange } from "./move-exchange.ts";
+import type { MoveParts, MoveSurroundings } from "./move-parts.ts";
+import { Departures } from "./source/departures.ts";
+import { planMove } from "./source/survey.ts";
+
+/** How other hosts are reached. */
+export interface MoveNetwork extends Pick<FleetLinksInit, "key" | "listen"> {
+  readonly network: PeerNetwork & NoticeChannel;
+}
+
+/** One for each agent. */
+export class Moves {
+  readonly exchange: MoveExchange;
+  readonly arrivals: Arrivals;
+  readonly departures: Departures;
+  readonly #parts: MoveParts;
+  readonly #settling = new Map<string, Promise<string | undefined>>();
+
+  /** @throws AgentError STATE_FILE_CORRUPT */
+  constructor(surroundings: MoveSurroundings, reach: MoveNetwork) {
+    this.exchange = new MoveExchange(reach.network, this.#answerers());
+    this.#parts = {
+      ...surroundings,
+      exchange: this.exchange,
+      links: new FleetLinks({ ...reach, settings: surroundings.agent.moves }),
+      ledger: new DiskLedger(surroundings.stateDir),
+      board: new MoveBoard(surroundings.self),
+    };
+    this.arrivals = new Arrivals(this.#parts);
+    this.departures = new Departures(this.#parts);
+  }
+
+  /** Every act of the protocol passes here; `plainly` carries it out where no move has a say. Never rejects. */
+  async perform(act: Act, plainly: () => Promise<ActEnd>): Promise<ActEnd> {
+    const { guest } = act;
+    if (act.kind === "cancel-move") {
+      this.departures.of(guest)?.cancel(act.why);
+      return { outcome: "done" };
+    }
+    if (act.kind !== "move" && act.kind !== "start-paused" && act.kind !== "resume") return plainly();
+    const arrival = this.arrivals.of(guest);
+    if (act.kind === "resume" && arrival !== undefined) {
+      if (!arrival.isPostCopy) return plainly();
+      if (eitherPassed(act.notAfter, this.#parts.clock.now())) return { outcome: "too-late" };
+      await arrival.land();
+      return { outcome: "done" };
+    }
+    if (act.kind === "move" && arrival?.isPostCopy === true) return { outcome: "failed", reason: "it is still arriving" };
+    await arrival?.end(false);
+    const reason = await this.#clear(guest);
+    if (reason !== undefined) return { outcome: "failed", reason };
+    return act.kind === "move" ? this.departures.move(guest, act.to) : plainly();
+  }
+
+  /** Its process here will never execute again, and ends in a moment. */
+  hasLeft(guest: GuestId): boolean {
+    return this.departures.of(guest)?.hasLeft === true;
+  }
+
+  /** To be called with each note of the protocol. */
+  noted({ code, guest, text }: Note): void {
+    if (code === "MOVE_FAILED" && guest !== undefined) this.departures.wishes.failed(guest, text);
+  }
+
+  /** To be called about once a second. */
+  tick(): void {
+    this.arrivals.tick();
+    this.departures.wishes.tick();
+    for (const entry of this.#parts.ledger.open) void this.#settle(entry);
+  }
+
+  async stop(): Promise<void> {
+    const ended = Promise.all([this.departures.stop(), this.arrivals.stop()]);
+    this.#parts.links.stop();
+    await ended;
+    this.#parts.links.stop();
+  }
+
+  /** Waits for what is left of the guest's last move. @returns why its disks here must not be used */
+  async #clear(guest: GuestId): Promise<string | undefined> {
+    if (this.hasLeft(guest)) await this.departures.of(guest)?.over;
+    const open = this.#parts.ledger.open.filter((entry) => entry.guest === guest);
+    return (await Promise.all(open.map((entry) => this.#settle(entry)))).find((reason) => reason !== undefined);
+  }
+
+  async #settle(entry: DiskEntry): Promise<string | undefined> {
+    const { id, guest, peer } = entry;
+    if (this.departures.of(guest)?.id === id || this.arrivals.of(guest)?.id === id) return undefined;
+    const doubt = (error: unknown) =>
+      `a move was cut off, and its disks here may be incomplete or older than those on ${peer} (${reasonOf(error)}); ` +
+      `to use them all the same, remove ${this.#parts.ledger.fileOf(id)}`;
+    const settling = this.#settling.get(id) ?? settleDisks(this.#parts, entry).then(() => undefined, doubt).finally(() => this.#settling.delete(id));
+    this.#settling.set(id, settling);
+    return settling;
+  }
+
+  #answerers(): Answerers {
+    const taken = () => ({});
+    return {
+      plan: (_from, { guest, to }) => {
+        this.departures.wishes.requireOwned(guest);
+        return planMove(this.#parts, guest, to);
+      },
+      start: (from, question) => this.departures.wishes.start(from, question).then(taken),
+      cancel: (from, question) => this.departures.wishes.cancel(from, question).then(taken),
+      list: () => ({ items: this.#parts.board.items }),
+      examine: (from, question) => this.#clear(question.guest).then(() => examine(this.#parts, from, question)),
+      knock: (from, { id }) => this.#parts.links.admitTrial(id, from),
+      prepare: (from, question) => this.arrivals.prepare(from, question),
+      finish: (from, question) => this.arrivals.finish(from, question),
+      landed: (from, { id }) => this.arrivals.landed(from, id),
+      drop: (from, { id }) => this.arrivals.drop(from, id).then(taken),
+      outcome: (_from, { id }) => this.departures.outcome(id),
+      follow: (from, question) => this.departures.follow(from, question).then(taken),
+    };
+  }
+}

@@ -1,0 +1,83 @@
+import { setTimeout as delay } from "node:timers/promises";
+import type { GuestId, HostId } from "@berth/claims";
+import { AgentError } from "../../agent-error.ts";
+import type { ActEnd } from "../../guests/act-performer.ts";
+import { isDecided } from "../disks/disk-ledger.ts";
+import type { Answer, Question } from "../move-calls.ts";
+import { newId } from "../move-exchange.ts";
+import type { MoveParts } from "../move-parts.ts";
+import { Departure, type Journey } from "./departure.ts";
+import { followByHand } from "./follow-by-hand.ts";
+import { sendGuest } from "./send-guest.ts";
+import { Wishes } from "./wishes.ts";
+
+/** libvirt's hook at the destination waits 3 s for its agent. */
+const followMs = 2_500;
+
+interface ByHand extends Question<"follow"> {
+  readonly to: HostId;
+  /** With the reason where the migration must not go on. */
+  readonly answer: (refusal?: string) => void;
+}
+
+/** The guests that leave this host. */
+export class Departures {
+  readonly wishes: Wishes;
+  readonly #parts: MoveParts;
+  readonly #underWay = new Map<GuestId, Departure>();
+  readonly #byHand = new Map<GuestId, ByHand>();
+
+  constructor(parts: MoveParts) {
+    this.#parts = parts;
+    this.wishes = new Wishes(parts);
+  }
+
+  of(guest: GuestId): Departure | undefined {
+    return this.#underWay.get(guest);
+  }
+
+  /** The protocol's act. */
+  async move(guest: GuestId, to: HostId): Promise<ActEnd> {
+    const byHand = this.#byHand.get(guest)?.to === to ? this.#byHand.get(guest) : undefined;
+    const wish = this.wishes.of(guest);
+    const journey: Journey = (departure, mover) =>
+      byHand === undefined
+        ? sendGuest(departure, mover, { ...this.#parts.agent.moves, ...wish?.tuning }, wish?.boots)
+        : followByHand(departure, mover, byHand.ticket, byHand.answer);
+    const departure = new Departure(this.#parts, { id: byHand?.id ?? newId(), guest, to }, journey);
+    this.#underWay.set(guest, departure);
+    void departure.over.then(() => this.of(guest) === departure && this.#underWay.delete(guest));
+    const end = await departure.end;
+    byHand?.answer(end.reason);
+    return end;
+  }
+
+  /** The destination's libvirtd is about to take the guest in by an operator's hand. Resolves once the protocol knows it as moving. */
+  async follow(to: HostId, question: Question<"follow">): Promise<void> {
+    const { guest } = question;
+    const { tell } = this.#parts;
+    this.wishes.requireOwned(guest);
+    if (this.of(guest) !== undefined) throw new AgentError("OPERATION_INVALID", `${guest} is moving already`);
+    const { promise, resolve: answer } = Promise.withResolvers<string | undefined>();
+    this.#byHand.set(guest, { ...question, to, answer });
+    tell({ kind: "operator", command: { kind: "move", guest, to, boots: false } });
+    const refusal = await Promise.race([promise, delay(followMs, "it is not its turn to move: try again", { ref: false })]);
+    this.#byHand.delete(guest);
+    if (refusal === undefined) return;
+    tell({ kind: "operator", command: { kind: "stay", guest } });
+    throw new AgentError("OPERATION_INVALID", refusal);
+  }
+
+  /** `left` is known of a move with disks only; of others the protocol tells. */
+  outcome(id: string): Answer<"outcome"> {
+    const entry = this.#parts.ledger.get(id);
+    if ([...this.#underWay.values(), ...this.#byHand.values()].some((each) => each.id === id)) return { guest: "moving" };
+    return { guest: entry !== undefined && isDecided(entry) ? "left" : "stayed" };
+  }
+
+  async stop(): Promise<void> {
+    const all = [...this.#underWay.values()];
+    for (const departure of all) departure.cancel("the agent ends");
+    await Promise.all(all.map(({ over }) => over));
+  }
+}

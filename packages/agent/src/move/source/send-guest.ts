@@ -1,0 +1,96 @@
+/** A live move from its source, step by step. */
+import { setTimeout as delay } from "node:timers/promises";
+import { AgentError } from "../../agent-error.ts";
+import type { MoveTuning } from "../../config/move-settings.ts";
+import type { GuestMover, Sending } from "../../ports/guest-mover.ts";
+import type { Question } from "../move-calls.ts";
+import { type Departure, MustBoot, watchMs } from "./departure.ts";
+import { Pace } from "./pace.ts";
+import { type LiveWay, survey } from "./survey.ts";
+
+/** The end of the process here waits this long: while the guest stands still, the hand-over has the machine. */
+const handOverMs = 100;
+
+/** @param boots what an operator has said of a boot; where none has, the guest boots if it can */
+export async function sendGuest(departure: Departure, mover: GuestMover, tuning: MoveTuning, boots: boolean | undefined): Promise<void> {
+  const { parts, id, guest, to, signal } = departure;
+  const way = await survey(parts, mover, guest, to);
+  if (way.how !== "live") {
+    const Failure = (boots ?? way.how === "boot") ? MustBoot : AgentError;
+    throw new Failure("OPERATION_INVALID", `${way.why}; to move it live, ${way.remedy}`);
+  }
+  const { definition, memoryBytes } = way.running;
+  const terms = termsOf(departure, way, tuning);
+  departure.show({ memory_bytes: memoryBytes, memory_left_bytes: memoryBytes });
+  await departure.noteDisks(way.copied);
+  signal.throwIfAborted();
+  const sending = await mover.begin(terms);
+  const offer = { id, guest, terms, definition, disks: way.disks, xml: sending.xml, cookie: sending.cookie };
+  const { ticket, cookie, door } = await parts.exchange.ask(to, "prepare", offer, signal);
+  // Without its link a migration fails at once, also one that hangs where libvirt cannot abort it.
+  signal.addEventListener("abort", () => void parts.links.close(id));
+  await parts.links.dial(id, to, door, await mover.sockets());
+  signal.throwIfAborted();
+  const watch = new AbortController();
+  void steer(departure, { mover, sending, postCopyAfter: terms.postCopy ? tuning.postCopyAfter : undefined }, watch.signal);
+  const sent = await sending.send(cookie).finally(() => watch.abort());
+  try {
+    const last = await parts.exchange.ask(to, "finish", { id, ...sent }, signal);
+    await departure.handOver(ticket);
+    await delay(handOverMs);
+    await sending.confirm(sent.postCopy ? await landed(departure, mover) : last.cookie).catch(() => mover.destroy());
+  } catch (error) {
+    const goesOn = !sent.postCopy && !departure.hasLeft && (await departure.isLeased());
+    await (goesOn ? sending.takeBack() : mover.destroy());
+    throw error;
+  }
+}
+
+function termsOf({ parts, guest }: Departure, { disks, copied }: LiveWay, tuning: MoveTuning): Question<"prepare">["terms"] {
+  const { bandwidth, maxPauseMs, autoConverge, postCopyAfter } = tuning;
+  return {
+    ...{ bandwidth, maxPauseMs, autoConverge },
+    copied: copied.map(({ target }) => target),
+    vouched: disks.some((disk) => disk.access !== "read" && disk.top.local && !copied.includes(disk)),
+    // Disks change hands only when the destination has all of the guest.
+    postCopy: postCopyAfter > 0 && copied.length === 0 && parts.domainOf(guest)?.state === "running",
+  };
+}
+
+interface Course {
+  readonly mover: GuestMover;
+  readonly sending: Sending;
+  readonly postCopyAfter: number | undefined;
+}
+
+/** A look that fails changes nothing: `send` tells of whatever matters. */
+async function steer(departure: Departure, { mover, sending, postCopyAfter }: Course, until: AbortSignal): Promise<void> {
+  const pace = new Pace();
+  const abort = () => mover.abort().catch(() => {});
+  departure.signal.addEventListener("abort", abort, { signal: until });
+  for (await delay(watchMs); !until.aborted; await delay(watchMs)) {
+    if (!departure.parts.links.isUp(departure.to)) departure.cancel(`${departure.to} is no longer heard`);
+    if (departure.signal.aborted) await abort();
+    const progress = await mover.progress().catch(() => undefined);
+    if (progress === undefined || until.aborted || departure.signal.aborted) continue;
+    const { item, memorySeconds, hopeless } = pace.read(progress, performance.now());
+    departure.show(item);
+    if (hopeless !== undefined) departure.cancel(hopeless);
+    else if (postCopyAfter !== undefined && memorySeconds >= postCopyAfter) await sending.startPostCopy().catch(() => {});
+  }
+}
+
+/** In post-copy the process here serves memory until the destination has all. @returns the destination's last cookie */
+async function landed(departure: Departure, mover: GuestMover): Promise<string> {
+  const { parts, id, to } = departure;
+  const pace = new Pace();
+  for (; parts.links.isUp(to); await delay(watchMs)) {
+    const progress = await mover.progress().catch(() => undefined);
+    const reading = progress && pace.read(progress, performance.now());
+    departure.show({ ...reading?.item, phase: "post-copy" });
+    const answer = await parts.exchange.ask(to, "landed", { id }).catch(() => undefined);
+    if (answer?.cookie !== undefined) return answer.cookie;
+    if (answer?.over === true || reading?.hopeless !== undefined) break;
+  }
+  throw new AgentError("OPERATION_FAILED", `the rest of its memory did not reach ${to} in post-copy: it boots anew`);
+}

@@ -1,0 +1,111 @@
+import type { GuestId, HostId, OperatorCommand } from "@berth/claims";
+import { AgentError } from "../../agent-error.ts";
+import type { MoveTuning } from "../../config/move-settings.ts";
+import { recordActLater } from "../../fleet/audit-trail.ts";
+import type { Question } from "../move-calls.ts";
+import type { MoveParts } from "../move-parts.ts";
+
+/** What an operator has said of one guest's move, beside where to. */
+export interface Wish {
+  readonly tuning: Partial<MoveTuning>;
+  readonly boots: boolean;
+  readonly drain: boolean;
+  /** By `performance.now()`. */
+  readonly bootAtMs: number;
+}
+
+/** What operators ask of this host's guests: written down, told to the protocol, and kept until the guest has gone. */
+export class Wishes {
+  readonly #parts: MoveParts;
+  readonly #wishes = new Map<GuestId, Wish>();
+
+  constructor(parts: MoveParts) {
+    this.#parts = parts;
+  }
+
+  of(guest: GuestId): Wish | undefined {
+    return this.#wishes.get(guest);
+  }
+
+  async start(from: HostId, { moves, tuning = {}, drain = false, bootAfter, operator }: Question<"start">): Promise<void> {
+    const { board, self } = this.#parts;
+    for (const { guest, to } of drain ? [] : moves) {
+      this.requireOwned(guest);
+      if (to === self) throw new AgentError("OPERATION_INVALID", `${self} has ${guest} already`);
+    }
+    const list = moves.map(({ guest, to }) => (to === undefined ? guest : `${guest} to ${to}`));
+    // A drain is written down as that.
+    await this.#admit(from, operator, drain ? undefined : `move ${list.join(", ")}`);
+    const bootAtMs = performance.now() + 1000 * (bootAfter ?? Number.POSITIVE_INFINITY);
+    for (const { guest, to, boots } of moves) {
+      this.#wishes.set(guest, { tuning, boots, drain, bootAtMs });
+      if (board.underWay(guest) !== undefined) continue;
+      board.begin(guest, to, boots ? "boot" : "waiting");
+      if (bootAfter !== 0) this.#tell({ kind: "move", guest, boots, ...(to !== undefined && { to }) });
+    }
+    this.tick();
+  }
+
+  async cancel(from: HostId, { guest, operator }: Question<"cancel">): Promise<void> {
+    const { board, self } = this.#parts;
+    this.requireOwned(guest);
+    if (this.of(guest)?.drain === true)
+      throw new AgentError("OPERATION_INVALID", `${self} is being drained: \`berth undrain ${self}\` keeps its guests`);
+    if (this.of(guest) === undefined && board.underWay(guest) === undefined)
+      throw new AgentError("OPERATION_INVALID", `${guest} is not moving`);
+    await this.#admit(from, operator, `cancel the move of ${guest}`);
+    this.#takeBack(guest);
+  }
+
+  undrained(): void {
+    for (const [guest, { drain }] of this.#wishes) if (drain) this.#takeBack(guest);
+  }
+
+  /** The protocol has forgotten the wish. A drain tries again, on the same terms. */
+  failed(guest: GuestId, reason: string): void {
+    const { board } = this.#parts;
+    if (this.of(guest)?.drain === false) this.#wishes.delete(guest);
+    if (["waiting", "boot"].includes(board.get(guest)?.phase ?? "")) board.change(guest, { phase: "failed", reason });
+  }
+
+  tick(): void {
+    const { machine, board, note } = this.#parts;
+    for (const [guest, { bootAtMs }] of this.#wishes) {
+      if (machine.guest(guest)?.owned !== true) {
+        this.#wishes.delete(guest);
+        if (board.get(guest)?.phase === "waiting") board.change(guest, { phase: "boot", reason: "it left before its turn" });
+      } else if (performance.now() >= bootAtMs) {
+        this.#wishes.delete(guest);
+        const [reason, to] = ["the time for a live move is up", board.get(guest)?.to ?? undefined];
+        note({ level: "info", code: "MOVE_BOOTS", guest, text: `${guest} boots anew: ${reason}` });
+        board.change(guest, { phase: "boot", reason });
+        this.#tell({ kind: "release", guest, ...(to !== undefined && { to }) });
+      }
+    }
+  }
+
+  /** @throws AgentError OPERATION_INVALID */
+  requireOwned(guest: GuestId): void {
+    const { machine, self } = this.#parts;
+    if (machine.guest(guest)?.owned !== true) throw new AgentError("OPERATION_INVALID", `${self} does not own ${guest}`);
+  }
+
+  #takeBack(guest: GuestId): void {
+    this.#wishes.delete(guest);
+    this.failed(guest, "the move is no longer wanted");
+    this.#tell({ kind: "stay", guest });
+  }
+
+  async #admit(from: HostId, operator: string, act: string | undefined): Promise<void> {
+    const { self, agent, stateDir, note } = this.#parts;
+    if (from !== self && !agent.remoteOrders)
+      throw new AgentError("NOT_AUTHORISED", "it takes no orders from other hosts (remote_orders: false in its configuration)");
+    if (act === undefined) return;
+    await recordActLater(stateDir, { at: new Date().toISOString(), operator, act, reason: `asked for on ${from}` });
+    note({ level: "info", code: "OPERATOR", host: from, text: `${operator} on ${from} asks to ${act}` });
+  }
+
+  #tell(command: OperatorCommand): void {
+    this.#parts.tell({ kind: "operator", command });
+  }
+}
