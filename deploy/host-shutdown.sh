@@ -1,7 +1,7 @@
 #!/bin/sh
 # Run by berth-agent.service, as its last act and after its start. It does something only where the whole host goes down.
 #
-#   host-shutdown.sh leave    the host goes down: its guests are shut down and handed to other hosts while the agent still can
+#   host-shutdown.sh leave    the host goes down: its guests are handed to other hosts while the agent still can
 #   host-shutdown.sh back     the host is up again after that: it takes guests again
 #
 # Without this the agent would just end, its guests would be paused when the lease ends, and libvirt-guests would wait for
@@ -17,7 +17,12 @@ leave() {
   [ "$(timeout 5 systemctl is-system-running 2> /dev/null)" = stopping ] || return 0
   # A host that a person drained stays drained. (Six blanks: its own line of the answer, not that of another host.)
   if ! "$berth" status -o json 2> /dev/null | grep -q '^ \{6\}"draining": true'; then : > "$mark"; fi
-  "$berth" drain --anyway --wait --timeout "${BERTH_DRAIN_TIMEOUT:-60s}" && return 0
+  # Live moves (moves.at_shutdown) may take longer than the unit's time for a stop. The drain has its own end.
+  while sleep 20; do systemd-notify EXTEND_TIMEOUT_USEC=60000000; done > /dev/null 2>&1 &
+  "$berth" drain --anyway --wait --boot-after at_shutdown --timeout "${BERTH_DRAIN_TIMEOUT:-60s}"
+  drained=$?
+  kill $!
+  [ "$drained" = 0 ] && return 0
   # No host to hand over to, or a guest that takes too long. What is left would be paused in a moment, so it ends here.
   virsh -q -c qemu:///system list --name | while read -r guest; do
     [ -n "$guest" ] && grep -qF "\"$guest\"" "$state/owned-guests" || continue

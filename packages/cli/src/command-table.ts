@@ -128,8 +128,13 @@ export const commandTable: readonly CommandEntry[] = [
     load: () => import("./commands/undrain.ts"),
   },
   {
+    name: "move",
+    summary: "move one guest to another host while it runs",
+    load: () => import("./commands/move.ts"),
+  },
+  {
     name: "release",
-    summary: "move one guest to another host",
+    summary: "shut one guest down and boot it on another host",
     load: () => import("./commands/release.ts"),
   },
   {

@@ -15,17 +15,19 @@ export interface Wait {
   readonly timeoutSeconds: number;
   /** Such as `the drain`; what goes on when this command stops waiting for it. */
   readonly what: string;
+  /** `look` shows by itself how far it is. @default false */
+  readonly quiet?: boolean;
 }
 
 /** @throws CliError NOT_DONE_YET when the time is over, or on SIGINT; what was asked for goes on */
-export async function waitUntil({ look, timeoutSeconds, what }: Wait, session: Session): Promise<void> {
+export async function waitUntil({ look, timeoutSeconds, what, quiet }: Wait, session: Session): Promise<void> {
   const signal = session.terminal.interruptSignal();
   const endMs = performance.now() + timeoutSeconds * 1000;
   let told = "";
   for (;;) {
     const progress = await look();
     if (progress.done) return;
-    if (progress.left !== told) session.note(progress.left);
+    if (progress.left !== told && quiet !== true) session.note(progress.left);
     told = progress.left;
     if (signal.aborted) throw new CliError("NOT_DONE_YET", `not waited for any longer; ${what} goes on`);
     if (performance.now() >= endMs) {

@@ -21,6 +21,8 @@ export interface GuestPromise {
   readonly devices?: string;
   /** It writes on it all the time. @default none: it only ticks */
   readonly disk?: GuestDisk;
+  /** Changes its whole definition. @default nothing */
+  readonly edit?: (xml: string) => string;
 }
 
 /** One promised network, on every host: a bridge that leads nowhere. */
@@ -34,10 +36,15 @@ export interface NetworkPromise {
 export const fileClasses = ["web", "store"] as const;
 
 /** A guest's definition, as policy has it and as people copy it to other hosts. `storage`: the folder that all hosts share. */
-export function fleetGuestXml({ name, devices = "", disk }: GuestPromise, storage: string): string {
+export function fleetGuestXml(
+  { name, devices = "", disk, edit = (xml) => xml }: GuestPromise,
+  storage: string,
+): string {
   const init = { name, uuid: uuidOf(name) };
-  if (disk === undefined) return tickingGuestXml({ ...init, devices });
-  return tickingGuestXml({ ...init, devices: `${diskXml(diskPath(name, storage), disk)}${devices}`, writes: true });
+  if (disk === undefined) return edit(tickingGuestXml({ ...init, devices }));
+  return edit(
+    tickingGuestXml({ ...init, devices: `${diskXml(diskPath(name, storage), disk)}${devices}`, writes: true }),
+  );
 }
 
 /** The image of a guest's disk. */

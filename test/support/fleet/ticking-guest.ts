@@ -62,7 +62,8 @@ export function tickingRom(type: "kvm" | "qemu"): Buffer {
   return rom;
 }
 
-function romFile(name: string, rom: Buffer): string {
+/** The file with these bytes, which all hosts see. */
+export function romFile(name: string, rom: Buffer): string {
   const directory = join(tmpdir(), "berth-tiny-guest");
   const file = join(directory, `${name}.rom`);
   if (existsSync(file) && readFileSync(file).equals(rom)) return file;

@@ -6,8 +6,8 @@ import { parseOnIsolated } from "./on-isolated.ts";
 
 /** The part of the daemon's settings that one source sets. Rules of guests add up, the rest replaces. */
 export type PartialAgentConfig = {
-  readonly [Key in Exclude<keyof AgentConfig, "guestDefaults">]?: AgentConfig[Key];
-} & { readonly guestDefaults?: Partial<GuestRule> };
+  readonly [Key in Exclude<keyof AgentConfig, "guestDefaults" | "moves">]?: AgentConfig[Key];
+} & { readonly guestDefaults?: Partial<GuestRule>; readonly moves?: Partial<AgentConfig["moves"]> };
 
 const absolutePath = z.string().startsWith("/", "an absolute path is needed");
 const address = z
@@ -23,6 +23,15 @@ const guestRule = z.strictObject({
   mode: z.enum(["quorum", "gossip"]).optional(),
   on_isolated: onIsolated.optional(),
   keep: z.enum(["longest_running", "newest_epoch"]).optional(),
+});
+const moves = z.strictObject({
+  bandwidth: z.int().min(0).max(1_000_000).optional(),
+  max_pause: z.int().min(1).max(60_000).optional(),
+  auto_converge: z.boolean().optional(),
+  post_copy_after: z.number().min(0).optional(),
+  port: z.int().min(1).max(65_535).optional(),
+  address: z.union([z.ipv4(), z.ipv6()], "an IP address of this host is needed").optional(),
+  at_shutdown: z.number().min(0).max(1_500).optional(),
 });
 
 /** Keys of the daemon in the configuration file, beside those of every command. */
@@ -47,6 +56,7 @@ export const agentFileShape = {
   guests: z.record(z.string().min(1), guestRule).optional(),
   log_level: z.enum(["debug", "info", "warn", "error"]).optional(),
   remote_orders: z.boolean().optional(),
+  moves: moves.optional(),
   weight: z.number().positive().max(1000).optional(),
   memory_overcommit: z.number().positive().max(1000).optional(),
 };
@@ -75,10 +85,21 @@ export function toAgentConfig(content: AgentFileContent): PartialAgentConfig {
     guestRules: guests && Object.fromEntries(Object.entries(guests).map(([name, rule]) => [name, toRule(rule)])),
     logLevel: content.log_level,
     remoteOrders: content.remote_orders,
+    moves: content.moves && toMoves(content.moves),
     weight: content.weight,
     memoryOvercommit: content.memory_overcommit,
   };
   return Object.fromEntries(Object.entries(set).filter(([, value]) => value !== undefined)) as PartialAgentConfig;
+}
+
+function toMoves({ max_pause, auto_converge, post_copy_after, at_shutdown, ...same }: z.infer<typeof moves>): object {
+  const set = {
+    maxPauseMs: max_pause,
+    autoConverge: auto_converge,
+    postCopyAfter: post_copy_after,
+    atShutdown: at_shutdown,
+  };
+  return Object.fromEntries(Object.entries({ ...same, ...set }).filter(([, value]) => value !== undefined));
 }
 
 function toRule(rule: z.infer<typeof guestRule>): Partial<GuestRule> {

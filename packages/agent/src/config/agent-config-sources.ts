@@ -8,11 +8,12 @@ export function resolveAgentConfig(sources: readonly PartialAgentConfig[]): Agen
   const last = <Key extends keyof PartialAgentConfig>(key: Key) =>
     sources.findLast((source) => source[key] !== undefined);
   let config = defaultAgentConfig(last("runDir")?.runDir);
-  for (const { guestDefaults, guestRules, ...rest } of sources) {
+  for (const { guestDefaults, guestRules, moves, ...rest } of sources) {
     config = {
       ...config,
       ...rest,
       guestDefaults: { ...config.guestDefaults, ...guestDefaults },
+      moves: { ...config.moves, ...moves },
       guestRules: { ...config.guestRules, ...guestRules },
     };
   }

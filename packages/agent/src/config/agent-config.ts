@@ -1,4 +1,5 @@
 import type { HostId, Mode, OnIsolated } from "@berth/claims";
+import { defaultMoveSettings, type MoveSettings } from "./move-settings.ts";
 
 /** What the daemon needs beside {@link BerthConfig}; same sources, same ranks. */
 export interface AgentConfig {
@@ -41,6 +42,7 @@ export interface AgentConfig {
   readonly weight: number;
   /** How much of this host's memory guests may be promised, as a factor. @default 1: none is promised twice */
   readonly memoryOvercommit: number;
+  readonly moves: MoveSettings;
 }
 
 /** How a guest is protected. `meta` of a promise may say it too: `mode=gossip`, `on_isolated=pause_then_down:60`, `keep=newest_epoch`. */
@@ -80,5 +82,6 @@ export function defaultAgentConfig(runDir = "/run/berth"): AgentConfig {
     remoteOrders: true,
     weight: 1,
     memoryOvercommit: 1,
+    moves: defaultMoveSettings,
   };
 }

@@ -1,4 +1,5 @@
 import type { GuestId } from "@berth/claims";
+import { reasonOf } from "../agent-error.ts";
 import type { HookVerdict } from "../api/running-agent.ts";
 import { readMounts } from "../host-facts/mounts.ts";
 import { diskHost } from "../policy/disk-identity.ts";
@@ -10,12 +11,33 @@ import type { HostWorks } from "./host-works.ts";
 /** Who answers libvirt's hook, from memory. */
 export interface HookKnowledge {
   readonly parts: Pick<AgentComponents, "machine" | "home" | "clock">;
-  readonly works: Pick<HostWorks, "policy" | "loop" | "ownStarts">;
+  readonly works: Pick<HostWorks, "policy" | "loop" | "ownStarts" | "moves">;
   readonly promisedBefore: ReadonlySet<GuestId>;
 }
 
+/** libvirt asks twice about a guest that migrates here: at `migrate` its owner is asked, and that answer stands for the start of its process. */
+export async function judgeHook(
+  knowledge: HookKnowledge,
+  guest: GuestId,
+  operation: string,
+  xml: string,
+): Promise<HookVerdict> {
+  const { machine, home } = knowledge.parts;
+  const { arrivals } = knowledge.works.moves;
+  if (operation === "prepare" && arrivals.takeStart(guest)) return { kind: "allowed" };
+  const verdict = judgeStart(knowledge, guest, xml);
+  const owner = machine.guest(guest)?.claim?.owner ?? home.self;
+  if (operation !== "migrate" || verdict.kind === "allowed" || owner === home.self) return verdict;
+  try {
+    await arrivals.byHand(guest, owner);
+    return { kind: "allowed" };
+  } catch (error) {
+    return { kind: "refused", sentence: `${guest} stays on ${owner}: ${reasonOf(error)}` };
+  }
+}
+
 /** First the guest's name decides, then its UUID and disks: another name may stand for a guest that another host owns. */
-export function judgeStart({ parts, works, promisedBefore }: HookKnowledge, guest: GuestId, xml: string): HookVerdict {
+function judgeStart({ parts, works, promisedBefore }: HookKnowledge, guest: GuestId, xml: string): HookVerdict {
   const { machine, home, clock } = parts;
   const { policy, loop, ownStarts } = works;
   const isOwnStart = ownStarts.has(guest);

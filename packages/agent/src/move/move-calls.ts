@@ -11,7 +11,11 @@ const nothing = z.object({});
 
 const obstacle = z.object({ why: text, remedy: text });
 const door = z.object({ port: z.int().min(1).max(65_535), address: text });
-const speed = { bandwidth: z.int().min(0).max(1_000_000), maxPauseMs: z.int().min(1).max(60_000), autoConverge: z.boolean() };
+const speed = {
+  bandwidth: z.int().min(0).max(1_000_000),
+  maxPauseMs: z.int().min(1).max(60_000),
+  autoConverge: z.boolean(),
+};
 const terms = z.object({ ...speed, copied: z.array(text), vouched: z.boolean(), postCopy: z.boolean() });
 const tuning = z.object({
   bandwidth: speed.bandwidth.exactOptional(),
@@ -80,7 +84,12 @@ export const moveCalls = {
   // The source asks the destination.
   examine: [
     z.object({ guest, xml: text.optional(), disks: z.array(disk) }),
-    z.object({ refusal: text.optional(), obstacle: obstacle.optional(), copied: z.array(text), lacksDisk: z.boolean() }),
+    z.object({
+      refusal: text.optional(),
+      obstacle: obstacle.optional(),
+      copied: z.array(text),
+      lacksDisk: z.boolean(),
+    }),
   ],
   knock: [z.object({ id }), door],
   prepare: [

@@ -33,9 +33,16 @@ export class MoveExchange {
   }
 
   /** @throws AgentError NOT_FOUND where that host's release knows no moves, AGENT_UNREACHABLE, OPERATION_INVALID; the signal's reason */
-  async ask<Name extends Call>(host: HostId, call: Name, body: Question<Name>, signal?: AbortSignal): Promise<Answer<Name>> {
+  async ask<Name extends Call>(
+    host: HostId,
+    call: Name,
+    body: Question<Name>,
+    signal?: AbortSignal,
+  ): Promise<Answer<Name>> {
     signal?.throwIfAborted();
-    const answer = await (host === this.#channel.self ? this.#answer(host, call, body) : this.#send(host, call, body, signal));
+    const answer = await (host === this.#channel.self
+      ? this.#answer(host, call, body)
+      : this.#send(host, call, body, signal));
     return checked(moveCalls[call][1], answer) as Answer<Name>;
   }
 

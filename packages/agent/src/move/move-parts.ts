@@ -37,7 +37,11 @@ export interface MoveParts extends MoveSurroundings {
 }
 
 /** Does `work` with a mover that lasts as long. */
-export async function withMover<Result>(parts: MoveSurroundings, guest: GuestId, work: (mover: GuestMover) => Promise<Result>): Promise<Result> {
+export async function withMover<Result>(
+  parts: MoveSurroundings,
+  guest: GuestId,
+  work: (mover: GuestMover) => Promise<Result>,
+): Promise<Result> {
   const mover = await parts.openMover(guest);
   try {
     return await work(mover);

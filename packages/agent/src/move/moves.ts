@@ -57,7 +57,8 @@ export class Moves {
       await arrival.land();
       return { outcome: "done" };
     }
-    if (act.kind === "move" && arrival?.isPostCopy === true) return { outcome: "failed", reason: "it is still arriving" };
+    if (act.kind === "move" && arrival?.isPostCopy === true)
+      return { outcome: "failed", reason: "it is still arriving" };
     await arrival?.end(false);
     const reason = await this.#clear(guest);
     if (reason !== undefined) return { outcome: "failed", reason };
@@ -101,7 +102,11 @@ export class Moves {
     const doubt = (error: unknown) =>
       `a move was cut off, and its disks here may be incomplete or older than those on ${peer} (${reasonOf(error)}); ` +
       `to use them all the same, remove ${this.#parts.ledger.fileOf(id)}`;
-    const settling = this.#settling.get(id) ?? settleDisks(this.#parts, entry).then(() => undefined, doubt).finally(() => this.#settling.delete(id));
+    const settling =
+      this.#settling.get(id) ??
+      settleDisks(this.#parts, entry)
+        .then(() => undefined, doubt)
+        .finally(() => this.#settling.delete(id));
     this.#settling.set(id, settling);
     return settling;
   }
@@ -109,10 +114,7 @@ export class Moves {
   #answerers(): Answerers {
     const taken = () => ({});
     return {
-      plan: (_from, { guest, to }) => {
-        this.departures.wishes.requireOwned(guest);
-        return planMove(this.#parts, guest, to);
-      },
+      plan: (_from, { guest, to }) => planMove(this.#parts, guest, to),
       start: (from, question) => this.departures.wishes.start(from, question).then(taken),
       cancel: (from, question) => this.departures.wishes.cancel(from, question).then(taken),
       list: () => ({ items: this.#parts.board.items }),

@@ -78,6 +78,8 @@ const membersOnly: ReadonlySet<AgentNotice["kind"]> = new Set([
   "definition-want",
   "order",
   "order-answer",
+  "move-call",
+  "move-answer",
   "policy-standing",
   "policy",
   "set-back",
@@ -92,6 +94,7 @@ export function isNoticeAllowed(role: "voter" | "member" | "observer", notice: A
 export function featureOfNotice({ kind }: AgentNotice): string {
   if (kind === "troubles" || kind === "set-back") return "troubles";
   if (kind === "policy" || kind === "policy-standing") return "policy";
+  if (kind === "move-call" || kind === "move-answer") return "moves";
   if (kind === "journal") return "journals";
   return kind === "order" || kind === "order-answer" ? "orders" : "notices";
 }

@@ -1,18 +1,25 @@
 import type { GuestItem } from "@berth/agent/api/answers";
 import type { AgentClient } from "@berth/agent/api/client";
+import type { MovePlan } from "@berth/agent/move/move-calls";
 import type { Command } from "commander";
 import { type Act, type ActOptions, addActOption, tellActs } from "../act-answer.ts";
 import { type AgentOptions, addAgentOptions, connect } from "../agent-session.ts";
 import { CliError } from "../cli-error.ts";
 import { addConfirmOption, type ConfirmOptions, confirmAct, someOf } from "../confirm.ts";
+import { readDaemonConfig } from "../host-config.ts";
+import { addMoveOptions, type MoveOptions, tuningOf } from "../move/move-options.ts";
+import { MoveProgress } from "../move/move-progress.ts";
+import { isFlowing } from "../move/move-views.ts";
+import { bootPlan, planMoves, showPlans, startMoves } from "../move/plan-moves.ts";
 import { hostNamed, readHosts } from "../operator-guards.ts";
-import { addOperatorOption, ask } from "../operator-order.ts";
+import { addOperatorOption, ask, askerName } from "../operator-order.ts";
 import { formatCount } from "../output/units.ts";
 import { parsePeriod } from "../period.ts";
 import type { Session } from "../session.ts";
 import { type Progress, waitUntil } from "../wait-until.ts";
 
-interface Options extends AgentOptions, ActOptions, ConfirmOptions {
+interface Options extends AgentOptions, ActOptions, ConfirmOptions, MoveOptions {
+  readonly bootAfter?: string;
   readonly wait?: true;
   readonly timeout: string;
   readonly anyway?: true;
@@ -23,16 +30,18 @@ interface Options extends AgentOptions, ActOptions, ConfirmOptions {
 export function define(command: Command, session: Session): void {
   command
     .argument("[host]", "which host (otherwise this one)")
-    .option("--wait", "return once that host owns no guest")
+    .option("--wait", "show how far it is, until that host owns no guest")
     .option("--timeout <period>", "with --wait: how long", "10m")
+    .option("--boot-after <period>", "what has not moved live by then boots; at_shutdown: as configured")
     .option("--anyway", "also when a guest can run on no other host, and will be down");
-  addAgentOptions(addActOption(addOperatorOption(addConfirmOption(command))))
+  addAgentOptions(addActOption(addOperatorOption(addConfirmOption(addMoveOptions(command)))))
     .addHelpText("after", help)
     .action((host: string | undefined, options: Options) => drain(host, options, session));
 }
 
 async function drain(named: string | undefined, options: Options, session: Session): Promise<void> {
   const timeoutSeconds = parsePeriod("--timeout", options.timeout);
+  const [tuning, bootAfter] = [tuningOf(options), await bootAfterOf(options, session)];
   const client = await connect(options, session);
   const fleet = await readHosts(client);
   const host = named ?? fleet.self;
@@ -42,22 +51,67 @@ async function drain(named: string | undefined, options: Options, session: Sessi
     return tellActs([drained(host, "unchanged", null)], options, session, fleet.self);
   }
   // Of a host that is not heard the agent says so; what could be stranded there is not known.
-  if (options.anyway !== true && state === "up") await refuseStranded(client, host);
-  await confirmAct([await drainText(client, host, host === fleet.self)], options, session);
+  if (options.anyway !== true && options.dryRun !== true && state === "up") await refuseStranded(client, host);
+  const names = await guestsOf(client, host);
+  const plans = state === "up" ? await planDrain(client, host, names, bootAfter) : [];
+  await showPlans(plans, options, session);
+  if (options.dryRun === true) return;
+  if (options.anyway !== true) refuseStaying(plans);
+  const idle = names.length === 0 ? " It owns no guest now." : "";
+  await confirmAct(
+    [`${host}${host === fleet.self ? ", this host," : ""} gives up every guest and takes none.${idle}`],
+    options,
+    session,
+  );
+  await startMoves(client, plans, { tuning, drain: true, bootAfter, operator: options.operator ?? askerName(session) });
   const operator = await ask({ host, command: { kind: "drain" }, operator: options.operator, fleet, client }, session);
   const undo = host === fleet.self ? "berth undrain" : `berth undrain ${host}`;
   session.note(`${host} is being drained: it gives its guests up and takes none until \`${undo}\`.`);
   if (options.wait !== true) return tellActs([drained(host, "asked", operator)], options, session, fleet.self);
-  await waitUntil({ look: () => ownedBy(client, host), timeoutSeconds, what: "the drain" }, session);
+  const progress = new MoveProgress(client, session, options.progress);
+  const look = async (): Promise<Progress> => {
+    const owned = await ownedBy(client, host);
+    // In post-copy a guest needs the host that no longer owns it.
+    const isSending = (await progress.look(plans)).some((item) => isFlowing(item) || item.phase === "preparing");
+    return owned.done && isSending ? { done: false, left: `${host} still sends memory` } : owned;
+  };
+  const quiet = plans.some(({ how }) => how === "live");
+  await waitUntil({ look, timeoutSeconds: timeoutSeconds + (bootAfter ?? 0), what: "the drain", quiet }, session);
   session.note(`${host} owns no guest any more.`);
   await tellActs([drained(host, "done", operator)], options, session, fleet.self);
 }
 
-async function drainText(client: AgentClient, host: string, isHere: boolean): Promise<string> {
-  const names = await guestsOf(client, host);
-  const what =
-    names.length === 0 ? "It owns no guest now." : `Shut down there, and booted elsewhere: ${someOf(names)}.`;
-  return `${host}${isHere ? ", this host," : ""} gives up every guest and takes none. ${what}`;
+/** Seconds for live moves; undefined where they may take their time. */
+async function bootAfterOf(options: Options, session: Session): Promise<number | undefined> {
+  if (options.bootAfter === undefined) return undefined;
+  if (options.bootAfter !== "at_shutdown") return parsePeriod("--boot-after", options.bootAfter);
+  // A host that goes down must give its guests up, also with a broken file.
+  return readDaemonConfig(options, session).then(
+    ({ agent }) => agent.moves.atShutdown,
+    () => 0,
+  );
+}
+
+async function planDrain(
+  client: AgentClient,
+  from: string,
+  guests: readonly string[],
+  bootAfter: number | undefined,
+): Promise<readonly MovePlan[]> {
+  if (bootAfter === 0)
+    return guests.map((guest) => bootPlan({ guest, from }, "no time is given for a live move", null));
+  return planMoves(
+    client,
+    guests.map((guest) => ({ guest, from })),
+  );
+}
+
+function refuseStaying(plans: readonly MovePlan[]): void {
+  const names = plans.filter(({ how }) => how === "stay").map(({ guest }) => guest);
+  if (names.length === 0) return;
+  throw new CliError("REFUSED", `${someOf(names)} would run on no other host`, {
+    remedy: "The table says why; --anyway drains all the same.",
+  });
 }
 
 function drained(host: string, outcome: Act["outcome"], operator: string | null): Act {
@@ -116,7 +170,7 @@ function isOwnedBy(host: string, { here, owner }: GuestItem, self: string): bool
 }
 
 const help = `
-Each guest is shut down, its claim is handed to the best other host, and that host starts it. The host stays drained
+Says first how each guest will go: live, or shut down and booted on the best other host. The host stays drained
 over restarts of its agent. A guest that no other host may run is a reason to refuse (exit code 6). Another host is
 asked over the fleet's own network, by members and voters only; both hosts write down who asked.
 `;

@@ -2,9 +2,9 @@ import type { AgentClient } from "@berth/agent/api/client";
 import type { Command } from "commander";
 import { type ActOptions, addActOption, tellActs } from "../act-answer.ts";
 import { type AgentOptions, addAgentOptions, connect } from "../agent-session.ts";
-import { CliError } from "../cli-error.ts";
 import { addConfirmOption, type ConfirmOptions, confirmAct } from "../confirm.ts";
-import { type FleetHosts, hostNamed, readHosts } from "../operator-guards.ts";
+import { ownerOf, refuseBadTarget, refuseStranding } from "../move/move-guards.ts";
+import { readHosts } from "../operator-guards.ts";
 import { addOperatorOption, ask } from "../operator-order.ts";
 import { parsePeriod } from "../period.ts";
 import type { Session } from "../session.ts";
@@ -58,74 +58,6 @@ async function release(guest: string, options: Options, session: Session): Promi
   await tellActs([{ ...act, outcome: "done", details }], options, session, fleet.self);
 }
 
-/** The host that alone can give the guest up. @throws CliError NOT_FOUND, REFUSED */
-async function ownerOf(guest: string, client: AgentClient, { self }: FleetHosts): Promise<string> {
-  const { items } = await client.list("guests");
-  const found = items.find(({ name }) => name === guest);
-  if (found === undefined) {
-    throw new CliError("NOT_FOUND", `no guest "${guest}" in the fleet, as far as ${self} hears`, {
-      unknown: { word: guest, known: items.map(({ name }) => name) },
-    });
-  }
-  if (found.here?.owned === true) return self;
-  if (found.owner !== null && found.owner !== self) return found.owner;
-  throw new CliError("REFUSED", `no host owns ${guest}, as far as ${self} hears: there is nothing to give up`, {
-    remedy: `\`berth explain guest/${guest}\` says where it stands.`,
-  });
-}
-
-/** @throws CliError NOT_FOUND, REFUSED */
-async function refuseBadTarget(
-  { guest, to, owner }: { readonly guest: string; readonly to: string; readonly owner: string },
-  client: AgentClient,
-  fleet: FleetHosts,
-): Promise<void> {
-  const { state, state_reason } = hostNamed(to, fleet);
-  if (to === owner) throw new CliError("REFUSED", `${to} owns ${guest} already: there is nothing to move`);
-  if (state !== "up")
-    throw new CliError("REFUSED", `${to} is ${state} (${state_reason ?? "not heard"}): it would not start ${guest}`);
-  const obstacle = await obstacleOn(to, guest, client);
-  if (obstacle === undefined) return;
-  throw new CliError("REFUSED", `${to} would not take ${guest}: ${obstacle}`, {
-    remedy: `\`berth explain ${guest} --on ${to}\` has the whole list.`,
-  });
-}
-
-/** A guest that no other host would start stays off once it is given up. @throws CliError REFUSED */
-async function refuseStranding(
-  { guest, owner }: { readonly guest: string; readonly owner: string },
-  client: AgentClient,
-  { hosts, self }: FleetHosts,
-): Promise<void> {
-  const { items } = await client.list("guests");
-  if (items.every(({ name, promised }) => name !== guest || promised === null)) {
-    throw new CliError(
-      "REFUSED",
-      `the policy of ${self} does not promise ${guest}: given up, it would stay off for good`,
-      {
-        remedy: "Stop it with `virsh shutdown` if that is what you want, or ask on a host whose policy promises it.",
-      },
-    );
-  }
-  const obstacles: string[] = [];
-  for (const { name, state } of hosts) {
-    if (name === owner) continue;
-    const obstacle = state === "up" ? await obstacleOn(name, guest, client) : `it is ${state}`;
-    if (obstacle === undefined) return;
-    obstacles.push(`${name}: ${obstacle}`);
-  }
-  throw new CliError("REFUSED", `no other host would take ${guest}: ${obstacles.join("; ") || "there is none"}`, {
-    remedy: `\`berth explain ${guest} --on HOST\` has the whole list for each.`,
-  });
-}
-
-/** Why that host would not start the guest, as far as can be known from here. */
-async function obstacleOn(host: string, guest: string, client: AgentClient): Promise<string | undefined> {
-  const explanation = (await client.explain(guest, host)).items[0];
-  const decisive = ["promise", "class", "hypervisor", "room", "lease"];
-  return explanation?.steps.find(({ check, verdict }) => verdict === "no" && decisive.includes(check))?.text;
-}
-
 /** Where the guest runs but at its owner's, and where it stands now, in words. */
 async function elsewhere(
   { guest, to, owner }: { readonly guest: string; readonly to: string | undefined; readonly owner: string },
@@ -142,5 +74,5 @@ async function elsewhere(
 
 const help = `
 Only the owner can give a guest up, so its agent is asked, from whichever host this is typed on; both write down who
-asked. Disks stay where they are: the other host must reach them.
+asked. Disks stay where they are: the other host must reach them. \`berth move\` needs no boot.
 `;

@@ -1,4 +1,4 @@
-import { type GuestId, type HostId } from "@berth/claims";
+import type { GuestId, HostId } from "@berth/claims";
 import { AgentError, reasonOf } from "../../agent-error.ts";
 import type { GuestMover, Receiving } from "../../ports/guest-mover.ts";
 import { settledWithin } from "../../process/settled-within.ts";
@@ -68,7 +68,9 @@ export class Arrival {
   async land(): Promise<void> {
     const postCopy = this.#postCopy;
     if (postCopy === undefined) return;
-    postCopy.landing ??= this.#finish(postCopy.cookie, true).catch(() => {}).then(() => this.end(false));
+    postCopy.landing ??= this.#finish(postCopy.cookie, true)
+      .catch(() => {})
+      .then(() => this.end(false));
     await settledWithin(resumeMs, postCopy.landing);
   }
 
@@ -97,7 +99,10 @@ export class Arrival {
     const { openMover, links, ownStart } = this.#parts;
     const mover = await openMover(this.guest);
     this.#mover = mover;
-    await this.#makeDisks(mover, disks.filter(({ target }) => terms.copied.includes(target)));
+    await this.#makeDisks(
+      mover,
+      disks.filter(({ target }) => terms.copied.includes(target)),
+    );
     const door = await links.admit(this.id, this.from, await mover.sockets());
     this.#requireOpen();
     this.#receiving = await ownStart(this.guest, () => mover.prepare(terms, offer));
@@ -107,7 +112,8 @@ export class Arrival {
   async #makeDisks(mover: GuestMover, disks: readonly OfferedDisk[]): Promise<void> {
     if (disks.length === 0) return;
     const paths = disks.map(({ path }) => path);
-    for (const path of paths) if (await imageAt(path)) throw new AgentError("OPERATION_INVALID", `${path} is there already`);
+    for (const path of paths)
+      if (await imageAt(path)) throw new AgentError("OPERATION_INVALID", `${path} is there already`);
     const { id, guest, from: peer } = this;
     await this.#parts.ledger.put({ id, guest, peer, paths, side: "arriving", at: new Date().toISOString() });
     for (const disk of disks) {

@@ -6,7 +6,11 @@ import type { Answer, Question } from "../move-calls.ts";
 import { type MoveParts, withMover } from "../move-parts.ts";
 
 /** Without `xml` only the disks are looked at, and no hypervisor is asked. */
-export async function examine(parts: MoveParts, from: HostId, { guest, xml, disks }: Question<"examine">): Promise<Answer<"examine">> {
+export async function examine(
+  parts: MoveParts,
+  from: HostId,
+  { guest, xml, disks }: Question<"examine">,
+): Promise<Answer<"examine">> {
   const refusal = xml === undefined ? undefined : refusalOf(parts, guest, from);
   if (refusal !== undefined) return { refusal, copied: [], lacksDisk: false };
   const paths = disks.flatMap(({ top, below }) => [top, ...below].map(({ path }) => path));
@@ -19,12 +23,19 @@ export async function examine(parts: MoveParts, from: HostId, { guest, xml, disk
     (await roomObstacle(copied)) ??
     (xml === undefined ? undefined : await withMover(parts, guest, (mover) => mover.obstacleToCome(xml)));
   // A local file of the same name would boot, from old data.
-  const lacksDisk = disks.some(({ access, top }, index) => access !== "read" && ways[index] !== "there" && (top.local || !here.get(top.path)));
+  const lacksDisk = disks.some(
+    ({ access, top }, index) => access !== "read" && ways[index] !== "there" && (top.local || !here.get(top.path)),
+  );
   return { obstacle, copied: copied.map(({ target }) => target), lacksDisk };
 }
 
 /** Why this host does not take the guest at this moment. */
-export function refusalOf({ machine, clock, ledger, self }: MoveParts, guest: string, from: HostId): string | undefined {
-  if (ledger.open.some((entry) => entry.guest === guest)) return `${self} is still busy with the disks of an earlier move`;
+export function refusalOf(
+  { machine, clock, ledger, self }: MoveParts,
+  guest: string,
+  from: HostId,
+): string | undefined {
+  if (ledger.open.some((entry) => entry.guest === guest))
+    return `${self} is still busy with the disks of an earlier move`;
   return machine.refusesArrival(guest, from, clock.now());
 }

@@ -14,9 +14,19 @@ export async function imageAt(path: string): Promise<Image | undefined> {
   });
   if (status === undefined) return undefined;
   const type = status.isBlockDevice() ? "block" : "file";
-  const { name, kind } = diskIdentity({ type, place: path, servers: [], exclusive: true, offset: -1 }, diskHost(readMounts()));
+  const { name, kind } = diskIdentity(
+    { type, place: path, servers: [], exclusive: true, offset: -1 },
+    diskHost(readMounts()),
+  );
   const sizes = { bytes: Number(status.size), usedBytes: 512 * Number(status.blocks) };
-  return { path, name, local: kind === "local", isFile: (await lstat(path)).isFile(), inode: `${status.ino}`, ...sizes };
+  return {
+    path,
+    name,
+    local: kind === "local",
+    isFile: (await lstat(path)).isFile(),
+    inode: `${status.ino}`,
+    ...sizes,
+  };
 }
 
 /** @throws AgentError NOT_FOUND where an image was removed under the guest */
@@ -27,7 +37,11 @@ export function offeredDisks(disks: readonly RunningDisk[]): Promise<OfferedDisk
     return image;
   };
   return Promise.all(
-    disks.map(async ({ backing, ...disk }) => ({ ...disk, top: await present(disk.path), below: await Promise.all(backing.map(present)) })),
+    disks.map(async ({ backing, ...disk }) => ({
+      ...disk,
+      top: await present(disk.path),
+      below: await Promise.all(backing.map(present)),
+    })),
   );
 }
 
@@ -43,7 +57,8 @@ export async function folderObstacle(disks: readonly OfferedDisk[]): Promise<Obs
     const code = await access(folder, constants.W_OK).catch((error: NodeJS.ErrnoException) => error.code);
     if (code === "ENOENT") return { why: `there is no folder ${folder}`, remedy: "make it, or mount the storage" };
     if (code === undefined) continue;
-    const remedy = code === "EROFS" ? `add ReadWritePaths=${folder} with \`systemctl edit berth-agent\`` : "let root own it";
+    const remedy =
+      code === "EROFS" ? `add ReadWritePaths=${folder} with \`systemctl edit berth-agent\`` : "let root own it";
     return { why: `the agent may not write in ${folder}`, remedy };
   }
   return undefined;

@@ -9,7 +9,8 @@ export function diskWay(disk: OfferedDisk, here: (path: string) => Image | undef
   const found = here(path);
   if (found === undefined) return whyNotCopied(disk) ?? "copy";
   if (isSameImage(top, found)) return missingAmong(below, here) ?? "there";
-  const remedy = top.local && found.local ? "move that file away" : "mount the storage from the same address on both hosts";
+  const remedy =
+    top.local && found.local ? "move that file away" : "mount the storage from the same address on both hosts";
   return { why: `${path} is another disk than the guest's`, remedy };
 }
 
@@ -29,7 +30,10 @@ function missingAmong(images: readonly Image[], here: (path: string) => Image | 
 
 function whyNotCopied({ path, top, access, encrypted, format }: OfferedDisk): Obstacle | undefined {
   if (!top.local) return { why: `${path} is missing`, remedy: "attach the shared storage there" };
-  const refused = (what: string) => ({ why: `${path} is missing, and ${what} is not copied`, remedy: "put it on storage that the hosts share" });
+  const refused = (what: string) => ({
+    why: `${path} is missing, and ${what} is not copied`,
+    remedy: "put it on storage that the hosts share",
+  });
   if (!top.isFile) return refused("a device or link");
   if (access === "shared") return refused("a disk of several guests");
   if (encrypted) return refused("an encrypted disk");

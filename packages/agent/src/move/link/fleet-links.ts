@@ -34,6 +34,10 @@ export class FleetLinks {
     this.#link = new MoveLink(init.key);
   }
 
+  get heard(): HostId[] {
+    return this.#init.network.members().flatMap(({ state, member }) => (state === "up" ? [member.hostId] : []));
+  }
+
   isUp(host: HostId): boolean {
     return this.#peer(host)?.state === "up";
   }
@@ -86,7 +90,10 @@ export class FleetLinks {
     // Throws where the whole host is away: that is no reason to boot a guest.
     await exchange.ask(to, "drop", { id });
     if (failure === undefined) return undefined;
-    return { why: `port ${door.port} of ${to} is out of reach (${failure})`, remedy: `let TCP port ${door.port} pass between the hosts` };
+    return {
+      why: `port ${door.port} of ${to} is out of reach (${failure})`,
+      remedy: `let TCP port ${door.port} pass between the hosts`,
+    };
   }
 
   #peer(host: HostId): MemberStatus | undefined {

@@ -1,5 +1,5 @@
 /** TLS shows a key only inside a certificate, and Node makes none. This is the least that RFC 5280 allows: nothing in it counts but the key. */
-import { createPublicKey, type KeyObject, sign, X509Certificate } from "node:crypto";
+import { createPublicKey, type KeyObject, sign } from "node:crypto";
 import type { TLSSocket } from "node:tls";
 
 const tags = { integer: 0x02, bits: 0x03, id: 0x06, text: 0x0c, time: 0x18, sequence: 0x30, set: 0x31 };
@@ -27,7 +27,10 @@ export function hostCertificate(key: KeyObject): { readonly key: string; readonl
     publicKey,
   );
   const signed = der("sequence", body, ed25519, der("bits", Buffer.of(0), sign(null, body, key)));
-  return { key: key.export({ format: "pem", type: "pkcs8" }).toString(), cert: new X509Certificate(signed).toString() };
+  return {
+    key: key.export({ format: "pem", type: "pkcs8" }).toString(),
+    cert: `-----BEGIN CERTIFICATE-----\n${signed.toString("base64")}\n-----END CERTIFICATE-----\n`,
+  };
 }
 
 /** Whether the other end has proved in the handshake that it holds this key. */

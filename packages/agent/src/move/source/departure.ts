@@ -65,7 +65,14 @@ export class Departure {
   async noteDisks(disks: readonly OfferedDisk[]): Promise<void> {
     if (disks.length === 0) return;
     const { id, guest, to: peer } = this;
-    this.#disks = { id, guest, peer, side: "leaving", paths: disks.map(({ path }) => path), at: new Date().toISOString() };
+    this.#disks = {
+      id,
+      guest,
+      peer,
+      side: "leaving",
+      paths: disks.map(({ path }) => path),
+      at: new Date().toISOString(),
+    };
     await this.parts.ledger.put(this.#disks);
   }
 
@@ -104,7 +111,7 @@ export class Departure {
     if (this.#disks !== undefined) await settleDisks(parts, this.#disks).catch(() => {});
     if (failure === undefined) return this.show({ phase: "arrived", memory_left_bytes: 0, disk_left_bytes: 0 });
     const [reason, boots] = [reasonOf(failure), failure instanceof MustBoot];
-    this.show({ phase: boots ? "boot" : "failed", reason });
+    if (parts.board.get(guest)?.phase !== "boot") this.show({ phase: boots ? "boot" : "failed", reason });
     this.#end.resolve({ outcome: "failed", reason, ...(boots && { boots }) });
   }
 }

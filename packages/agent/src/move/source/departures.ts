@@ -61,7 +61,10 @@ export class Departures {
     const { promise, resolve: answer } = Promise.withResolvers<string | undefined>();
     this.#byHand.set(guest, { ...question, to, answer });
     tell({ kind: "operator", command: { kind: "move", guest, to, boots: false } });
-    const refusal = await Promise.race([promise, delay(followMs, "it is not its turn to move: try again", { ref: false })]);
+    const refusal = await Promise.race([
+      promise,
+      delay(followMs, "it is not its turn to move: try again", { ref: false }),
+    ]);
     this.#byHand.delete(guest);
     if (refusal === undefined) return;
     tell({ kind: "operator", command: { kind: "stay", guest } });
@@ -71,7 +74,8 @@ export class Departures {
   /** `left` is known of a move with disks only; of others the protocol tells. */
   outcome(id: string): Answer<"outcome"> {
     const entry = this.#parts.ledger.get(id);
-    if ([...this.#underWay.values(), ...this.#byHand.values()].some((each) => each.id === id)) return { guest: "moving" };
+    if ([...this.#underWay.values(), ...this.#byHand.values()].some((each) => each.id === id))
+      return { guest: "moving" };
     return { guest: entry !== undefined && isDecided(entry) ? "left" : "stayed" };
   }
 

@@ -10,12 +10,20 @@ import { Pace } from "./pace.ts";
 const lookMs = 40;
 
 /** @param ready called once the migration may go on */
-export async function followByHand(departure: Departure, mover: GuestMover, ticket: string, ready: () => void): Promise<void> {
+export async function followByHand(
+  departure: Departure,
+  mover: GuestMover,
+  ticket: string,
+  ready: () => void,
+): Promise<void> {
   const { parts, guest, to, signal } = departure;
   const disks = await offeredDisks((await mover.describe()).disks);
   // After a failure no host could tell which of two files is the disk.
   if ((await parts.exchange.ask(to, "examine", { guest, disks }, signal)).lacksDisk)
-    throw new AgentError("OPERATION_INVALID", `its disks are not shared: \`berth move ${guest} --to ${to}\` takes them along`);
+    throw new AgentError(
+      "OPERATION_INVALID",
+      `its disks are not shared: \`berth move ${guest} --to ${to}\` takes them along`,
+    );
   ready();
   const pace = new Pace();
   for (let progress = await mover.progress(); progress !== undefined; await delay(lookMs)) {

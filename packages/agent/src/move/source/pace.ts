@@ -16,7 +16,10 @@ export class Pace {
   #memorySinceMs: number | undefined;
 
   /** `hopeless`: why the move should be given up. */
-  read({ memory, disks, throttlePercent }: MigrationProgress, atMs: number): { item: Partial<MoveItem>; memorySeconds: number; hopeless: string | undefined } {
+  read(
+    { memory, disks, throttlePercent }: MigrationProgress,
+    atMs: number,
+  ): { item: Partial<MoveItem>; memorySeconds: number; hopeless: string | undefined } {
     const sent = memory.sent + disks.sent;
     if (sent !== this.#readings.at(-1)?.sent) this.#movedMs = atMs;
     if (memory.total > 0) this.#memorySinceMs ??= atMs;
@@ -28,7 +31,11 @@ export class Pace {
       bytes_per_second: Math.max(0, Math.round((1000 * (sent - first.sent)) / Math.max(1, atMs - first.atMs))),
       throttle_percent: throttlePercent,
     };
-    return { item, memorySeconds: (atMs - (this.#memorySinceMs ?? atMs)) / 1000, hopeless: this.#hopeless(memory, atMs) };
+    return {
+      item,
+      memorySeconds: (atMs - (this.#memorySinceMs ?? atMs)) / 1000,
+      hopeless: this.#hopeless(memory, atMs),
+    };
   }
 
   #hopeless({ sent, total }: MigrationProgress["memory"], atMs: number): string | undefined {

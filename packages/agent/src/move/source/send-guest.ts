@@ -12,7 +12,12 @@ import { type LiveWay, survey } from "./survey.ts";
 const handOverMs = 100;
 
 /** @param boots what an operator has said of a boot; where none has, the guest boots if it can */
-export async function sendGuest(departure: Departure, mover: GuestMover, tuning: MoveTuning, boots: boolean | undefined): Promise<void> {
+export async function sendGuest(
+  departure: Departure,
+  mover: GuestMover,
+  tuning: MoveTuning,
+  boots: boolean | undefined,
+): Promise<void> {
   const { parts, id, guest, to, signal } = departure;
   const way = await survey(parts, mover, guest, to);
   if (way.how !== "live") {
@@ -32,7 +37,11 @@ export async function sendGuest(departure: Departure, mover: GuestMover, tuning:
   await parts.links.dial(id, to, door, await mover.sockets());
   signal.throwIfAborted();
   const watch = new AbortController();
-  void steer(departure, { mover, sending, postCopyAfter: terms.postCopy ? tuning.postCopyAfter : undefined }, watch.signal);
+  void steer(
+    departure,
+    { mover, sending, postCopyAfter: terms.postCopy ? tuning.postCopyAfter : undefined },
+    watch.signal,
+  );
   const sent = await sending.send(cookie).finally(() => watch.abort());
   try {
     const last = await parts.exchange.ask(to, "finish", { id, ...sent }, signal);
@@ -46,7 +55,11 @@ export async function sendGuest(departure: Departure, mover: GuestMover, tuning:
   }
 }
 
-function termsOf({ parts, guest }: Departure, { disks, copied }: LiveWay, tuning: MoveTuning): Question<"prepare">["terms"] {
+function termsOf(
+  { parts, guest }: Departure,
+  { disks, copied }: LiveWay,
+  tuning: MoveTuning,
+): Question<"prepare">["terms"] {
   const { bandwidth, maxPauseMs, autoConverge, postCopyAfter } = tuning;
   return {
     ...{ bandwidth, maxPauseMs, autoConverge },
@@ -64,7 +77,11 @@ interface Course {
 }
 
 /** A look that fails changes nothing: `send` tells of whatever matters. */
-async function steer(departure: Departure, { mover, sending, postCopyAfter }: Course, until: AbortSignal): Promise<void> {
+async function steer(
+  departure: Departure,
+  { mover, sending, postCopyAfter }: Course,
+  until: AbortSignal,
+): Promise<void> {
   const pace = new Pace();
   const abort = () => mover.abort().catch(() => {});
   departure.signal.addEventListener("abort", abort, { signal: until });
@@ -76,7 +93,8 @@ async function steer(departure: Departure, { mover, sending, postCopyAfter }: Co
     const { item, memorySeconds, hopeless } = pace.read(progress, performance.now());
     departure.show(item);
     if (hopeless !== undefined) departure.cancel(hopeless);
-    else if (postCopyAfter !== undefined && memorySeconds >= postCopyAfter) await sending.startPostCopy().catch(() => {});
+    else if (postCopyAfter !== undefined && memorySeconds >= postCopyAfter)
+      await sending.startPostCopy().catch(() => {});
   }
 }
 

@@ -25,7 +25,8 @@ const triedMost = 4;
 export async function survey(parts: MoveParts, mover: GuestMover, guest: GuestId, to: HostId): Promise<Way> {
   const { links, exchange, self } = parts;
   if (!links.isUp(to)) throw new AgentError("AGENT_UNREACHABLE", `${to} is not heard`);
-  if (!links.knowsMoves(to)) return { how: "boot", why: `the release on ${to} has no live moves`, remedy: `upgrade Berth on ${to}` };
+  if (!links.knowsMoves(to))
+    return { how: "boot", why: `the release on ${to} has no live moves`, remedy: `upgrade Berth on ${to}` };
   const running = await mover.describe();
   const disks = await offeredDisks(running.disks);
   const there = await exchange.ask(to, "examine", { guest, xml: running.xml, disks });
@@ -51,9 +52,11 @@ function on(host: HostId, obstacle: Obstacle | undefined): Obstacle | undefined 
 export async function planMove(parts: MoveParts, guest: GuestId, to: HostId | undefined): Promise<MovePlan> {
   const underWay = parts.board.underWay(guest);
   if (underWay !== undefined && (to ?? underWay.to) === underWay.to) return { ...underWay, how: "live", remedy: null };
-  const hosts = to === undefined ? parts.machine.destinations(guest, parts.clock.now()).slice(0, triedMost) : [to];
+  const hosts = to === undefined ? parts.links.heard.slice(0, triedMost) : [to];
   const plans: MovePlan[] = [];
   const blank = { guest, from: parts.self, reason: null, remedy: null, memory_bytes: 0, disk_bytes: 0 };
+  const boots = whyNeverLive(parts, guest);
+  if (boots !== undefined) return { ...blank, to: to ?? null, how: "boot", ...boots };
   for (const host of hosts) {
     const plan = { ...blank, to: host, ...(await planTo(parts, guest, host)) };
     if (plan.how === "live") return plan;
@@ -63,9 +66,11 @@ export async function planMove(parts: MoveParts, guest: GuestId, to: HostId | un
   return plans.find(({ how }) => how === "boot") ?? plans[0] ?? nowhere;
 }
 
-async function planTo(parts: MoveParts, guest: GuestId, to: HostId): Promise<Pick<MovePlan, "how"> & Partial<MovePlan>> {
-  const boots = whyNeverLive(parts, guest);
-  if (boots !== undefined) return { how: "boot", ...boots };
+async function planTo(
+  parts: MoveParts,
+  guest: GuestId,
+  to: HostId,
+): Promise<Pick<MovePlan, "how"> & Partial<MovePlan>> {
   try {
     const way = await withMover(parts, guest, (mover) => survey(parts, mover, guest, to));
     if (way.how !== "live") return { how: way.how, reason: way.why, remedy: way.remedy };
@@ -79,7 +84,8 @@ async function planTo(parts: MoveParts, guest: GuestId, to: HostId): Promise<Pic
 function whyNeverLive(parts: MoveParts, guest: GuestId): { reason: string; remedy?: string } | undefined {
   const domain = parts.domainOf(guest);
   if (!parts.isMovable(guest)) return { reason: "only guests of KVM move live" };
-  if (!parts.isQuorum(guest)) return { reason: "in gossip mode no voters hand its claim over", remedy: "give it mode=quorum" };
+  if (!parts.isQuorum(guest))
+    return { reason: "in gossip mode no voters hand its claim over", remedy: "give it mode=quorum" };
   if (domain === undefined || !isActive(domain.state)) return { reason: "it does not run" };
   return (domain.cause ?? "job") === "job" ? undefined : { reason: `it is paused (${domain.cause})` };
 }

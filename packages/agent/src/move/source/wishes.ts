@@ -27,7 +27,10 @@ export class Wishes {
     return this.#wishes.get(guest);
   }
 
-  async start(from: HostId, { moves, tuning = {}, drain = false, bootAfter, operator }: Question<"start">): Promise<void> {
+  async start(
+    from: HostId,
+    { moves, tuning = {}, drain = false, bootAfter, operator }: Question<"start">,
+  ): Promise<void> {
     const { board, self } = this.#parts;
     for (const { guest, to } of drain ? [] : moves) {
       this.requireOwned(guest);
@@ -57,15 +60,20 @@ export class Wishes {
     this.#takeBack(guest);
   }
 
-  undrained(): void {
+  /** To be called with each command of an operator that did not come through here. */
+  told({ kind }: OperatorCommand): void {
+    if (kind !== "undrain") return;
     for (const [guest, { drain }] of this.#wishes) if (drain) this.#takeBack(guest);
   }
 
   /** The protocol has forgotten the wish. A drain tries again, on the same terms. */
   failed(guest: GuestId, reason: string): void {
-    const { board } = this.#parts;
+    const { board, self } = this.#parts;
     if (this.of(guest)?.drain === false) this.#wishes.delete(guest);
     if (["waiting", "boot"].includes(board.get(guest)?.phase ?? "")) board.change(guest, { phase: "failed", reason });
+    if (this.of(guest) === undefined) return;
+    const ways = `\`berth release ${guest}\` boots it elsewhere, \`berth undrain ${self}\` keeps it`;
+    board.change(guest, { reason: `${board.get(guest)?.reason}. The drain tries again; ${ways}` });
   }
 
   tick(): void {
@@ -73,7 +81,8 @@ export class Wishes {
     for (const [guest, { bootAtMs }] of this.#wishes) {
       if (machine.guest(guest)?.owned !== true) {
         this.#wishes.delete(guest);
-        if (board.get(guest)?.phase === "waiting") board.change(guest, { phase: "boot", reason: "it left before its turn" });
+        if (board.get(guest)?.phase === "waiting")
+          board.change(guest, { phase: "boot", reason: "it left before its turn" });
       } else if (performance.now() >= bootAtMs) {
         this.#wishes.delete(guest);
         const [reason, to] = ["the time for a live move is up", board.get(guest)?.to ?? undefined];
@@ -87,7 +96,8 @@ export class Wishes {
   /** @throws AgentError OPERATION_INVALID */
   requireOwned(guest: GuestId): void {
     const { machine, self } = this.#parts;
-    if (machine.guest(guest)?.owned !== true) throw new AgentError("OPERATION_INVALID", `${self} does not own ${guest}`);
+    if (machine.guest(guest)?.owned !== true)
+      throw new AgentError("OPERATION_INVALID", `${self} does not own ${guest}`);
   }
 
   #takeBack(guest: GuestId): void {
@@ -99,7 +109,10 @@ export class Wishes {
   async #admit(from: HostId, operator: string, act: string | undefined): Promise<void> {
     const { self, agent, stateDir, note } = this.#parts;
     if (from !== self && !agent.remoteOrders)
-      throw new AgentError("NOT_AUTHORISED", "it takes no orders from other hosts (remote_orders: false in its configuration)");
+      throw new AgentError(
+        "NOT_AUTHORISED",
+        "it takes no orders from other hosts (remote_orders: false in its configuration)",
+      );
     if (act === undefined) return;
     await recordActLater(stateDir, { at: new Date().toISOString(), operator, act, reason: `asked for on ${from}` });
     note({ level: "info", code: "OPERATOR", host: from, text: `${operator} on ${from} asks to ${act}` });

@@ -1,0 +1,52 @@
+import type { MoveItem, MovePlan } from "@berth/agent/move/move-calls";
+import type { ListView } from "../output/list-view.ts";
+import type { Column } from "../output/table.ts";
+import { formatBytes, formatDuration } from "../output/units.ts";
+
+const route: readonly Column<MovePlan | MoveItem>[] = [
+  { title: "GUEST", cell: ({ guest }) => guest },
+  { title: "FROM", cell: ({ from }) => from },
+  { title: "TO", cell: ({ to }) => to ?? "-" },
+];
+
+/** How guests would go. */
+export const planView: ListView<MovePlan> = {
+  kind: "MovePlanList",
+  columns: [...route, { title: "HOW", cell: ({ how }) => how }, { title: "DETAILS", cell: planDetails }],
+  name: ({ guest }) => `guest/${guest}`,
+  json: (plan) => plan,
+};
+
+/** How moves stand. */
+export const moveView: ListView<MoveItem> = {
+  kind: "MoveList",
+  columns: [...route, { title: "PHASE", cell: ({ phase }) => phase }, { title: "DETAILS", cell: moveDetails }],
+  name: ({ guest }) => `guest/${guest}`,
+  json: (item) => item,
+};
+
+function planDetails({ how, reason, remedy, memory_bytes, disk_bytes }: MovePlan): string {
+  if (how !== "live") return `${reason}${remedy === null ? "" : `; to move it live, ${remedy}`}`;
+  return `${formatBytes(memory_bytes)} of memory${disk_bytes > 0 ? `, ${formatBytes(disk_bytes)} of local disks` : ""}`;
+}
+
+/** Whether bytes are on their way. */
+export function isFlowing({ phase }: MoveItem): boolean {
+  return phase === "disks" || phase === "memory" || phase === "post-copy";
+}
+
+/** What there is to say beside the phase. */
+export function moveDetails(item: MoveItem): string {
+  if (item.phase === "arrived" && item.stale_disks.length > 0)
+    return `${item.from} keeps the old disks until you remove them: rm ${item.stale_disks.join(" ")}`;
+  if (!isFlowing(item)) return item.reason ?? "";
+  const part = (total: number, left: number) =>
+    `${Math.floor((100 * (total - left)) / Math.max(1, total))}% of ${formatBytes(total)}`;
+  const parts = [
+    item.disk_bytes > 0 && `disks ${part(item.disk_bytes, item.disk_left_bytes)}`,
+    `memory ${part(item.memory_bytes, item.memory_left_bytes)}`,
+    item.left_seconds !== null && `${formatBytes(item.bytes_per_second)}/s, ${formatDuration(item.left_seconds)} left`,
+    item.throttle_percent > 0 && `slowed by ${item.throttle_percent}%`,
+  ];
+  return parts.filter((text) => text !== false).join(", ");
+}
