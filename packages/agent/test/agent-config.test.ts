@@ -37,6 +37,7 @@ guests: { db1: { mode: quorum, on_isolated: "pause_then_down:60", keep: newest_e
 log_level: debug
 weight: 2.5
 memory_overcommit: 1.5
+moves: { bandwidth: 80, max_pause: 50, auto_converge: false, post_copy_after: 9, address: 192.0.2.7, at_shutdown: 60 }
 remote_orders: false
 `,
   );
@@ -63,6 +64,15 @@ remote_orders: false
     logLevel: "debug",
     weight: 2.5,
     memoryOvercommit: 1.5,
+    moves: {
+      bandwidth: 80,
+      maxPauseMs: 50,
+      autoConverge: false,
+      postCopyAfter: 9,
+      port: 7949,
+      address: "192.0.2.7",
+      atShutdown: 60,
+    },
     remoteOrders: false,
   });
 });

@@ -61,7 +61,8 @@ const item = z.object({
 
 /** Of operators, to a guest's owner. */
 export const operatorCalls = {
-  plan: [z.object({ guest, to: host.optional() }), plan],
+  /** `among`: guests that leave with it, and need room too. */
+  plan: [z.object({ guest, to: host.optional(), among: z.array(guest).optional() }), plan],
   start: [
     z.object({
       moves: z.array(z.object({ guest, to: host.optional(), boots: z.boolean() })),
@@ -93,7 +94,16 @@ export const moveCalls = {
   ],
   knock: [z.object({ id }), door],
   prepare: [
-    z.object({ id, guest, terms, disks: z.array(disk), xml: text, cookie: text, definition: text.optional() }),
+    z.object({
+      id,
+      guest,
+      pausedByHand: z.boolean(),
+      terms,
+      disks: z.array(disk),
+      xml: text,
+      cookie: text,
+      definition: text.optional(),
+    }),
     z.object({ ticket: text, cookie: text, door }),
   ],
   finish: [z.object({ id, cookie: text, postCopy: z.boolean() }), z.object({ cookie: text })],

@@ -13,7 +13,7 @@ import { MoveBoard } from "./move-board.ts";
 import { type Answerers, MoveExchange } from "./move-exchange.ts";
 import type { MoveParts, MoveSurroundings } from "./move-parts.ts";
 import { Departures } from "./source/departures.ts";
-import { planMove } from "./source/survey.ts";
+import { planMove } from "./source/plan-move.ts";
 
 /** How other hosts are reached. */
 export interface MoveNetwork extends Pick<FleetLinksInit, "key" | "listen"> {
@@ -62,7 +62,7 @@ export class Moves {
     await arrival?.end(false);
     const reason = await this.#clear(guest);
     if (reason !== undefined) return { outcome: "failed", reason };
-    return act.kind === "move" ? this.departures.move(guest, act.to) : plainly();
+    return act.kind === "move" ? this.departures.move(act) : plainly();
   }
 
   /** Its process here will never execute again, and ends in a moment. */
@@ -114,7 +114,7 @@ export class Moves {
   #answerers(): Answerers {
     const taken = () => ({});
     return {
-      plan: (_from, { guest, to }) => planMove(this.#parts, guest, to),
+      plan: (_from, question) => planMove(this.#parts, question),
       start: (from, question) => this.departures.wishes.start(from, question).then(taken),
       cancel: (from, question) => this.departures.wishes.cancel(from, question).then(taken),
       list: () => ({ items: this.#parts.board.items }),

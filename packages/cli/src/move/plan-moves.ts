@@ -32,9 +32,10 @@ export async function unlessOlder<Result>(call: Promise<Result>): Promise<Result
 
 /** Changes nothing. */
 export function planMoves(client: AgentClient, wanted: readonly WantedMove[]): Promise<MovePlan[]> {
+  const among = wanted.filter(({ to }) => to === undefined).map(({ guest }) => guest);
   const turn = new Semaphore(plansAtOnce);
   const plan = async ({ guest, from, to }: WantedMove): Promise<MovePlan> =>
-    (await unlessOlder(client.move(from, "plan", { guest, to }))) ??
+    (await unlessOlder(client.move(from, "plan", { guest, to, among }))) ??
     bootPlan({ guest, from, to }, `the release on ${from} has no live moves`, `upgrade Berth on ${from}`);
   return Promise.all(wanted.map((move) => turn.run(() => plan(move))));
 }

@@ -29,10 +29,10 @@ export class Arrival {
   #isOver = false;
 
   /** Has the protocol expect the guest. @throws AgentError OPERATION_INVALID where it will not */
-  constructor(parts: MoveParts, { id, guest, from }: Pick<Arrival, "id" | "guest" | "from">) {
+  constructor(parts: MoveParts, { id, guest, from }: Pick<Arrival, "id" | "guest" | "from">, pausedByHand: boolean) {
     const refusal = refusalOf(parts, guest, from);
     if (refusal !== undefined) throw new AgentError("OPERATION_INVALID", refusal);
-    parts.tell({ kind: "arrival", guest, from });
+    parts.tell({ kind: "arrival", guest, from, ...(pausedByHand && { pausedByHand }) });
     const ticket = parts.machine.guest(guest)?.arrival?.ticket;
     if (ticket === undefined) throw new AgentError("OPERATION_INVALID", `${parts.self} does not take it now`);
     this.#parts = parts;

@@ -23,7 +23,7 @@ export class Arrivals {
   }
 
   async prepare(from: HostId, question: Question<"prepare">): Promise<Answer<"prepare">> {
-    return (await this.#expect(question.id, question.guest, from)).prepare(question);
+    return (await this.#expect(question.id, question.guest, from, question.pausedByHand)).prepare(question);
   }
 
   finish(from: HostId, question: Question<"finish">): Promise<Answer<"finish">> {
@@ -68,9 +68,9 @@ export class Arrivals {
     await Promise.all([...this.#last.values()].map((arrival) => arrival.end(false)));
   }
 
-  async #expect(id: string, guest: GuestId, from: HostId): Promise<Arrival> {
+  async #expect(id: string, guest: GuestId, from: HostId, pausedByHand = false): Promise<Arrival> {
     await this.of(guest)?.look();
-    const arrival = new Arrival(this.#parts, { id, guest, from });
+    const arrival = new Arrival(this.#parts, { id, guest, from }, pausedByHand);
     this.#last.set(guest, arrival);
     return arrival;
   }

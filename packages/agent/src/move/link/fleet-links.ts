@@ -34,10 +34,6 @@ export class FleetLinks {
     this.#link = new MoveLink(init.key);
   }
 
-  get heard(): HostId[] {
-    return this.#init.network.members().flatMap(({ state, member }) => (state === "up" ? [member.hostId] : []));
-  }
-
   isUp(host: HostId): boolean {
     return this.#peer(host)?.state === "up";
   }

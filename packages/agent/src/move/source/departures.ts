@@ -1,5 +1,5 @@
 import { setTimeout as delay } from "node:timers/promises";
-import type { GuestId, HostId } from "@berth/claims";
+import type { Act, GuestId, HostId } from "@berth/claims";
 import { AgentError } from "../../agent-error.ts";
 import type { ActEnd } from "../../guests/act-performer.ts";
 import { isDecided } from "../disks/disk-ledger.ts";
@@ -37,12 +37,13 @@ export class Departures {
   }
 
   /** The protocol's act. */
-  async move(guest: GuestId, to: HostId): Promise<ActEnd> {
+  async move({ guest, to, pausedByHand }: Extract<Act, { kind: "move" }>): Promise<ActEnd> {
     const byHand = this.#byHand.get(guest)?.to === to ? this.#byHand.get(guest) : undefined;
     const wish = this.wishes.of(guest);
+    const tuning = { ...this.#parts.agent.moves, ...wish?.tuning };
     const journey: Journey = (departure, mover) =>
       byHand === undefined
-        ? sendGuest(departure, mover, { ...this.#parts.agent.moves, ...wish?.tuning }, wish?.boots)
+        ? sendGuest(departure, mover, { tuning, boots: wish?.boots, pausedByHand: pausedByHand === true })
         : followByHand(departure, mover, byHand.ticket, byHand.answer);
     const departure = new Departure(this.#parts, { id: byHand?.id ?? newId(), guest, to }, journey);
     this.#underWay.set(guest, departure);

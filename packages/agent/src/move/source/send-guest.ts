@@ -11,12 +11,18 @@ import { type LiveWay, survey } from "./survey.ts";
 /** The end of the process here waits this long: while the guest stands still, the hand-over has the machine. */
 const handOverMs = 100;
 
-/** @param boots what an operator has said of a boot; where none has, the guest boots if it can */
+interface Orders {
+  readonly tuning: MoveTuning;
+  /** What an operator has said of a boot; where none has, a guest that cannot go live boots if it can. */
+  readonly boots: boolean | undefined;
+  readonly pausedByHand: boolean;
+}
+
+/** Where it throws before the hand-over the guest runs on here, but for post-copy. */
 export async function sendGuest(
   departure: Departure,
   mover: GuestMover,
-  tuning: MoveTuning,
-  boots: boolean | undefined,
+  { tuning, boots, pausedByHand }: Orders,
 ): Promise<void> {
   const { parts, id, guest, to, signal } = departure;
   const way = await survey(parts, mover, guest, to);
@@ -30,7 +36,16 @@ export async function sendGuest(
   await departure.noteDisks(way.copied);
   signal.throwIfAborted();
   const sending = await mover.begin(terms);
-  const offer = { id, guest, terms, definition, disks: way.disks, xml: sending.xml, cookie: sending.cookie };
+  const offer = {
+    id,
+    guest,
+    pausedByHand,
+    terms,
+    definition,
+    disks: way.disks,
+    xml: sending.xml,
+    cookie: sending.cookie,
+  };
   const { ticket, cookie, door } = await parts.exchange.ask(to, "prepare", offer, signal);
   // Without its link a migration fails at once, also one that hangs where libvirt cannot abort it.
   signal.addEventListener("abort", () => void parts.links.close(id));

@@ -1,0 +1,64 @@
+/** How a guest would go, and where: what an operator is shown before anything is done. */
+import { type GuestId, type HostId, planLeaving } from "@berth/claims";
+import { isActive } from "@berth/model";
+import { reasonOf } from "../../agent-error.ts";
+import { copyBytes } from "../disks/disk-images.ts";
+import type { MovePlan, Question } from "../move-calls.ts";
+import { type MoveParts, withMover } from "../move-parts.ts";
+import { survey } from "./survey.ts";
+
+/** Hosts that a plan looks at for one where the guest can go live. */
+const triedMost = 4;
+
+/** Without `to`: the best host to which it goes live, else the best on which it boots. */
+export async function planMove(parts: MoveParts, { guest, to, among = [] }: Question<"plan">): Promise<MovePlan> {
+  const underWay = parts.board.underWay(guest);
+  if (underWay !== undefined && (to ?? underWay.to) === underWay.to) return { ...underWay, how: "live", remedy: null };
+  const blank = { guest, from: parts.self, reason: null, remedy: null, memory_bytes: 0, disk_bytes: 0 };
+  if (underWay !== undefined) return { ...blank, to: null, how: "stay", reason: `it is moving to ${underWay.to}` };
+  if (to !== undefined) return { ...blank, to, ...(await planTo(parts, guest, to)) };
+  const books = parts.machine.books(parts.clock.now());
+  const plans: MovePlan[] = [];
+  for (;;) {
+    const hosts = books.hosts.filter(({ host }) => plans.every((plan) => plan.to !== host));
+    const place = planLeaving({ ...books, hosts }, [guest, ...among]).get(guest);
+    if (!place?.host || plans.length === triedMost) {
+      const nowhere = {
+        ...blank,
+        to: null,
+        how: "stay",
+        reason: place?.why ?? "policy does not want it to run",
+      } as const;
+      return plans.find(({ how }) => how === "boot") ?? plans[0] ?? nowhere;
+    }
+    const plan = { ...blank, to: place.host, ...(await planTo(parts, guest, place.host)) };
+    if (plan.how === "live") return plan;
+    plans.push(plan);
+  }
+}
+
+async function planTo(
+  parts: MoveParts,
+  guest: GuestId,
+  to: HostId,
+): Promise<Pick<MovePlan, "how"> & Partial<MovePlan>> {
+  const boots = whyNeverLive(parts, guest);
+  if (boots !== undefined) return { how: "boot", ...boots };
+  try {
+    const way = await withMover(parts, guest, (mover) => survey(parts, mover, guest, to));
+    if (way.how !== "live") return { how: way.how, reason: way.why, remedy: way.remedy };
+    const disk_bytes = way.copied.reduce((sum, disk) => sum + copyBytes(disk), 0);
+    return { how: "live", memory_bytes: way.running.memoryBytes, disk_bytes };
+  } catch (error) {
+    return { how: "stay", reason: reasonOf(error) };
+  }
+}
+
+function whyNeverLive(parts: MoveParts, guest: GuestId): { reason: string; remedy?: string } | undefined {
+  const domain = parts.domainOf(guest);
+  if (!parts.isMovable(guest)) return { reason: "only guests of KVM move live" };
+  if (!parts.isQuorum(guest))
+    return { reason: "in gossip mode no voters hand its claim over", remedy: "give it mode=quorum" };
+  if (domain === undefined || !isActive(domain.state)) return { reason: "it does not run" };
+  return (domain.cause ?? "job") === "job" ? undefined : { reason: `it is paused (${domain.cause})` };
+}
