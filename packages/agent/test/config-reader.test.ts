@@ -36,6 +36,7 @@ shutdown_timeout: 5
 not_owned_state: suspended
 identity_seed: fleet-7
 allow_execresult: true
+allow_network: true
 embedded: false
 `,
   );
@@ -49,6 +50,7 @@ embedded: false
     notOwnedState: "suspended",
     identitySeed: "fleet-7",
     allowExecresult: true,
+    allowNetwork: true,
     embedded: false,
   });
 });

@@ -34,8 +34,6 @@ describe("body agent control", () => {
 
 describe("what would change guests and is not done is told", () => {
   test.each([
-    ["abortclasses", 'body agent control { abortclasses => { "stop" }; }'],
-    ["abortbundleclasses", 'body agent control { abortbundleclasses => { "stop" }; }'],
     ["domain", 'body common control { domain => "corp.example"; bundlesequence => { "main" }; }'],
     ["persistence", 'bundle agent other { classes: "c" expression => "any", persistence => "10"; }'],
   ])("%s", (name, block) => {

@@ -5,6 +5,8 @@ import { join } from "node:path";
 import fc from "fast-check";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { evaluatePolicy, type PolicyWorld } from "../src/index.ts";
+import { Random } from "./differential/random.ts";
+import { randomSite } from "./differential/site-generator.ts";
 import { facts, worldOf } from "./evaluation-support.ts";
 import { randomBundle } from "./random-evaluation.ts";
 
@@ -20,6 +22,8 @@ beforeAll(async () => {
   const folders = ["bin", "inputs", "outputs", "modules", "ppkeys", "state", "lastseen", "masterfiles"];
   for (const name of folders) await mkdir(join(folder, name), { mode: 0o700 });
   await copyFile("/usr/bin/cf-promises", join(folder, "bin", "cf-promises"));
+  // Its own failsafe policy would look for a policy server.
+  await writeFile(join(folder, "inputs", "failsafe.cf"), 'bundle agent main { reports: "refused"; }', { mode: 0o600 });
   await run("cf-key", []);
 });
 
@@ -80,6 +84,16 @@ describe("cf-agent and we report the same", () => {
       expect(of(ours), `BERTH_SEED=${seed}\n${bundles[index]}`).toEqual(of(theirs));
     }
     expect(ours.length).toBeGreaterThan(150);
+  });
+
+  test("of 50 random sites whose bundles depend on each other", async () => {
+    const random = new Random(seed);
+    const names = Array.from({ length: 50 }, (_, index) => `s${index}`);
+    const control = `body common control { bundlesequence => { ${names.join(", ")} }; }\n`;
+    const text = control + names.map((name) => randomSite(random, name)).join("");
+    const theirs = await reportsOfCfAgent("sites", text);
+    expect(theirs.length).toBeGreaterThan(400);
+    expect(ourReports(text), `BERTH_SEED=${seed}`).toEqual(theirs);
   });
 
   test("of each policy in fixtures/evaluation", async () => {

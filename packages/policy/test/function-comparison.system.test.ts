@@ -28,7 +28,10 @@ test("functions give what cf-agent gives, whatever texts, lists and containers t
   const random = new Random(seed);
   const calls = Array.from({ length: callsOfEach * comparedFunctions.length }, (_, index) =>
     randomCall(random, comparedFunctions[index % comparedFunctions.length] ?? "", index),
-  ).filter((call) => evaluate(policyOfCalls([call])).diagnostics.every(({ severity }) => severity !== "error"));
+  )
+    // Each agent has classes of its own.
+    .filter(({ text }) => !text.startsWith('countclassesmatching(".*"'))
+    .filter((call) => evaluate(policyOfCalls([call])).diagnostics.every(({ severity }) => severity !== "error"));
   expect(calls.length).toBeGreaterThan(comparedFunctions.length * 2);
   const folder = await mkdtemp(join(tmpdir(), "berth-functions-"));
   try {
@@ -37,7 +40,9 @@ test("functions give what cf-agent gives, whatever texts, lists and containers t
       const some = calls.slice(from, from + callsInPolicy);
       const policy = policyOfCalls(some);
       const told = some.map(({ text, report }) => `${/\d+/.exec(report)?.[0]}: ${text}`).join("\n");
-      expect(ourReports(policy), `BERTH_SEED=${seed}\n${told}`).toEqual(await agent.reportsOf(policy));
+      // Half a letter is left out here, on purpose.
+      const theirs = (await agent.reportsOf(policy)).map((report) => report.replaceAll("\uFFFD", ""));
+      expect(ourReports(policy), `BERTH_SEED=${seed}\n${told}`).toEqual(theirs);
     }
   } finally {
     await rm(folder, { recursive: true, force: true });

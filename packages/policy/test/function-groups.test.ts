@@ -386,6 +386,11 @@ test("ranges are for bodies, whose promises are left to cf-agent", () => {
   expect(errorCodes(evaluate(text))).toEqual([]);
 });
 
+test("what other hosts would answer stays unknown where they may not be asked", () => {
+  const vars = `"t" string => readtcp("db1", 80, "q", 9); "n" int => selectservers('["db1"]', 80, "", "", 9, "up");`;
+  expect(evaluate(`bundle agent main { vars: ${vars} reports: "$(t) $(n)"; }`).reports).toEqual(["$(t) $(n)"]);
+});
+
 test("every function that is carried out is called in these tests", () => {
   const folder = fileURLToPath(new URL(".", import.meta.url));
   const tests = readdirSync(folder).filter((name) => /^function.*\.test\.ts$/.test(name));

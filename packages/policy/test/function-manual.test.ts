@@ -13,6 +13,7 @@ page from the table in \`packages/policy/src/functions\`. What stands in bracket
 container is given by name, as \`@(name)\` or as JSON.
 
 - Commands run only with \`allow_execresult\` in the configuration, for 10 s at most, and once in each evaluation.
+- \`readtcp\` and \`selectservers\` connect only with \`allow_network\`, under the same limits.
 - Addresses and host names come from \`/etc/hosts\`: the resolver could keep a pass waiting.
 - \`readcsv\` takes any line end, where cf-agent wants those of DOS. YAML's aliases are followed.
 - \`shuffle\` and \`randomint\` choose otherwise than cf-agent does.

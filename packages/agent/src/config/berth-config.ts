@@ -37,6 +37,8 @@ export interface BerthConfig {
   readonly identitySeed: string;
   /** Lets policy run commands by `execresult` and its relatives. @default false: policy text then cannot run code */
   readonly allowExecresult: boolean;
+  /** Policy may ask other hosts: `readtcp`, `selectservers`. @default false */
+  readonly allowNetwork?: boolean;
   /** Serves every type by the hypervisor in this process, state in `<stateDir>/embedded.json`. @default false */
   readonly embedded: boolean;
 }

@@ -26,6 +26,7 @@ const fileSchema = z.strictObject({
   shutdown_timeout: z.number().min(0).max(86_400).optional(),
   not_owned_state: notOwnedState.optional(),
   identity_seed: z.string().max(256).optional(),
+  allow_network: z.boolean().optional(),
   allow_execresult: z.boolean().optional(),
   embedded: z.boolean().optional(),
   ...agentFileShape,
@@ -67,6 +68,7 @@ function toConfig(content: FileContent): PartialConfig {
     ...(seconds !== undefined && { shutdownTimeoutMs: seconds * 1000 }),
     ...(content.not_owned_state && { notOwnedState: content.not_owned_state }),
     ...(content.identity_seed !== undefined && { identitySeed: content.identity_seed }),
+    ...(content.allow_network !== undefined && { allowNetwork: content.allow_network }),
     ...(content.allow_execresult !== undefined && { allowExecresult: content.allow_execresult }),
     ...(content.embedded !== undefined && { embedded: content.embedded }),
   };

@@ -44,7 +44,14 @@ function evaluateFile(file: string, { init, facts, world, hooks }: Circumstances
     workingDirectory: process.cwd(),
     text: read.text,
     facts,
-    world: withHook(world, hooks.onCommand),
+    world: {
+      ...withHook(world, hooks.onCommand),
+      askServers: (question) => {
+        if (init.config.allowNetwork !== true) return undefined;
+        hooks.onCommand?.();
+        return world.askServers?.(question);
+      },
+    },
     extraClasses: [...init.config.classes, ...(init.classes ?? [])],
     ...(init.negatedClasses !== undefined && { negatedClasses: init.negatedClasses }),
     options: {

@@ -9,8 +9,7 @@ import { hasReference } from "./text-template.ts";
 
 /**
  * What `body agent control` says about the whole policy: classes that always hold, and that nothing is to be changed. Some of
- * what it and its kin can say would change what guests do and is not done by Berth; that is told, for a policy that stops
- * everything in an emergency must not be believed to do so here.
+ * what it and its kin can say would change what guests do and is not done by Berth; that is told.
  */
 
 /** Text of an attribute of `body agent control` as it holds here; undefined where it is not stated. */
@@ -22,15 +21,20 @@ export function agentControlText(name: string, state: EvaluationState): string |
 
 /** `dryrun => "true"`: every promise says what it would change, and changes nothing. */
 export function isDryRun(state: EvaluationState): boolean {
-  return ["true", "yes", "on"].includes(agentControlText("dryrun", state) ?? "");
+  return state.isAborted || ["true", "yes", "on"].includes(agentControlText("dryrun", state) ?? "");
 }
 
 /** `addclasses`: they hold from here on, in all bundles. */
 export function defineAddedClasses(state: EvaluationState): void {
-  const found = attributeOf("addclasses", state);
+  for (const name of agentControlItems("addclasses", state)) state.classes.define(canonify(name), "default");
+}
+
+/** The items of a list in `body agent control`, as far as they are known. */
+export function agentControlItems(name: string, state: EvaluationState): readonly string[] {
+  const found = attributeOf(name, state);
   const value = found === undefined ? undefined : evaluateValue(found.attribute.value, found.context);
-  const names = value?.kind === "list" ? value.items : value?.kind === "scalar" ? [value.text] : [];
-  for (const name of names) if (name !== "" && !hasReference(name)) state.classes.define(canonify(name), "default");
+  const items = value?.kind === "list" ? value.items : value?.kind === "scalar" ? [value.text] : [];
+  return items.filter((item) => item !== "" && !hasReference(item));
 }
 
 function attributeOf(
@@ -48,10 +52,6 @@ const noOutcome = "it defines no class, so what waits for one is not promised";
 
 /** By kind of body, or by type of promise: what is not done, and what that means. */
 const ignored: Readonly<Record<string, Readonly<Record<string, string>>>> = {
-  "agent control": {
-    abortclasses: "guests and networks are kept also while one of these classes holds",
-    abortbundleclasses: "a bundle is gone through also while one of these classes holds",
-  },
   "common control": { domain: "names and classes of this host are those that it has itself" },
   classes: { persistence: "the class holds only as long as its condition does", classes: noOutcome },
 };

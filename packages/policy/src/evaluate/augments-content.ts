@@ -49,7 +49,9 @@ function define(
   const parsed = parseVariableName(name);
   const { scope, namespace } = homes[kind];
   const value = policyValueOf(json, state);
-  const home = parsed.scope === undefined ? { ...parsed, indices: [] } : { namespace, ...parsed };
+  const home = { ...parsed, namespace: parsed.namespace ?? namespace };
+  // What is said for this host alone wins.
+  if (kind !== "host" && state.variables.tagsOf(home, scope)?.includes(homes.host.tag)) return;
   if (value !== undefined) state.variables.set(home, scope, value, tags);
 }
 
@@ -88,6 +90,7 @@ export function defineClasses(content: JsonObject, kind: AugmentsKind, state: Ev
       continue;
     }
     const holds =
+      kind === "host" ||
       expressions.some((text) => expressionHolds(text, state, tell)) ||
       patterns.some((text) => patternHolds(text, state, tell));
     const tags = detailed ? [tag, ...textsOf(row.get("tags"))] : [tag];

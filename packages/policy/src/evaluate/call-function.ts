@@ -5,12 +5,18 @@
  */
 import { argumentProblem } from "../functions/argument-problem.ts";
 import { functionTable } from "../functions/function-table.ts";
-import type { Argument, FunctionContext, FunctionResult, Parameter } from "../functions/function-types.ts";
+import type {
+  Argument,
+  FunctionContext,
+  FunctionResult,
+  Parameter,
+  PolicyFunction,
+} from "../functions/function-types.ts";
 import { canonify } from "../hard-classes/canonify.ts";
 import type { Bundle, Call, Value } from "../syntax/ast.ts";
 import { classHolds } from "./class-holds.ts";
 import { type EvaluationContext, qualifiedName } from "./evaluation-state.ts";
-import { expandText, resolveName } from "./expand-text.ts";
+import { resolveName } from "./expand-text.ts";
 import { withText } from "./named-texts.ts";
 import { isUnresolved, type PolicyValue, scalar } from "./policy-value.ts";
 import { hasReference } from "./text-template.ts";
@@ -24,21 +30,52 @@ export type ValueEvaluator = (value: Value, context: EvaluationContext) => Polic
 export function callFunction(call: Call, context: EvaluationContext, evaluate: ValueEvaluator): FunctionResult {
   const called = functionTable.get(call.name.text);
   if (called === undefined || !context.state.budget.takeSteps(1)) return undefined;
-  const args: Argument[] = [];
-  for (const [index, source] of call.args.entries()) {
-    const parameter = called.parameters[Math.min(index, called.parameters.length - 1)];
-    const value = parameter?.type === "lazy" ? scalar("") : evaluate(source, context);
-    if (value === undefined) return undefined;
-    if (called.takesUnresolved !== true && isUnknown(value)) return undefined;
-    const argument = { text: value.kind === "scalar" ? value.text : "", value, position: source.position, source };
-    if (parameter !== undefined && !fits(parameter, argument, call.name.text, context))
-      return called.returns === "class" ? false : undefined;
-    args.push(argument);
-  }
+  const args = argumentsOf(call, called, context, evaluate);
+  if (args === undefined) return undefined;
+  if (args.some((argument, index) => !fits(parameterAt(called, index), argument, call.name.text, context)))
+    return called.returns === "class" ? false : undefined;
+  if (called.absent !== undefined)
+    context.state.doubts.meet({ what: `${call.name.text}, which is not available here`, position: call.position });
+  if (call.name.text === "usemodule" && !context.state.allowCommands)
+    context.state.doubts.module ??= {
+      what: "a class that a module may define, which does not run without allow_execresult",
+      position: call.position,
+    };
   const apply = () => called.apply(args, functionContext(context, evaluate), call.position);
   const result = context.state.calls.remembered(call.name.text, args, apply);
   context.state.budget.takeCharacters(lengthOf(result));
-  return result;
+  return result === noValue ? undefined : result;
+}
+
+/** Stands for a branch of `ifelse` whose call has failed, which matters only if it is chosen. */
+const noValue = scalar("");
+
+function isBranch({ name, args }: Call, index: number): boolean {
+  return name.text === "ifelse" && (index % 2 === 1 || index === args.length - 1);
+}
+
+function parameterAt({ parameters }: PolicyFunction, index: number): Parameter | undefined {
+  return parameters[Math.min(index, parameters.length - 1)];
+}
+
+function argumentsOf(
+  call: Call,
+  called: PolicyFunction,
+  context: EvaluationContext,
+  evaluate: ValueEvaluator,
+): readonly Argument[] | undefined {
+  const args: Argument[] = [];
+  for (const source of call.args) {
+    const type = parameterAt(called, args.length)?.type;
+    const value =
+      type === "lazy" ? scalar("") : (evaluate(source, context) ?? (isBranch(call, args.length) ? noValue : undefined));
+    if (value === undefined || (called.takesUnresolved !== true && isUnknown(value))) return undefined;
+    // As observed: `or(splitstring(...))` gets each item as an argument.
+    const isSpread = value.kind === "list" && type === "class";
+    for (const each of isSpread ? value.items.map((item) => scalar(item)) : [value])
+      args.push({ text: each.kind === "scalar" ? each.text : "", value: each, position: source.position, source });
+  }
+  return args;
 }
 
 /** Lists of long texts were counted when each was put together. */
@@ -52,8 +89,8 @@ function isUnknown(value: PolicyValue): boolean {
 }
 
 /** Checks an argument once its text is known. */
-function fits(parameter: Parameter, argument: Argument, name: string, context: EvaluationContext): boolean {
-  const problem = argumentProblem(parameter, argument.value);
+function fits(parameter: Parameter | undefined, argument: Argument, name: string, context: EvaluationContext): boolean {
+  const problem = parameter && argumentProblem(parameter, argument.value);
   if (problem === undefined) return true;
   context.state.findings.add("POLICY_ARGUMENT_TYPE", argument.position, `${name}: ${problem}`, { severity: "warning" });
   return false;
@@ -71,7 +108,10 @@ function functionContext(context: EvaluationContext, evaluate: ValueEvaluator): 
     world: state.world,
     allowCommands: state.allowCommands,
     holds: (expression, position) => classHolds(expression, context, position),
-    classNames: () => [...state.classes.all(), ...context.classes.names()],
+    classNames: () => [
+      ...state.classes.all(),
+      ...context.classes.names().map((name) => qualifiedName(name, context.bundle.namespace).replace(/^default:/, "")),
+    ],
     variable: (name) => resolveName(name, byName),
     arrayElements: (name) => state.variables.elements(parseVariableName(name), context.scope),
     variableNames: () => state.variables.names(),
@@ -81,6 +121,7 @@ function functionContext(context: EvaluationContext, evaluate: ValueEvaluator): 
     defineClass: (name) => state.classes.define(canonify(name), context.bundle.namespace),
     expandLazily: (source, names) => expandLazily(source, names, context, evaluate),
     spend: (patternSteps) => void state.budget.takeSteps(Math.ceil(patternSteps / patternStepsPerStep)),
+    doubt: (what, position) => state.doubts.meet({ what, position }),
     fail: (code, message, position, severity = "error") => state.findings.add(code, position, message, { severity }),
   };
 }
@@ -99,12 +140,9 @@ function tagsOf(
 
 /** The `meta` promise `tags` of a bundle, which need not have run. */
 function bundleTags(bundle: Bundle, context: EvaluationContext): readonly string[] {
-  const promises = bundle.sections
-    .filter(({ promiseType }) => promiseType.text === "meta")
-    .flatMap((section) => section.promises);
-  const tags = promises.find(({ promiser }) => promiser.text === "tags")?.attributes[0]?.value;
-  const elements = tags?.kind === "list" ? tags.elements : tags === undefined ? [] : [tags];
-  return elements.flatMap((element) => (element.kind === "string" ? expandText(element.text, context) : []));
+  const name = bundle.name.text === "__main__" ? "main" : bundle.name.text;
+  const tags = context.state.variables.find({ name: "tags", indices: [] }, `${bundle.namespace}:${name}_meta`);
+  return tags?.kind === "list" ? tags.items : tags?.kind === "scalar" ? [tags.text] : [];
 }
 
 function setArray(name: string, elements: readonly ArrayElement[], { state, scope }: EvaluationContext): void {

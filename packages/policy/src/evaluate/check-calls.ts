@@ -4,7 +4,7 @@ import { argumentProblem } from "../functions/argument-problem.ts";
 import { functionTable } from "../functions/function-table.ts";
 import type { PolicyFunction } from "../functions/function-types.ts";
 import type { AttributeType, TextRule } from "../language/attribute-type.ts";
-import type { Call, Value } from "../syntax/ast.ts";
+import type { Call, Name, StringLiteral, Value } from "../syntax/ast.ts";
 import { closestWord } from "../syntax/closest-word.ts";
 import type { FindingList } from "./finding-list.ts";
 import { scalar } from "./policy-value.ts";
@@ -112,10 +112,15 @@ function checkArgument(
   findings: FindingList,
 ): void {
   const parameter = called.parameters[Math.min(index, called.parameters.length - 1)];
-  if (parameter === undefined || argument.kind !== "string" || hasReference(argument.text)) return;
+  if (parameter === undefined || !isLiteral(argument, parameter.type) || hasReference(argument.text)) return;
   const problem = argumentProblem(parameter, scalar(argument.text));
   // A relative path finds nothing, which is no reason to refuse a policy.
   const severity = parameter.type === "path" ? "warning" : "error";
   if (problem !== undefined)
     findings.add("POLICY_ARGUMENT_TYPE", argument.position, `${name}: ${problem}`, { severity });
+}
+
+/** Numbers need no quotes. */
+function isLiteral(argument: Value, type: string): argument is StringLiteral | Name {
+  return argument.kind === "string" || (argument.kind === "name" && type === "int" && /^\d+$/.test(argument.text));
 }

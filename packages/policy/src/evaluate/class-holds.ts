@@ -34,5 +34,10 @@ export function evaluateClass(
 ): boolean | undefined {
   const parsed = state.expression(text);
   if (!parsed.ok) return undefined;
-  return evaluateClassExpression(parsed.expression, (name) => state.classes.isSet(name, namespace, scope));
+  return evaluateClassExpression(parsed.expression, (name) => {
+    const isSet = state.classes.isSet(name, namespace, scope);
+    const { doubts } = state;
+    doubts.meet(doubts.classes.get(name.slice(name.indexOf(":") + 1)) ?? (isSet ? undefined : doubts.module));
+    return isSet;
+  });
 }

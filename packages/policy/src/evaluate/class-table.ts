@@ -35,7 +35,8 @@ export class ClassTable {
       if (qualifier === namespace && scope.has(local)) return true;
       return qualifier === "default" ? this.#hard.has(local) || this.#soft.has(local) : this.#soft.has(name);
     }
-    if (this.#hard.has(name) || scope.has(name)) return true;
+    // As observed: so JSON's `true` serves as a condition.
+    if (name === "true" || this.#hard.has(name) || scope.has(name)) return true;
     return this.#soft.has(namespace === "default" ? name : `${namespace}:${name}`);
   }
 

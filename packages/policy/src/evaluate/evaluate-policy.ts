@@ -4,12 +4,12 @@ import type { HostFacts } from "../hard-classes/host-facts.ts";
 import { systemVariables } from "../hard-classes/system-variables.ts";
 import type { PolicyFile } from "../syntax/ast.ts";
 import { checkFiles } from "../syntax/check-files.ts";
+import { armAborts } from "./abort-classes.ts";
 import { defineAddedClasses, warnOfIgnored } from "./agent-control.ts";
 import type { RunSink } from "./bundle-run.ts";
 import { bundleSequence, startsSomething } from "./bundle-sequence.ts";
 import { checkClassCase } from "./check-class-case.ts";
 import { checkSelfReference } from "./check-self-reference.ts";
-import { checkUncertainClasses } from "./check-uncertain-classes.ts";
 import { checkValues } from "./check-values.ts";
 import { ClassTable } from "./class-table.ts";
 import { defineControlVariables } from "./control-context.ts";
@@ -17,11 +17,14 @@ import { evaluationLimits } from "./evaluation-budget.ts";
 import { EvaluationState } from "./evaluation-state.ts";
 import { type LoadedPolicy, loadPolicy } from "./load-policy.ts";
 import { type NotHandledPromises, notHandledPromises } from "./not-handled.ts";
+import { warnOfDoubtfulControls, withQuietInputs } from "./pass-doubt-on.ts";
+import { addPassingGuests } from "./passing-guests.ts";
 import { loadAugments } from "./policy-augments.ts";
 import { absolutePath, directoryOf } from "./policy-path.ts";
 import type { PolicyWorld } from "./policy-world.ts";
 import { PrintedVariables } from "./printed-variables.ts";
-import { nameCalledGuests, rehearse, runBundle } from "./run-bundle.ts";
+import { rehearse, rehearseAll } from "./rehearse.ts";
+import { nameCalledGuests, runBundle } from "./run-bundle.ts";
 import { steadyWorld } from "./steady-world.ts";
 
 /** What one evaluation is given. */
@@ -92,6 +95,7 @@ export function evaluatePolicy(request: EvaluationRequest): Evaluation {
     handles: new Set(),
     environments: new Map(),
     environmentHandles: new Set(),
+    passing: new Map(),
     guarded: { guests: new Map(), calls: [], done: new Set() },
   };
   const augments = loadAugments(state);
@@ -118,7 +122,7 @@ export function evaluatePolicy(request: EvaluationRequest): Evaluation {
     asksHypervisors: state.classes.asksHypervisors,
     classes: state.classes.all(),
     variables: new PrintedVariables(state.variables.all()),
-    diagnostics: inTextOrder(state.findings.all(), [...sources.keys()]),
+    diagnostics: inTextOrder(withQuietInputs(state.findings.all(), loaded.files), [...sources.keys()]),
     sources,
   };
   // Last, for it leaves variables behind.
@@ -180,14 +184,16 @@ function newState(request: EvaluationRequest): EvaluationState {
 }
 
 function run(request: EvaluationRequest, state: EvaluationState, sink: RunSink, files: readonly PolicyFile[]): void {
-  rehearse(state, sink);
+  rehearseAll(state, sink);
   defineControlVariables(files, state);
   defineAddedClasses(state);
+  armAborts(state);
+  warnOfDoubtfulControls(files, state);
   for (const { bundle, args } of bundleSequence(state, files, request.options?.bundleSequence)) {
     if (!state.budget.exhausted) runBundle(state, sink, { bundle, args, depth: 0 });
   }
   checkClassCase(files, state);
-  checkUncertainClasses(files, state);
+  addPassingGuests(state, sink);
   checkHandles(sink, state);
   if (state.budget.exhausted) reportExhausted(state, state.budget.stoppedAt ?? files[0]?.position);
 }
@@ -209,7 +215,7 @@ function reportExhausted(state: EvaluationState, position: SourcePosition | unde
 function checkHandles(sink: RunSink, state: EvaluationState): void {
   for (const promise of sink.environments.values()) {
     for (const handle of promise.dependsOn) {
-      if (sink.environmentHandles.has(handle)) continue;
+      if (sink.environmentHandles.has(handle) || state.doubts.handles.has(handle)) continue;
       const message = `${promise.name} depends on the handle ${JSON.stringify(handle)}, which no promise on this host has`;
       state.findings.add("POLICY_UNKNOWN_HANDLE", promise.position, message, { severity: "warning" });
     }

@@ -1,9 +1,9 @@
-import type { SourcePosition } from "@berth/model";
 import { type ClassExpressionResult, parseClassExpression } from "../class-expression/parse-class-expression.ts";
 import type { HostFacts } from "../hard-classes/host-facts.ts";
 import type { Body, Bundle, PolicyFile, PolicyPromise } from "../syntax/ast.ts";
 import { CallCache } from "./call-cache.ts";
 import type { ClassScope, ClassTable } from "./class-table.ts";
+import { Doubts } from "./doubts.ts";
 import { EvaluationBudget, evaluationLimits } from "./evaluation-budget.ts";
 import { FindingList } from "./finding-list.ts";
 import type { NamedTexts } from "./named-texts.ts";
@@ -41,8 +41,13 @@ export class EvaluationState {
   readonly bundles = new Map<string, Bundle>();
   /** `type namespace:name` to body. */
   readonly bodies = new Map<string, Body>();
-  /** Classes that CFEngine may define by the outcome of a promise that is left to it, and where that promise stands. */
-  readonly uncertainClasses = new Map<string, SourcePosition>();
+  /** Those of the namespace `bodydefault`. */
+  readonly defaultBodies: Body[] = [];
+  readonly doubts = new Doubts();
+  /** What ends the run or a bundle once this class is defined; nothing does before bundles run. */
+  aborts: Readonly<Record<"run" | "bundle", (name: string) => string | undefined>> | undefined;
+  /** cf-agent would have ended by now. */
+  isAborted = false;
   readonly calls: CallCache;
   /** Bundles whose variables have had a first look. */
   readonly rehearsed = new Set<Bundle>();
@@ -81,6 +86,7 @@ export class EvaluationState {
       if (block.kind === "body") {
         const key = `${block.bodyType.text} ${block.namespace}:${block.name.text}`;
         if (!this.bodies.has(key)) this.bodies.set(key, block);
+        if (block.namespace === "bodydefault") this.defaultBodies.push(block);
       }
     }
   }

@@ -6,6 +6,7 @@ import { type JsonValue, jsonAt } from "./json-value.ts";
 import { textNamed } from "./named-texts.ts";
 import { fromJson, type PolicyValue } from "./policy-value.ts";
 import { hasReference, type Template, type TemplateReference } from "./text-template.ts";
+import { qualifiedScope } from "./variable-table.ts";
 
 /**
  * Filling the holes of a text. A hole whose variable holds a text becomes that text, expanded in its turn; any other hole
@@ -77,6 +78,9 @@ export function resolveName(text: string, context: EvaluationContext): PolicyVal
     if (name.name === "with" || name.name === "this") return special(name.name, context);
   }
   if (name.scope === "this") return special(`this.${name.name}`, context);
+  const { doubts } = context.state;
+  if (doubts.variables.size > 0)
+    doubts.meet(doubts.variables.get(`${qualifiedScope(name, context.scope)}.${name.name}`));
   return context.state.variables.find(name, context.scope);
 }
 

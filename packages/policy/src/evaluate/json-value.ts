@@ -156,7 +156,7 @@ function readObject(reader: JsonReader): JsonObject {
   const members: [string, JsonValue][] = [];
   while (!closes(reader, "}", members.length)) {
     skipBlanks(reader);
-    const key = readString(reader);
+    const key = readKey(reader);
     skipBlanks(reader);
     expect(reader, ":");
     members.push([key, readValue(reader)]);
@@ -190,7 +190,17 @@ function expect(reader: JsonReader, character: string): void {
 
 const stringToken = /"(?:[^"\\]|\\[\s\S])*"/y;
 const wordToken = /-?\d+(?:\.\d+)?(?:[eE][-+]?\d+)?|(?:true|false|null)(?!\w)/y;
-const nameToken = /[a-zA-Z_][\w.:[\]]*/y;
+const keyToken = /\w[\w-]*(?=\s*:)/y;
+const nameToken = /[a-zA-Z_][\w.:]*(?:\[[^[\]]*\])*/y;
+
+/** As observed: a word needs no quotes to be a key. */
+function readKey(reader: JsonReader): string {
+  keyToken.lastIndex = reader.at;
+  const word = keyToken.exec(reader.text)?.[0];
+  if (word === undefined) return readString(reader);
+  reader.at += word.length;
+  return word;
+}
 
 function readString(reader: JsonReader): string {
   stringToken.lastIndex = reader.at;

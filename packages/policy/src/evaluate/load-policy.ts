@@ -11,8 +11,8 @@ import { readPolicyFile } from "./policy-world.ts";
 
 /**
  * A policy is one file and those it includes: `inputs` of `body common control` and `body file control`. A relative name
- * starts at the folder of the policy that is started, whichever file names it. A name may hold variables, so the files read so
- * far are looked through for their variables before the names are expanded, as often as that leads to new files.
+ * starts at the folder of the policy that is started, whichever file names it. Each file is looked through for its variables
+ * as it is read, and its own inputs come before the next file. A name that is not known by then is tried again at the end.
  */
 export interface LoadedPolicy {
   readonly files: readonly PolicyFile[];
@@ -27,7 +27,7 @@ export function loadPolicy(
   entry: { readonly file: string; readonly text: string },
   rehearseBundles: (bundles: readonly Bundle[]) => void,
 ): LoadedPolicy {
-  const loader = new PolicyLoader(state);
+  const loader = new PolicyLoader(state, rehearseBundles);
   loader.add(entry.file, entry.text, true);
   for (let grew = true; grew; ) {
     const needed = loader.neededBundles();
@@ -36,6 +36,10 @@ export function loadPolicy(
   }
   loader.tellUnread();
   return loader;
+}
+
+function commonFirst(left: Body, right: Body): number {
+  return Number(right.bodyType.text === "common") - Number(left.bodyType.text === "common");
 }
 
 class PolicyLoader implements LoadedPolicy {
@@ -47,8 +51,10 @@ class PolicyLoader implements LoadedPolicy {
   readonly #settled = new Set<Body>();
   readonly #missing: { readonly input: PolicyInput; readonly message: string }[] = [];
   readonly #state: EvaluationState;
+  readonly #rehearse: (bundles: readonly Bundle[]) => void;
 
-  constructor(state: EvaluationState) {
+  constructor(state: EvaluationState, rehearse: (bundles: readonly Bundle[]) => void) {
+    this.#rehearse = rehearse;
     this.#state = state;
   }
 
@@ -59,18 +65,25 @@ class PolicyLoader implements LoadedPolicy {
     this.#asked.add(this.#identity(file));
     this.diagnostics.push(...parsed.diagnostics);
     this.#state.addFile(parsed.ast, isEntry);
+    const bundles = parsed.ast.blocks.filter((block) => block.kind === "bundle");
+    this.#rehearse(bundles.filter(({ name }) => isEntry || name.text !== "__main__"));
+    this.addInputs([parsed.ast]);
   }
 
   /** The bundles that decide which files are read next. */
   neededBundles(): readonly Bundle[] {
-    const open = inputBodies(this.files).filter((body) => !this.#settled.has(body) && hasVariableInputs(body));
+    const open = inputBodies(this.files).filter(
+      (body) => !this.#settled.has(body) && [...inputsOf(body, this.#state)].some(({ unknown }) => unknown),
+    );
     return open.length === 0 ? [] : bundlesBehind(open, [...this.#state.bundles.values()]);
   }
 
   /** Reads the inputs that are not read yet. @returns whether there was one */
-  addInputs(): boolean {
+  addInputs(files: readonly PolicyFile[] = this.files): boolean {
     let grew = false;
-    for (const body of inputBodies(this.files).filter((each) => !this.#settled.has(each))) {
+    for (const body of inputBodies(files)
+      .filter((each) => !this.#settled.has(each))
+      .sort(commonFirst)) {
       if (!hasVariableInputs(body)) this.#settled.add(body);
       for (const input of inputsOf(body, this.#state)) grew = this.#addInput(input) || grew;
     }
@@ -81,7 +94,7 @@ class PolicyLoader implements LoadedPolicy {
   tellUnread(): void {
     for (const { path, position } of inputBodies(this.files)
       .filter((body) => !this.#settled.has(body))
-      .flatMap((body) => inputsOf(body, this.#state))
+      .flatMap((body) => [...inputsOf(body, this.#state)])
       .filter(({ unknown }) => unknown)) {
       const message = `the input ${path} holds a variable that no file gives a value: nothing is read for it`;
       this.diagnostics.push({ severity: "warning", code: "POLICY_INPUT_UNKNOWN", message, position });

@@ -4,16 +4,18 @@
  * Another host runs them, and this one must know their names, UUIDs and disks to keep a second copy from being started here. What cannot be worked
  * out without the guard's own variables is left out.
  */
+
 import type { EnvironmentPromise } from "@berth/model";
 import type { ClassExpression } from "../class-expression/class-expression.ts";
 import { runEnvironment } from "../guest-environments/environment-promises.ts";
 import type { PolicyPromise } from "../syntax/ast.ts";
 import type { BundleRun } from "./bundle-run.ts";
 import { classHolds } from "./class-holds.ts";
+import { withDefaultBodies } from "./default-bodies.ts";
 import { evaluationLimits } from "./evaluation-budget.ts";
 import type { EvaluationContext } from "./evaluation-state.ts";
 import { runMethod } from "./run-methods.ts";
-import { type PromiseRound, runPromise } from "./run-promise.ts";
+import { isCondition, type PromiseRound, runPromise } from "./run-promise.ts";
 import { hasReference } from "./text-template.ts";
 
 const bodyAttributes: ReadonlySet<string> = new Set(["environment_resources", "environment_interface", "action"]);
@@ -30,16 +32,20 @@ export function nameGuests(run: BundleRun, context: EvaluationContext, which: "b
     for (const promise of promises) {
       if (which === "behind conditions" && isMadeHere(promise, context)) continue;
       if (!couldBeMeant(promise, context)) continue;
-      runPromise(promise, { ...context, unconditional: true }, bodyAttributes, (round) => note(round, run), false);
+      runPromise(
+        withDefaultBodies(promise, promiseType.text, run.state),
+        { ...context, unconditional: true },
+        bodyAttributes,
+        (round) => note(round, run),
+        false,
+      );
     }
   }
 }
 
-const conditions: ReadonlySet<string> = new Set(["if", "ifvarclass", "unless"]);
-
 /** Nothing but a guard that holds stands before it: it was carried out. */
 function isMadeHere({ guard, attributes }: PolicyPromise, context: EvaluationContext): boolean {
-  if (attributes.some(({ name }) => conditions.has(name.text))) return false;
+  if (attributes.some(isCondition)) return false;
   return guard === undefined || (!hasReference(guard.text) && classHolds(guard.text, context, guard.position));
 }
 

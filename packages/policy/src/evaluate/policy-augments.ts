@@ -24,8 +24,8 @@ export function loadAugments(state: EvaluationState): LoadedAugments {
   const { entryDirectory } = state.places;
   const preferred = joined(entryDirectory, "def_preferred.json");
   const hasPreferred = state.world.fileStatus(preferred) !== undefined;
-  loader.read(hasPreferred ? preferred : joined(entryDirectory, "def.json"), "augments", undefined);
   loader.read(`${state.facts.workDir}/data/host_specific.json`, "host", undefined);
+  loader.read(hasPreferred ? preferred : joined(entryDirectory, "def.json"), "augments", undefined);
   return loader;
 }
 

@@ -15,17 +15,17 @@ export interface PolicyInput {
   readonly position: SourcePosition;
 }
 
-/** The names in `inputs` of one control body. */
-export function inputsOf(body: Body, state: EvaluationState): readonly PolicyInput[] {
+/** The names in `inputs` of one control body. Each is worked out when it is its turn: the file before may define it. */
+export function* inputsOf(body: Body, state: EvaluationState): Iterable<PolicyInput> {
   const context = controlContext(body, state);
-  return heldAttributes(body, "inputs", context)
-    .flatMap(({ value }) => (value.kind === "list" ? value.elements : [value]))
-    .flatMap((element) => {
+  for (const { value } of heldAttributes(body, "inputs", context)) {
+    for (const element of value.kind === "list" ? value.elements : [value]) {
       const { position } = element;
       const single = evaluateValue({ kind: "list", position, elements: [element] }, context);
-      const items = single?.kind === "list" ? single.items : [writtenText(element)];
-      return items.map((path) => ({ path, unknown: single === undefined || isUnresolved(scalar(path)), position }));
-    });
+      for (const path of single?.kind === "list" ? single.items : [writtenText(element)])
+        yield { path, unknown: single === undefined || isUnresolved(scalar(path)), position };
+    }
+  }
 }
 
 function writtenText(value: Value): string {

@@ -42,6 +42,15 @@ export interface CommandResult {
   readonly exitCode?: number;
 }
 
+/** The same question for several hosts, by TCP. */
+export interface ServerQuestion {
+  readonly hosts: readonly string[];
+  readonly port: string;
+  readonly query: string;
+  /** Of each answer at most; with 0 the connection is answer enough. */
+  readonly bytes: number;
+}
+
 /** Ways to shorten a text to a number that stands for it. */
 export const digestNames = ["md5", "sha1", "sha256", "sha384", "sha512"] as const;
 /** One of {@link digestNames}. */
@@ -66,6 +75,8 @@ export interface PolicyWorld {
   hostInNetgroup?(host: string, netgroup: string): boolean;
   /** Runs a command. Called only where the evaluation was given `allowCommands`. @param stream @default both */
   runCommand?(command: string, shell: "noshell" | "useshell" | "powershell", stream?: CommandStream): CommandResult;
+  /** The answer of each host, where it gave one; `undefined` where asking is not allowed. */
+  askServers?(question: ServerQuestion): readonly (string | undefined)[] | undefined;
   /** What a path says of itself. @default absent: such questions stay open */
   fileDetails?(path: string): FileDetails | undefined;
   /** The names in a folder, without `.` and `..`, in any order; `undefined` where there is no such folder. */

@@ -25,5 +25,5 @@ function valueIdentity(value: Value, context: EvaluationContext): string {
   const evaluated = evaluateValue(value, context);
   if (evaluated !== undefined) return printValue(evaluated);
   if (value.kind !== "call") return "";
-  return `${value.name.text}(${value.args.map((argument) => valueIdentity(argument, context)).join(",")})`;
+  return `${expandText(value.name.text, context)}(${value.args.map((argument) => valueIdentity(argument, context)).join(",")})`;
 }

@@ -2,7 +2,9 @@
  * What came of a promise, as classes that others wait for. Berth knows it of the promises that it carries out, and of some that
  * it leaves to CFEngine: a file that is there needs no making. Of the rest it remembers which classes hang in the air.
  */
+
 import { canonify } from "../hard-classes/canonify.ts";
+import { heedAborts } from "./abort-classes.ts";
 import type { BundleRun } from "./bundle-run.ts";
 import { evaluateValue } from "./evaluate-value.ts";
 import { type ResolvedBody, resolveBody } from "./resolve-body.ts";
@@ -39,6 +41,7 @@ export function defineOutcome(round: PromiseRound, run: BundleRun, outcome: Prom
   for (const name of sure) {
     if (isLocal) run.classes.add(name, outcomeTags);
     else classes.define(name, namespace, outcomeTags);
+    heedAborts(name, round.promise.position, run);
   }
   const only = possible.length === 1 ? possible[0] : undefined;
   for (const name of only === undefined ? [] : classesIn(body, cancelLists[only])) {
@@ -46,7 +49,11 @@ export function defineOutcome(round: PromiseRound, run: BundleRun, outcome: Prom
     classes.cancel(name, namespace);
   }
   for (const name of named.flatMap((names) => [...names])) {
-    if (!sure.includes(name)) round.context.state.uncertainClasses.set(name, round.promise.position);
+    if (!sure.includes(name))
+      round.context.state.doubts.classes.set(name, {
+        what: `the class ${name}, which a promise that is left to CFEngine defines by its outcome`,
+        position: round.promise.position,
+      });
   }
 }
 
@@ -59,7 +66,8 @@ function classesIn(body: ResolvedBody, name: string): readonly string[] {
   return names.filter((each) => each !== "" && !hasReference(each)).map(canonify);
 }
 
-function textIn(body: ResolvedBody, name: string): string | undefined {
+/** The text of a body's attribute. */
+export function textIn(body: ResolvedBody, name: string): string | undefined {
   const found = body.attributes.get(name);
   const value = found === undefined ? undefined : evaluateValue(found.attribute.value, found.context);
   return value?.kind === "scalar" ? value.text : undefined;

@@ -1,5 +1,6 @@
 import type { Attribute, Body, Value } from "../syntax/ast.ts";
 import { classHolds } from "./class-holds.ts";
+import { ClassScope } from "./class-table.ts";
 import { evaluateValue } from "./evaluate-value.ts";
 import { evaluationLimits } from "./evaluation-budget.ts";
 import { type EvaluationContext, qualifiedName } from "./evaluation-state.ts";
@@ -38,7 +39,7 @@ export function resolveBody(
   const inner: EvaluationContext = { ...context, parameters };
   const attributes = new Map<string, ResolvedAttribute>(inherited(type, body, inner, depth));
   for (const attribute of body.attributes) {
-    if (attribute.name.text !== "inherit_from" && bodyGuardHolds(attribute, inner)) {
+    if (attribute.name.text !== "inherit_from" && holdsInBody(attribute, body, inner)) {
       attributes.set(attribute.name.text, { attribute, context: inner });
     }
   }
@@ -80,7 +81,7 @@ function inherited(
   depth: number,
 ): ReadonlyMap<string, ResolvedAttribute> {
   const parent = body.attributes
-    .filter((each) => each.name.text === "inherit_from" && bodyGuardHolds(each, context))
+    .filter((each) => each.name.text === "inherit_from" && holdsInBody(each, body, context))
     .at(-1);
   if (parent === undefined) return new Map();
   if (depth >= evaluationLimits.inheritDepth) {
@@ -89,6 +90,19 @@ function inherited(
     return new Map();
   }
   return resolveBody(type, parent.value, context, depth + 1)?.attributes ?? new Map();
+}
+
+/** As observed: a guard sees the classes of its body's namespace, and none that belongs to the calling bundle. */
+function holdsInBody(attribute: Attribute, { namespace, bodyType }: Body, context: EvaluationContext): boolean {
+  const { guard } = attribute;
+  if (guard === undefined) return true;
+  const own = { ...context, bundle: { ...context.bundle, namespace } };
+  const holds = bodyGuardHolds(attribute, { ...own, classes: new ClassScope() });
+  if (bodyType.text.startsWith("environment_") && holds !== bodyGuardHolds(attribute, own)) {
+    const message = `a body does not see the classes of the bundle ${context.bundle.name.text}, as in cf-agent; define them with scope => "namespace"`;
+    context.state.findings.add("POLICY_CLASS_OF_BUNDLE", guard.position, message, { severity: "warning" });
+  }
+  return holds;
 }
 
 /** Whether an attribute of a body counts here. */

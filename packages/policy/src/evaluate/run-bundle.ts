@@ -1,18 +1,22 @@
 import { runEnvironment } from "../guest-environments/environment-promises.ts";
-import type { Attribute, Bundle, Section, Value } from "../syntax/ast.ts";
+import type { Attribute, Bundle, Section } from "../syntax/ast.ts";
+import { heedAborts } from "./abort-classes.ts";
 import type { BundleCall, BundleResult, BundleRun, RunSink } from "./bundle-run.ts";
 import { ClassScope } from "./class-table.ts";
+import { withDefaultBodies } from "./default-bodies.ts";
 import { evaluateValue } from "./evaluate-value.ts";
 import { evaluationLimits } from "./evaluation-budget.ts";
 import { type EvaluationContext, type EvaluationState, passes } from "./evaluation-state.ts";
 import { nameGuests } from "./name-guests.ts";
 import { type NamedTexts, withText } from "./named-texts.ts";
+import { passDoubtOn } from "./pass-doubt-on.ts";
+import { mayPass, notePassingGuests } from "./passing-guests.ts";
 import { absolutePath, directoryOf } from "./policy-path.ts";
 import type { PolicyValue } from "./policy-value.ts";
 import { defineOutcome } from "./promise-outcome.ts";
 import { runClass } from "./run-classes.ts";
 import { runDefault } from "./run-defaults.ts";
-import { leftTypes, runLeft } from "./run-left.ts";
+import { runLeft } from "./run-left.ts";
 import { runMethod } from "./run-methods.ts";
 import { type PromiseRound, runPromise } from "./run-promise.ts";
 import { runReport } from "./run-reports.ts";
@@ -31,19 +35,25 @@ const normalOrder = [
   "vars",
   "defaults",
   "classes",
-  "vars",
-  "defaults",
-  ...leftTypes,
-  "methods",
-  "services",
+  "users",
+  "files",
+  "packages",
   "guest_environments",
+  "methods",
+  "processes",
+  "services",
+  "commands",
+  "storage",
+  "databases",
   "reports",
 ] as const;
 
 type RunType = (typeof normalOrder)[number];
 
-/** What depends on everything else is looked at when all that can be known is known. */
-const lastPassOnly: ReadonlySet<string> = new Set(["guest_environments"]);
+/** In the end guests come after all that may define something for them. */
+const lastOrder: readonly RunType[] = normalOrder
+  .filter((type): boolean => type !== "guest_environments")
+  .toSpliced(-1, 0, "guest_environments");
 
 const bodyAttributes: ReadonlySet<string> = new Set([
   "environment_resources",
@@ -69,14 +79,28 @@ export function runBundle(state: EvaluationState, sink: RunSink, call: BundleCal
   }
   state.variables.clearArrays(run.scope);
   const restore = setParameters(run, call.args);
-  for (let pass = 1; pass <= passes && !state.budget.exhausted; pass += 1) {
-    for (const type of normalOrder) {
-      if (!lastPassOnly.has(type) || pass === passes) runSections(run, type, pass);
-    }
+  for (let pass = 1; pass <= passes && !state.budget.exhausted && !run.outcome.isAborted; pass += 1) runPass(run, pass);
+  // cf-agent would have made them before the bundle was aborted.
+  if (run.outcome.isAborted && run.outcome.cameToGuests) {
+    run.outcome.isAborted = false;
+    runSections(run, "guest_environments", passes);
   }
+  notePassingGuests(run);
   state.hearsay(() => nameGuests({ ...run, depth: 0 }, contextOf(run, passes), "behind conditions"));
   restore();
   return { results: run.results, isKept: run.outcome.isKept };
+}
+
+function runPass(run: BundleRun, pass: number): void {
+  const hasClasses = run.bundle.sections.some(({ promiseType }) => promiseType.text === "classes");
+  for (const type of pass < passes ? normalOrder : lastOrder) {
+    if (run.outcome.isAborted) return;
+    if (type === "guest_environments") run.outcome.cameToGuests = true;
+    runSections(run, type, pass);
+    if (type !== "classes" || !hasClasses) continue;
+    runSections(run, "vars", pass);
+    runSections(run, "defaults", pass);
+  }
 }
 
 /** Looks through the bundles that are called only where this host is not meant, for nothing but the guests they promise. */
@@ -113,57 +137,8 @@ function setParameters({ bundle, state, scope }: BundleRun, args: readonly Polic
   return () => setAll(earlier);
 }
 
-/**
- * Looks through bundles for their variables, and through common ones for their classes, before anything runs: a bundle
- * may use what another defines, in whatever order they run.
- *
- * @param bundles @default all of them
- */
-export function rehearse(
-  state: EvaluationState,
-  sink: RunSink,
-  bundles: readonly Bundle[] = [...state.bundles.values()],
-): void {
-  const isCommon = (bundle: Bundle) => bundle.bundleType.text === "common";
-  const common = bundles.filter(isCommon);
-  const all = [...common, ...bundles.filter((bundle) => !isCommon(bundle))];
-  const look = (among: readonly Bundle[], type: "vars" | "classes") => {
-    for (const bundle of among) runSections(newRun(state, sink, { bundle, depth: 0 }), type, 1);
-  };
-  state.findings.withoutFindings(() => {
-    // What was looked through while the files were read has its values of then until the second look.
-    look(
-      all.filter((bundle) => !state.rehearsed.has(bundle)),
-      "vars",
-    );
-    look(common, "classes");
-    look(
-      all.filter((bundle) => !isPlain(bundle)),
-      "vars",
-    );
-  });
-  for (const bundle of all) state.rehearsed.add(bundle);
-}
-
-/** Whether the variables of a bundle are texts and lists as they stand there, which a second look finds the same. */
-function isPlain({ sections }: Bundle): boolean {
-  const isText = (value: Value): boolean =>
-    value.kind === "list" ? value.elements.every(isText) : value.kind === "string" && !/[$@]/.test(value.text);
-  return sections
-    .filter(({ promiseType }) => promiseType.text === "vars")
-    .flatMap(({ promises }) => promises)
-    .every(({ guard, promiser, attributes }) => {
-      return (
-        guard === undefined &&
-        !promiser.text.includes("$") &&
-        attributes.every(({ name, value }) => {
-          return !/^(?:if|ifvarclass|unless)$/.test(name.text) && isText(value);
-        })
-      );
-    });
-}
-
-function runSections(run: BundleRun, type: RunType, pass: number): void {
+/** One pass over the promises of one type. */
+export function runSections(run: BundleRun, type: RunType, pass: number): void {
   const scope = type === "meta" ? `${run.scope}_meta` : run.scope;
   for (const section of run.bundle.sections) {
     if (section.promiseType.text === type) runSection(run, section, type, contextOf(run, pass), scope);
@@ -189,7 +164,8 @@ function specialsOf(bundle: Bundle, scope: string, { places, facts }: Evaluation
   return specials;
 }
 
-function newRun(
+/** A bundle at the start of its run. */
+export function newRun(
   state: EvaluationState,
   sink: RunSink,
   { bundle, inherited, depth }: Omit<BundleCall, "args">,
@@ -197,19 +173,34 @@ function newRun(
   const scope = scopeOf(bundle);
   const specials = specialsOf(bundle, scope, state);
   const classes = new ClassScope(inherited);
-  return { state, sink, bundle, scope, specials, classes, depth, results: new Map(), outcome: { isKept: true } };
+  const outcome = { isKept: true, isAborted: false, cameToGuests: false };
+  return { state, sink, bundle, scope, specials, classes, depth, results: new Map(), earlyGuests: new Map(), outcome };
 }
 
 function runSection(run: BundleRun, section: Section, type: RunType, context: EvaluationContext, scope: string): void {
-  for (const promise of section.promises) {
-    if (run.state.budget.exhausted) return;
-    const isGuest = type === "guest_environments";
-    const actOn = (round: PromiseRound) => {
-      if (isGuest || dependenciesKept(round, run.sink)) act(run, type, round, scope);
-    };
+  const { state } = run;
+  const isGuest = type === "guest_environments";
+  const actOn = (round: PromiseRound) => {
+    if (dependenciesKept(round, run.sink) || isGuest) act(run, type, round, scope);
+  };
+  for (const written of section.promises) {
+    if (state.budget.exhausted || run.outcome.isAborted) return;
+    if (isGuest && context.pass < passes && !mayPass(written)) continue;
+    const promise = withDefaultBodies(written, type, state);
     // A guest whose variables are not known is told of, not passed over.
-    runPromise(promise, context, bodyAttributes, actOn, !isGuest);
+    const doubt = state.doubts.metBy(() => runPromise(promise, context, bodyAttributes, actOn, !isGuest));
+    if (doubt !== undefined) passDoubtOn(doubt, type, promise, context);
   }
+}
+
+function runGuest(round: PromiseRound, run: BundleRun): void {
+  run.outcome.isKept = false;
+  if (round.context.pass < passes) {
+    run.earlyGuests.set(round.promiser, round);
+    return;
+  }
+  run.earlyGuests.delete(round.promiser);
+  runEnvironment(round, run.scope, run.sink);
 }
 
 function act(run: BundleRun, type: RunType, round: PromiseRound, scope: string): void {
@@ -220,7 +211,7 @@ function act(run: BundleRun, type: RunType, round: PromiseRound, scope: string):
       if (type === "vars" && round.attributes.has("classes")) defineOutcome(round, run, "kept");
       break;
     case "classes":
-      runClass(round);
+      for (const name of runClass(round)) heedAborts(name, round.promise.position, run);
       break;
     case "defaults":
       runDefault(round, scope);
@@ -232,15 +223,13 @@ function act(run: BundleRun, type: RunType, round: PromiseRound, scope: string):
       if (!runService(round, run, (call) => runBundle(run.state, run.sink, call))) return;
       break;
     case "guest_environments":
-      run.outcome.isKept = false;
-      runEnvironment(round, run.scope, run.sink);
+      runGuest(round, run);
       return;
     case "reports":
       if (!runReport(round, run)) return;
       break;
     default:
-      runLeft(type, round, run);
-      return;
+      if (!runLeft(type, round, run)) return;
   }
   keepHandle(round.attributes.get("handle"), round, run.sink);
 }
@@ -260,5 +249,6 @@ function dependenciesKept(round: PromiseRound, sink: RunSink): boolean {
   const value = evaluateValue(attribute.value, round.context);
   const handles =
     value === undefined ? [] : value.kind === "scalar" ? [value.text] : value.kind === "list" ? value.items : [];
+  for (const handle of handles) round.context.state.doubts.meet(round.context.state.doubts.handles.get(handle));
   return handles.every((handle) => sink.handles.has(handle) || sink.environmentHandles.has(handle));
 }

@@ -10,13 +10,19 @@ import { hasReference } from "./text-template.ts";
 /**
  * A `classes` promise defines a class where its condition holds. `dist` and `select_class` choose one class of several:
  * CFEngine throws dice for the first; here both are chosen by the host's name, so that a host always chooses the same.
+ *
+ * @returns the classes that it has defined
  */
-export function runClass(round: PromiseRound): void {
+export function runClass(round: PromiseRound): readonly string[] {
   const { promiser } = round;
-  if (promiser === "" || hasReference(promiser)) return;
+  if (promiser === "" || hasReference(promiser)) return [];
   const name = canonify(promiser);
+  // As observed: the choice is made once.
+  const { state, bundle, classes } = round.context;
+  if (round.attributes.has("select_class") && state.classes.isSet(name, bundle.namespace, classes)) return [];
   const decided = decide(round, name);
   for (const chosen of decided) defineClass(round, chosen);
+  return decided;
 }
 
 function defineClass(round: PromiseRound, name: string): void {
@@ -66,13 +72,15 @@ function elementsOf(value: Value): readonly Value[] {
 function elementAnswers(element: Value, round: PromiseRound): readonly boolean[] {
   if (element.kind !== "variable" && element.kind !== "string")
     return [conditionAnswer(element, round.context) === true];
-  return texts(element, round).map((text) => !hasReference(text) && classHolds(text, round.context, element.position));
+  return texts(element, round).map(
+    (text) => !hasReference(text) && !text.startsWith("@") && classHolds(text, round.context, element.position),
+  );
 }
 
 function texts(value: Value, round: PromiseRound): readonly string[] {
   const whole: Value = value.kind === "list" ? value : { kind: "list", position: value.position, elements: [value] };
   const evaluated = evaluateValue(whole, round.context);
-  return evaluated?.kind === "list" ? evaluated.items.filter((item) => !item.startsWith("@(")) : [];
+  return evaluated?.kind === "list" ? evaluated.items : [];
 }
 
 /** `dist => { "10", "30" }` on `x` defines `x` and one of `x_10`, `x_30`, in these shares. */
@@ -88,7 +96,9 @@ function chooseByShare(attribute: Attribute, round: PromiseRound, name: string):
 }
 
 function chooseOne(attribute: Attribute, round: PromiseRound, name: string): readonly string[] {
-  const choices = texts(attribute.value, round);
+  const choices = texts(attribute.value, round).filter((item) => !item.startsWith("@"));
+  const doubt = { what: "select_class, which chooses in another way than cf-agent's", position: attribute.position };
+  if (choices.length > 1) for (const choice of choices) round.context.state.doubts.classes.set(canonify(choice), doubt);
   const chosen = choices[hostNumber(round, name) % Math.max(1, choices.length)];
   return chosen === undefined || hasReference(chosen) ? [] : [name, canonify(chosen)];
 }

@@ -5,14 +5,25 @@ import { defineOutcome, type PromiseOutcome } from "./promise-outcome.ts";
 import type { PromiseRound } from "./run-promise.ts";
 import { hasReference } from "./text-template.ts";
 
-/** Promise types of agent bundles that Berth reads and leaves to CFEngine. */
-export const leftTypes = ["users", "files", "packages", "processes", "commands", "storage", "databases"] as const;
-
-/** Defines the classes that follow from an outcome that is known without carrying the promise out. */
-export function runLeft(type: (typeof leftTypes)[number], round: PromiseRound, run: BundleRun): void {
+/** Defines the classes that follow from an outcome that is known without carrying the promise out. @returns whether it is known to be kept */
+export function runLeft(type: string, round: PromiseRound, run: BundleRun): boolean {
   const outcome = type === "files" ? fileOutcome(round) : "unknown";
   if (outcome !== "kept") run.outcome.isKept = false;
   if (round.attributes.has("classes")) defineOutcome(round, run, outcome);
+  if (outcome !== "kept") noteDoubts(round);
+  return outcome === "kept";
+}
+
+function noteDoubts({ attributes, context, promise: { position } }: PromiseRound): void {
+  const [handle, module] = ["handle", "module"].map((name) => {
+    const attribute = attributes.get(name);
+    const value = attribute && evaluateValue(attribute.value, context);
+    return value?.kind === "scalar" ? value.text : "";
+  });
+  const { doubts } = context.state;
+  if (handle) doubts.handles.set(handle, { what: `the promise ${handle}, which is left to CFEngine`, position });
+  if (/^(?:true|yes|on)$/.test(module ?? ""))
+    doubts.module ??= { what: "a class that a module may define, which only cf-agent runs", position };
 }
 
 /** Attributes that ask for no change of the file. */

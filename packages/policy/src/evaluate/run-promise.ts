@@ -1,3 +1,4 @@
+import { canonify } from "../hard-classes/canonify.ts";
 import type { Attribute, PolicyPromise, Value } from "../syntax/ast.ts";
 import { classHolds } from "./class-holds.ts";
 import { evaluateCall, evaluateValue } from "./evaluate-value.ts";
@@ -60,6 +61,7 @@ function collect(
   const collector = new ReferenceCollector();
   if (promise.guard !== undefined) collector.addText(promise.guard.text, context, mayWait);
   collector.addText(promise.promiser.text, context, mayWait);
+  if (promise.promisee !== undefined) collector.addValue(promise.promisee, context);
   for (const attribute of promise.attributes) {
     const isBody = bodies.has(attribute.name.text);
     collector.addValue(attribute.value, context, mayWait && !isBody);
@@ -92,7 +94,7 @@ function runRound(
   const outer = withValue === undefined ? handled : withSpecial(handled, "with", withValue);
   const promiser = expandText(promise.promiser.text, outer);
   const inner = withSpecial(outer, "this.promiser", promiser);
-  if (context.unconditional || conditionsHold(attributes, inner))
+  if (context.unconditional || conditionsHold(promise, attributes, inner))
     act({ promise, promiser, attributes, context: inner });
 }
 
@@ -100,7 +102,7 @@ function runRound(
 function withHandle(context: EvaluationContext, attributes: ReadonlyMap<string, Attribute>): EvaluationContext {
   const handle = attributes.get("handle");
   const given = handle === undefined ? undefined : scalarText(handle.value, context);
-  return given === undefined ? context : withSpecial(context, "this.handle", given);
+  return given === undefined ? context : withSpecial(context, "this.handle", canonify(given));
 }
 
 function withSpecial(context: EvaluationContext, name: string, text: string): EvaluationContext {
@@ -116,13 +118,22 @@ function scalarText(value: Value, context: EvaluationContext): string | undefine
  * `if` (and its old name `ifvarclass`) and `unless`. As observed: an unknown variable makes `if` fail, and makes `unless`
  * wait for the last pass and hold then.
  */
-function conditionsHold(attributes: ReadonlyMap<string, Attribute>, context: EvaluationContext): boolean {
-  const condition = attributes.get("if") ?? attributes.get("ifvarclass");
-  if (condition !== undefined && conditionAnswer(condition.value, context) !== true) return false;
+function conditionsHold(
+  promise: PolicyPromise,
+  attributes: ReadonlyMap<string, Attribute>,
+  context: EvaluationContext,
+): boolean {
+  for (const { name, value } of promise.attributes)
+    if ((name.text === "if" || name.text === "ifvarclass") && conditionAnswer(value, context) !== true) return false;
   const exception = attributes.get("unless");
   if (exception === undefined) return true;
   const answer = conditionAnswer(exception.value, context);
   return answer === undefined ? context.pass === passes : !answer;
+}
+
+/** Whether an attribute decides if its promise is made. */
+export function isCondition({ name }: Attribute): boolean {
+  return name.text === "if" || name.text === "ifvarclass" || name.text === "unless";
 }
 
 /** Whether a class expression or a call on a right side holds; `undefined` where a variable in it is not known. */

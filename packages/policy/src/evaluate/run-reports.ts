@@ -1,8 +1,10 @@
+import { parseInteger } from "../functions/number-text.ts";
 import type { BundleRun } from "./bundle-run.ts";
 import { evaluateValue } from "./evaluate-value.ts";
 import { passes } from "./evaluation-state.ts";
 import { promiseIdentity } from "./promise-identity.ts";
-import { defineOutcome } from "./promise-outcome.ts";
+import { changesNothing, defineOutcome, textIn } from "./promise-outcome.ts";
+import { resolveBody } from "./resolve-body.ts";
 import type { PromiseRound } from "./run-promise.ts";
 import { hasReference } from "./text-template.ts";
 
@@ -25,12 +27,25 @@ export function runReport(round: PromiseRound, run: BundleRun): boolean {
   const key = promiseIdentity("reports", run.scope, round);
   if (run.sink.done.has(key)) return true;
   run.sink.done.add(key);
+  if (context.state.isAborted || changesNothing(round)) return true;
   // A report for a file is not for the reader of the output.
-  if (!round.attributes.has("report_to_file")) run.sink.reports.push(expanded);
+  if (!round.attributes.has("report_to_file"))
+    for (const text of [expanded, ...printedLines(round)]) run.sink.reports.push(text);
   defineOutcome(round, run, "kept");
   return true;
 }
 
 function isUnknownIn(text: string): boolean {
   return hasReference(text) || /@[({][\w.:]+[)}]/.test(text);
+}
+
+/** `printfile`: the first lines of a file, or with a number below 0 its last. */
+function printedLines({ attributes, context }: PromiseRound): readonly string[] {
+  const named = attributes.get("printfile");
+  const body = named && resolveBody("printfile", named.value, context);
+  const file = body && context.state.world.readFile(textIn(body, "file_to_print") ?? "");
+  if (body === undefined || file?.ok !== true || file.text === "") return [];
+  const count = parseInteger(textIn(body, "number_of_lines") ?? "")?.value ?? 5;
+  const lines = file.text.replace(/\r?\n$/, "").split(/\r?\n/);
+  return count < 0 ? lines.slice(count) : lines.slice(0, count);
 }

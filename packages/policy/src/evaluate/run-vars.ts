@@ -6,7 +6,8 @@ import { parseJson } from "./json-value.ts";
 import { data, isUnresolved, list, type PolicyType, type PolicyValue, scalar } from "./policy-value.ts";
 import { type PromiseRound, tagsOf } from "./run-promise.ts";
 import { hasReference, wholeListReference } from "./text-template.ts";
-import { isLegalVariableName, parseVariableName } from "./variable-name.ts";
+import { isLegalVariableName } from "./variable-name.ts";
+import { qualifiedScope } from "./variable-table.ts";
 
 /** A `vars` promise defines a variable of the type that its attribute names. */
 
@@ -35,7 +36,13 @@ export function runVariable(round: PromiseRound, scope: string): void {
     );
     return;
   }
-  const name = parseVariableName(promiser);
+  const name = context.state.variableName(promiser);
+  const home = qualifiedScope(name, scope);
+  if (home !== scope && context.state.bundles.has(home)) {
+    const message = `${promiser} belongs to another bundle, which alone can define it: this promise does nothing`;
+    context.state.findings.add("POLICY_INVALID_VARIABLE_NAME", promise.position, message, { severity: "warning" });
+    return;
+  }
   const policy = redefinitionPolicy(round);
   const earlier = context.state.variables.find(name, scope);
   if (policy === "constant" && earlier !== undefined && !isUnresolved(earlier)) return;

@@ -70,7 +70,7 @@ function closingBracket(text: string, open: number, bracket: "(" | "{"): number 
     } else if (character === "$" && (text[at + 1] === "(" || text[at + 1] === "{")) {
       expected.push(text[at + 1] === "(" ? ")" : "}");
       at += 1;
-    }
+    } else if (character === "(" && expected.at(-1) === ")") expected.push(")");
   }
   return undefined;
 }

@@ -3,9 +3,9 @@
  * the bundle it is used in; `sys`, `const`, `this` and a few more are special bundles that exist once.
  */
 export interface VariableName {
-  readonly namespace?: string;
+  readonly namespace?: string | undefined;
   /** The bundle, without its namespace. */
-  readonly scope?: string;
+  readonly scope?: string | undefined;
   readonly name: string;
   readonly indices: readonly string[];
 }
@@ -21,8 +21,8 @@ export function parseVariableName(text: string): VariableName {
   const local = head.slice(colon + 1);
   const dot = local.indexOf(".");
   return {
-    ...(colon < 0 ? {} : { namespace: head.slice(0, colon) }),
-    ...(dot < 0 ? {} : { scope: local.slice(0, dot) }),
+    namespace: colon < 0 ? undefined : head.slice(0, colon),
+    scope: dot < 0 ? undefined : local.slice(0, dot),
     name: local.slice(dot + 1),
     indices: bracket < 0 ? [] : indicesOf(text.slice(bracket)),
   };

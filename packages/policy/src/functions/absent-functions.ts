@@ -10,7 +10,6 @@ const ldapScope = parameter("scope", "string", ["subtree", "onelevel", "base"]);
 const ldapSecurity = parameter("security", "string", ["none", "ssl", "sasl"]);
 const packagePatterns = ["name", "version", "architecture", "method"].map((name) => parameter(name, "regex"));
 
-const otherHosts = "it asks other hosts, and a policy is read without waiting for them";
 const enterprise = "only CFEngine Enterprise answers it";
 const packages = "cf-agent keeps the list of packages";
 
@@ -23,10 +22,10 @@ export const absentFunctions = {
   ]),
   hostswithclass: absent("slist", enterprise, [parameter("class"), parameter("kind", "string", ["name", "address"])]),
   hubknowledge: absent("string", enterprise, [parameter("name", "name")]),
-  ldaparray: absent("class", otherHosts, [parameter("array", "name"), ...ldapPlace, ldapScope, ldapSecurity]),
-  ldaplist: absent("slist", otherHosts, [...ldapPlace, parameter("record"), ldapScope, ldapSecurity]),
-  ldapvalue: absent("string", otherHosts, [...ldapPlace, parameter("record"), ldapScope, ldapSecurity]),
-  regldap: absent("class", otherHosts, [
+  ldaparray: absent("class", enterprise, [parameter("array", "name"), ...ldapPlace, ldapScope, ldapSecurity]),
+  ldaplist: absent("slist", enterprise, [...ldapPlace, parameter("record"), ldapScope, ldapSecurity]),
+  ldapvalue: absent("string", enterprise, [...ldapPlace, parameter("record"), ldapScope, ldapSecurity]),
+  regldap: absent("class", enterprise, [
     ...ldapPlace,
     parameter("record"),
     ldapScope,
@@ -36,33 +35,22 @@ export const absentFunctions = {
   network_connections: absent("data", "the state of connections is out of date before a guest could depend on it", []),
   packagesmatching: absent("data", packages, packagePatterns),
   packageupdatesmatching: absent("data", packages, packagePatterns),
-  readtcp: absent("string", otherHosts, [
-    parameter("host"),
-    parameter("port"),
-    parameter("query"),
-    parameter("maximum bytes", "int"),
-  ]),
   registryvalue: absent("string", "it is there on Windows only", [parameter("key"), parameter("value")]),
-  remoteclassesmatching: absent("class", otherHosts, [
+  remoteclassesmatching: absent("class", enterprise, [
     parameter("pattern", "regex"),
     parameter("host"),
     parameter("encrypted", "string", answers),
     parameter("prefix"),
   ]),
-  remotescalar: absent("string", otherHosts, [
+  remotescalar: absent("string", enterprise, [
     parameter("name", "name"),
     parameter("host"),
     parameter("encrypted", "string", answers),
   ]),
-  selectservers: absent("int", otherHosts, [
-    parameter("hosts", "list"),
-    parameter("port"),
-    parameter("query"),
-    parameter("answer", "regex"),
-    parameter("maximum bytes", "int"),
-    parameter("array", "name"),
+  url_get: absent("data", "Debian's cf-agent lacks it too; use execresult with curl", [
+    parameter("URL"),
+    parameter("options", "list"),
   ]),
-  url_get: absent("data", otherHosts, [parameter("URL"), parameter("options", "list")]),
   callstack_callers: absent("data", "it is for those who look for mistakes in CFEngine itself", []),
   callstack_promisers: absent("slist", "it is for those who look for mistakes in CFEngine itself", []),
 } satisfies FunctionFamily;

@@ -1,4 +1,6 @@
+import { isJsonArray, isJsonObject, type JsonValue, jsonAt } from "../evaluate/json-value.ts";
 import { scalar, typeOf } from "../evaluate/policy-value.ts";
+import { parseVariableName } from "../evaluate/variable-name.ts";
 import { canonify } from "../hard-classes/canonify.ts";
 import { itemsOfArgument } from "./collection-argument.ts";
 import { type Argument, type FunctionContext, type FunctionFamily, parameter, textAt } from "./function-types.ts";
@@ -58,12 +60,13 @@ export const classFunctions = {
     returns: "string",
     apply: (args, context) => {
       const value = context.variable(textAt(args, 0));
-      const name = value === undefined ? "none" : typeOf(value);
+      const whole = context.variable(textAt(args, 0).replace(/\[.*/s, ""));
+      const member =
+        whole?.kind === "data" ? jsonAt(whole.json, parseVariableName(textAt(args, 0)).indices) : undefined;
+      const json = value?.kind === "data" ? value.json : member;
       const detailed = /^(?:true|yes|on)$/.test(textAt(args, 1));
-      if (!detailed) return scalar(name);
-      return scalar(
-        value === undefined ? "policy none" : name === "data" ? `data ${containerKind(value)}` : `policy ${name}`,
-      );
+      if (json !== undefined) return scalar(detailed ? `data ${jsonKind(json)}` : "data");
+      return scalar(`${detailed ? "policy " : ""}${value === undefined ? "none" : typeOf(value)}`);
     },
   },
   some: quantifier((selected) => selected > 0),
@@ -104,8 +107,11 @@ function chooseBranch(args: readonly Argument[], context: FunctionContext, posit
   return args.at(-1)?.value;
 }
 
-function containerKind(value: { readonly kind: string }): string {
-  return "json" in value && Array.isArray(value.json) ? "array" : "object";
+function jsonKind(json: JsonValue): string {
+  if (json === null) return "null";
+  if (isJsonArray(json)) return "array";
+  if (isJsonObject(json)) return "object";
+  return typeof json !== "object" ? typeof json : /[.eE]/.test(json.text) ? "real" : "int";
 }
 
 function quantifier(holds: (selected: number, all: number) => boolean): FunctionFamily[string] {

@@ -52,6 +52,7 @@ export function runCommand(
   const { allowCommands, world } = context;
   if (!allowCommands || world.runCommand === undefined) {
     const message = `${name} runs a command while policy is only being read; it is off unless the configuration allows it`;
+    context.doubt(`${name}, which runs no command without allow_execresult`, position);
     context.fail("POLICY_COMMANDS_NOT_ALLOWED", message, position, "warning");
     return undefined;
   }

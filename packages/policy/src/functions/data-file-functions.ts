@@ -156,9 +156,17 @@ function rowsOfClasses(args: readonly Argument[], context: FunctionContext, posi
   if (text === undefined) return undefined;
   tellSeparator(text, textAt(args, 0), context, position);
   const rows = parseCsv(text);
+  const width = rows[0]?.length;
   const heading = ["true", "yes", "on"].includes(textAt(args, 1)) ? rows.shift() : undefined;
   const column = numberAt(args, 2);
-  const chosen = rows.filter((row) => row[column] !== undefined && context.holds(row[column], position));
+  const odd = rows.find((row) => row.length !== width && row.join("") !== "");
+  if (odd !== undefined) {
+    const message = `rows of ${textAt(args, 0)} that have not ${width} fields are left out, such as ${odd.join(",")}`;
+    context.fail("POLICY_CSV_ROW", message, position, "warning");
+  }
+  const chosen = rows.filter(
+    (row) => row.length === width && row[column] !== undefined && context.holds(row[column], position),
+  );
   const sortBy = args.length > 3 ? numberAt(args, 3) : undefined;
   if (sortBy !== undefined) chosen.sort((left, right) => ((left[sortBy] ?? "") < (right[sortBy] ?? "") ? -1 : 1));
   const keyOf = (index: number) => heading?.[index] ?? String(index > column ? index - 1 : index);

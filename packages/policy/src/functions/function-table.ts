@@ -18,6 +18,7 @@ import { pathFunctions } from "./path-functions.ts";
 import { patternFunctions } from "./pattern-functions.ts";
 import { peerFunctions } from "./peer-functions.ts";
 import { rangeFunctions } from "./range-functions.ts";
+import { serverFunctions } from "./server-functions.ts";
 import { stateFunctions } from "./state-functions.ts";
 import { systemFunctions } from "./system-functions.ts";
 import { tableFunctions } from "./table-functions.ts";
@@ -49,6 +50,7 @@ const groups = {
   "kernel and processes": systemFunctions,
   "addresses and host names": networkFunctions,
   "groups of hosts": peerFunctions,
+  "other hosts": serverFunctions,
   commands: commandFunctions,
   modules: moduleFunctions,
   "not carried out": absentFunctions,

@@ -58,6 +58,8 @@ export interface FunctionContext {
   expandLazily(source: Value, names: Readonly<Record<string, string>>): string | undefined;
   /** Counts the steps of pattern matching against what the whole evaluation may cost. */
   spend(patternSteps: number): void;
+  /** Notes that cf-agent may get another result. @param what completes "this depends on" */
+  doubt(what: string, position: SourcePosition): void;
   /** Reports why the function gives nothing. */
   fail(code: string, message: string, position: SourcePosition, severity?: "error" | "warning"): void;
 }

@@ -37,7 +37,8 @@ export const hashFunctions = {
     parameters: [parameter("list", "list"), parameter("seed")],
     returns: "slist",
     // Each seed gives an order that lasts; it is another one than cf-agent's.
-    apply: (args, context) => {
+    apply: (args, context, position) => {
+      context.doubt("shuffle, whose order in cf-agent is another one", position);
       const keyed = itemsOfArgument(args[0], context)?.map((item, index) => ({
         item,
         key: context.world.digest?.("sha256", { text: `${textAt(args, 1)} ${index} ${item}` }) ?? "",
@@ -70,8 +71,8 @@ function digestOf(source: "text" | "file") {
 
 /** As observed: the first eight bytes of SHA-256, the smallest first, tell where in the range a text lies. */
 function numberIn(text: string, args: readonly Argument[], { world }: FunctionContext) {
-  const [from, below] = [numberAt(args, 0), numberAt(args, 1)];
+  const [from = 0, below = 0] = [numberAt(args, 0), numberAt(args, 1)].sort((left, right) => left - right);
   const bytes = world.digest?.("sha256", { text })?.slice(0, 16).match(/../g)?.reverse().join("");
-  if (bytes === undefined || !(below > from)) return undefined;
-  return scalar(String(Number(BigInt(`0x${bytes}`) % BigInt(below - from)) + from), "int");
+  if (bytes === undefined) return undefined;
+  return scalar(String(Number(BigInt(`0x${bytes}`) % BigInt(Math.max(1, below - from))) + from), "int");
 }

@@ -3,7 +3,7 @@ import type { JsonObject, JsonValue } from "../evaluate/json-value.ts";
 
 type Tree = Map<string, JsonValue>;
 
-/** Builds the container in the order of the entries; a later value takes the place of an earlier one. */
+/** Builds the container in the order of the entries; of `[a]` and `[a][x]` the deeper one counts. */
 export function treeOf(entries: Iterable<readonly [path: readonly string[], value: JsonValue]>): JsonObject {
   const root: Tree = new Map();
   /** Only maps that were made here may grow: a value may be a container that belongs to a variable. */
@@ -20,7 +20,7 @@ export function treeOf(entries: Iterable<readonly [path: readonly string[], valu
       tree = next;
     }
     const last = path.at(-1);
-    if (last !== undefined) tree.set(last, value);
+    if (last !== undefined && !branches.has(tree.get(last))) tree.set(last, value);
   }
   return root;
 }

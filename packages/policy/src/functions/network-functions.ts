@@ -40,16 +40,18 @@ export const networkFunctions = {
   host2ip: {
     parameters: [parameter("host")],
     returns: "string",
-    apply: (args, { world }) => {
+    apply: (args, { world, doubt }, position) => {
       const address = world.resolveHost?.(textAt(args, 0));
+      if (address === undefined) doubt(`the host ${textAt(args, 0)}, which is not in /etc/hosts`, position);
       return address === undefined ? undefined : scalar(address);
     },
   },
   ip2host: {
     parameters: [parameter("address")],
     returns: "string",
-    apply: (args, { world }) => {
+    apply: (args, { world, doubt }, position) => {
       const name = world.hostOfAddress?.(textAt(args, 0));
+      if (name === undefined) doubt(`the host ${textAt(args, 0)}, which is not in /etc/hosts`, position);
       return name === undefined ? undefined : scalar(name);
     },
   },

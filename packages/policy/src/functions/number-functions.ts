@@ -37,7 +37,7 @@ export const numberFunctions = {
     parameters: [parameter("number")],
     returns: "int",
     apply: (args) => {
-      const value = parseReal(textAt(args, 0));
+      const value = parseReal(textAt(args, 0)) ?? parseLenientInteger(textAt(args, 0));
       return value === undefined || !Number.isFinite(value)
         ? undefined
         : scalar(printInteger(Math.trunc(value)), "int");
@@ -73,10 +73,10 @@ function aggregate(combine: (numbers: readonly number[]) => number, least = 0): 
 
 const beginsAsNumber = /^\s*[-+]?\.?\d/;
 
-/** As observed: a percentage counts below 0, and `1.5.2` is neither more nor less than any number. */
+/** As observed: a percentage counts below 0, one letter behind a number is passed over, and `1.5.2` is neither more nor less than any number. */
 function comparedNumber(text: string): number | undefined {
   if (/\d(?:\.\d+\.| +\S)/.test(text)) return undefined;
-  return text.endsWith("%") ? -Number.parseFloat(text) : parseReal(text);
+  return text.endsWith("%") ? -Number.parseFloat(text) : (parseReal(text) ?? parseReal(text.slice(0, -1)));
 }
 
 /** Two numbers compare as numbers, anything else as text. */

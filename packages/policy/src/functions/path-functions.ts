@@ -1,6 +1,8 @@
 /** Functions that take names of files apart. They look at the text alone. */
+
 import { scalar } from "../evaluate/policy-value.ts";
 import { type FunctionFamily, parameter, textAt } from "./function-types.ts";
+import { patternAt, splitByPattern } from "./pattern-argument.ts";
 
 /** Functions of the names of files. */
 export const pathFunctions = {
@@ -18,16 +20,16 @@ export const pathFunctions = {
   dirname: {
     parameters: [parameter("path")],
     returns: "string",
-    apply: (args) => scalar(folderOf(textAt(args, 0))),
+    apply: (args) => scalar(folderOf(textAt(args, 0).replace(/\/{2,}/g, "/"))),
   },
   lastnode: {
-    parameters: [parameter("path"), parameter("separator")],
+    parameters: [parameter("path"), parameter("separator", "regex")],
     returns: "string",
-    apply: (args) => {
-      const text = textAt(args, 0);
-      const separator = textAt(args, 1);
-      const at = separator === "" ? -1 : text.lastIndexOf(separator);
-      return scalar(at < 0 ? text : text.slice(at + separator.length));
+    apply: (args, context) => {
+      const separator = patternAt(args, 1, context);
+      if (separator === undefined || textAt(args, 0) === "") return undefined;
+      const last = splitByPattern(textAt(args, 0), separator, Number.POSITIVE_INFINITY)?.at(-1);
+      return last === undefined ? undefined : scalar(last);
     },
   },
   translatepath: {

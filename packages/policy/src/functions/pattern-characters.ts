@@ -40,3 +40,11 @@ export const posixClasses: Readonly<Record<string, CharacterTest>> = {
   xdigit: (character) => /[0-9a-fA-F]/.test(character),
   blank: (character) => /[ \t]/.test(character),
 };
+
+/** `\Qa.b\E` is `a\.b`. */
+export function withoutQuoting(source: string): string {
+  return source.replace(
+    /\\Q(.*?)(?:\\E|$)|\\./gs,
+    (all, quoted?: string) => quoted?.replace(/[^\w\x80-\uffff]/g, "\\$&") ?? all,
+  );
+}

@@ -1,5 +1,11 @@
 /** Regular expression text to a tree that `pattern.ts` walks. Recursive descent, one character at a time. */
-import { type CharacterTest, classLetters, controlLetters, posixClasses } from "./pattern-characters.ts";
+import {
+  type CharacterTest,
+  classLetters,
+  controlLetters,
+  posixClasses,
+  withoutQuoting,
+} from "./pattern-characters.ts";
 
 /** One part of a pattern. */
 export type PatternNode =
@@ -47,7 +53,8 @@ const nestingMax = 100;
 const countMax = 65_535;
 
 /** Reads a regular expression. Never throws. */
-export function parsePattern(source: string): PatternParse {
+export function parsePattern(written: string): PatternParse {
+  const source = withoutQuoting(written);
   if (source.length > lengthMax) return { ok: false, error: `it is longer than ${lengthMax} characters` };
   const start = /^(?:\(\?[imsxU]*\))*/.exec(source)?.[0] ?? "";
   const flags = start.replace(/[(?)]/g, "");

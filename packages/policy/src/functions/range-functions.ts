@@ -1,6 +1,6 @@
 /** Functions that give ranges to bodies, such as the age of files. No guest depends on one, so a range is its two ends. */
 import { scalar } from "../evaluate/policy-value.ts";
-import { type FunctionFamily, type ParameterType, parameter, signedParameter, textAt } from "./function-types.ts";
+import { type FunctionFamily, type ParameterType, parameter, textAt } from "./function-types.ts";
 import { parseReal } from "./number-text.ts";
 
 /** Functions of ranges. */
@@ -9,12 +9,14 @@ export const rangeFunctions = { irange: rangeOf("int"), rrange: rangeOf("real") 
 function rangeOf(type: ParameterType): FunctionFamily[string] {
   return {
     parameters: ["one end", "other end"].map((name) =>
-      type === "int" ? signedParameter(name) : parameter(name, type),
+      type === "int"
+        ? { name, type, range: [Number.NEGATIVE_INFINITY, Number.POSITIVE_INFINITY] }
+        : parameter(name, type),
     ),
     returns: "range",
     apply: (args) => {
       const ends = [textAt(args, 0), textAt(args, 1)].sort(
-        (left, right) => (parseReal(left) ?? 0) - (parseReal(right) ?? 0),
+        (left, right) => (parseReal(left) ?? Number.MAX_VALUE) - (parseReal(right) ?? Number.MAX_VALUE),
       );
       return scalar(ends.join(","));
     },

@@ -14,7 +14,7 @@ import {
 import { numberAt } from "./number-functions.ts";
 import { parseInteger, parseReal } from "./number-text.ts";
 import { patternAt, selectMatching, splitByPattern } from "./pattern-argument.ts";
-import { utf8Prefix } from "./text-bytes.ts";
+import { utf8Length, utf8Prefix } from "./text-bytes.ts";
 import { rowParameters, rowsOf, withoutComments } from "./text-rows.ts";
 
 type Rows = readonly (readonly string[])[];
@@ -63,6 +63,10 @@ function intoArray(source: "file" | "text", { byIndex = false, isField }: ArrayO
       const text = source === "text" ? textAt(args, 1) : (readText(args, 1, context, position) ?? "");
       const rows = rowsOf(text, args, 2, context);
       if (rows === undefined) return undefined;
+      // cf-agent cuts through a letter at the limit, and half a letter is no number.
+      const part = utf8Prefix(text, numberAt(args, 5));
+      const isCut = part !== text && utf8Length(part) < numberAt(args, 5) && rows.length === 0 && numberAt(args, 4) > 0;
+      if (isCut && !fieldsFit([[text.charAt(part.length)]], isField, context, position)) return undefined;
       if (!fieldsFit(rows, isField, context, position)) return undefined;
       context.setArray(textAt(args, 0), elementsOf(rows, byIndex));
       return scalar(String(rows.length), "int");

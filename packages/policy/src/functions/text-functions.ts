@@ -1,5 +1,7 @@
+import { printJson } from "../evaluate/json-value.ts";
 import { list, scalar } from "../evaluate/policy-value.ts";
 import { canonify } from "../hard-classes/canonify.ts";
+import { jsonOf } from "./collection-argument.ts";
 import { expandRange } from "./expand-range.ts";
 import { formatText } from "./format-text.ts";
 import {
@@ -32,7 +34,7 @@ export const textFunctions = {
   string: {
     parameters: [parameter("value")],
     returns: "string",
-    apply: (args) => scalar(textAt(args, 0)),
+    apply: ([given]) => given && scalar(given.value.kind === "scalar" ? given.text : printJson(jsonOf(given.value))),
   },
   string_upcase: caseFunction((text) => text.replace(/[a-z]+/g, (letters) => letters.toUpperCase())),
   string_downcase: caseFunction((text) => text.replace(/[A-Z]+/g, (letters) => letters.toLowerCase())),

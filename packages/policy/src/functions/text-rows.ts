@@ -30,7 +30,7 @@ export function rowsOf(
   const rows: string[][] = [];
   for (const line of bare.split("\n")) {
     if (rows.length >= numberAt(args, at + 2)) break;
-    const fields = line.trim() === "" ? [] : splitByPattern(line, separator, Number.POSITIVE_INFINITY);
+    const fields = line === "" ? [] : splitByPattern(line, separator, Number.POSITIVE_INFINITY);
     if (fields === undefined) return undefined;
     if (fields.length > 0) rows.push(fields);
   }

@@ -8,8 +8,8 @@ import {
   minutesMax,
   type PromiseAction,
 } from "@berth/model";
-import { evaluateClassExpression } from "../class-expression/class-expression.ts";
 import { agentControlText, isDryRun } from "../evaluate/agent-control.ts";
+import { classHolds } from "../evaluate/class-holds.ts";
 import type { PromiseRound } from "../evaluate/run-promise.ts";
 import { hasReference } from "../evaluate/text-template.ts";
 import { parseInteger } from "../functions/number-text.ts";
@@ -129,10 +129,7 @@ function readHost(round: PromiseRound, reader: AttributeReader) {
   const parsed = context.state.expression(hostClass);
   if (!parsed.ok) return undefined;
   checkHostClass(parsed.expression, read.position, context.state);
-  const { classes } = context.state;
-  const hostHolds = evaluateClassExpression(parsed.expression, (name) =>
-    classes.isSet(name, context.bundle.namespace, context.classes),
-  );
+  const hostHolds = classHolds(hostClass, context, read.position);
   return { hostClass, hostHolds };
 }
 

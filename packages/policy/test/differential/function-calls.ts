@@ -3,7 +3,7 @@ import { functionTable } from "../../src/functions/function-table.ts";
 import type { Parameter, PolicyFunction } from "../../src/functions/function-types.ts";
 import type { Random } from "./random.ts";
 
-/** What the calls are about. Nothing of it depends on the host. */
+/** What the calls are about. Nothing of it depends on the host. An array has one key: cf-agent leaves the order of more to chance. */
 const variables = `  "s" string => "Some text: a-b_c 12";
   "n" int => "12";
   "empty" string => "";
@@ -13,7 +13,6 @@ const variables = `  "s" string => "Some text: a-b_c 12";
   "numbers" ilist => { "3", "1", "20", "3" };
   "reals" rlist => { "1.5", "0.5", "10" };
   "a[x]" string => "ax";
-  "a[y]" string => "ay z";
   "deep[p][q]" string => "pq";
   "d" data => '{ "name": "web", "size": 2, "on": true, "off": null, "rate": 1.5, "list": [ "i", "j", 3 ], "map": { "k": "v", "m": { "n": "o" } } }';
   "rows" data => '[ { "id": "r1", "v": 1 }, { "id": "r2", "v": 2 }, "r3", [ "r4", "r5" ] ]';

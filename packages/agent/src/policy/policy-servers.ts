@@ -1,0 +1,48 @@
+/** What policy asks of other hosts. An evaluation cannot wait for a socket, so it waits for a process that does. */
+import { spawnSync } from "node:child_process";
+import type { PolicyWorld, ServerQuestion } from "@berth/policy";
+import { readTextOrUndefined } from "../host-facts/read-text.ts";
+
+/** Asks all hosts at once, and prints a line for each that answers. */
+const asker = `
+const { hosts, port, query, bytes } = JSON.parse(require("node:fs").readFileSync(0, "utf8"));
+hosts.forEach((host, index) => {
+  const socket = require("node:net").connect({ host, port });
+  const tell = (answer = Buffer.alloc(0)) => {
+    console.log(JSON.stringify([index, answer.subarray(0, bytes).toString()]));
+    socket.destroy();
+  };
+  socket.on("connect", () => (bytes === 0 ? tell() : socket.write(query)));
+  socket.on("data", tell).on("end", tell).on("error", () => {});
+});`;
+
+/** As in CFEngine, an answer is what arrives first. */
+const answerBytesMax = 4096;
+
+/** Asks each question of one policy once. @param timeoutMs for all hosts of a question together */
+export function createServerAsker(timeoutMs = 10_000): NonNullable<PolicyWorld["askServers"]> {
+  const known = new Map<string, readonly (string | undefined)[]>();
+  return (question) => {
+    const key = JSON.stringify(question);
+    const answers = known.get(key) ?? ask(question, timeoutMs);
+    known.set(key, answers);
+    return answers;
+  };
+}
+
+function ask({ hosts, port, query, bytes }: ServerQuestion, timeout: number): readonly (string | undefined)[] {
+  const input = JSON.stringify({ hosts, port: portOf(port), query, bytes: Math.min(bytes, answerBytesMax) });
+  const run = spawnSync(process.execPath, ["-e", asker], { input, timeout, killSignal: "SIGKILL", encoding: "utf8" });
+  const lines = (run.stdout ?? "").split("\n").slice(0, -1);
+  const answers = new Map(lines.map((line) => JSON.parse(line) as [number, string]));
+  return hosts.map((_, index) => answers.get(index));
+}
+
+/** A number, or the name of a service. */
+function portOf(port: string): number {
+  if (/^\d+$/.test(port)) return Number(port);
+  const rows = (readTextOrUndefined("/etc/services") ?? "")
+    .split("\n")
+    .map((line) => line.replace(/#.*/, "").split(/\s+/));
+  return Number.parseInt(rows.find((row) => row[1]?.endsWith("/tcp") && row.includes(port))?.[1] ?? "", 10);
+}

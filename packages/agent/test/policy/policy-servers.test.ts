@@ -1,0 +1,52 @@
+import { once } from "node:events";
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { type AddressInfo, createServer } from "node:net";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { afterAll, beforeAll, expect, test } from "vitest";
+import { defaultConfig } from "../../src/config/berth-config.ts";
+import { loadPolicy } from "../../src/policy/policy-load.ts";
+import { createServerAsker } from "../../src/policy/policy-servers.ts";
+
+const folder = mkdtempSync(join(tmpdir(), "berth-servers-"));
+const files = [join(folder, "p.cf")] as const;
+const queries: string[] = [];
+/** It lives in this thread, so it answers only if the evaluation leaves the thread free. */
+const server = createServer((socket) => {
+  socket.on("error", () => {});
+  socket.on("data", (query) => {
+    queries.push(String(query));
+    socket.write(`ready for ${query}`);
+  });
+});
+let port = "";
+
+beforeAll(async () => {
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  port = String((server.address() as AddressInfo).port);
+  const vars = `"hosts" slist => { "127.0.0.1" }; "text" string => readtcp("127.0.0.1", ${port}, "a", 5);
+    "good" int => selectservers(@(hosts), ${port}, "b", "ready.*", 99, "up");
+    "bad" int => selectservers(@(hosts), ${port}, "b", "busy.*", 99, "none");`;
+  writeFileSync(files[0], `bundle agent main { vars: ${vars} reports: "$(text) $(good) $(up[0]) $(bad)"; }`);
+});
+
+afterAll(() => {
+  server.close();
+  rmSync(folder, { recursive: true });
+});
+
+test("policy asks no host unless the configuration allows it, and says so", async () => {
+  const { diagnostics } = await loadPolicy({ files, config: defaultConfig, othersWait: true });
+  expect(diagnostics.map(({ code }) => code)).toEqual(Array(3).fill("POLICY_NETWORK_NOT_ALLOWED"));
+  expect(queries).toEqual([]);
+});
+
+test("each question is asked once, while the agent's thread goes on", async () => {
+  const { reports } = await loadPolicy({ files, config: { ...defaultConfig, allowNetwork: true }, othersWait: true });
+  expect(reports).toEqual(["ready 1 127.0.0.1 0"]);
+  expect(queries).toEqual(["a", "b"]);
+}, 30_000);
+
+test("a host that keeps silent has no answer when the time is up", () => {
+  expect(createServerAsker(300)({ hosts: ["127.0.0.1"], port, query: "", bytes: 9 })).toEqual([undefined]);
+});

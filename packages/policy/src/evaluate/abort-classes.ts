@@ -1,0 +1,46 @@
+/** `abortclasses` and `abortbundleclasses` of `body agent control`: patterns of classes that end the run, or the bundle that defines one. */
+import type { SourcePosition } from "@berth/model";
+import { compilePattern } from "../functions/pattern.ts";
+import { agentControlItems } from "./agent-control.ts";
+import type { BundleRun } from "./bundle-run.ts";
+import { evaluateClass } from "./class-holds.ts";
+import { ClassScope } from "./class-table.ts";
+import type { EvaluationState } from "./evaluation-state.ts";
+
+/** From here on classes abort; those that hold already may end the run before it begins. */
+export function armAborts(state: EvaluationState): void {
+  const control = state.bodies.get("agent default:control");
+  if (control === undefined) return;
+  state.aborts = { run: matcherOf("abortclasses", state), bundle: matcherOf("abortbundleclasses", state) };
+  const name = [...state.classes.all()].map(state.aborts.run).find((each) => each !== undefined);
+  if (name !== undefined) abortRun(name, control.position, state);
+}
+
+/** To be called for each class that a promise defines. */
+export function heedAborts(name: string, position: SourcePosition, { state, outcome, bundle }: BundleRun): void {
+  const cause = state.aborts?.run(name);
+  if (cause !== undefined) abortRun(cause, position, state);
+  if (state.aborts?.bundle(name) === undefined) return;
+  outcome.isAborted = true;
+  const message = `the class ${name} is one of abortbundleclasses: the bundle ${bundle.name.text} ends here`;
+  state.findings.add("POLICY_ABORTED", position, message, { severity: "info" });
+}
+
+/** The evaluation goes on, so that a plan still shows what is not done. */
+function abortRun(name: string, position: SourcePosition, state: EvaluationState): void {
+  if (state.isAborted) return;
+  state.isAborted = true;
+  const message = `${name} holds and is one of abortclasses: guests and networks from here on are only warned of, as with dryrun`;
+  state.findings.add("POLICY_ABORTED", position, message, { severity: "warning" });
+}
+
+/** An item is a pattern or a class expression. */
+function matcherOf(attribute: string, state: EvaluationState): (name: string) => string | undefined {
+  const items = agentControlItems(attribute, state);
+  const patterns = items.map((item) => compilePattern(item)).flatMap((each) => (each.ok ? each.pattern : []));
+  const expressions = attribute === "abortclasses" ? items.filter((item) => /\W/.test(item)) : [];
+  return (name) =>
+    patterns.some((pattern) => pattern.matchesWhole(name) === true)
+      ? name
+      : expressions.find((text) => evaluateClass(text, state, "default", new ClassScope()));
+}

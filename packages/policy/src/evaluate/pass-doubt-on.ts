@@ -1,0 +1,87 @@
+/** A guest that depends on what Berth cannot know would be missing, or be another one, in silence: that is said where it is promised. */
+
+import type { Diagnostic } from "@berth/model";
+import { canonify } from "../hard-classes/canonify.ts";
+import type { Bundle, PolicyFile, PolicyPromise } from "../syntax/ast.ts";
+import { controlContext } from "./control-context.ts";
+import type { Doubt } from "./doubts.ts";
+import { evaluateValue } from "./evaluate-value.ts";
+import { type EvaluationContext, type EvaluationState, qualifiedName } from "./evaluation-state.ts";
+import { inputBodies } from "./policy-inputs.ts";
+import { bodyGuardHolds } from "./resolve-body.ts";
+import { runPromise } from "./run-promise.ts";
+import { qualifiedScope } from "./variable-table.ts";
+
+/** Puts what a promise defines in doubt, or warns where guests depend on it. */
+export function passDoubtOn(doubt: Doubt, type: string, promise: PolicyPromise, context: EvaluationContext): void {
+  const { state, scope, bundle } = context;
+  if (type === "classes") {
+    for (const name of promisersOf(promise, context)) state.doubts.classes.set(canonify(name), doubt);
+  } else if (type === "vars" || type === "defaults") {
+    for (const name of promisersOf(promise, context).map((text) => state.variableName(text)))
+      state.doubts.variables.set(`${qualifiedScope(name, scope)}.${name.name}`, doubt);
+  } else if (type === "guest_environments" || (type === "methods" && callsGuests(promise, bundle, state, new Set()))) {
+    warnOfDoubt(doubt, promise.position, state);
+  }
+}
+
+function warnOfDoubt(doubt: Doubt, position: Doubt["position"], { findings }: EvaluationState): void {
+  const message = `this depends on ${doubt.what}: cf-agent may come to other guests than Berth`;
+  const related = [{ position: doubt.position, message: "what it depends on" }];
+  findings.add("POLICY_OUTCOME_UNKNOWN", position, message, { severity: "warning", related });
+}
+
+const notCalled = /^POLICY_(?:FUNCTION_NOT_AVAILABLE|COMMANDS_NOT_ALLOWED|NETWORK_NOT_ALLOWED)$/;
+
+/** A call that is not made is cf-agent's business where it stands in an input without guests, such as CFEngine's inventory. */
+export function withQuietInputs(
+  diagnostics: readonly Diagnostic[],
+  files: readonly PolicyFile[],
+): readonly Diagnostic[] {
+  const inputs = files
+    .slice(1)
+    .filter(({ blocks }) => !blocks.some((block) => block.kind === "bundle" && hasGuests(block)));
+  const quiet = new Set(inputs.map(({ position }) => position.file));
+  return diagnostics.map((each) =>
+    notCalled.test(each.code) && quiet.has(each.position.file) ? { ...each, severity: "info" } : each,
+  );
+}
+
+/** Guards and variables of `inputs` and `bundlesequence` decide which guests are read at all. */
+export function warnOfDoubtfulControls(files: readonly PolicyFile[], state: EvaluationState): void {
+  for (const body of inputBodies(files)) {
+    const context = controlContext(body, state);
+    for (const attribute of body.attributes.filter(({ name }) => /^(?:inputs|bundlesequence)$/.test(name.text))) {
+      const evaluate = () => bodyGuardHolds(attribute, context) && evaluateValue(attribute.value, context);
+      const doubt = state.findings.withoutFindings(() => state.doubts.metBy(evaluate));
+      if (doubt !== undefined) warnOfDoubt(doubt, attribute.position, state);
+    }
+  }
+}
+
+/** Whatever its conditions say. */
+function promisersOf({ promiser, position }: PolicyPromise, context: EvaluationContext): readonly string[] {
+  if (!/^[^[]*\$/.test(promiser.text)) return [promiser.text];
+  const names: string[] = [];
+  const bare = { kind: "promise" as const, position, promiser, attributes: [] };
+  runPromise(bare, context, new Set(), (round) => names.push(round.promiser));
+  return names;
+}
+
+function callsGuests(promise: PolicyPromise, caller: Bundle, state: EvaluationState, seen: Set<Bundle>): boolean {
+  const called = promise.attributes.find(({ name }) => name.text === "usebundle")?.value ?? promise.promiser;
+  const name = called.kind === "call" ? called.name.text : "text" in called ? called.text : "$";
+  // A name that is put together may be any.
+  if (name.includes("$")) return [...state.bundles.values()].some(hasGuests);
+  const bundle = state.bundles.get(qualifiedName(name, caller.namespace));
+  if (bundle === undefined || seen.has(bundle)) return false;
+  seen.add(bundle);
+  const methods = bundle.sections.filter(({ promiseType }) => promiseType.text === "methods");
+  return (
+    hasGuests(bundle) || methods.some(({ promises }) => promises.some((each) => callsGuests(each, bundle, state, seen)))
+  );
+}
+
+function hasGuests({ sections }: Bundle): boolean {
+  return sections.some(({ promiseType }) => promiseType.text === "guest_environments");
+}

@@ -1,0 +1,57 @@
+/**
+ * Before anything runs, bundles are looked through for their variables, and common ones for their classes: once as each file is read, and
+ * twice when all are. The order is cf-agent's, as observed. It shows, because a class or a variable that was defined too early stays.
+ */
+import type { Bundle, Value } from "../syntax/ast.ts";
+import type { RunSink } from "./bundle-run.ts";
+import type { EvaluationState } from "./evaluation-state.ts";
+import { newRun, runSections } from "./run-bundle.ts";
+
+/** One look: each common bundle by itself, then the others. */
+export function rehearse(state: EvaluationState, sink: RunSink, bundles: readonly Bundle[]): void {
+  for (const bundle of bundles) if (isCommon(bundle)) look(state, sink, bundle, ["vars", "classes", "vars"]);
+  for (const bundle of bundles) if (!isCommon(bundle)) look(state, sink, bundle, ["vars"]);
+}
+
+/** The looks at the whole policy. */
+export function rehearseAll(state: EvaluationState, sink: RunSink): void {
+  const bundles = [...state.bundles.values()];
+  for (const bundle of bundles) look(state, sink, bundle, ["meta", "vars"]);
+  rehearse(state, sink, bundles);
+}
+
+function isCommon({ bundleType }: Bundle): boolean {
+  return bundleType.text === "common";
+}
+
+function look(
+  state: EvaluationState,
+  sink: RunSink,
+  bundle: Bundle,
+  types: readonly ("meta" | "vars" | "classes")[],
+): void {
+  const run = newRun(state, sink, { bundle, depth: 0 });
+  for (const type of types) {
+    if (type === "vars" && state.rehearsed.has(bundle) && isPlain(bundle)) continue;
+    state.findings.withoutFindings(() => runSections(run, type, 1));
+    if (type === "vars") state.rehearsed.add(bundle);
+  }
+}
+
+/** Whether the variables of a bundle are texts and lists as they stand there, which a second look finds the same. */
+function isPlain({ sections }: Bundle): boolean {
+  const isText = (value: Value): boolean =>
+    value.kind === "list" ? value.elements.every(isText) : value.kind === "string" && !/[$@]/.test(value.text);
+  return sections
+    .filter(({ promiseType }) => promiseType.text === "vars")
+    .flatMap(({ promises }) => promises)
+    .every(({ guard, promiser, attributes }) => {
+      return (
+        guard === undefined &&
+        !promiser.text.includes("$") &&
+        attributes.every(({ name, value }) => {
+          return !/^(?:if|ifvarclass|unless)$/.test(name.text) && isText(value);
+        })
+      );
+    });
+}

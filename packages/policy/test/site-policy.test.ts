@@ -1,0 +1,130 @@
+/** What decides on guests in the policy of a whole site. Observed with cf-agent 3.21.0, but for Berth's own warnings. */
+import { describe, expect, test } from "vitest";
+import { evaluate } from "./evaluation-support.ts";
+
+const here = 'environment_host => "any"';
+const main = (promises: string, more = "") => evaluate(`bundle agent main { ${promises} }\n${more}`);
+const warnings = ({ diagnostics }: ReturnType<typeof evaluate>) =>
+  diagnostics.filter(({ severity }) => severity !== "info").map(({ code }) => code);
+
+describe("bodies", () => {
+  test("of the namespace bodydefault serve the guests that name none", () => {
+    const { promises } = main(
+      `guest_environments: "a" ${here}; "b" ${here}, environment_resources => own;`,
+      `body environment_resources own { env_cpus => "1"; } body file control { namespace => "bodydefault"; }
+       body environment_resources guest_environments_environment_resources { env_cpus => "3"; }`,
+    );
+    expect(promises.map(({ resources }) => resources.cpus)).toEqual([3, 1]);
+  });
+
+  const size = 'body environment_resources size { env_cpus => "1"; large:: env_cpus => "8"; }';
+
+  test("see the classes of their own namespace", () => {
+    const site = `body file control { namespace => "site"; } bundle common c { classes: "large" expression => "any"; } ${size}`;
+    const { promises } = main(`guest_environments: "a" ${here}, environment_resources => site:size;`, site);
+    expect(promises).toMatchObject([{ resources: { cpus: 8 } }]);
+  });
+
+  test("do not see a class of the calling bundle, which is told", () => {
+    const result = main(
+      `classes: "large" expression => "any"; guest_environments: "a" ${here}, environment_resources => size;`,
+      size,
+    );
+    expect(result.promises).toMatchObject([{ resources: { cpus: 1 } }]);
+    expect(warnings(result)).toEqual(["POLICY_CLASS_OF_BUNDLE"]);
+  });
+});
+
+test("a condition that holds in the first pass only makes a guest, but deletes none and contradicts nothing", () => {
+  const result = main(`classes: "late" expression => "early"; "early" expression => "any"; guest_environments:
+    !late:: "made" ${here}; "spared" ${here}, environment_state => "delete"; "both" ${here};
+    late:: "both" ${here}, environment_state => "down";`);
+  expect(result.promises.map(({ name, state }) => `${name} ${state}`)).toEqual(["both down", "made create"]);
+  expect(warnings(result)).toEqual(["POLICY_CONDITION_PASSES", "POLICY_CONDITION_PASSES"]);
+});
+
+test.each([
+  ["abortclasses", ["before fix", "within warn", "after warn"]],
+  ["abortbundleclasses", ["before fix", "after fix"]],
+])("%s keeps Berth's hands off the guests that cf-agent does not come to", (attribute, expected) => {
+  const bundle = (name: string, first = "") =>
+    `bundle agent ${name} { ${first} guest_environments: "${name}" ${here}; }`;
+  const bundles = [bundle("before"), bundle("within", 'classes: "frozen" expression => "any";'), bundle("after")];
+  const { promises } = main(
+    'methods: "before"; "within"; "after";',
+    `body agent control { ${attribute} => { "fro.*" }; } ${bundles.join("\n")}`,
+  );
+  expect(promises.map(({ name, action }) => `${name} ${action.policy}`)).toEqual(expected);
+});
+
+describe("what Berth cannot know is told at the promise that depends on it", () => {
+  const command = 'commands: "/bin/prepare" handle => "prepare", classes => done;';
+  const rest = `body classes done { promise_repaired => { "web_done" }; } bundle agent guests { guest_environments: "g" ${here}; } bundle agent other { reports: "r"; }`;
+  const told = (first: string, second: string) =>
+    main(`${first}\n${second}`, rest)
+      .diagnostics.filter(({ code }) => code === "POLICY_OUTCOME_UNKNOWN")
+      .map(({ position }) => position.line);
+
+  test.each([
+    ["a class made of an outcome", `${command} classes: "ready" and => { "linux", "web_done" };`, 'if => "ready"'],
+    [
+      "a variable made of an outcome",
+      `${command} vars: "v" string => ifelse("web_done", "a", "b");`,
+      'if => strcmp($(v), "a")',
+    ],
+    ["a class whose name is put together", `${command} vars: "n" string => "web";`, 'if => "$(n)_done"'],
+    ["a handle", command, 'depends_on => { "prepare" }'],
+    ["a module", 'commands: "/bin/roles" module => "true";', 'if => "role_web"'],
+    [
+      "a command that may not run",
+      'classes: "up" expression => returnszero("/bin/true", "noshell");',
+      'unless => "up"',
+    ],
+    ["an address that only DNS has", 'vars: "a" string => host2ip("db");', 'if => isvariable("a")'],
+    ["select_class", 'classes: "half" select_class => { "odd", "even" };', 'if => "odd"'],
+  ])("%s", (_, first, condition) => {
+    expect(told(first, `guest_environments: "a" ${here}, ${condition};\n"b" ${here};`)).toEqual([2]);
+    expect(told(first, `methods: "guests" ${condition};\n"other" ${condition};`)).toEqual([2]);
+  });
+});
+
+test("def.json builds on what is said for this host alone, and does not replace it", () => {
+  const files = {
+    "/var/lib/berth/data/host_specific.json":
+      '{ "vars": { "rack": "r1", "default:def.size": "own" }, "classes": { "big": {} } }',
+    "/policy/def.json":
+      '{ "classes": { "roomy": ["data:big::"] }, "augments": ["/policy/$(data:variables.rack).json"] }',
+    "/policy/r1.json": '{ "vars": { "size": "common", "cpus[web]": "4" } }',
+  };
+  expect(evaluate('bundle agent main { reports: roomy:: "$(def.size) $(def.cpus[web])"; }', files).reports).toEqual([
+    "own 4",
+  ]);
+});
+
+test("a file's inputs are read and looked through before the next file", () => {
+  const files = {
+    "/policy/a.cf": 'body file control { inputs => { "roles.cf" }; }',
+    "/policy/roles.cf": 'bundle common roles { classes: "live" expression => "any"; }',
+    "/policy/b.cf": 'bundle common b { classes: "lab" not => "live"; }',
+  };
+  const text =
+    'body file control { inputs => { "a.cf", "b.cf" }; } bundle agent main { reports: live:: "live"; lab:: "lab"; }';
+  expect(evaluate(text, files).reports).toEqual(["live"]);
+});
+
+test("a report prints the lines of its file", () => {
+  const text =
+    'bundle agent main { reports: "r" printfile => p; } body printfile p { file_to_print => "/f"; number_of_lines => "2"; }';
+  expect(evaluate(text, { "/f": "a\r\nb\r\nc\r\n" }).reports).toEqual(["r", "a", "b"]);
+});
+
+test.each([
+  ["nothing", "", []],
+  ["the bundlesequence", 'big:: bundlesequence => { "main" };', ["POLICY_OUTCOME_UNKNOWN"]],
+])("a command of a library that may not run is warned of by what depends on it: %s", (_, more, expected) => {
+  const files = {
+    "/policy/lib.cf": 'bundle common lib { classes: "big" expression => returnszero("/bin/true", "noshell"); }',
+  };
+  const control = `body common control { inputs => { "lib.cf" }; bundlesequence => { "lib", "main" }; ${more} }`;
+  expect(warnings(evaluate(`${control} bundle agent main { reports: "r"; }`, files))).toEqual(expected);
+});
