@@ -6,14 +6,14 @@
 import { renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
-import { fleetCases } from "./fleet-cases.ts";
+import { fleetCases, longCases } from "./fleet-cases.ts";
 
 const { values, positionals } = parseArgs({
   allowPositionals: true,
   options: { quick: { type: "boolean", default: false } },
 });
 const [name = "", folder = ""] = positionals;
-const one = fleetCases.find((candidate) => candidate.name === name);
+const one = [...fleetCases, ...longCases].find((candidate) => candidate.name === name);
 if (one === undefined) throw new Error(`no case ${name}`);
 try {
   for await (const result of one.measure({ folder, quick: values.quick })) {

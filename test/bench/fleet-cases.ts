@@ -6,7 +6,7 @@ import type { Target } from "./figures.ts";
 import { claimMs, measureClaims } from "./fleet-claim.ts";
 import { measureDuplicate, measureFailover, measureIsolation } from "./fleet-failover.ts";
 import { type FleetFigure, middle } from "./fleet-figures.ts";
-import { type IdleCase, type IdleCost, measureIdle } from "./fleet-idle.ts";
+import { type IdleCase, type IdleCost, measureAsking, measureIdle } from "./fleet-idle.ts";
 import { install, type Peer, peers } from "./fleet-peers.ts";
 
 /** What a case has measured so far. */
@@ -56,6 +56,18 @@ export const fleetCases: readonly FleetCase[] = [
   ...peers.map(peerCase),
   ...idleSizes.slice(1).map(idleCase),
 ];
+
+/** Measured only where they are named. */
+export const longCases: readonly FleetCase[] = [
+  { peers: 2, guests: 200 },
+  { peers: 49, guests: 2000 },
+].map((size) => ({
+  name: `status-${size.peers + 1}-${size.guests}`,
+  limitSeconds: 3600,
+  async *measure({ folder }) {
+    yield { targets: await measureAsking(folder, size) };
+  },
+}));
 
 async function* claimCase({ folder, quick }: CaseInit): AsyncGenerator<CaseResult> {
   const ms = claimMs(await measureClaims(folder, quick ? 50 : 300));

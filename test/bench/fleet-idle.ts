@@ -7,8 +7,10 @@ import { setTimeout as delay } from "node:timers/promises";
 import { makeFleet } from "@berth/agent/fleet/make-fleet";
 import { profiles } from "@berth/claims";
 import { fleetPolicy } from "../../packages/agent/test/fleet-policy.ts";
+import type { Target } from "./figures.ts";
 import { middle } from "./fleet-figures.ts";
 import { IdleHost } from "./fleet-idle-host.ts";
+import { viewTargetsOf } from "./views.ts";
 
 /** Guests promised in one step of {@link IdleFleet.promiseInSteps}; fewer where more hosts hear of each of them. */
 const guestsAtOnce = (hosts: number): number => (hosts > hostsInARoom ? 25 : 100);
@@ -66,6 +68,14 @@ export async function measureIdle(folder: string, one: IdleCase, windowSeconds: 
     togetherMib: fleet.memoryTogether,
     settledSeconds,
   };
+}
+
+/** Starts the same fleet, and asks its first host for status and page. */
+export async function measureAsking(folder: string, one: IdleCase): Promise<readonly Target[]> {
+  await using fleet = await IdleFleet.start(folder, one.peers);
+  await fleet.promiseInSteps(one.guests);
+  await fleet.untilQuiet();
+  return await viewTargetsOf(fleet.firstSocket, `${one.peers + 1} real agents and ${one.guests} guests`);
 }
 
 class IdleFleet {
@@ -165,6 +175,10 @@ class IdleFleet {
       cores: uses.map(({ cpuSeconds }, index) => (cpuSeconds - (before[index] ?? 0)) / passed),
       memories: uses.map(({ memoryMib }) => memoryMib),
     };
+  }
+
+  get firstSocket(): string {
+    return this.#hosts[0]?.socketPath ?? "";
   }
 
   /** Of the one host that has both daemons. */

@@ -9,7 +9,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import type { Target } from "./figures.ts";
-import { type CaseResult, type FleetCase, fleetCases, judged } from "./fleet-cases.ts";
+import { type CaseResult, type FleetCase, fleetCases, judged, longCases } from "./fleet-cases.ts";
 import { type FleetFigure, middle, rangeOf } from "./fleet-figures.ts";
 import type { IdleCost } from "./fleet-idle.ts";
 import { markdown } from "./markdown.ts";
@@ -38,9 +38,11 @@ export interface FleetBenchInit {
 
 /** @throws Error for a case that does not exist */
 export function casesNamed(names: readonly string[]): readonly FleetCase[] {
-  const unknown = names.find((name) => !fleetCases.some((one) => one.name === name));
-  if (unknown === undefined) return fleetCases.filter(({ name }) => names.length === 0 || names.includes(name));
-  throw new Error(`no case ${unknown}; there are ${fleetCases.map(({ name }) => name).join(", ")}`);
+  if (names.length === 0) return fleetCases;
+  const all = [...fleetCases, ...longCases];
+  const unknown = names.find((name) => !all.some((one) => one.name === name));
+  if (unknown === undefined) return all.filter(({ name }) => names.includes(name));
+  throw new Error(`no case ${unknown}; there are ${all.map(({ name }) => name).join(", ")}`);
 }
 
 /** Measures the cases one after the other. */

@@ -1,5 +1,5 @@
 /**
- * `npm run bench [-- --json FILE] [--quick] [--only host|checks|installed|fleet] [--case NAME ...] [--minutes 25]`: Berth beside cf-agent and virsh on one host, then a
+ * `npm run bench [-- --json FILE] [--quick] [--only host|checks|installed|views|fleet] [--case NAME ...] [--minutes 25]`: Berth beside cf-agent and virsh on one host, then a
  * fleet beside Pacemaker, Keepalived, Serf and etcd, in one run on one machine. Quote the ratios; the times belong to the
  * machine.
  */
@@ -17,20 +17,21 @@ import { benchFleet, casesNamed, type FleetBench, fleetNotes, renderCosts } from
 import { measureInstalled } from "./installed.ts";
 import { measure, measureInTurns, type Program, requireTools } from "./process.ts";
 import { berthConverge, cfAgent, type RunPlace, virshList, virshStates } from "./programs.ts";
+import { measureViews } from "./views.ts";
 import { measureWarmPass } from "./warm-pass.ts";
 
 const { values } = parseArgs({
   options: {
     json: { type: "string" },
     quick: { type: "boolean", default: false },
-    only: { type: "string", default: "host installed fleet" },
+    only: { type: "string", default: "host installed views fleet" },
     // Of the fleet only; may be given more than once.
     case: { type: "string", multiple: true, default: [] },
     minutes: { type: "string", default: "25" },
   },
 });
-if (!/^(host|checks|installed|fleet|host installed fleet)$/.test(values.only)) {
-  throw new Error(`--only is host, checks, installed or fleet, not ${values.only}`);
+if (!/^(host|checks|installed|views|fleet|host installed views fleet)$/.test(values.only)) {
+  throw new Error(`--only is host, checks, installed, views or fleet, not ${values.only}`);
 }
 const folder = mkdtempSync(join(tmpdir(), "berth-bench-"));
 const figures: Figure[] = [];
@@ -52,7 +53,8 @@ try {
   // As npm ci leaves it: sources may have been edited since.
   await buildBundle(fileURLToPath(new URL("../../packages/cli/dist", import.meta.url)));
   if (values.only.includes("host")) await benchHost();
-  if (values.only.includes("installed")) await benchInstalled();
+  if (values.only.includes("installed")) await benchPart("what a host gets", measureInstalled);
+  if (values.only.includes("views")) await benchPart("status and page of a large fleet", measureViews);
   if (values.only === "checks") {
     await benchPolicyChecks();
     process.stdout.write(`${renderFigures(figures, targets)}\n${machine}\n`);
@@ -82,12 +84,12 @@ async function benchFleetToo(): Promise<void> {
   if (!fleet.targets.every(isMet) || fleet.skipped.length > 0) process.exitCode = 1;
 }
 
-async function benchInstalled(): Promise<void> {
-  progress("what a host gets");
-  const installed = await measureInstalled(folder, runs);
-  targets.push(...installed.targets);
-  process.stdout.write(`${renderFigures(installed.figures, installed.targets)}\n`);
-  figures.push(...installed.figures);
+async function benchPart(what: string, measurePart: typeof measureInstalled): Promise<void> {
+  progress(what);
+  const part = await measurePart(folder, runs);
+  targets.push(...part.targets);
+  process.stdout.write(`${renderFigures(part.figures, part.targets)}\n`);
+  figures.push(...part.figures);
 }
 
 async function benchHost(): Promise<void> {

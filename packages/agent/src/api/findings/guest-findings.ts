@@ -6,7 +6,11 @@ import { atMost, type FleetLook, type Found, listed, plural, verb } from "./find
 export function runsTwice({ status, guests }: FleetLook): Found | undefined {
   const names = status.guests.duplicates;
   if (names.length === 0) return undefined;
-  const copies = names.map((name) => guests.filter((copy) => copy.name === name && copy.duplicate));
+  const twice = Map.groupBy(
+    guests.filter(({ duplicate }) => duplicate),
+    ({ name }) => name,
+  );
+  const copies = names.map((name) => twice.get(name) ?? []);
   const lines = copies.map((same, index) => `${names[index]}${same.length === 0 ? "" : `: ${whereText(same)}`}`);
   const [first = []] = copies;
   const stray = first.find(({ host, owner }) => host !== owner);
@@ -32,9 +36,15 @@ function whereText(copies: readonly GuestItem[]): string {
 /** Two names with one UUID, as a definition has that was copied by hand: they may well share a disk. */
 export function sharesUuid({ guests }: FleetLook): Found | undefined {
   const running = guests.filter(({ state, uuid }) => state === "running" && uuid !== "");
-  const groups = [...Map.groupBy(running, ({ uuid }) => uuid)].filter(
-    ([, same]) => new Set(same.map(({ name }) => name)).size > 1,
-  );
+  const named = new Map<string, string>();
+  for (const { uuid, name } of running) named.set(uuid, name);
+  const shared = new Set(running.filter(({ uuid, name }) => named.get(uuid) !== name).map(({ uuid }) => uuid));
+  const groups = [
+    ...Map.groupBy(
+      running.filter(({ uuid }) => shared.has(uuid)),
+      ({ uuid }) => uuid,
+    ),
+  ];
   if (groups.length === 0) return undefined;
   const lines = groups.map(([uuid, same]) => {
     return `${uuid}: ${listed(same.map(({ name, host }) => `${name} on ${host}`))}`;

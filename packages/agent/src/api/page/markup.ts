@@ -25,7 +25,7 @@ const escapes: Readonly<Record<string, string>> = {
 
 /** Text for anywhere in a document, attributes in quotes included. */
 export function escaped(text: string): string {
-  return text.replace(/[&<>"']/g, (sign) => escapes[sign] ?? "");
+  return /[&<>"']/.test(text) ? text.replace(/[&<>"']/g, (sign) => escapes[sign] ?? "") : text;
 }
 
 function textOf(part: Part): string {

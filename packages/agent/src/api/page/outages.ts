@@ -5,7 +5,9 @@ import type { EventItem } from "../answers.ts";
 import { listed, verb } from "../findings/finding.ts";
 
 /** One entry, with the host whose journal it is from. */
-export interface StoryEntry extends Pick<EventItem, "level" | "code" | "guest" | "host"> {
+export interface StoryEntry extends Pick<EventItem, "level" | "code"> {
+  readonly guest?: string | undefined;
+  readonly host?: string | undefined;
   readonly by: string;
   /** Wall clock, ms. */
   readonly ms: number;
@@ -79,26 +81,25 @@ const ownActs: ReadonlySet<string> = new Set([
 /** Codes that are part of a story: hosts tell each other these. */
 export const storyCodes: ReadonlySet<string> = new Set(Object.keys(tellings));
 
-/** @returns stories, the newest first */
-export function outages(entries: readonly StoryEntry[]): readonly Outage[] {
+/** @returns so many stories at most, the newest first */
+export function outages(entries: readonly StoryEntry[], most = Number.POSITIVE_INFINITY): readonly Outage[] {
   const told = entries.filter(({ code }) => storyCodes.has(code)).sort((a, b) => a.ms - b.ms);
   const stories: StoryEntry[][] = [];
+  let isCalm = true;
   for (const entry of told) {
-    const story = stories.at(-1);
-    if (story === undefined || beginsStory(entry, story)) stories.push([entry]);
-    else story.push(entry);
+    const story = stories.at(-1) ?? [];
+    // After a quiet minute, and where trouble begins in what was an ordinary start.
+    if (entry.ms - (story.at(-1)?.ms ?? Number.NEGATIVE_INFINITY) > quietMs || (isCalm && entry.level !== "info")) {
+      stories.push([entry]);
+      isCalm = entry.level === "info";
+    } else story.push(entry);
   }
-  return stories.reverse().map(outage);
-}
-
-/** After a quiet minute, and where trouble begins in what was an ordinary start. */
-function beginsStory({ ms, level }: StoryEntry, story: readonly StoryEntry[]): boolean {
-  const isQuiet = ms - (story.at(-1)?.ms ?? 0) > quietMs;
-  return isQuiet || (level !== "info" && story.every((entry) => entry.level === "info"));
+  return stories.reverse().slice(0, most).map(outage);
 }
 
 function outage(entries: readonly StoryEntry[]): Outage {
-  const beats = together(grouped(entries)).map(({ code, level, ms, names, who, about }) => {
+  const groups = together(grouped(entries));
+  const beats = groups.map(({ code, level, ms, names, who, about }) => {
     const sorted = { names: [...names].sort(), who: [...who].sort(), about: [...about].sort() };
     return { text: tellings[code]?.(sorted) ?? code, level, ms };
   });
@@ -109,22 +110,20 @@ function outage(entries: readonly StoryEntry[]): Outage {
     endMs: entries.at(-1)?.ms ?? startMs,
     beats,
     main: main?.text ?? "",
-    moved: new Set(entries.flatMap(({ code, guest }) => (code === "CLAIMED" && guest !== undefined ? [guest] : [])))
-      .size,
+    moved: new Set(groups.flatMap(({ code, names }) => (code === "CLAIMED" ? [...names] : []))).size,
   };
 }
 
 function grouped(entries: readonly StoryEntry[]): readonly Group[] {
   const groups: Group[] = [];
-  const newest = new Map<string, Group>();
+  const newest = new Map([...storyCodes].map((code) => [code, new Map<string, Group>()]));
   for (const { code, by, ms, level, guest, host } of entries) {
     const byHost = ownActs.has(code) ? by : "";
-    const kind = `${code} ${byHost}`;
-    let group = newest.get(kind);
+    let group = newest.get(code)?.get(byHost);
     if (group === undefined || ms - group.ms >= togetherMs) {
       group = { code, byHost, level, ms, names: new Set(), who: new Set(), about: new Set() };
       groups.push(group);
-      newest.set(kind, group);
+      newest.get(code)?.set(byHost, group);
     }
     if (level !== "info") group.level = level;
     if (guest !== undefined) group.names.add(guest);

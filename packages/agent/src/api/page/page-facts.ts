@@ -44,6 +44,6 @@ export function pageFacts(input: PageInput): PageFacts {
     // What is always so must not hide what is new, nor keep a wall amber.
     first: first?.level === "note" ? undefined : first,
     names: new Set(copies.map(({ name }) => name)),
-    running: new Set(copies.flatMap(({ name, state }) => (state === "running" ? [name] : []))),
+    running: new Set(copies.filter(({ state }) => state === "running").map(({ name }) => name)),
   };
 }

@@ -7,7 +7,7 @@ import { explainGuest } from "../views/explain-guest.ts";
 import { guestItems, guestItemsByName } from "../views/fleet-guests.ts";
 import { peerItems } from "../views/fleet-hosts.ts";
 import { changesElsewhere } from "../views/waiting-changes.ts";
-import type { StoryEntry } from "./outages.ts";
+import { type StoryEntry, storyCodes } from "./outages.ts";
 import { pageScript, pageStyle } from "./page-assets.ts";
 import type { PageInput } from "./page-facts.ts";
 import { statusPage } from "./status-page.ts";
@@ -84,9 +84,14 @@ function explainWhereItIs(snapshot: AgentSnapshot, guest: string) {
 
 function storyEntries(agent: RunningAgent, { self, wallClockMs, journals }: AgentSnapshot): readonly StoryEntry[] {
   const sinceMs = wallClockMs - entriesMs;
-  const own = agent.events(0, sinceMs).map((event) => ({ ...event, by: self, ms: Date.parse(event.at) }));
-  const others = [...(journals ?? [])].flatMap(([by, events]) =>
-    events.map((event) => ({ ...event, by, ms: event.atMs })),
-  );
-  return [...own, ...others.filter(({ ms }) => ms >= sinceMs)];
+  const entries: StoryEntry[] = [];
+  // Field by field: spreading 15,000 events of many shapes takes longer than all the rest of the page.
+  const add = ({ level, code, guest, host }: Omit<StoryEntry, "by" | "ms">, by: string, ms: number) => {
+    entries.push({ level, code, guest, host, by, ms });
+  };
+  for (const event of agent.events(0, sinceMs)) if (storyCodes.has(event.code)) add(event, self, Date.parse(event.at));
+  for (const [by, events] of journals ?? []) {
+    for (const event of events) if (event.atMs >= sinceMs) add(event, by, event.atMs);
+  }
+  return entries;
 }

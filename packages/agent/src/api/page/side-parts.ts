@@ -13,7 +13,7 @@ const clock = (ms: number): string => new Date(ms).toISOString().slice(11, 19);
 /** The last outages, each as one story. */
 export function whatHappened({ entries, status }: PageFacts): Markup {
   const nowMs = Date.parse(status.at);
-  const told = outages(entries).slice(0, most.stories);
+  const told = outages(entries, most.stories);
   const [newest] = told;
   const isQuiet = newest === undefined || nowMs - newest.endMs > hourMs;
   const since = newest === undefined ? status.up_seconds : (nowMs - newest.endMs) / 1000;

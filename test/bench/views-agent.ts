@@ -1,0 +1,47 @@
+/**
+ * `views-agent.ts FOLDER CONDITION`: the real API and a full journal over one made-up moment of 50 hosts and 2,000 guests. It answers each message
+ * of its parent with the processor time that it has used, and ends with it.
+ */
+import { join } from "node:path";
+import { startApi } from "../../packages/agent/src/api/start-api.ts";
+import { Journal } from "../../packages/agent/src/daemon/journal.ts";
+import { fleetMoment, guestWord } from "../../packages/agent/test/api/fleet-moment.ts";
+import { shownAgent } from "../../packages/agent/test/api/shown-agent.ts";
+
+const [folder = "", condition] = process.argv.slice(2);
+const hosts = Array.from({ length: 50 }, (_, index) => `h${index + 1}`);
+const names = Array.from({ length: 2_000 }, (_, index) => `web${index + 1}`);
+const hostOf = (index: number) => hosts[index % hosts.length] ?? "";
+const silent = Object.fromEntries(hosts.slice(condition === "half silent" ? 25 : 50).map((host) => [host, 300]));
+const moment = fleetMoment({
+  ...{ hosts, silent },
+  guests: Object.fromEntries(names.map((name, index) => [name, condition === "none runs" ? null : hostOf(index)])),
+  gossip: condition === "all twice" ? names.map((name, index) => guestWord(hostOf(index + 1), name)) : [],
+});
+
+const note = (index: number) => {
+  const code = index % 2 === 0 ? "CLAIMED" : "GUEST_RESUMED";
+  return { level: "info", code, guest: names[index % names.length] ?? "", text: "claim and lease hold" } as const;
+};
+const log = { debug() {}, info() {}, warn() {}, error() {}, child: () => log };
+const path = join(folder, "events.jsonl");
+const journal = new Journal({ log, path, bootId: "boot", bootMs: () => performance.now(), wallMs: Date.now });
+for (let index = 0; index < 10_000; index += 1) journal.write(note(index));
+await journal.close();
+
+const told = Array.from({ length: 100 }, (_, id) => ({ ...note(id), id, atMs: Date.now() - 100 + id }));
+const journals = new Map(hosts.slice(1).map((host) => [host, told]));
+const what = {
+  ...{ release: moment.release, policyDigest: moment.policy.digest, configNumber: 1, profile: "lan", degraded: [] },
+  ...{ cpus: 32, memoryKib: 2 ** 28, hypervisors: [], wallClockMs: Date.now() },
+  hears: hosts.map((host) => ({ host, up: silent[host] === undefined, heardAgeMs: 100 })),
+};
+const facts = new Map(hosts.map((host) => [host, { what, ageMs: 100 }]));
+// A new one for each request, as an agent makes it: nothing that was worked out before counts.
+const shown = shownAgent(() => ({ ...moment, facts, journals, wallClockMs: Date.now() }));
+const agent = { ...shown, events: (id = 0, sinceMs?: number) => journal.since(id, sinceMs) };
+const config = { socketPath: join(folder, "agent.sock"), socketGroup: "", httpListen: "", httpNames: [] };
+await startApi({ agent, config, log });
+process.on("message", () => process.send?.(process.cpuUsage()));
+process.on("disconnect", () => process.exit());
+process.send?.("listens");

@@ -1,0 +1,83 @@
+/** How long an operator waits for `berth status` and for the page, and how long the agent is kept from its own work by that. */
+import { type ChildProcess, fork } from "node:child_process";
+import { once } from "node:events";
+import { mkdtempSync, readFileSync } from "node:fs";
+import { join } from "node:path";
+import { fileURLToPath } from "node:url";
+import { textRequest } from "../../packages/agent/src/api/socket-request.ts";
+import type { Figure, Target } from "./figures.ts";
+import { measureInTurns } from "./process.ts";
+
+const launcher = fileURLToPath(new URL("../../packages/cli/bin/berth.js", import.meta.url));
+const conditions = ["all well", "half silent", "none runs", "all twice"];
+const pages = ["/", "/?guest=web1999"];
+const requests = 21;
+
+/** Of a fleet of 50 hosts and 2,000 guests, well and in three kinds of trouble. */
+export async function measureViews(
+  folder: string,
+  runs: number,
+): Promise<{ readonly figures: readonly Figure[]; readonly targets: readonly Target[] }> {
+  const figures: Figure[] = [];
+  for (const condition of conditions) figures.push(...(await measureCondition(folder, condition, runs)));
+  const slowest = (programs: readonly string[]) =>
+    Math.max(...figures.filter(({ program }) => programs.includes(program)).map((one) => one.wallSeconds * 1000));
+  const targets = [
+    { what: "berth status, 50 hosts and 2,000 guests", limit: 1000, seen: slowest(["berth status"]), unit: "ms" },
+    { what: "the slowest view of their page", limit: 100, seen: slowest(pages), unit: "ms" },
+  ];
+  return { figures, targets };
+}
+
+/** The same targets of an agent that runs. */
+export async function viewTargetsOf(socketPath: string, fleet: string): Promise<readonly Target[]> {
+  const [status] = await measureInTurns([
+    { program: { command: launcher, args: ["status", "--socket", socketPath] }, runs: 7 },
+  ]);
+  return [
+    { what: `berth status, ${fleet}`, limit: 1000, seen: (status?.wallSeconds ?? Number.NaN) * 1000, unit: "ms" },
+    { what: `the page, ${fleet}`, limit: 100, seen: (await answerSeconds(socketPath, "/")) * 1000, unit: "ms" },
+  ];
+}
+
+async function measureCondition(parent: string, fleet: string, runs: number): Promise<readonly Figure[]> {
+  const folder = mkdtempSync(join(parent, "views-"));
+  const socketPath = join(folder, "agent.sock");
+  // An agent's settings of V8 save memory and cost time.
+  const execArgv = /dead-man\) m="([^"]+)"/.exec(readFileSync(launcher, "utf8"))?.[1]?.split(" ");
+  if (execArgv === undefined) throw new Error(`${launcher} no longer says how an agent's Node is started`);
+  const agent = fork(new URL("./views-agent.ts", import.meta.url), [folder, fleet], { execArgv });
+  try {
+    await once(agent, "message", { signal: AbortSignal.timeout(60_000) });
+    const figures: Figure[] = [];
+    const common = { fleet, guests: 2_000 };
+    for (const path of [...pages, "/v1/status", "/metrics"]) {
+      const before = await cpuSecondsOf(agent);
+      const wallSeconds = await answerSeconds(socketPath, path);
+      const cpuSeconds = ((await cpuSecondsOf(agent)) - before) / requests;
+      figures.push({ ...common, program: path, wallSeconds, cpuSeconds, peakMib: 0, runs: requests });
+    }
+    const program = { command: launcher, args: ["status", "--socket", socketPath] };
+    const samples = await measureInTurns([{ program, runs }]);
+    return [...figures, ...samples.map((sample) => ({ ...common, ...sample, program: "berth status", runs }))];
+  } finally {
+    agent.kill();
+  }
+}
+
+/** The median, from the request to the last byte. */
+async function answerSeconds(socketPath: string, path: string): Promise<number> {
+  const times: number[] = [];
+  while (times.length < requests) {
+    const began = performance.now();
+    await textRequest({ socketPath, deadlineMs: 60_000 }, path);
+    times.push((performance.now() - began) / 1000);
+  }
+  return times.sort((a, b) => a - b)[requests >> 1] ?? Number.NaN;
+}
+
+async function cpuSecondsOf(agent: ChildProcess): Promise<number> {
+  agent.send("used");
+  const [{ user, system }] = (await once(agent, "message")) as [NodeJS.CpuUsage];
+  return (user + system) / 1e6;
+}
