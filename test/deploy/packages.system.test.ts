@@ -86,6 +86,17 @@ describe("the Debian package", () => {
     expect(sum(build({ TZ: "Asia/Tokyo" }))).toBe(sum(file));
   });
 
+  it("has a bill of materials: its Node, and the libraries in it as the lockfile has them, but no tool", () => {
+    const unpack = 'dpkg-deb --fsys-tarfile "$0" | tar xO ./usr/share/doc/berth/sbom.cdx.json';
+    const bom = JSON.parse(execFileSync("sh", ["-c", unpack, file], { encoding: "utf8" }));
+    const listed = bom.components.map(({ name, version }: Record<string, string>) => `${name} ${version}`);
+    const { packages } = JSON.parse(readFileSync(join(checkout, "package-lock.json"), "utf8"));
+    const locked = (name: string) => `${name} ${packages[`node_modules/${name}`].version}`;
+    const inside = ["libp2p", "@libp2p/crypto", "classic-level", "commander"].map(locked);
+    expect(listed).toEqual(expect.arrayContaining([`node ${process.versions.node}`, ...inside]));
+    expect(listed).not.toContain(locked("vitest"));
+  });
+
   it("puts a whole host in place, with Node in it; leaves policy and keys when it is removed, and takes them in a purge", () => {
     const into = dpkg("-i", file);
     expect(into, into.output).toMatchObject({ status: 0 });

@@ -26,7 +26,7 @@ const cli = join(copy, "packages", "cli");
 afterAll(() => rmSync(copy, { recursive: true }));
 
 beforeAll(() => {
-  for (const name of ["deploy", "packages", "tsconfig.json"]) {
+  for (const name of ["deploy", "packages", "package.json", "tsconfig.json"]) {
     cpSync(join(checkout, name), join(copy, name), { recursive: true });
   }
   const modules = join(copy, "node_modules");
