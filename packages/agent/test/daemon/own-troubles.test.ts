@@ -1,7 +1,9 @@
 /** What a host tells the others of itself, and of two machines that call themselves the same. */
 import { describe, expect, it } from "vitest";
-import { ownTroubles, TwinNotes } from "../../src/daemon/own-troubles.ts";
+import { lostNameProblem, ownTroubles, TwinNotes } from "../../src/daemon/own-troubles.ts";
 import type { MemberStatus } from "../../src/ports/peer-network.ts";
+import { oneHost } from "../api/shown-agent.ts";
+import { guestPromise } from "../guest-promise.ts";
 
 function peer(host: string, twins?: readonly [string, string]): MemberStatus {
   const member = { hostId: host, peerId: `key-${host}`, addresses: [], role: "voter" } as const;
@@ -40,4 +42,14 @@ describe("a host without troubles", () => {
       guests: [{ guest: "db1", why: "no image" }],
     });
   });
+});
+
+it("a host that was renamed says what to type, where a guest asks for its old name", () => {
+  const problem = (hostClass: string, name: string) => {
+    const promises = [{ ...guestPromise("db1"), hostClass, hostHolds: false }];
+    return lostNameProblem("kvm-2", { ...oneHost().policy, classes: new Set([name]), promises });
+  };
+  expect(problem("kvm_1|kvm_2", "other")).toContain("`classes: [kvm_2]`");
+  expect(problem("kvm_20", "other")).toBeUndefined();
+  expect(problem("kvm_2.Sunday", "kvm_2")).toBeUndefined();
 });
