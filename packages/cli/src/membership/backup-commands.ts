@@ -3,6 +3,7 @@ import { isAbsolute, join } from "node:path";
 import type { Command } from "commander";
 import { type ActOptions, addActOption, tellActs } from "../act-answer.ts";
 import type { Session } from "../session.ts";
+import { startAgentUnit } from "./agent-unit.ts";
 import { recordDone } from "./fleet-knowledge.ts";
 import { addFleetOptions, type FleetOptions, stateDirOf } from "./fleet-options.ts";
 import { addPassphraseOptions, newPassphrase, oldPassphrase, type PassphraseOptions } from "./passphrase.ts";
@@ -46,8 +47,7 @@ async function restore(file: string, options: BackupOptions, session: Session): 
   const { fleet, host, at } = await restoreHost(stateDir, { file, passphrase });
   await recordDone("fleet restore", { reason: `the backup of ${at}` }, options, session);
   session.note(`This machine is ${host} of fleet ${fleet}, as it was at ${at}. Files: ${stateDir}.`);
-  session.note("Start its agent when the old machine is off for good: systemctl start berth-agent");
-  const details = { host, state_dir: stateDir };
+  const details = { host, state_dir: stateDir, agent: startAgentUnit(stateDir, session) };
   await tellActs(
     [{ act: "fleet restore", target: `fleet/${fleet}`, outcome: "done", details }],
     options,
@@ -61,6 +61,7 @@ Left out are the store of the protocol, which is true at one moment only, guests
 The agent may run meanwhile.
 `;
 const restoreHelp = `
+The old machine must be off for good: where systemd has its unit, the agent starts at once.
 The fleet takes the host back by itself where the host with the fleet key runs. Where all hosts were lost, begin with
-one that has the fleet key: docs/fleet.md has the steps.
+one that has the fleet key: docs/operations.md has the steps.
 `;

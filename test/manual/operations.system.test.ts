@@ -1,0 +1,29 @@
+import { afterAll, beforeAll, expect } from "vitest";
+import { systemdHostProblem } from "../support/systemd-host.ts";
+import { MachineRoom } from "../support/transcript/machine-room.ts";
+import { replayPage } from "../support/transcript/replay.ts";
+import { foundShop } from "./shop.ts";
+
+const problem =
+  process.env.BERTH_MANUAL === "yes" ? systemdHostProblem() : "seven machines take minutes: npm run manual";
+const room = new MachineRoom();
+
+beforeAll(async () => {
+  if (problem === undefined) await foundShop(room);
+}, 600_000);
+afterAll(() => room.close());
+
+const meanwhile = {
+  "an old copy of its state is put back on nas": () =>
+    room.host("nas").must(`set -e; cd /var/lib; systemctl stop berth-agent; tar cf /root/state.tar berth
+      systemctl start berth-agent; systemctl stop berth-agent; rm -r berth; tar xf /root/state.tar
+      systemctl start --no-block berth-agent`),
+  "a new machine stands for h2": () => room.replace("h2"),
+  "new machines stand for all three": () => Promise.all(["h1", "h2", "nas"].map((name) => room.replace(name))),
+  "h1 and nas are lost": async () => {
+    await Promise.all([room.lose("h1"), room.lose("nas")]);
+    await expect.poll(() => room.run("h2", "berth status").output).toMatch(/^Lease +none.* 1 of 3 voters/m);
+  },
+};
+
+replayPage("docs/operations.md", { run: (host, command) => room.run(host, command), meanwhile }, problem);

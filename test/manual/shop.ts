@@ -1,0 +1,21 @@
+/** The machines that the tutorial begins with, and the fleet that other pages take over from it. */
+import { readFileSync } from "node:fs";
+import type { MachineRoom } from "../support/transcript/machine-room.ts";
+import { Replay } from "../support/transcript/replay.ts";
+import { readTranscript } from "../support/transcript/transcript.ts";
+
+/** Two hosts and a storage server; h1 runs web1 and db1. */
+export async function openShop(room: MachineRoom): Promise<void> {
+  await room.open(["h1", "h2", "nas"]);
+  room
+    .host("nas")
+    .must("systemctl mask --now libvirtd.service libvirtd.socket libvirtd-ro.socket libvirtd-admin.socket");
+  for (const guest of ["web1", "db1"]) room.startGuest("h1", guest);
+}
+
+/** The same as a fleet: the tutorial, up to the cable. */
+export async function foundShop(room: MachineRoom): Promise<void> {
+  await openShop(room);
+  const sections = readTranscript(readFileSync(new URL("../../docs/tutorial.md", import.meta.url), "utf8"));
+  await new Replay("docs/tutorial.md", room).play(sections.slice(0, -1).flatMap(({ steps }) => steps));
+}
