@@ -1,6 +1,6 @@
 /** What the dead-man does to containers while libvirtd is gone, and what the hypervisor then says of them. */
 import { setImmediate as nextTurn } from "node:timers/promises";
-import { afterAll, beforeAll, describe, expect, it } from "vitest";
+import { afterAll, beforeAll, describe, expect, it, vi } from "vitest";
 import { type PrivateLibvirtd, startContainerLibvirtd } from "../../../../test/support/libvirtd.ts";
 import { openLibvirtHypervisor } from "../../src/adapters/libvirt/libvirt-hypervisor.ts";
 import { openContainerHand } from "../../src/adapters/lxc/container-hand.ts";
@@ -41,6 +41,25 @@ async function seen(guest: string): Promise<string | undefined> {
   await nextTurn();
   return (await hand.look([named(guest)]))[0]?.state;
 }
+
+it("a container whose end libvirt has missed is off, and libvirt is put right before the next start", async () => {
+  await (await started("brief")).close();
+  const libvirt = await openLibvirtHypervisor(libvirtd.uri("lxc:///system"));
+  const hypervisor = new ContainerHypervisor({ libvirt, cgroupRoot: libvirtd.outsidePath("/sys/fs/cgroup") });
+  // libvirt seldom misses one, and cannot be made to.
+  const before = await libvirt.observe();
+  vi.spyOn(libvirt, "observe").mockResolvedValue(before);
+  const performed = vi.spyOn(libvirt, "perform");
+  expect(await stateOf(hypervisor, "brief")).toBe("running");
+  hand.kill(named("brief"), undefined);
+  await expect.poll(() => stateOf(hypervisor, "brief")).toBe("shutoff");
+  const blind = new ContainerHypervisor({ libvirt, cgroupRoot: libvirtd.outsidePath("/no/groups") });
+  expect(await stateOf(blind, "brief"), "where no group was ever seen, libvirt is believed").toBe("running");
+  await hypervisor.perform(stepOf({ kind: "start-domain", domain: "brief", paused: false, discardSave: false }));
+  expect(performed.mock.calls[0]?.[0].kind).toBe("destroy-domain");
+  expect(await seen("brief")).toBe("running");
+  await hypervisor.close();
+});
 
 describe("the dead-man's hand on containers", () => {
   it("stops one without libvirtd, and the agent sees that and lets it go on", async () => {

@@ -60,11 +60,16 @@ function identify(folder: string): ContainerGroup | undefined {
     const uuid = /(?:^|\0)LIBVIRT_LXC_UUID=([^\0]*)/.exec(textOf(`/proc/${pid}/environ`))?.[1];
     const name = /(?:^|\0)LIBVIRT_LXC_NAME=([^\0]*)/.exec(textOf(`/proc/${pid}/environ`))?.[1];
     if (uuid !== undefined && name !== undefined) return { folder, name, uuid: uuid.toLowerCase(), pid };
-    const words = textOf(`/proc/${pid}/cmdline`).split("\0");
-    const named = words[0]?.endsWith("/libvirt_lxc") === true ? words[words.indexOf("--name") + 1] : undefined;
+    const named = helperOf(pid);
     if (named !== undefined) helper = { folder, name: named, uuid: "", pid };
   }
   return helper;
+}
+
+/** The name of the container whose helper this process is. */
+export function helperOf(pid: number): string | undefined {
+  const words = textOf(`/proc/${pid}/cmdline`).split("\0");
+  return words[0]?.endsWith("/libvirt_lxc") === true ? words[words.indexOf("--name") + 1] : undefined;
 }
 
 /** Those of the group and of all groups in it: a container may have its own systemd. */

@@ -2,14 +2,20 @@
  * Containers of libvirt's lxc driver. libvirt defines, starts and ends them and has their networks; whether one runs is read from the
  * kernel, and what the driver cannot do is done past it or said.
  */
+import { setTimeout as delay } from "node:timers/promises";
 import type { Observation, ObservedDomain } from "@berth/model";
 import type { DomainStep, Step } from "@berth/planner";
 import { AgentError } from "../../agent-error.ts";
 import type { Hypervisor, LookOptions } from "../../ports/hypervisor.ts";
+import { BehindLibvirt, refusalOf } from "../libvirt/behind-libvirt.ts";
 import { containerOf, freeze, thaw } from "./container-freezer.ts";
-import { type ContainerGroup, findContainers, freezerState, killContainer } from "./container-groups.ts";
+import { type ContainerGroup, findContainers, freezerState, helperOf, killContainer } from "./container-groups.ts";
 
 type StepOf<Kind extends DomainStep["kind"]> = Extract<DomainStep, { readonly kind: Kind }>;
+
+/** How long the processes of a container may take to end. @default 20 s: milliseconds, unless one waits for a disk */
+const endDeadlineMs = 20_000;
+const lookMs = 20;
 
 /** The libvirt connection of the driver, and where control groups are mounted. */
 export interface ContainerHypervisorComponents {
@@ -18,46 +24,38 @@ export interface ContainerHypervisorComponents {
 }
 
 /** The hypervisor of type `zone`. */
-export class ContainerHypervisor implements Hypervisor {
-  readonly #libvirt: Hypervisor;
+export class ContainerHypervisor extends BehindLibvirt {
   readonly #cgroupRoot: string | undefined;
+  /** The group of one of libvirt's containers was seen from here, so a missing one means something. */
+  #seesGroups = false;
+  /** Containers that have ended, and that libvirt took for running at the last look. */
+  #missed = new Set<string>();
 
   constructor({ libvirt, cgroupRoot }: ContainerHypervisorComponents) {
-    this.#libvirt = libvirt;
+    super(libvirt);
     this.#cgroupRoot = cgroupRoot;
   }
 
-  get uri() {
-    return this.#libvirt.uri;
-  }
-
-  get concurrency() {
-    return this.#libvirt.concurrency;
-  }
-
-  get alive() {
-    return this.#libvirt.alive;
-  }
-
-  /** libvirt forgets a container whose helper died, and goes on to say "running" of one that was stopped past it. */
+  /** libvirt forgets a container whose helper died, and goes on to say "running" of one that was stopped past it, or ended as it started. */
   async observe(options?: LookOptions): Promise<Observation> {
-    const observation = await this.#libvirt.observe(options);
+    const observation = await this.libvirt.observe(options);
     const groups = findContainers(this.#cgroupRoot);
-    if (groups.length === 0) return observation;
-    return { ...observation, domains: observation.domains.map((domain) => asTheKernelSays(domain, groups)) };
+    this.#seesGroups ||= observation.domains.some((domain) => containerOf(domain, groups) !== undefined);
+    this.#missed = new Set();
+    const domains = observation.domains.map((domain): ObservedDomain => {
+      const { run, ...rest } = domain;
+      const isLost = this.#seesGroups && run !== undefined && containerOf(domain, groups) === undefined;
+      // libvirt's number of a container is the pid of its helper.
+      if (!isLost || helperOf(run) === domain.name) return asTheKernelSays(domain, groups);
+      this.#missed.add(domain.name);
+      return { ...rest, state: "shutoff" };
+    });
+    return { ...observation, domains };
   }
-
-  domainXml: Hypervisor["domainXml"] = (names, view, options) => this.#libvirt.domainXml(names, view, options);
-  networkXml: Hypervisor["networkXml"] = (names, view, options) => this.#libvirt.networkXml(names, view, options);
-  readDefinition: Hypervisor["readDefinition"] = (xml) => this.#libvirt.readDefinition(xml);
-  existingVolumes: Hypervisor["existingVolumes"] = (paths) => this.#libvirt.existingVolumes(paths);
-  volumeBytes: Hypervisor["volumeBytes"] = (paths) => this.#libvirt.volumeBytes(paths);
-  efiImages: Hypervisor["efiImages"] = (paths) => this.#libvirt.efiImages(paths);
-  capabilitiesXml: Hypervisor["capabilitiesXml"] = () => this.#libvirt.capabilitiesXml();
-  onLifecycle: Hypervisor["onLifecycle"] = (listener) => this.#libvirt.onLifecycle(listener);
-  close: Hypervisor["close"] = () => this.#libvirt.close();
 
   async perform(step: Step, signal?: AbortSignal, mayBegin?: () => void): Promise<void> {
+    if ("domain" in step && this.#missed.delete(step.domain) && this.#groupOf(step.domain) === undefined)
+      await this.#destroy({ ...step, kind: "destroy-domain" });
     switch (step.kind) {
       case "start-domain":
         return this.#start(step);
@@ -73,14 +71,14 @@ export class ContainerHypervisor implements Hypervisor {
         // The memory of a container cannot be saved, so none is there.
         return;
       default:
-        return this.#libvirt.perform(step, signal, mayBegin);
+        return this.libvirt.perform(step, signal, mayBegin);
     }
   }
 
   /** The driver starts nothing paused: the container runs for some milliseconds until it is stopped. */
   async #start(step: StepOf<"start-domain">): Promise<void> {
     const running = this.#groupOf(step.domain);
-    if (running === undefined) await this.#libvirt.perform({ ...step, paused: false, discardSave: false });
+    if (running === undefined) await this.libvirt.perform({ ...step, paused: false, discardSave: false });
     else if (step.paused !== (freezerState(running) === "frozen"))
       throw new AgentError("OPERATION_INVALID", `'${step.domain}' runs already`);
     if (step.paused) await this.#suspend({ ...step, kind: "suspend-domain" });
@@ -88,14 +86,14 @@ export class ContainerHypervisor implements Hypervisor {
 
   /** By libvirt where its driver can, so that its other users see it too. */
   async #suspend(step: StepOf<"suspend-domain">): Promise<void> {
-    const refusal = await this.#refusalOf(step);
+    const refusal = await refusalOf(this.libvirt.perform(step));
     const group = this.#groupOf(step.domain);
     if (group !== undefined) return freeze(group);
     if (refusal !== undefined) throw refusal;
   }
 
   async #resume(step: StepOf<"resume-domain">, mayBegin: () => void = () => {}): Promise<void> {
-    const refusal = await this.#refusalOf(step, mayBegin);
+    const refusal = await refusalOf(this.libvirt.perform(step, undefined, mayBegin));
     const group = this.#groupOf(step.domain);
     if (group !== undefined && freezerState(group) !== "thawed") {
       mayBegin();
@@ -105,8 +103,14 @@ export class ContainerHypervisor implements Hypervisor {
 
   async #shutDown(step: StepOf<"shutdown-domain">, signal: AbortSignal | undefined): Promise<void> {
     const group = this.#groupOf(step.domain);
-    if (group === undefined || freezerState(group) === "thawed") return this.#libvirt.perform(step, signal);
-    if (step.askOnly === true) throw new AgentError("ABORTED", `'${step.domain}' is paused and hears no request`);
+    if (group === undefined || freezerState(group) === "thawed") {
+      const refusal = await refusalOf(this.libvirt.perform({ ...step, askOnly: true }, signal));
+      const isOverdue = refusal?.code === "ABORTED" && step.askOnly !== true && signal?.aborted !== true;
+      const hasEnded = group !== undefined && this.#groupOf(step.domain) === undefined;
+      if (refusal !== undefined && !isOverdue && !hasEnded) throw refusal;
+      if (refusal === undefined && step.askOnly === true) return;
+    } else if (step.askOnly === true)
+      throw new AgentError("ABORTED", `'${step.domain}' is paused and hears no request`);
     return this.#destroy({ ...step, kind: "destroy-domain" });
   }
 
@@ -114,24 +118,21 @@ export class ContainerHypervisor implements Hypervisor {
   async #destroy(step: StepOf<"destroy-domain">): Promise<void> {
     const stopped = this.#groupOf(step.domain);
     if (stopped !== undefined && freezerState(stopped) !== "thawed") killContainer(stopped);
-    await this.#libvirt.perform(step);
-    const left = this.#groupOf(step.domain);
-    if (left !== undefined && !killContainer(left))
-      throw new AgentError("OPERATION_FAILED", `the kernel refuses to end '${step.domain}'`);
-  }
-
-  async #refusalOf(step: Step, mayBegin?: () => void): Promise<unknown> {
-    try {
-      await this.#libvirt.perform(step, undefined, mayBegin);
-      return undefined;
-    } catch (error) {
-      if (error instanceof AgentError) return error;
-      throw error;
+    for (const endMs = performance.now() + endDeadlineMs; ; await delay(lookMs)) {
+      // libvirt fails where processes end while it kills them, and does it at the next try.
+      const refusal = await refusalOf(this.libvirt.perform(step));
+      if (refusal !== undefined && refusal.code !== "OPERATION_FAILED") throw refusal;
+      const left = this.#groupOf(step.domain);
+      if (left === undefined && refusal === undefined) return;
+      if ((left !== undefined && !killContainer(left)) || performance.now() > endMs)
+        throw refusal ?? new AgentError("OPERATION_FAILED", `the kernel refuses to end '${step.domain}'`);
     }
   }
 
   #groupOf(name: string): ContainerGroup | undefined {
-    return containerOf({ name, uuid: "" }, findContainers(this.#cgroupRoot));
+    const group = containerOf({ name, uuid: "" }, findContainers(this.#cgroupRoot));
+    this.#seesGroups ||= group !== undefined;
+    return group;
   }
 }
 
