@@ -24,10 +24,17 @@ leave() {
   kill $!
   [ "$drained" = 0 ] && return 0
   # No host to hand over to, or a guest that takes too long. What is left would be paused in a moment, so it ends here.
-  virsh -q -c qemu:///system list --name | while read -r guest; do
+  switch_off qemu:///system --graceful
+  switch_off xen:///system
+  switch_off lxc:///system
+}
+
+# switch_off URI [OPTION]: the guests there that this host owns
+switch_off() {
+  virsh -q -c "$1" list --name 2> /dev/null | while read -r guest; do
     [ -n "$guest" ] && grep -qF "\"$guest\"" "$state/owned-guests" || continue
     echo "host-shutdown: $guest is switched off"
-    virsh -q -c qemu:///system destroy --graceful "$guest"
+    virsh -q -c "$1" destroy ${2:-} "$guest"
   done
 }
 

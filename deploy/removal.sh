@@ -49,7 +49,8 @@ switch_off() {
   for _ in $(seq 60); do
     left=
     switch_off_at qemu:///system --graceful
-    # Containers know no such option.
+    # The others know no such option.
+    switch_off_at xen:///system
     switch_off_at lxc:///system
     [ -n "$left" ] || return 0
     sleep 1
@@ -92,9 +93,12 @@ uninstall_all() {
   done
   if live; then systemctl daemon-reload; fi
   rm -rf "$root$releases"/*-???????? "$root$current" "$root$releases/previous"
-  for path in /etc/libvirt/hooks/qemu.d/50-berth /etc/libvirt/hooks/qemu $command_path; do
-    if is_ours $path; then remove $path; fi
+  for driver in $drivers; do
+    for path in "/etc/libvirt/hooks/$driver.d/50-berth" "/etc/libvirt/hooks/$driver"; do
+      if is_ours "$path"; then remove "$path"; fi
+    done
   done
+  if is_ours $command_path; then remove $command_path; fi
 }
 
 remove() {

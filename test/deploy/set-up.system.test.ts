@@ -41,6 +41,8 @@ describe("deploy/set-up.sh", () => {
     expect({ status, output }).toMatchObject({ status: 0 });
     expect(filesBelow(root).filter((path) => !path.startsWith(releases))).toEqual([
       "/etc/berth/config.yaml",
+      "/etc/libvirt/hooks/libxl.d/50-berth",
+      "/etc/libvirt/hooks/lxc.d/50-berth",
       hookInFolder,
       "/etc/systemd/system/berth-agent.path",
       "/etc/systemd/system/berth-agent.service",

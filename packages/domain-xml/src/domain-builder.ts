@@ -99,7 +99,7 @@ function domainElement(request: BuildRequest, type: string, kind: GuestKind): Xm
     type === "kvm" || room !== undefined
       ? newElement("cpu", { mode: type === "kvm" ? "host-model" : undefined }, [room?.numa])
       : undefined,
-    newElement("clock", { offset: "utc" }, isX86(kind) && isHvm && type !== "test" ? timers() : []),
+    newElement("clock", { offset: "utc" }, isX86(kind) && isHvm && isQemu(type) ? timers() : []),
     newElement("on_poweroff", {}, ["destroy"]),
     newElement("on_reboot", {}, ["restart"]),
     newElement("on_crash", {}, ["destroy"]),

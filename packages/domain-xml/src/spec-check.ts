@@ -10,6 +10,7 @@ import {
   type GuestType,
   isCloudType,
 } from "@berth/model";
+import { driverLacks } from "./driver-lacks.ts";
 import { bytesPerUnit, sizeKib } from "./memory-size.ts";
 import { mistakeAt as error, type SpecMistake } from "./spec-mistake.ts";
 import { placeInSpec, type SourceLookup } from "./spec-place.ts";
@@ -58,7 +59,11 @@ export function checkSpec(
 }
 
 /** libvirt makes file names of it, and lets `..` lead out of its folders. */
-function promiserMistakes({ name, position }: EnvironmentPromise): Diagnostic[] {
+function promiserMistakes({ name, type, position }: EnvironmentPromise): Diagnostic[] {
+  if (type === "xen" && name === "Domain-0") {
+    const message = '"Domain-0" is the host itself, and no guest of it.';
+    return [{ severity: "error", code: "PROMISER_NAME_UNUSABLE", message, position }];
+  }
   if (name !== "" && name !== "." && name !== ".." && !/[/\n]/.test(name)) return [];
   const message = `${JSON.stringify(name)} cannot be the name of a guest or network.`;
   return [{ severity: "error", code: "PROMISER_NAME_UNUSABLE", message, position }];
@@ -86,7 +91,9 @@ function rootMistakes(promise: EnvironmentPromise, root: XmlElement): readonly S
   if (promise.kind === "network")
     return promise.type === "esx_net" ? [...common, ...readSwitch(root).mistakes] : common;
   const general = [...common, ...typeMistakes(promise.type, root), ...memoryMistakes(root), ...vcpuMistakes(root)];
-  return promise.type === "esx" && general.length === 0 ? readMachine(root).mistakes : general;
+  return promise.type === "esx" && general.length === 0
+    ? readMachine(root).mistakes
+    : [...general, ...driverLacks(promise.type, root)];
 }
 
 function nameMistakes(promiser: string, root: XmlElement): SpecMistake[] {

@@ -65,6 +65,26 @@ describe("a mistake in the XML", () => {
     ["no type", promise("<domain><name>g</name><memory unit='MiB'>64</memory></domain>"), ["SPEC_TYPE_MISSING"]],
     ["a xen domain for kvm", promise(domain("", "xen")), ["SPEC_TYPE_DIFFERS"]],
     ["a kvm domain for test", promise(domain(""), { type: "test" }), ["SPEC_TYPE_DIFFERS"]],
+    [
+      "a machine of QEMU for xen",
+      promise(domain("<os><type machine='q35'>hvm</type></os>", "xen"), { type: "xen" }),
+      ["SPEC_TYPE_LACKS"],
+    ],
+    [
+      "a virtio disk for xen",
+      promise(domain("<devices><disk><target dev='vda'/></disk></devices>", "xen"), { type: "xen" }),
+      ["SPEC_TYPE_LACKS"],
+    ],
+    [
+      "a whole machine for zone",
+      promise(domain("<os><type>hvm</type></os>", "lxc"), { type: "zone" }),
+      ["SPEC_TYPE_LACKS"],
+    ],
+    [
+      "Xen's host as a guest",
+      { ...promise("", { type: "xen", name: "Domain-0" }), resources: {} },
+      ["PROMISER_NAME_UNUSABLE"],
+    ],
     ["a UUID that is none", promise(domain("<uuid>12-34</uuid>")), ["SPEC_UUID_INVALID"]],
     ["no memory", promise("<domain type='kvm'><name>g</name></domain>"), ["SPEC_MEMORY_MISSING"]],
     ["a unit that is none", promise(domain("<currentMemory unit='MegaByte'>1</currentMemory>")), ["SPEC_MEMORY_UNIT"]],

@@ -46,10 +46,18 @@ export interface ObservedNetwork {
   readonly alwaysActive?: true;
 }
 
+/** Memory that a hypervisor has for guests: what is left, and that with what they have. */
+export interface GuestMemory {
+  readonly freeKib: number;
+  readonly totalKib: number;
+}
+
 /** One hypervisor connection at one moment. */
 export interface Observation {
   readonly domains: readonly ObservedDomain[];
   readonly networks: readonly ObservedNetwork[];
+  /** Absent where guests take theirs from the host's kernel, which knows best. */
+  readonly memory?: GuestMemory;
 }
 
 /** Whether a hypervisor process exists for a domain in this state. */

@@ -9,6 +9,7 @@ import { type BerthConfig, uriOf } from "../config/berth-config.ts";
 import type { GuestHand } from "../ports/guest-hand.ts";
 import type { Hypervisor } from "../ports/hypervisor.ts";
 import type { ProcessPlaces } from "./libvirt/guest-process.ts";
+import { isControlDomain, isOwnXen } from "./xen/control-domain.ts";
 
 /** Opens the connection behind a URI. @throws AgentError HYPERVISOR_UNREACHABLE */
 export type HypervisorOpener = (uri: string, config: BerthConfig) => Promise<Hypervisor>;
@@ -28,8 +29,13 @@ export interface HypervisorAdapter {
   readonly open: HypervisorOpener;
   /** The version of libvirt that serves this URI, for hard classes. Absent where it is not on this host. @throws AgentError HYPERVISOR_UNREACHABLE */
   readonly probe?: (uri: string) => Promise<string>;
-  /** The dead-man's hand, which stops guests when the lease of their host ends. Without one they outlive the lease if the agent dies. */
-  readonly fence?: (init: GuestHandInit) => Promise<GuestHand>;
+  /**
+   * The dead-man's hand, which stops guests when the lease of their host ends. Without one they outlive the lease if the agent dies.
+   * @param rest the hand on the guests of the rows before, to which it passes on what is not its own
+   */
+  readonly fence?: (init: GuestHandInit, rest: GuestHand) => Promise<GuestHand>;
+  /** Whether that hand reaches the guests behind a URI. @default it does */
+  readonly reaches?: (uri: string) => boolean;
 }
 
 const libvirt = {
@@ -59,7 +65,17 @@ export const adapters = {
       (await import("./libvirt/libvirt-guest-hand.ts")).openLibvirtGuestHand(uri, places),
   },
   test: libvirt,
-  xen: libvirt,
+  xen: {
+    ...libvirt,
+    open: async (uri) => {
+      if (!isOwnXen(uri)) return libvirt.open(uri);
+      const { XenHypervisor } = await import("./xen/xen-hypervisor.ts");
+      return new XenHypervisor({ libvirt: await libvirt.open(uri) });
+    },
+    fence: async (_init, rest) =>
+      isControlDomain() ? new (await import("./xen/xen-hand.ts")).XenHand({ rest }) : rest,
+    reaches: isOwnXen,
+  },
   esx: { open: async (uri) => (await import("./esx/vsphere-hypervisor.ts")).openVsphere(uri) },
   vbox: libvirt,
   zone: {
@@ -68,7 +84,11 @@ export const adapters = {
       const { ContainerHypervisor } = await import("./lxc/container-hypervisor.ts");
       return new ContainerHypervisor({ libvirt: await libvirt.open(uri) });
     },
-    fence: async ({ places }) => (await import("./lxc/container-hand.ts")).openContainerHand(places.cgroupRoot),
+    fence: async ({ places }, rest) => {
+      const { openContainerHand } = await import("./lxc/container-hand.ts");
+      const { JoinedHands } = await import("./joined-hands.ts");
+      return new JoinedHands({ first: rest, others: [openContainerHand(places.cgroupRoot)] });
+    },
   },
   ec2: cloud("ec2"),
   eucalyptus: cloud("eucalyptus"),
@@ -79,8 +99,13 @@ export function isEmbedded(uri: string): boolean {
   return uri.startsWith("embedded:");
 }
 
-/** Types whose guests the dead-man can stop. */
-export const fencedTypes: readonly GuestType[] = guestTypes.filter((type) => "fence" in adapters[type]);
+/** Whether the dead-man can stop the guests behind a URI. */
+export function isFenced(uri: string, config: BerthConfig): boolean {
+  return guestTypes.some((type) => {
+    const { fence, reaches }: HypervisorAdapter = adapters[type];
+    return fence !== undefined && uriOf(type, config) === uri && (reaches?.(uri) ?? true);
+  });
+}
 
 /** Opens a URI with the adapter of the type that it is configured for. @throws AgentError HYPERVISOR_UNREACHABLE */
 export const openHypervisor: HypervisorOpener = async (uri, config) => {

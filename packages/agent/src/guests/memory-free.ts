@@ -12,8 +12,8 @@ const ownShare = 1 / 16;
  * one to save the others.
  * @param overcommit `memory_overcommit`: above 1 for hosts whose guests share or never use a part of it
  */
-export function memoryForGuestsKib(overcommit: number): number {
-  return Math.floor((totalmem() / 1024) * (1 - ownShare) * overcommit);
+export function memoryForGuestsKib(overcommit: number, totalKib = totalmem() / 1024): number {
+  return Math.floor(totalKib * (1 - ownShare) * overcommit);
 }
 
 /** What guests could still have of this machine's memory, KiB: the kernel's own estimate (proc_meminfo(5), MemAvailable). */

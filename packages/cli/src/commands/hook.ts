@@ -14,7 +14,7 @@ const definitionMost = 500_000;
 /** `berth hook qemu GUEST OPERATION SUB-OPERATION EXTRA`: what libvirt calls before it starts a guest. */
 export function define(command: Command, session: Session): void {
   command
-    .addArgument(new Argument("<driver>", "libvirt's driver").choices(["qemu", "lxc"]))
+    .addArgument(new Argument("<driver>", "libvirt's driver").choices(["qemu", "lxc", "libxl"]))
     .argument("<guest>", "name of the guest")
     .argument("<operation>", "what libvirt is about to do")
     .argument("[sub-operation]", "begin or end", "-")
@@ -65,7 +65,7 @@ async function settings(options: Options, session: Session): ReturnType<typeof r
 }
 
 const help = `
-The set-up installs it as /etc/libvirt/hooks/qemu. It exits 1, with one sentence on stderr that libvirt shows to the
+The set-up installs it in /etc/libvirt/hooks for each driver. It exits 1, with one sentence on stderr that libvirt shows to the
 user who typed the start, where the guest is another host's; a guest that no policy promises always passes. It never
 calls libvirt, which waits for it.
 `;

@@ -1,0 +1,21 @@
+import { readFileSync } from "node:fs";
+
+/** Whether this is the system that controls a host of Xen: its dom0. */
+export function isControlDomain(): boolean {
+  // XENFEAT_dom0. Unlike /proc/xen/capabilities it is there before anything is mounted.
+  return (Number.parseInt(hypervisorFact("properties/features").slice(-8), 16) & (1 << 11)) !== 0;
+}
+
+/** Whether the guests behind a URI are those that this process reaches with `xl`. */
+export function isOwnXen(uri: string): boolean {
+  return /^xen(?:\+unix)?:\/\/\//.test(uri) && process.getuid?.() === 0 && isControlDomain();
+}
+
+/** What Linux tells of the Xen under it; empty where there is none. */
+export function hypervisorFact(name: string): string {
+  try {
+    return readFileSync(`/sys/hypervisor/${name}`, "utf8").trim();
+  } catch {
+    return "";
+  }
+}
