@@ -10,6 +10,8 @@ describe("a host that is named", () => {
     ["KVM-01.dc1.Example.com.", "kvm_01_dc1_example_com", true],
     ["other.example.com", "other_example_com", false],
     ["10.1.2.3", "10_1_2_3", true],
+    ["10.1.2.4|10.1.2.3", "10_1_2_4|10_1_2_3", true],
+    ["!(kvm-01.dc1.example.com)", "!(kvm_01_dc1_example_com)", false],
     ["10.1.2.4", "10_1_2_4", false],
     ["fd00:aa::5", "fd00_aa__5", true],
   ])("%s is meant by its class", (host, hostClass, hostHolds) => {
@@ -25,11 +27,18 @@ describe("a host that is named", () => {
     ]);
   });
 
-  test.each(["linux.any", "rack_a.old", "linux.!windows", "a.b.c"])("%s stays a class expression", (host) => {
-    const { promises, diagnostics } = evaluate(guest(host));
-    expect(promises).toMatchObject([{ hostClass: host }]);
-    expect(diagnostics).toEqual([]);
+  test("in a domain that it does not know warns of it", () => {
+    expect(evaluate(guest("kvm_01.plant")).diagnostics).toMatchObject([{ code: "GUEST_HOST_BY_NAME", hint: "kvm_01" }]);
   });
+
+  test.each(["kvm_01.linux", "rack.local.!old", "linux.any", "rack_a.old", "linux.!windows", "a.b.c"])(
+    "%s stays a class expression",
+    (host) => {
+      const { promises, diagnostics } = evaluate(guest(host));
+      expect(promises).toMatchObject([{ hostClass: host }]);
+      expect(diagnostics).toEqual([]);
+    },
+  );
 });
 
 test("names that look alike and are not the same are told", () => {

@@ -128,3 +128,13 @@ test.each([
   const control = `body common control { inputs => { "lib.cf" }; bundlesequence => { "lib", "main" }; ${more} }`;
   expect(warnings(evaluate(`${control} bundle agent main { reports: "r"; }`, files))).toEqual(expected);
 });
+
+test.each([
+  ['readfile("/f")', "web\r", "web", []],
+  ['readfile("/f")', "init\0--quiet", "init", []],
+  ['readfile("/f")', "web\r\ndb", "web\r\ndb", ["POLICY_LINE_ENDS"]],
+  ['join("+", readstringlist("/f", "#[^\\n]*", "\\s+", 9, 99))', "# all\rweb\rdb\r", "web+db", []],
+])("%s of %j is %j", (call, text, report, told) => {
+  const result = evaluate(`bundle agent main { reports: "$(with)" with => ${call}; }`, { "/f": text });
+  expect([result.reports, warnings(result)]).toEqual([[report], told]);
+});

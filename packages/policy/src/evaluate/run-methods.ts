@@ -74,7 +74,10 @@ function bundleName(called: Value, context: EvaluationContext, round: PromiseRou
 
 /** `@(list)` hands a list over whole, also when quoted; everything else as it evaluates. What stays unknown stays as written. */
 function argumentValue(argument: Value, context: EvaluationContext): PolicyValue | undefined {
-  const listName = argument.kind === "string" ? wholeListReference(argument.text) : undefined;
+  const listName =
+    argument.kind === "string" && argument.text.startsWith("@")
+      ? wholeListReference(expandText(argument.text, context))
+      : undefined;
   const value =
     listName === undefined ? evaluateValue(argument, context) : resolveName(expandText(listName, context), context);
   return value ?? (context.pass < passes ? undefined : rawValue(argument));

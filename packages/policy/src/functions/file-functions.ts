@@ -13,7 +13,15 @@ export const fileFunctions = {
     returns: "string",
     apply: (args, context, position) => {
       const text = readText(args, 0, context, position);
-      return text === undefined ? undefined : scalar(withoutOnlyLineEnd(upTo(text, args, 1)));
+      if (text === undefined) return undefined;
+      // As observed: a text ends at its first NUL.
+      const read = withoutOnlyLineEnd(upTo(text, args, 1).split("\0", 1)[0] ?? "");
+      // XML and JSON mean the same with any line end.
+      if (read.includes("\r") && !/^\s*[<{[]/.test(read)) {
+        const message = `${textAt(args, 0)} has the line ends of Windows or an old Mac, which stay in the text; save it with those of Unix, or use readstringlist`;
+        context.fail("POLICY_LINE_ENDS", message, position, "warning");
+      }
+      return scalar(read);
     },
   },
   regline: {
@@ -56,7 +64,7 @@ export function upTo(text: string, args: readonly Argument[], at: number): strin
 
 /** As observed: a file of one line loses its line feed, a longer one keeps all of them. */
 function withoutOnlyLineEnd(text: string): string {
-  return text.indexOf("\n") === text.length - 1 ? text.replace(/\r?\n$/, "") : text;
+  return /^([^\r\n]*)(?:\r\n?|\n)$/.exec(text)?.[1] ?? text;
 }
 
 function matchingLines(args: readonly Argument[], context: FunctionContext): string[] | undefined {

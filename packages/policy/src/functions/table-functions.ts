@@ -121,7 +121,7 @@ function intoList(type: "slist" | "ilist" | "rlist", isField: IsField): Function
 
 /** A file that Windows saved has the same lines as any other, unless the separator asks for its line ends. */
 function withKnownLineEnds(text: string, separator: string): string {
-  return /\r|\\r|\\s|\\R/.test(separator) ? text : text.replace(/\r\n?/g, "\n");
+  return /\r|\\r/.test(separator) ? text : text.replace(/\r\n?/g, "\n");
 }
 
 /** The fields of the first line that matches, from 1 on; the number of lines that match comes back. */

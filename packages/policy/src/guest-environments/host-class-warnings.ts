@@ -1,6 +1,8 @@
 import type { SourcePosition } from "@berth/model";
 import { type ClassExpression, classNamesOf } from "../class-expression/class-expression.ts";
 import type { EvaluationState } from "../evaluate/evaluation-state.ts";
+import { canonify } from "../hard-classes/canonify.ts";
+import { hostNames } from "../hard-classes/hard-classes.ts";
 
 /**
  * Classes that are most likely not what was meant: names in another case than the host's classes have, and addresses that
@@ -17,12 +19,23 @@ const defaultNetworkClasses: ReadonlySet<string> = new Set([
 
 /** Warns of what is suspicious in `environment_host`. */
 export function checkHostClass(expression: ClassExpression, position: SourcePosition, state: EvaluationState): void {
+  if (expression.kind === "and") warnOfOwnName(expression.operands, position, state);
   for (const name of classNamesOf(expression)) {
     warnOfCase(name, position, state);
     if (!defaultNetworkClasses.has(name)) continue;
     const message = `${name} holds on every host that has libvirt's default network (virbr0): it does not single out one host`;
     state.findings.add("GUEST_HOST_NOT_UNIQUE", position, message, { severity: "warning" });
   }
+}
+
+/** `h1.plant` on the host h1, which does not know that domain: by the text alone it cannot be told from two classes. */
+function warnOfOwnName(operands: readonly ClassExpression[], position: SourcePosition, state: EvaluationState): void {
+  const [first, ...rest] = operands.map((operand) => (operand.kind === "class" ? operand.name : "any"));
+  if (first === undefined || !state.classes.isHard(first) || first !== canonify(hostNames(state.facts).uqhost)) return;
+  const set = state.classes.all();
+  if (rest.some((name) => set.has(name))) return;
+  const message = `a dot means "and": this holds only where ${rest.join(" and ")} is a class too; for this host by its name write ${first}`;
+  state.findings.add("GUEST_HOST_BY_NAME", position, message, { severity: "warning", hint: first });
 }
 
 /** Warns where a class is not set and one that differs only by case is: host-name classes are lower case. */

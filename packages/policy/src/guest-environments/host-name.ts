@@ -14,12 +14,19 @@ const ipv4 = /^\d{1,3}(?:\.\d{1,3}){3}$/;
 const ipv6 = /^[0-9a-f]*(?::[0-9a-f]*){2,}$/i;
 
 /**
- * The class that a host of this name or address has; `undefined` for a text that is a class or a class expression. It follows from
+ * The class that a host of this name or address has, also within an expression; `undefined` for a text that is a class or a class expression. It follows from
  * the text alone, or from a domain that all hosts of a site share, so that they all read it alike.
  *
  * @param domain the host's own, such as `dc1.corp`; empty where it has none
  */
 export function classOfHostName(text: string, domain = ""): string | undefined {
+  if (/[|&!()]/.test(text)) {
+    const named = text.replace(
+      /(?<=^|[|&!(\s])[^|&!()\s]+(?=$|[|&)\s])/g,
+      (operand) => classOfHostName(operand, domain) ?? operand,
+    );
+    return named === text ? undefined : named;
+  }
   if (ipv4.test(text) || ipv6.test(text)) return canonify(text.toLowerCase());
   if (!hostName.test(text)) return undefined;
   const isOwn = domain !== "" && text.toLowerCase().endsWith(`.${domain.toLowerCase()}`);
