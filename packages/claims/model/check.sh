@@ -1,9 +1,9 @@
 #!/bin/sh
-# Checks the model with Spin (Debian: apt-get install spin gcc). Usage: ./check.sh [memory in MB, default 6000].
-# Within the bounds below the protocol holds in every reachable state (up to hash collisions of 64 bits), and each of eight
+# Checks the models with Spin (Debian: apt-get install spin gcc). Usage: ./check.sh [memory in MB, default 6000].
+# Within the bounds below the protocol holds in every reachable state (up to hash collisions of 64 bits), and each of the
 # weakenings is caught with the shortest story. docs/protocol.md says how large the searches are and how long they took.
 set -eu
-model=$(cd "$(dirname "$0")" && pwd)/lease.pml
+here=$(cd "$(dirname "$0")" && pwd)
 memory=${1:-6000}
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
@@ -40,6 +40,16 @@ breaks() { # SENTENCE FLAGS...: breadth first, shortest story
   if grep -q "assertion violated" out; then echo "$sentence ($*): caught after $depth steps, $states states, $seconds s"
   else echo "$sentence ($*): NOT CAUGHT"; status=1; fi
 }
+model=$here/hold.pml
+holds "a hold, its end and another" -DASKS=3
+breaks "long leases are not written down" -DFORGETS
+breaks "a long lease from one voter" -DONEACK
+breaks "the host keeps what it gave back" -DNOCUT
+breaks "a late request replaces a later one" -DANYORDER
+breaks "an answer to an earlier request counts" -DOLDACK
+breaks "a lease that is given back ends at once" -DNOREST
+breaks "the voters are changed under a long lease" -DSEALS
+model=$here/lease.pml
 holds "takeover" -DWARM -DTRIES0=0
 holds "takeover and a crash" -DWARM -DTRIES0=0 -DCRASHES=1
 holds "the former owner returns and takes over again" -DLATE -DTRIES1=0

@@ -51,7 +51,7 @@ export type OperatorCommand =
   | { readonly kind: "claim"; readonly guest: GuestId }
   /** Hold something still for so long; 0 ends the hold. `stamp` grows from order to order: the time of day will do. */
   | { readonly kind: "hold"; readonly subject: HoldSubject; readonly forMs: number; readonly stamp: number }
-  /** This host is being switched off in order: it gives its long lease back, and stays held. */
+  /** This host is being switched off in order: it shuts its guests down and keeps their claims, gives its long lease back, and stays held. */
   | { readonly kind: "switching-off" }
   | { readonly kind: "drain" }
   | { readonly kind: "undrain" };

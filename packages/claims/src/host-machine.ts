@@ -6,6 +6,7 @@
 import type { HostEvent, OperatorCommand, StartEvent } from "./events.ts";
 import { booksOf } from "./guests/bookkeeping.ts";
 import { buildFeed } from "./guests/feed.ts";
+import { isSwitchedOff } from "./hold/held-guests.ts";
 import type { GuestView, HeardEntry, Host, HostInit, HostStanding, HostView } from "./host.ts";
 import type { Life } from "./life.ts";
 import { onArrival, refusesArrival } from "./move/arrival.ts";
@@ -19,6 +20,9 @@ import { type LifeComponents, startLife } from "./start-life.ts";
 import type { Now } from "./time.ts";
 import { guestView, hostStanding, hostView } from "./view.ts";
 import type { GuestId, HostId } from "./words.ts";
+
+/** Far more than ten thousand guests need in portions. An agent that crashes is started again; one that spins is not. */
+const roundsMost = 10_000;
 
 type ConfirmDead = Extract<OperatorCommand, { readonly kind: "confirm-dead" }>;
 
@@ -159,7 +163,8 @@ export class HostMachine implements Host {
         return;
       }
       case "switching-off":
-        life.longLease.giveBack();
+        here.switchingOff = true;
+        guests.touchAll();
         return;
       case "confirm-dead":
         this.#confirmDead(life, command, now);
@@ -187,6 +192,7 @@ export class HostMachine implements Host {
     holder.pause(clearing === "reboot" || !here.hypervisor);
     change.tick(now);
     life.voter?.state.long.tick(now);
+    if (isSwitchedOff(guests.parts)) life.longLease.giveBack();
     if (life.longLease.tick(now)) guests.onLeaseChange();
     const leased = holder.isLeased(now);
     if (leased !== this.#wasLeased) {
@@ -196,7 +202,9 @@ export class HostMachine implements Host {
     }
     claimant.tick(now);
     gossip.tick(now);
+    let rounds = 0;
     do {
+      if (++rounds > roundsMost) throw new TypeError("the looks at guests do not come to rest");
       // First what the registers said: a look that did not know it would ask for the same again, and a claim on one's own claim looks like a loss.
       guests.onOutcomes(claimant.takeOutcomes(), now);
       guests.run(now, clearing !== "none");

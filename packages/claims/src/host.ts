@@ -83,6 +83,8 @@ export interface GuestView {
   readonly reason: string;
   /** What keeps a guest that this host owns from running as policy wants; absent while nothing does, and where a single guest is asked for. */
   readonly trouble?: string;
+  /** Runs in a row here that ended soon after their start, from the second on. */
+  readonly crashes?: number;
   /** A copy is expected here. */
   readonly arrival?: { readonly from: HostId; readonly ticket: string };
 }

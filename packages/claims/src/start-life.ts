@@ -125,6 +125,7 @@ function circumstances({ hypervisor, balances = false }: HostInit, event: StartE
     policySeen: false,
     samePolicySinceMs: undefined,
     clearing: false,
+    switchingOff: false,
     startedMs: now.bootMs,
     load: 0,
     memoryPendingKib: 0,

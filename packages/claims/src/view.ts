@@ -1,7 +1,9 @@
 /** What status and the planner see of a host's machine: a copy, made on demand. */
+
 import { shutdownMsOf } from "./guests/acts.ts";
 import { type GuestState, isActive } from "./guests/state.ts";
 import { troubleOf } from "./guests/trouble.ts";
+import { isSwitchedOff } from "./hold/held-guests.ts";
 import type { GuestView, HostStanding, HostView } from "./host.ts";
 import type { Life } from "./life.ts";
 import { majority } from "./quorum.ts";
@@ -15,7 +17,14 @@ export function guestView(g: GuestState): GuestView {
   const reason = failed ? `${g.reason}; its last start here failed: ${startProblem}` : g.reason;
   const expected = arrival !== undefined &&
     arrival.dropped === undefined && { arrival: { from: arrival.from, ticket: arrival.ticket } };
-  const view = { guest, phase, reason, owned: claim.is === "owned", ...expected };
+  const view = {
+    guest,
+    phase,
+    reason,
+    owned: claim.is === "owned",
+    ...expected,
+    ...(claim.is === "owned" && g.runs.short > 1 && { crashes: g.runs.short }),
+  };
   return known === undefined ? view : { ...view, claim: known };
 }
 
@@ -48,7 +57,10 @@ export function hostStanding(life: Life, now: Now): HostStanding {
     life: holder.identity.life,
     leaseRemainingMs: holder.remainingMs(now),
     ...(!holds.isEmpty && {
-      holds: { orders: holds.list(now).filter(({ remainingMs }) => remainingMs > 0), isSettled: longLease.isSettled },
+      holds: {
+        orders: holds.list(now).filter(({ remainingMs }) => remainingMs > 0),
+        isSettled: longLease.isSettled && (!life.here.switchingOff || isSwitchedOff(life.guests.parts)),
+      },
     }),
     votersHeard: holder.votersHeard(now),
     votersNeeded: majority(config.voters.length),

@@ -252,7 +252,7 @@ export class SmallFleet {
     if (m.hanging.has(act.kind)) return;
     const times = {
       ...{ "start-paused": 400, resume: 3, suspend: 3, shutdown: 500, destroy: 205 },
-      ...{ "clear-autostart": 1, "fence-disk": 100 },
+      ...{ "clear-autostart": 1, "fence-disk": 100, move: 2_000, "cancel-move": 1 },
     };
     this.at(times[act.kind], () => {
       if (!m.powered) return;

@@ -18,6 +18,7 @@ const usage = `usage: npm run sim -- [options]
   --rare                         a copied disk, a host confirmed dead or a reset quorum in every fleet
   --lasting                      one host of every fleet does not come back, and the others must have everything
   --people                       promises under guards, dropped and renamed guests, virsh, one host's policy broken after a power cut
+  --maintenance                  live moves and holds, with the faults in their midst
   --jobs J                       threads; all cores when there are many seeds
   --scenario NAME|all [--update] run one story and compare its log with the golden one (or write it)
   --mutant NAME|all              run one weakened protocol until the oracle catches it
@@ -58,6 +59,7 @@ function readArguments() {
         rare: { type: "boolean" },
         lasting: { type: "boolean" },
         people: { type: "boolean" },
+        maintenance: { type: "boolean" },
         jobs: { type: "string" },
         scenario: { type: "string" },
         mutant: { type: "string" },
@@ -79,6 +81,7 @@ function drawOptions(): DrawOptions {
     ...(values.timing === undefined ? {} : { timing: values.timing as Timing }),
     ...(values.rare === undefined ? {} : { rare: values.rare }),
     ...(values.lasting === undefined ? {} : { lasting: values.lasting }),
+    ...(values.maintenance === undefined ? {} : { maintenance: values.maintenance }),
     ...(values.people === undefined ? {} : { people: values.people }),
   };
 }
@@ -89,9 +92,8 @@ function sameDraw(): string {
   for (const name of ["hosts", "profile", "timing"] as const) {
     if (values[name] !== undefined) parts.push(` --${name} ${values[name]}`);
   }
-  if (values.rare === true) parts.push(" --rare");
-  if (values.lasting === true) parts.push(" --lasting");
-  if (values.people === true) parts.push(" --people");
+  for (const name of ["rare", "lasting", "people", "maintenance"] as const)
+    if (values[name] === true) parts.push(` --${name}`);
   return parts.join("");
 }
 

@@ -41,7 +41,7 @@ test("seeds draw every kind of fault that is within the assumptions", () => {
     "mute",
     "outage",
     "weather",
-    "hold",
+    "delay",
     "agent-crash",
     "agent-stop",
   ]) {

@@ -135,6 +135,8 @@ describe("the oracle of executions", () => {
       resumedAtWake: false,
       handMade: false,
       isDying: false,
+      isMoving: false,
+      executions: 0,
       pausedByHand: false,
       restoredFrom: undefined,
     },

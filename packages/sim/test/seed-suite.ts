@@ -3,16 +3,17 @@ import type { DrawOptions } from "../src/seeds/draw-fleet.ts";
 import { describeFailure, runSeed, shorten } from "../src/seeds/seed-run.ts";
 
 const blockSize = 100;
+const circumstances = {
+  lasting: "one host of each lost for good",
+  people: "with people at work beside them",
+  maintenance: "with live moves and holds under way",
+};
 
 /** One test per hundred seeds; a failure prints the seed, the shortest trace and the command that replays it. */
 export function testSeeds(first: number, count: number, draw: DrawOptions = {}): void {
-  const option = `${draw.lasting === true ? " --lasting" : ""}${draw.people === true ? " --people" : ""}`;
-  const lost =
-    draw.lasting === true
-      ? ", one host of each lost for good"
-      : draw.people === true
-        ? ", with people at work beside them"
-        : "";
+  const chosen = (["lasting", "people", "maintenance"] as const).filter((name) => draw[name] === true);
+  const option = chosen.map((name) => ` --${name}`).join("");
+  const lost = chosen.map((name) => `, ${circumstances[name]}`).join("");
   for (let block = first; block < first + count; block += blockSize) {
     test(`the promise holds in the fleets of seeds ${block} to ${block + blockSize - 1}${lost}`, {
       timeout: 240_000,

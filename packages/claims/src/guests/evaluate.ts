@@ -21,7 +21,7 @@ import { evaluateUnowned } from "./unowned.ts";
 
 /** Looks at the guest and does what is due. */
 export function evaluate(parts: GuestParts, g: GuestState, now: Now): void {
-  if (g.claim.is !== "free" || isActive(g) || g.promise === undefined) g.vacancy = undefined;
+  if (g.claim.is === "owned" || isActive(g) || g.promise === undefined) g.vacancy = undefined;
   if (!evaluateArrival(parts, g, now)) evaluateClaim(parts, g, now);
   if (g.claim.is === "owned") noteStage(parts, g, now);
 }

@@ -17,8 +17,8 @@ const avoidMs = 60_000;
 
 /** Does what is due for a guest that leaves. False when it stays, at least for now. */
 export function leave(parts: GuestParts, g: GuestState, promise: PromisedGuest, now: Now): boolean {
-  const leaving = isHeld(parts, g) ? undefined : reasonToLeave(parts, g, promise, now);
-  if (watchMove(parts, g, leaving, now)) return true;
+  const leaving = reasonToLeave(parts, g, promise, now);
+  if (watchMove(parts, g, leaving?.live === true, now)) return true;
   if (leaving === undefined) {
     g.stoppingSinceMs = undefined;
     g.departure = undefined;
@@ -51,6 +51,8 @@ function awaitsHeir(parts: GuestParts, g: GuestState, { live }: Leaving, now: No
 /** Why the guest should go, with the host it should go to; undefined when it stays. */
 function reasonToLeave(parts: GuestParts, g: GuestState, promise: PromisedGuest, now: Now): Leaving | undefined {
   const heir = () => (g.act?.kind === "move" ? g.act.to : heirOf(parts, g, now));
+  if (parts.here.switchingOff) return { why: "this host is being switched off", next: undefined };
+  if (isHeld(parts, g)) return undefined;
   if (promise.wanted === "down") return { why: "policy wants it down", next: undefined };
   if (g.release !== undefined) return { why: "its release was asked for", ...g.release, next: g.release.to ?? heir() };
   if (g.promise === undefined)

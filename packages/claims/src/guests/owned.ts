@@ -41,7 +41,7 @@ const heldAgainMs = { disk: 1_000, memory: 10_000 };
 /** One look at an owned guest: isolate, let go, start, resume, or leave alone. */
 export function evaluateOwned(parts: GuestParts, g: GuestState, promise: PromisedGuest, now: Now): void {
   if (parts.rules.mustSuspend(isEntitled(parts, promise, now))) {
-    watchMove(parts, g, undefined, now);
+    watchMove(parts, g, true, now);
     isolate(parts, g, promise, now);
     return;
   }

@@ -59,6 +59,8 @@ export interface Circumstances {
   /** What guests here may be promised together. */
   memoryForGuestsKib: number;
   draining: boolean;
+  /** The host goes down in a hold: its guests are shut down, and stay its own. */
+  switchingOff: boolean;
   /** Boot-time moment of the dead-man's last heartbeat; minus infinity before the first. */
   deadManSeenMs: number;
   /** When it last had to stop guests (boot-time); undefined while it does not tell. */

@@ -41,6 +41,7 @@ export function noteVacant(g: GuestState, dueMs: number): Vacancy {
       passed: new Map(),
     };
   g.vacancy.dueMs = dueMs;
+  g.vacancy.takenMs = undefined;
   return g.vacancy;
 }
 

@@ -41,7 +41,7 @@ export function stop(parts: GuestParts, g: GuestState, leaving: Leaving, now: No
     paused ? force(parts, g, "destroy", leaving.why, now) : shutdownOnce(parts, g, leaving, now);
     return;
   }
-  giveUp(parts, g, leaving, now);
+  if (!parts.here.switchingOff) giveUp(parts, g, leaving, now);
 }
 
 function shutdownOnce(parts: GuestParts, g: GuestState, leaving: Leaving, now: Now): void {

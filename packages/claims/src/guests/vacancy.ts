@@ -15,7 +15,7 @@ export interface Vacancy {
   /** Hosts that did not take it in their time, and until when they are left out. */
   readonly passed: Map<HostId, number>;
   /** When another host was heard to have taken it before this one had made its plan. */
-  takenMs?: number;
+  takenMs?: number | undefined;
 }
 
 /** The plans that looks have asked for. */

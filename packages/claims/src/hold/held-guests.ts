@@ -1,6 +1,6 @@
 /** What a hold means for the look at one guest. */
 import type { GuestParts } from "../guests/parts.ts";
-import type { GuestState } from "../guests/state.ts";
+import { type GuestState, isActive } from "../guests/state.ts";
 
 /** Berth neither starts, stops nor moves it. It still pauses with its host's lease, and goes on with the next. */
 export function isHeld({ holds, rules }: GuestParts, { guest }: GuestState): boolean {
@@ -22,4 +22,11 @@ export function heldAway(
     (gossip.store.hosts.get(owner)?.inc ?? 0) > inc ||
     holder.late.fenceableFromMs(membership.voterIds, owner, inc) === 0;
   return isReborn || g.promise?.mode === "gossip" ? `owned by ${owner}, which is held` : undefined;
+}
+
+/** The host goes down, and nothing is left that its long lease keeps running. */
+export function isSwitchedOff({ here, all }: GuestParts): boolean {
+  return (
+    here.switchingOff && [...all.values()].every((g) => g.claim.is !== "owned" || (!isActive(g) && g.act === undefined))
+  );
 }

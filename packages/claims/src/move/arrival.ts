@@ -38,7 +38,9 @@ export function refusesArrival(parts: GuestParts, guest: GuestId, from: HostId, 
   )
     return `${self} is still busy with an earlier copy or claim of it`;
   if (g.known?.owner !== from) return `${self} has not heard yet that ${from} owns it`;
-  return memoryLeftKib(here) < promise.memoryKib ? `${self} has too little memory left` : undefined;
+  return parts.rules.fitsOwnBooks(memoryLeftKib(here), promise.memoryKib)
+    ? undefined
+    : `${self} has too little memory left`;
 }
 
 /** An offer, or the end of the journey. */

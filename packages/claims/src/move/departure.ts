@@ -21,13 +21,12 @@ const failedPauseMostMs = 60_000;
  * Looks after a move that is under way; false when none is. It is called off before the lease ends: a hypervisor resumes a guest whose move fails,
  * so the dead-man would have to kill one that is still moving.
  */
-export function watchMove(parts: GuestParts, g: GuestState, leaving: Leaving | undefined, now: Now): boolean {
+export function watchMove(parts: GuestParts, g: GuestState, isWanted: boolean, now: Now): boolean {
   const { act, departure } = g;
   if (act?.kind !== "move" || departure === undefined) return false;
   say(g, "moving", `is moving to ${act.to}: ${act.why}`);
   const spareMs = spareLeaseMs(parts, now);
-  const isWanted = leaving?.live === true && ownedClaim(g)?.by === "quorum";
-  if (isWanted && parts.rules.goesOnMoving(spareMs)) {
+  if (isWanted && ownedClaim(g)?.by === "quorum" && parts.rules.goesOnMoving(spareMs)) {
     if (spareMs > 0) parts.wakeGuest(g, now.bootMs + spareMs);
     return true;
   }
@@ -41,7 +40,7 @@ export function watchMove(parts: GuestParts, g: GuestState, leaving: Leaving | u
 }
 
 function spareLeaseMs({ holder, membership }: GuestParts, now: Now): number {
-  return holder.remainingMs(now) - claimLeaseMs(membership.config.profile);
+  return Math.floor(holder.remainingMs(now) - claimLeaseMs(membership.config.profile));
 }
 
 /** Whether a guest that has to leave takes its memory along. */

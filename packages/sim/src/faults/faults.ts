@@ -1,3 +1,5 @@
+import type { HoldSubject } from "@berth/claims";
+
 /**
  * What goes wrong, as data. A plan is a list of these; taking one out leaves a plan, which is how a failing run is
  * shrunk to the few faults that matter. Hosts are numbers here (0 is `h1`), guests too (0 is `web1`); times are ms of
@@ -37,7 +39,7 @@ export interface FaultShapes {
     readonly lateMs: number;
   };
   /** Everything a host sends or hears takes this much longer: answers are held until they hurt. */
-  readonly hold: OnHostLasting & { readonly outMs: number; readonly inMs: number };
+  readonly delay: OnHostLasting & { readonly outMs: number; readonly inMs: number };
   readonly "agent-crash": OnHostLasting;
   /** SIGSTOP and, later, SIGCONT. */
   readonly "agent-stop": OnHostLasting;
@@ -80,6 +82,15 @@ export interface FaultShapes {
   readonly drain: OnHost;
   readonly undrain: OnHost;
   readonly release: { readonly guest: number; readonly to: number };
+  /** An operator moves a guest live, or calls that off. */
+  readonly move: { readonly guest: number; readonly to: number };
+  readonly stay: { readonly guest: number };
+  /** An operator on this host orders a hold; one for no time ends it. */
+  readonly hold: OnHostLasting & { readonly subject: HoldSubject };
+  /** The host is shut down in order, as one that is held, and is back after `forMs`. */
+  readonly reboot: OnHostLasting;
+  /** Wherever it runs, the guest ends by itself, again and again for this long. */
+  readonly "guest-crash": Lasting & { readonly guest: number };
   /** An operator says that a host is off. */
   readonly "confirm-dead": OnHost;
   /** An operator founds a new voter set from this host when no majority is left. */
@@ -125,5 +136,6 @@ export function endOf(plan: readonly Fault[], hosts: number): number {
     const stagger = fault.kind === "fleet-power-cut" ? fault.staggerMs * hosts : 0;
     end = Math.max(end, fault.atMs + lasts + stagger);
   }
-  return end;
+  // A voter that restarts counts a hold on from where it last wrote it down, which for a short one is its beginning.
+  return end + Math.max(0, ...plan.map((fault) => (fault.kind === "hold" ? fault.forMs : 0)));
 }

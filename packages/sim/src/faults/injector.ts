@@ -49,7 +49,7 @@ const networkFaults = {
     during(fleet, forMs, "the network is good again", (by) => {
       fleet.network.weather = by > 0 ? { ...fairWeather, loss, duplicate, late, lateMs } : fairWeather;
     }),
-  hold: ({ host, outMs, inMs, forMs }, { fleet }) =>
+  delay: ({ host, outMs, inMs, forMs }, { fleet }) =>
     during(fleet, forMs, "its messages are in time again", (by) =>
       fleet.network.hold(host, by > 0 ? outMs : 0, by > 0 ? inMs : 0),
     ),
@@ -170,7 +170,35 @@ const changes = {
   },
 } satisfies Partial<Injectors>;
 
-const injectors: Injectors = { ...networkFaults, ...processFaults, ...machineFaults, ...changes };
+/** From the word that a host goes down to its end. */
+const shutdownMs = 6_000;
+
+const maintenance = {
+  move: ({ guest, to }, { fleet, operator }) =>
+    operator.tellOwner({ kind: "move", guest: guestName(fleet, guest), to: fleet.machineAt(to).name, boots: false }),
+  stay: ({ guest }, { fleet, operator }) => operator.tellOwner({ kind: "stay", guest: guestName(fleet, guest) }),
+  hold: ({ host, subject, forMs }, { fleet, operator }) =>
+    operator.tell(fleet.machineAt(host), { kind: "hold", subject, forMs, stamp: Math.round(fleet.queue.nowMs) }),
+  reboot: ({ host, forMs }, { fleet, operator }) => {
+    const machine = fleet.machineAt(host);
+    for (const { name } of fleet.spec.guests) fleet.noteRelease(name);
+    operator.tell(machine, { kind: "switching-off" });
+    fleet.queue.after(
+      shutdownMs,
+      () => during(fleet, forMs - shutdownMs, "", (by) => machine.addOffReason(by)),
+      undefined,
+    );
+  },
+  "guest-crash": ({ guest, forMs }, { fleet }) => {
+    const crash = (name: string): void => {
+      for (const { node, process } of [...fleet.oracle.executions.copiesOf(name)])
+        fleet.machineAt(node).hypervisor.end(process, "crash");
+    };
+    for (let inMs = 0; inMs < forMs; inMs += 2_000) fleet.queue.after(inMs, crash, guestName(fleet, guest));
+  },
+} satisfies Partial<Injectors>;
+
+const injectors: Injectors = { ...maintenance, ...networkFaults, ...processFaults, ...machineFaults, ...changes };
 
 /** Makes one fault happen, and schedules its end. */
 export function injectFault(fleet: Fleet, operator: Operator, fault: Fault): void {

@@ -34,7 +34,7 @@ const weights: readonly (readonly [FaultKind, number])[] = [
   ["mute", 4],
   ["outage", 3],
   ["weather", 6],
-  ["hold", 6],
+  ["delay", 6],
   ["agent-crash", 8],
   ["agent-stop", 8],
   ["deadman-stop", 3],
@@ -120,7 +120,7 @@ function drawBody(draw: Draw): FaultBody | undefined {
       return { kind, forMs };
     case "weather":
       return { kind, ...drawWeather(random), forMs };
-    case "hold":
+    case "delay":
       return { kind, host, outMs: random.pick([0, times.fenceMs * 0.9]), inMs: random.pick([0, 500, 4000]), forMs };
     case "agent-restart":
       return { kind, host };

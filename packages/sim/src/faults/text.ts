@@ -17,7 +17,7 @@ const texts: { readonly [K in FaultKind]: (fault: FaultShapes[K], names: Names) 
   "storage-cut": (f, n) => `${n.hosts(f.hosts)} and the guests' storage lose each other, for ${seconds(f.forMs)}`,
   weather: (f) =>
     `bad network for ${seconds(f.forMs)}: ${percent(f.loss)} lost, ${percent(f.duplicate)} doubled, ${percent(f.late)} late by up to ${seconds(f.lateMs)}`,
-  hold: (f, n) =>
+  delay: (f, n) =>
     `${n.host(f.host)} sends ${seconds(f.outMs)} late and hears ${seconds(f.inMs)} late, for ${seconds(f.forMs)}`,
   "agent-crash": (f, n) => `the agent of ${n.host(f.host)} crashes and stays down for ${seconds(f.forMs)}`,
   "agent-stop": (f, n) => `the agent of ${n.host(f.host)} is stopped (SIGSTOP) for ${seconds(f.forMs)}`,
@@ -53,6 +53,12 @@ const texts: { readonly [K in FaultKind]: (fault: FaultShapes[K], names: Names) 
   drain: (f, n) => `an operator drains ${n.host(f.host)}`,
   undrain: (f, n) => `an operator ends the drain of ${n.host(f.host)}`,
   release: (f, n) => `an operator hands ${n.guest(f.guest)} over to ${n.host(f.to)}`,
+  move: (f, n) => `an operator moves ${n.guest(f.guest)} live to ${n.host(f.to)}`,
+  stay: (f, n) => `an operator calls off the move of ${n.guest(f.guest)}`,
+  hold: (f, n) =>
+    `an operator on ${n.host(f.host)} ${f.forMs === 0 ? `ends the hold of ${f.subject}` : `holds ${f.subject} for ${seconds(f.forMs)}`}`,
+  reboot: (f, n) => `${n.host(f.host)} is shut down in order; it is up again after ${seconds(f.forMs)}`,
+  "guest-crash": (f, n) => `${n.guest(f.guest)} does not stay up, for ${seconds(f.forMs)}`,
   "confirm-dead": (f, n) => `an operator confirms that ${n.host(f.host)} is dead`,
   "reset-quorum": (f, n) =>
     `an operator founds a new voter set on ${n.host(f.host)}: voters ${n.hosts(f.voters)}; dead: ${n.hosts(f.dead) || "none"}`,

@@ -47,6 +47,7 @@ export class AgentProcess {
   #held: (() => void)[] = [];
   #wake: Scheduled | undefined;
   readonly #looks = new LookOrder();
+  readonly #moves = new Map<string, { cancel(): void }>();
   readonly #gossip: GossipHold;
   #sinceObserved = 0;
   #sinceHeard = 0;
@@ -69,6 +70,7 @@ export class AgentProcess {
       host: machine.identity,
       fleet: ports.fleet,
       seed,
+      ...ports.settings,
       hypervisor: machine.isHypervisor,
     });
     this.#gossip = new GossipHold((push) => ports.send(machine.node, "*", push), this.#timer());
@@ -224,8 +226,7 @@ export class AgentProcess {
         answer === "held"
           ? { kind: "act-done", act, outcome: "failed", ...(flaws.heldIsFailed !== true && { awaits: "disk" }) }
           : { kind: "act-done", act, outcome: answer };
-      this.#looks.actEnded(() => this.handle(end));
-      this.observe();
+      this.#actEnded(end);
     };
     if (this.#ports.verbose && act.kind !== "clear-autostart") {
       this.#ports.say(this.machine.name, `${actWords[act.kind]} ${act.guest}: ${act.why}`);
@@ -249,11 +250,26 @@ export class AgentProcess {
       case "fence-disk":
         this.#fenceDisk(act, answered);
         return;
+      case "move":
+        this.#moves.set(
+          act.guest,
+          this.#ports.move(this.machine.node, act, (end) => this.#actEnded({ kind: "act-done", act, ...end })),
+        );
+        return;
+      case "cancel-move":
+        this.#moves.get(act.guest)?.cancel();
+        this.#ports.queue.after(1, answered, "done" as const);
+        return;
       case "clear-autostart":
         this.machine.autostart.delete(act.guest);
         this.#ports.queue.after(1, answered, "done" as const);
         return;
     }
+  }
+
+  #actEnded(end: HostEvent): void {
+    this.#looks.actEnded(() => this.handle(end));
+    this.observe();
   }
 
   /** The operator's command reaches the storage, and fails where this host does not. */
@@ -330,7 +346,14 @@ export class AgentProcess {
     const up = this.machine.hypervisor.libvirtdUp;
     if (this.#hypervisorUp === up) return;
     this.#hypervisorUp = up;
-    this.handle({ kind: "capacity", weight: 1, memoryFreeKib: this.machine.memoryKib, hypervisorUp: up });
+    const { memoryKib } = this.machine;
+    this.handle({
+      kind: "capacity",
+      weight: 1,
+      memoryFreeKib: memoryKib,
+      memoryForGuestsKib: memoryKib,
+      hypervisorUp: up,
+    });
   }
 }
 

@@ -150,7 +150,12 @@ export class DeadManProcess {
     const isThere = ({ isDying }: GuestProcess) => !isDying || this.#ports.flaws.zombieIsGone !== true;
     return [...hypervisor.processes.values()].filter(isThere).map((process) => ({
       guest: process.guest,
-      state: blind || process.unkillable || process.isDying ? "unknown" : process.paused ? "paused" : "running",
+      state:
+        blind || process.unkillable || process.isDying || (process.isMoving && process.paused)
+          ? "unknown"
+          : process.paused
+            ? "paused"
+            : "running",
       process: { pid: process.pid, startTicks: process.startTicks },
       kernelStorage: storage.isKernels(process.guest),
     }));

@@ -19,11 +19,17 @@ export interface GuestProcess {
   isDying: boolean;
   /** An operator with virsh suspended it while it ran, and it was not resumed since. */
   pausedByHand: boolean;
-  /** It went on from the memory that this one had left in a file. */
+  /** It went on from the memory that this one had left in a file, or sent. */
   readonly restoredFrom: GuestProcess | undefined;
+  /** A live move of it is under way, from here or to here. */
+  isMoving: boolean;
+  /** How often it began to execute. */
+  executions: number;
+  /** Of a copy that came by a move: that count of its source when the last of its memory was sent. */
+  copiedAfter?: number;
   /** True time since which it could not have its disk again, however often it was to go on; undefined while it can. */
   refusedSinceMs?: number | undefined;
 }
 
-/** What ended a process: libvirt, a SIGKILL, the power, the guest itself when asked, or a person who saved its memory to a file. */
-export type EndedBy = "destroy" | "kill" | "power" | "shutdown" | "save";
+/** What ended a process: libvirt, a SIGKILL, the power, the guest itself, asked or not, a move, or a person who saved its memory to a file. */
+export type EndedBy = "destroy" | "kill" | "power" | "shutdown" | "save" | "move" | "crash";

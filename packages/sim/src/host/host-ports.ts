@@ -1,8 +1,11 @@
 import type {
+  Act,
   Configuration,
   DeadManFeed,
   FleetHost,
   GuestObservation,
+  HostEvent,
+  HostInit,
   Message,
   Now,
   PeerHeard,
@@ -52,6 +55,9 @@ export interface ProcessHost {
   feedWatchdog(): void;
 }
 
+/** How a move ended. */
+export type MoveEnd = Pick<Extract<HostEvent, { kind: "act-done" }>, "outcome" | "reason" | "ticket">;
+
 /** What a machine and its processes need of the world around them, and what they tell it. */
 export interface HostPorts {
   readonly queue: EventQueue;
@@ -80,6 +86,10 @@ export interface HostPorts {
   resetHost(node: number): void;
   /** The storage shuts a host out of a guest's disk. */
   fenceDisk(host: string, guest: string): void;
+  /** Begins a live move from this machine. */
+  move(from: number, act: Extract<Act, { kind: "move" }>, ended: (end: MoveEnd) => void): { cancel(): void };
+  /** What all hosts have in their configuration. */
+  readonly settings: Pick<HostInit, "powerUpWaitMs" | "balances">;
   /** The core threw. */
   coreThrew(host: string, error: unknown): void;
 }

@@ -74,7 +74,7 @@ export class Hypervisor {
   #finish = (call: Call): void => this.#finished(call);
   #shutDown = (process: GuestProcess): void => {
     // An operating system that cannot write does not come to its end.
-    if (this.isExecuting(process) && this.#storage.lostMs === undefined) this.#end(process, "shutdown");
+    if (this.isExecuting(process) && this.#storage.lostMs === undefined) this.end(process, "shutdown");
   };
 
   constructor(
@@ -139,7 +139,7 @@ export class Hypervisor {
     this.#queue.after(
       this.#random.between(5, 20),
       (target: GuestProcess) => {
-        if (!target.unkillable) this.#end(target, "kill");
+        if (!target.unkillable) this.end(target, "kill");
       },
       process,
     );
@@ -193,7 +193,7 @@ export class Hypervisor {
     }
     this.#calls.clear();
     this.#storage.setPowered(false);
-    for (const process of [...this.processes.values()]) this.#end(process, "power");
+    for (const process of [...this.processes.values()]) this.end(process, "power");
     this.#powered = false;
     this.#frozen = false;
     this.#hanging.clear();
@@ -221,8 +221,13 @@ export class Hypervisor {
   plant(guest: string, startedAtMs: number): GuestProcess {
     const process = this.#create(guest, startedAtMs, false);
     if (process === undefined) throw new TypeError(`${guest} runs elsewhere, on a disk that only one can open`);
-    this.#setPaused(process, false);
+    this.setPaused(process, false);
     return process;
+  }
+
+  /** A process that waits for the memory of another. It takes the disk only when it is resumed. */
+  receive(source: GuestProcess): GuestProcess | undefined {
+    return this.processes.has(source.guest) ? undefined : this.#create(source.guest, source.startedAtMs, false, source);
   }
 
   #begin(call: Call): void {
@@ -273,16 +278,16 @@ export class Hypervisor {
       if (call.operation === "start") this.saved.delete(call.guest);
       const made = this.#create(call.guest, this.#queue.nowMs, call.byHand);
       if (made === undefined) return this.#storage.lostMs === undefined ? "held" : "failed";
-      if (call.byHand) this.#setPaused(made, false);
+      if (call.byHand) this.setPaused(made, false);
       return "done";
     }
     if (process === undefined) return "failed";
     if (call.operation === "destroy") {
       if (process.unkillable) return "failed";
-      this.#end(process, "destroy");
+      this.end(process, "destroy");
       return process.isDying ? "failed" : "done";
     }
-    if (process.unkillable || process.isDying) return "failed";
+    if (process.unkillable || process.isDying || (process.isMoving && call.operation !== "suspend")) return "failed";
     if (call.operation === "save") return this.#save(process);
     if (call.operation === "let-go") return process.paused && this.#storage.letGo(process) ? "done" : "failed";
     if (call.operation === "resume" && !this.#storage.reopen(process)) {
@@ -294,7 +299,7 @@ export class Hypervisor {
     if (call.operation === "resume") process.pausedByHand = false;
     else process.pausedByHand ||= call.byHand && !process.paused;
     process.resumedAtWake = call.overslept;
-    this.#setPaused(process, call.operation === "suspend");
+    this.setPaused(process, call.operation === "suspend");
     return "done";
   }
 
@@ -302,12 +307,12 @@ export class Hypervisor {
   #save(process: GuestProcess): Answer {
     if (this.#storage.lostMs !== undefined) return "failed";
     this.saved.set(process.guest, process);
-    this.#end(process, "save");
+    this.end(process, "save");
     return "done";
   }
 
   /** QEMU opens the disk before anything else; undefined when it cannot have it. */
-  #create(guest: string, startedAtMs: number, byHand: boolean): GuestProcess | undefined {
+  #create(guest: string, startedAtMs: number, byHand: boolean, source?: GuestProcess): GuestProcess | undefined {
     const pid = this.#nextPid++;
     const startTicks = Math.floor((this.#queue.nowMs - this.#bootedAtMs) / 10);
     const made: GuestProcess = {
@@ -322,7 +327,9 @@ export class Hypervisor {
       handMade: byHand,
       isDying: false,
       pausedByHand: this.saved.get(guest)?.pausedByHand === true,
-      restoredFrom: this.saved.get(guest),
+      restoredFrom: source ?? this.saved.get(guest),
+      isMoving: source !== undefined,
+      executions: 0,
     };
     if (!this.#storage.open(made)) return undefined;
     this.saved.delete(guest);
@@ -330,7 +337,7 @@ export class Hypervisor {
     return made;
   }
 
-  #setPaused(process: GuestProcess, paused: boolean): void {
+  setPaused(process: GuestProcess, paused: boolean): void {
     if (process.paused === paused) return;
     const before = this.isExecuting(process);
     process.paused = paused;
@@ -339,12 +346,13 @@ export class Hypervisor {
   }
 
   #changed(process: GuestProcess, executing: boolean): void {
-    if (!executing) this.#storage.halted(process);
+    if (executing) process.executions += 1;
+    else this.#storage.halted(process);
     this.#listener.executionChanged(process, executing);
     if (executing) this.#storage.began(process);
   }
 
-  #end(process: GuestProcess, by: EndedBy): void {
+  end(process: GuestProcess, by: EndedBy): void {
     if (this.processes.get(process.guest) !== process) return;
     const executing = this.isExecuting(process);
     if (executing) this.#storage.halted(process);
@@ -352,7 +360,7 @@ export class Hypervisor {
     if (clings && process.isDying) return;
     if (clings) {
       process.isDying = true;
-      this.#storage.whenDrained(process, () => this.#end(process, by));
+      this.#storage.whenDrained(process, () => this.end(process, by));
     } else {
       this.processes.delete(process.guest);
       this.#storage.ended(process);

@@ -148,6 +148,7 @@ export class Machine implements ProcessHost {
         process: { pid: process.pid, startTicks: process.startTicks },
         startedAtMs: process.startedAtMs,
         autostart: this.autostart.has(process.guest),
+        ...(process.isMoving && process.paused && { cause: "job" }),
       });
     }
     for (const guest of this.hypervisor.saved.keys())

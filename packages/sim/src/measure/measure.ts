@@ -1,4 +1,5 @@
 import { reportFailover } from "./failover.ts";
+import { reportGrowth } from "./growth.ts";
 import { reportIdle } from "./idle.ts";
 import { reportMessages } from "./messages.ts";
 import { reportOutages } from "./outages.ts";
@@ -9,6 +10,7 @@ import { reportStart } from "./start.ts";
 const measurements: Readonly<Record<string, (say: (line: string) => void) => boolean>> = {
   failover: (say) => reportFailover(say),
   start: (say) => reportStart(say),
+  growth: (say) => reportGrowth(say, 31, 1_000),
   outages: (say) => reportOutages(say),
   idle: (say) => reportIdle(say),
   messages: (say) => reportMessages(say),
@@ -16,15 +18,18 @@ const measurements: Readonly<Record<string, (say: (line: string) => void) => boo
   speed: (say) => reportSpeed(say),
 };
 
+/** No part of `all`: every host knows every guest, which takes gigabytes (`NODE_OPTIONS=--max-old-space-size=16000`). */
+const large: typeof measurements = { "growth-300": (say) => reportGrowth(say, 300, 10_000) };
+
 /** What can be measured, by name. */
-export const measurementNames = Object.keys(measurements);
+export const measurementNames = Object.keys({ ...measurements, ...large });
 
 /** Runs one measurement or all. @returns the exit code: 1 when a target is missed, 64 for an unknown name */
 export function measure(name: string, say: (line: string) => void): number {
-  const chosen = name === "all" ? measurementNames : [name];
+  const chosen = name === "all" ? Object.keys(measurements) : [name];
   let code = 0;
   for (const each of chosen) {
-    const report = measurements[each];
+    const report = measurements[each] ?? large[each];
     if (report === undefined) {
       say(`there is no measurement "${each}"; there are ${measurementNames.join(", ")}`);
       return 64;

@@ -1,8 +1,11 @@
+import { scenarioFolder } from "../scenario/folders.ts";
+import { runScenario } from "../scenario/scenario.ts";
 import { drawFleet } from "../seeds/draw-fleet.ts";
 import { runFleet } from "../seeds/run-fleet.ts";
 import { changeOfMindMutants } from "./change-of-mind.ts";
 import { clockMutants } from "./clock.ts";
 import { guestMutants } from "./guest.ts";
+import { maintenanceMutants } from "./maintenance.ts";
 import type { Mutant } from "./mutant.ts";
 import { peopleMutants } from "./people.ts";
 import { quorumMutants } from "./quorum.ts";
@@ -20,6 +23,7 @@ export const mutants: readonly Mutant[] = [
   ...changeOfMindMutants,
   ...storyMutants,
   ...voterSetMutants,
+  ...maintenanceMutants,
 ];
 
 /** @throws RangeError when there is none of that name */
@@ -37,6 +41,13 @@ export interface MutantOutcome {
 
 /** Runs a mutant's own directed fleets, then seeds, until the oracle speaks or the stated number is used up. */
 export function runMutant(mutant: Mutant): MutantOutcome {
+  if (mutant.scenarios !== undefined) {
+    const ends = mutant.scenarios.map((name) => [name, runScenario(scenarioFolder(name), mutant.world).failures[0]]);
+    return {
+      caught: ends.every(([, failure]) => failure !== undefined),
+      text: ends.map(([name, failure]) => `${name}: ${failure ?? "ends as expected"}`).join("; "),
+    };
+  }
   for (const [index, spec] of mutant.directed.entries()) {
     const { violation } = runFleet(spec, mutant.world);
     if (violation !== undefined) return { caught: true, text: `directed schedule ${index + 1}: ${violation.code}` };

@@ -7,7 +7,7 @@ export const clockMutants: readonly Mutant[] = [
       name: "lease-from-ack",
       weakens: "the lease is timed from the answer, not from the sending",
       seeds: 200,
-      draw: { timing: "adversarial", kinds: ["hold", "mute", "partition", "one-way", "weather"] },
+      draw: { timing: "adversarial", kinds: ["delay", "mute", "partition", "one-way", "weather"] },
     },
     { leaseStart: (_sent, acked) => acked },
   ),

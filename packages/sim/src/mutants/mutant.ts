@@ -19,6 +19,8 @@ export interface Mutant {
   /** Fleets made for this mutant, run first. */
   readonly directed: readonly FleetSpec[];
   readonly world: WorldOptions;
+  /** Stories that end as expected with the protocol as it is, and each of which must not with this one. */
+  readonly scenarios?: readonly string[];
 }
 
 interface MutantInit {

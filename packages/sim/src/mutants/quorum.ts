@@ -72,7 +72,7 @@ export const quorumMutants: readonly Mutant[] = [
       name: "sealed-answers",
       weakens: "a sealed voter goes on granting and accepting",
       seeds: 400,
-      draw: { hosts: 3, kinds: ["replace-voter", "weather", "hold", "partition", "release", "power-loss"] },
+      draw: { hosts: 3, kinds: ["replace-voter", "weather", "delay", "partition", "release", "power-loss"] },
     },
     { answersWhenSealed: () => true },
   ),

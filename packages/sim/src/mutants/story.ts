@@ -61,7 +61,7 @@ export const storyMutants: readonly Mutant[] = [
       directed: [
         story([
           anyHost,
-          { atMs: 20_000, kind: "hold", host: 0, outMs: 0, inMs: 3500, forMs: 20_000 },
+          { atMs: 20_000, kind: "delay", host: 0, outMs: 0, inMs: 3500, forMs: 20_000 },
           { atMs: 22_000, kind: "agent-restart", host: 0 },
           { atMs: 24_000, kind: "agent-restart", host: 0 },
           { atMs: 23_900, kind: "mute", host: 0, forMs: 30_000 },
@@ -78,7 +78,7 @@ export const storyMutants: readonly Mutant[] = [
       directed: [25_000, 25_500, 24_500].map((atMs) =>
         story([
           anyHost,
-          { atMs: 19_900, kind: "hold", host: 0, outMs: 0, inMs: 2500, forMs: 12_000 },
+          { atMs: 19_900, kind: "delay", host: 0, outMs: 0, inMs: 2500, forMs: 12_000 },
           { atMs: 20_000, kind: "release", guest: 0, to: 1 },
           { atMs, kind: "agent-restart", host: 0 },
         ]),
@@ -116,7 +116,7 @@ export const storyMutants: readonly Mutant[] = [
           anyHost,
           { atMs: 19_000, kind: "slow-disk", host: 0, slowMs: 4000, forMs: 20_000 },
           { atMs: 20_000, kind: "mute", host: 0, forMs: 3300 },
-          { atMs: 20_000, kind: "hold", host: 0, outMs: 0, inMs: 300, forMs: 8000 },
+          { atMs: 20_000, kind: "delay", host: 0, outMs: 0, inMs: 300, forMs: 8000 },
           { atMs, kind: "undrain", host: 0 },
           { atMs: atMs + 1500, kind: "agent-stop", host: 0, forMs: 30_000 },
         ]),

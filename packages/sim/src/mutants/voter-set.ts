@@ -24,7 +24,7 @@ const copiedMinorityFence = (changeMs: number): FleetSpec => ({
   ...{ rho: 0.001, timing: "adversarial", tailMs: 60_393 },
   faults: [
     { atMs: 15_850, kind: "policy", guest: 4, wanted: "down" },
-    { atMs: 36_633, kind: "hold", host: 4, outMs: 3600, inMs: 0, forMs: 4825 },
+    { atMs: 36_633, kind: "delay", host: 4, outMs: 3600, inMs: 0, forMs: 4825 },
     { atMs: 39_830, kind: "partition", side: [0, 1, 3], forMs: 5279 },
     { atMs: changeMs, kind: "replace-voter", out: 3, by: 1 },
   ],

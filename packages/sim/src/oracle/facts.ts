@@ -11,6 +11,7 @@ export const policyHeardMs = 10_000;
 export function oracleTimes({ rho }: FleetSpec, profile: Profile): OracleTimes {
   const stretch = 1 + 2 * rho;
   return {
+    stretch,
     fenceMs: profile.fenceMs * stretch,
     afterFenceMs: (profile.stopMs + profile.pollMs + 2 * profile.clockResolutionMs + 20) * stretch + profile.watchdogMs,
     wakeGraceMs: (profile.pollMs + profile.killMs + profile.pollMs + 50) * stretch,
@@ -31,13 +32,13 @@ export interface WishesNow {
 /** What is expected of each guest. */
 export function guestFacts(guests: readonly GuestSpec[], world: WishesNow): Map<string, GuestFacts> {
   const facts = new Map<string, GuestFacts>();
-  for (const [index, { name, mode, onIsolated, twinOf }] of guests.entries()) {
+  for (const [index, { name, mode, onIsolated, twinOf, promise }] of guests.entries()) {
     const disk = guests[twinOf ?? index]?.name ?? name;
     const mayStopOn = (machine: Machine): boolean => {
       const wish = world.wish(index);
       if (wish === undefined || world.nowMs() - wish.changedAtMs < policyHeardMs) return true;
       if (wish.wanted !== "running" || !wish.promised || !wish.eligible.includes(world.placeOf(machine))) return true;
-      return world.mayLeave(name, machine);
+      return promise?.wishes?.priority === 0 || world.mayLeave(name, machine);
     };
     facts.set(name, {
       get modeChangedAtMs() {

@@ -1,4 +1,4 @@
-import type { HostId, Message, Renew, RenewReply, VoterId } from "@berth/claims";
+import type { HostId, Message, Renew, VoterId } from "@berth/claims";
 import { entryOf } from "../time/map-entry.ts";
 import type { ClaimOracle } from "./claims.ts";
 
@@ -20,21 +20,54 @@ interface Attempt {
 export class LeaseOracle {
   #attempts = new Map<HostId, Map<string, Attempt>>();
   #validUntil = new Map<HostId, number>();
+  /** By host: its long lease, and the requests for one by their keys. */
+  #held = new Map<
+    HostId,
+    { untilMs: number; readonly asked: Map<string, { untilMs: number; readonly acks: Set<VoterId> }> }
+  >();
+  #stretch: number;
   #claims: ClaimOracle;
   #fenceMs: number;
 
   /** @param fenceMs T_fence in true time: the profile's, divided by the slowest clock rate */
-  constructor(claims: ClaimOracle, fenceMs: number) {
+  constructor(claims: ClaimOracle, fenceMs: number, stretch = 1) {
+    this.#stretch = stretch;
     this.#claims = claims;
     this.#fenceMs = fenceMs;
   }
 
   /** True time until which the host's last majority-acknowledged renewal is good; 0 when there was none. */
-  validUntilMs(host: HostId): number {
+  renewedUntilMs(host: HostId): number {
     return this.#validUntil.get(host) ?? 0;
   }
 
+  /** The same, or the end of its long lease. */
+  validUntilMs(host: HostId): number {
+    return Math.max(this.renewedUntilMs(host), this.#held.get(host)?.untilMs ?? 0);
+  }
+
+  /** A host that asks for less has less from then on. */
+  #holdSent(from: HostId, hold: Extract<Message, { kind: "hold" }>, nowMs: number): void {
+    const held = entryOf(this.#held, from, () => ({ untilMs: 0, asked: new Map() }));
+    const untilMs = nowMs + hold.leaseMs * this.#stretch;
+    for (const before of [held, ...held.asked.values()])
+      before.untilMs = Math.min(before.untilMs, Math.max(untilMs, nowMs + this.#fenceMs));
+    entryOf(held.asked, attemptKey(hold), () => ({
+      untilMs: hold.leaseMs === 0 ? 0 : untilMs,
+      acks: new Set<VoterId>(),
+    }));
+  }
+
+  #holdGranted(to: HostId, reply: Extract<Message, { kind: "hold-reply" }>): void {
+    const held = this.#held.get(to);
+    const asked = held?.asked.get(attemptKey(reply));
+    if (held === undefined || asked === undefined) return;
+    if (this.#claims.majorityConfig(asked.acks.add(reply.voter)) !== undefined)
+      held.untilMs = Math.max(held.untilMs, asked.untilMs);
+  }
+
   sent(from: HostId, message: Message, nowMs: number): void {
+    if (message.kind === "hold") this.#holdSent(from, message, nowMs);
     if (message.kind !== "renew") return;
     const attempts = entryOf(this.#attempts, from, () => new Map<string, Attempt>());
     const key = attemptKey(message);
@@ -48,16 +81,17 @@ export class LeaseOracle {
 
   /** An answer that comes when its renewal would be over already gives no lease. */
   arrived(to: HostId, message: Message, nowMs: number): void {
+    if (message.kind === "hold-reply" && message.granted) this.#holdGranted(to, message);
     if (message.kind !== "renew-reply" || message.verdict.kind !== "ack") return;
     const attempt = this.#attempts.get(to)?.get(attemptKey(message));
     if (attempt === undefined) return;
     attempt.acks.add(message.voter);
     if (this.#claims.majorityConfig(attempt.acks) === undefined) return;
     const untilMs = attempt.sentAtMs + this.#fenceMs;
-    if (untilMs > nowMs) this.#validUntil.set(to, Math.max(this.validUntilMs(to), untilMs));
+    if (untilMs > nowMs) this.#validUntil.set(to, Math.max(this.renewedUntilMs(to), untilMs));
   }
 }
 
-function attemptKey(message: Renew | RenewReply): string {
+function attemptKey(message: Pick<Renew, "life" | "attempt">): string {
   return `${message.life}/${message.attempt}`;
 }

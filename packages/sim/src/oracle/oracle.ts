@@ -13,6 +13,8 @@ import { WriteOracle } from "./writes.ts";
  * whether the promise still holds. It knows processes, disks and messages, and no agent's opinion.
  */
 export interface OracleTimes {
+  /** How much longer than true time the slowest allowed clock takes. */
+  readonly stretch?: number;
   /** T_fence stretched by the slowest allowed clock, in true ms. */
   readonly fenceMs: number;
   /** How long after the lease's end something may still execute: K, W, one poll and a kill, stretched. */
@@ -93,7 +95,7 @@ export class Oracle {
       },
       report,
     );
-    this.leases = new LeaseOracle(this.claims, times.fenceMs);
+    this.leases = new LeaseOracle(this.claims, times.fenceMs, times.stretch);
     for (const [guest, fact] of facts) this.executions.addGuest(guest, () => fact.gossip);
   }
 
@@ -103,7 +105,7 @@ export class Oracle {
 
   /** A message leaves. A voter's grant is judged against that voter's own disk. */
   sent(from: Machine, to: string, message: Message): void {
-    if (message.kind === "renew") this.leases.sent(from.name, message, this.#queue.nowMs);
+    this.leases.sent(from.name, message, this.#queue.nowMs);
     if (message.kind !== "renew-reply" || message.verdict.kind !== "ack") return;
     const known = from.disk.records.get(`voter-host/${to}`) as DurableRecord | undefined;
     if (known?.kind === "voter-host" && message.inc <= known.value.fenced) {
@@ -112,7 +114,7 @@ export class Oracle {
   }
 
   arrived(to: Machine, message: Message): void {
-    if (message.kind !== "renew-reply") return;
+    if (message.kind !== "renew-reply" && message.kind !== "hold-reply") return;
     const before = this.leases.validUntilMs(to.name);
     const { nowMs } = this.#queue;
     this.leases.arrived(to.name, message, nowMs);
@@ -307,7 +309,9 @@ export class Oracle {
 
   /** It began in gossip mode, and its host has renewed its lease since it heard of the other: it stops with that lease. */
   #mustStop(machine: Machine, { excuse }: Copy): boolean {
-    return excuse === "gossip" && this.leases.validUntilMs(machine.name) - this.#times.fenceMs > machine.policyHeardMs;
+    return (
+      excuse === "gossip" && this.leases.renewedUntilMs(machine.name) - this.#times.fenceMs > machine.policyHeardMs
+    );
   }
 
   #wakeOver(copy: Copy): void {

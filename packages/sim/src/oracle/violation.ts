@@ -8,6 +8,8 @@ export type ViolationCode =
   | "RUN_WITHOUT_CLAIM"
   /** A write of one run of a guest reached its disk after a later run had written. */
   | "LATE_WRITE"
+  /** A copy that came by a move executed although its source had run on since. */
+  | "STALE_MEMORY"
   /** Two guests of different names wrote on one disk at the same time. */
   | "TWO_WRITERS"
   /** A copy executed later than the host's last majority-acknowledged renewal allows. */

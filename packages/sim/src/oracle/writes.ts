@@ -35,6 +35,9 @@ export class WriteOracle {
 
   /** A copy executes, by the protocol's doing or not. */
   began(process: GuestProcess, disk: string, excused: boolean): void {
+    const { copiedAfter, restoredFrom, executions, guest } = process;
+    if (!excused && executions === 1 && copiedAfter !== undefined && copiedAfter !== restoredFrom?.executions)
+      this.#report("STALE_MEMORY", `${guest} goes on from memory that is older than its disk`);
     const before = process.restoredFrom === undefined ? undefined : this.#runs.get(process.restoredFrom);
     const run = this.#runs.get(process) ?? before;
     if (run !== undefined) {
@@ -46,6 +49,11 @@ export class WriteOracle {
 
   halted(process: GuestProcess): void {
     this.#runs.get(process)?.disk.writers.delete(process);
+  }
+
+  /** How often a guest was booted from this disk. */
+  boots(disk: string): number {
+    return this.#log(disk).runs;
   }
 
   /** Whether this copy ever executed by the protocol's doing. */

@@ -1,17 +1,17 @@
 /** The commands of a scenario: the fleet, what happens to it and when, and what is expected of it. One on each line. */
+
 import { grantMs, profiles } from "@berth/claims";
 import type { Fault } from "../faults/faults.ts";
 import { boundMs } from "../seeds/draw-fleet.ts";
-import type { DiskKind, DiskSpec } from "../storage/guest-disk.ts";
 import {
   type FleetSpec,
   type GuestSpec,
   nodeCount,
   nodeName,
-  type OnIsolated,
   type ProfileName,
   type Timing,
 } from "../world/fleet-spec.ts";
+import { readGuest } from "./guest-line.ts";
 import { readFault, ScenarioError, Words } from "./text.ts";
 
 /** The commands of a scenario, read. */
@@ -28,6 +28,10 @@ export type Expectation = { readonly atMs: number; readonly line: number } & (
   | { readonly kind: "off"; readonly guest: string; readonly node: number }
   /** Exactly one copy executes, wherever. */
   | { readonly kind: "once"; readonly guest: string }
+  /** So often it has booted until now: a move and a pause keep its memory. */
+  | { readonly kind: "boots"; readonly guest: string; readonly count: number }
+  /** So many guests execute on each host, from the first on. */
+  | { readonly kind: "loads"; readonly counts: readonly number[] }
   | { readonly kind: "whole" }
   | { readonly kind: "violation"; readonly code: string }
 );
@@ -53,6 +57,8 @@ class Draft {
   #profile: ProfileName = "lan";
   #timing: Timing = "steady";
   #seed = 1;
+  #memoryGib = 64;
+  #settings: NonNullable<FleetSpec["settings"]> = {};
   #guests: GuestSpec[] = [];
   #faults: Fault[] = [];
   #expectations: Expectation[] = [];
@@ -90,8 +96,17 @@ class Draft {
       case "seed":
         this.#seed = words.number();
         break;
+      case "gib":
+        this.#memoryGib = words.number();
+        break;
+      case "power-up-wait":
+        this.#settings = { ...this.#settings, powerUpWaitMs: words.timeMs() };
+        break;
+      case "balance":
+        this.#settings = { ...this.#settings, balances: true };
+        break;
       case "guest":
-        this.#guests.push(this.#readGuest(words));
+        this.#guests.push(readGuest(words, this.#hypervisors()));
         break;
       case "at":
         this.#readAt(words);
@@ -118,6 +133,8 @@ class Draft {
       witnesses: this.#witnesses,
       spares: this.#spares,
       voters,
+      memoryGib: this.#memoryGib,
+      settings: this.#settings,
       guests: this.#guests,
       rho: this.#timing === "steady" ? 0 : rho,
       timing: this.#timing,
@@ -148,11 +165,20 @@ class Draft {
   #readExpectation(words: Words, atMs: number): void {
     const { line } = words;
     if (words.take("whole")) this.#expectations.push({ kind: "whole", atMs, line });
+    else if (words.take("loads"))
+      this.#expectations.push({
+        kind: "loads",
+        counts: Array.from({ length: this.#hosts }, () => words.number()),
+        atMs,
+        line,
+      });
     else if (words.take("violation"))
       this.#expectations.push({ kind: "violation", code: words.word("a code"), atMs, line });
     else {
       const guest = this.#guests[words.guest()]?.name ?? "";
       if (words.take("once")) this.#expectations.push({ kind: "once", guest, atMs, line });
+      else if (words.take("boots"))
+        this.#expectations.push({ kind: "boots", guest, count: words.number(), atMs, line });
       else if (words.take("nowhere")) this.#expectations.push({ kind: "on", guest, nodes: [], atMs, line });
       else if (words.take("on")) this.#expectations.push({ kind: "on", guest, nodes: words.nodes(), atMs, line });
       else if (words.take("paused")) {
@@ -166,50 +192,9 @@ class Draft {
     }
   }
 
-  #readGuest(words: Words): GuestSpec {
-    const name = words.word("a name");
-    const guest: { -readonly [K in keyof GuestSpec]: GuestSpec[K] } = {
-      name,
-      mode: "quorum",
-      onIsolated: { kind: "pause" },
-      eligible: Array.from({ length: this.#hosts + this.#spares }, (_, i) =>
-        i < this.#hosts ? i : i + this.#witnesses,
-      ),
-      keep: "longest_running",
-      memoryMib: 1024,
-      runsAlreadyOn: [],
-    };
-    while (!words.done) {
-      const option = words.word();
-      if (option === "on") guest.eligible = words.nodes();
-      else if (option === "runs-on") guest.runsAlreadyOn = words.nodes();
-      else if (option === "gossip") guest.mode = "gossip";
-      else if (option === "newest-epoch") guest.keep = "newest_epoch";
-      else if (option === "isolated") guest.onIsolated = readIsolated(words);
-      else if (option === "disk") guest.disk = readDisk(words);
-      else words.fail(`"${option}" is not an option of a guest`);
-    }
-    return guest;
+  #hypervisors(): readonly number[] {
+    return Array.from({ length: this.#hosts + this.#spares }, (_, i) => (i < this.#hosts ? i : i + this.#witnesses));
   }
-}
-
-function readIsolated(words: Words): OnIsolated {
-  const kind = words.word("pause, down, pause-then-down or run");
-  if (kind === "pause" || kind === "down" || kind === "run") return { kind };
-  if (kind === "pause-then-down") return { kind, afterMs: words.timeMs() };
-  return words.fail(`"${kind}" is not pause, down, pause-then-down or run`);
-}
-
-/** `locks`, `no-locks` or `fences`, with `in-kernel` where the host's kernel is the storage's client. */
-function readDisk(words: Words): DiskSpec {
-  const kinds: Readonly<Record<string, DiskKind>> = {
-    locks: "locks",
-    "no-locks": "no locks",
-    fences: "fences the old client",
-  };
-  const word = words.word("locks, no-locks or fences");
-  const kind = kinds[word] ?? words.fail(`"${word}" is not locks, no-locks or fences`);
-  return { kind, client: words.take("in-kernel") ? "kernel" : "process" };
 }
 
 function readProfile(words: Words): ProfileName {

@@ -2,11 +2,13 @@
  * A story that a person can review: a folder with a sentence (README), a list of commands, and the journal of the run
  * (log.golden). The commands hold expectations too, checked on the simulated processes; the journal says why.
  */
+
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { whatIsMissing } from "../oracle/wholeness.ts";
 import { Journal } from "../time/journal.ts";
 import { World } from "../world/world.ts";
+import type { WorldOptions } from "../world/world-options.ts";
 import { type Expectation, parseScenario } from "./commands.ts";
 
 /** What came of one run of a scenario. */
@@ -17,10 +19,10 @@ export interface ScenarioResult {
 }
 
 /** Runs the commands of one scenario folder. */
-export function runScenario(folder: string): ScenarioResult {
+export function runScenario(folder: string, options: WorldOptions = {}): ScenarioResult {
   const scenario = parseScenario(readFileSync(join(folder, "commands"), "utf8"));
   const journal = new Journal();
-  const world = new World(scenario.spec, { journal });
+  const world = new World(scenario.spec, { ...options, journal });
   const failures: string[] = [];
   const violationsExpected = scenario.expectations.filter(({ kind }) => kind === "violation");
   for (const expectation of scenario.expectations) {
@@ -80,6 +82,19 @@ function judge(world: World, expectation: Expectation): string | undefined {
       return same
         ? undefined
         : `${expectation.guest} executes on ${names(world, nodes)}, expected ${names(world, expectation.nodes)}`;
+    }
+    case "boots": {
+      const count = world.oracle.writes.boots(expectation.guest);
+      return count === expectation.count
+        ? undefined
+        : `${expectation.guest} has booted ${count} times, expected ${expectation.count}`;
+    }
+    case "loads": {
+      const copies = world.spec.guests.flatMap(({ name }) => world.oracle.executions.copiesOf(name));
+      const counts = expectation.counts.map((_, host) => copies.filter(({ node }) => node === host).length).join(" ");
+      return counts === expectation.counts.join(" ")
+        ? undefined
+        : `the hosts run ${counts} guests, expected ${expectation.counts.join(" ")}`;
     }
     case "once": {
       const count = world.oracle.executions.copiesOf(expectation.guest).length;

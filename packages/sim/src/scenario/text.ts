@@ -1,3 +1,4 @@
+import type { HoldSubject } from "@berth/claims";
 import type { FaultBody } from "../faults/faults.ts";
 
 /**
@@ -138,12 +139,12 @@ const readers: Readonly<Record<FaultBody["kind"], (words: Words) => FaultBody>> 
     w.expect("by");
     return { kind: "weather", loss, duplicate, late, lateMs: w.timeMs(), forMs: w.forMs() };
   },
-  hold: (w) => {
+  delay: (w) => {
     const host = w.node();
     w.expect("out");
     const outMs = w.timeMs();
     w.expect("in");
-    return { kind: "hold", host, outMs, inMs: w.timeMs(), forMs: w.forMs() };
+    return { kind: "delay", host, outMs, inMs: w.timeMs(), forMs: w.forMs() };
   },
   "agent-crash": (w) => ({ kind: "agent-crash", host: w.node(), forMs: w.forMs() }),
   "agent-stop": (w) => ({ kind: "agent-stop", host: w.node(), forMs: w.forMs() }),
@@ -220,6 +221,20 @@ const readers: Readonly<Record<FaultBody["kind"], (words: Words) => FaultBody>> 
     w.expect("to");
     return { kind: "release", guest, to: w.node() };
   },
+  move: (w) => {
+    const guest = w.guest();
+    w.expect("to");
+    return { kind: "move", guest, to: w.node() };
+  },
+  stay: (w) => ({ kind: "stay", guest: w.guest() }),
+  hold: (w) => {
+    const subject = w.word("fleet, host/NAME or guest/NAME");
+    if (!/^(fleet$|host\/|guest\/)/.test(subject)) return w.fail(`"${subject}" is not fleet, host/NAME or guest/NAME`);
+    w.expect("on");
+    return { kind: "hold", subject: subject as HoldSubject, host: w.node(), forMs: w.take("ends") ? 0 : w.forMs() };
+  },
+  reboot: (w) => ({ kind: "reboot", host: w.node(), forMs: w.forMs() }),
+  "guest-crash": (w) => ({ kind: "guest-crash", guest: w.guest(), forMs: w.forMs() }),
   "confirm-dead": (w) => ({ kind: "confirm-dead", host: w.node() }),
   "reset-quorum": (w) => {
     const host = w.node();

@@ -2,6 +2,7 @@ import { grantMs, profiles } from "@berth/claims";
 import { endOf, type Fault, type FaultKind } from "../faults/faults.ts";
 import { withLastBlow } from "../faults/last-blow.ts";
 import { withLostHost } from "../faults/lasting.ts";
+import { withMaintenance } from "../faults/maintenance.ts";
 import { withModeChange } from "../faults/mode-change.ts";
 import { withPeople } from "../faults/people.ts";
 import { drawFaults } from "../faults/plan.ts";
@@ -45,6 +46,8 @@ export interface DrawOptions {
   readonly kinds?: readonly FaultKind[];
   /** Also what people do besides `berth`: class guards, other names, virsh, a policy that cannot be read after a power cut. */
   readonly people?: boolean;
+  /** Also live moves and holds, with the faults in their midst. */
+  readonly maintenance?: boolean;
   /** Disks, faults of their storage and a last blow also where kinds or extra faults are given; for mutants. */
   readonly storage?: boolean;
   /** Every fleet gets one of the rare faults (a copied disk, `confirm-dead`, `reset-quorum`), not one in five. */
@@ -80,7 +83,8 @@ export function drawFleet(seed: number, options: DrawOptions = {}): FleetSpec {
     withLastBlow(withStorage(fleet, { ...window, hasWatchdog: watchdogMs > 0 }));
   if (options.kinds !== undefined || options.extra !== undefined) return options.storage === true ? stored(spec) : spec;
   const rare = withModeChange(withRareFault(spec, { ...window, always: options.rare === true }), times);
-  const fleet = stored(options.people === true ? withPeople(rare, window) : rare);
+  const plain = stored(options.people === true ? withPeople(rare, window) : rare);
+  const fleet = options.maintenance === true ? withMaintenance(plain, window) : plain;
   return options.lasting === true ? withLostHost(fleet, settleMs(leaseMs), 15 * fenceMs) : fleet;
 }
 

@@ -51,7 +51,7 @@ export class HostStorage implements StorageContact {
     const connection: Connection = {
       ...{ process, disk, contact: this, open: false, executes: false, waits: false, revoked: false, drained: [] },
     };
-    if (this.lostMs !== undefined || !disk.take(connection, this.#queue.nowMs)) return false;
+    if (this.lostMs !== undefined || !(process.isMoving || disk.take(connection, this.#queue.nowMs))) return false;
     this.#connections.set(process, connection);
     return true;
   }

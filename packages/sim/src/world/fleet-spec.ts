@@ -1,3 +1,4 @@
+import type { HostInit, PromisedGuest } from "@berth/claims";
 import type { Fault } from "../faults/faults.ts";
 import type { DiskSpec } from "../storage/guest-disk.ts";
 
@@ -25,6 +26,9 @@ export interface FleetSpec {
   readonly tailMs: number;
   /** What goes wrong for good when the fleet is whole again; times count from then. @default nothing */
   readonly last?: readonly Fault[];
+  /** What guests may be promised on each host. @default 64 */
+  readonly memoryGib?: number;
+  readonly settings?: Pick<HostInit, "powerUpWaitMs" | "balances">;
 }
 
 /** Names of the timing profiles of `@berth/claims`. */
@@ -60,6 +64,8 @@ export interface GuestSpec {
   readonly twinOf?: number;
   /** Policy does not name it from the beginning. @default false */
   readonly comesLater?: boolean;
+  /** What its promise says of moves, its place and its start. A preferred class is a host's name. */
+  readonly promise?: Partial<Pick<PromisedGuest, "movable" | "wishes" | "after" | "up" | "placementKey">>;
 }
 
 /** What a host does with a guest when its lease runs out. */

@@ -49,7 +49,7 @@ export function machineParts(
     hypervisor,
     random,
     watchdogMs,
-    memoryKib: 64 * 1024 * 1024,
+    memoryKib: (spec.memoryGib ?? 64) * 1024 * 1024,
     uuidOf: (guest) => uuidOf(diskOf(guest).name),
   };
 }

@@ -28,7 +28,7 @@ export class Operator {
     if (!machine.answering) return;
     if (kind === "drain") this.#fleet.draining.add(machine.node);
     else this.#fleet.queue.after(drainAnswerMs, (node: number) => this.#fleet.draining.delete(node), machine.node);
-    this.#tell(machine, { kind });
+    this.tell(machine, { kind });
   }
 
   /** To the agent that runs the guest now. */
@@ -37,14 +37,19 @@ export class Operator {
     const machine = owner === undefined || owner === null ? undefined : this.#fleet.machineNamed(owner);
     if (machine === undefined || !machine.answering) return;
     this.#fleet.noteRelease(guest);
-    this.#tell(machine, to === machine ? { kind: "release", guest } : { kind: "release", guest, to: to.name });
+    this.tell(machine, to === machine ? { kind: "release", guest } : { kind: "release", guest, to: to.name });
+  }
+
+  tellOwner(command: Extract<OperatorCommand, { guest: string }>): void {
+    const machine = this.#fleet.machineNamed(this.#fleet.oracle.claims.owner(command.guest)?.value.owner ?? "");
+    if (machine?.answering === true) this.tell(machine, command);
   }
 
   /** Says so of a host that is off, and of no other: the person has looked. */
   confirmDead(machine: Machine): void {
     if (machine.powered) return;
     const asked = this.#anyAgent((candidate) => candidate !== machine);
-    if (asked !== undefined) this.#tell(asked, { kind: "confirm-dead", host: machine.name, operator: "ops" });
+    if (asked !== undefined) this.tell(asked, { kind: "confirm-dead", host: machine.name, operator: "ops" });
   }
 
   /** Founds a voter on `by` (again, when its disk was wiped) and has it take the place of the voter on `out`. */
@@ -63,7 +68,7 @@ export class Operator {
     for (const machine of voters) this.#found(machine);
     fleet.queue.after(askAgainMs, () => this.resetQuorum(host, voters, dead), undefined);
     if (!host.answering) return;
-    this.#tell(host, {
+    this.tell(host, {
       kind: "reset-quorum",
       voters: voters.map((machine) => ({ voter: voterOf(machine) ?? "", host: machine.name })),
       deadHosts: dead.map(({ name }) => name),
@@ -106,7 +111,7 @@ export class Operator {
     const voters: Voter[] = [...others, { voter: incoming, host: by.name }];
     if (voters.length % 2 === 1 && new Set(voters.map(({ host }) => host)).size === voters.length) {
       const asked = this.#anyAgent(() => true);
-      if (asked !== undefined) this.#tell(asked, { kind: "change-voters", voters });
+      if (asked !== undefined) this.tell(asked, { kind: "change-voters", voters });
       const isCalm = fleet.queue.nowMs > endOf(fleet.spec.faults, nodeCount(fleet.spec));
       if (isCalm && by.answering && hasQuorum(fleet)) this.#inVain.set(by.name, before + 1);
     }
@@ -130,7 +135,7 @@ export class Operator {
     return able[this.#asked++ % Math.max(1, able.length)];
   }
 
-  #tell(machine: Machine, command: OperatorCommand): void {
+  tell(machine: Machine, command: OperatorCommand): void {
     this.#fleet.say(machine.name, `is told: ${commandText(command)}`);
     machine.agent?.handle({ kind: "operator", command });
   }

@@ -1,7 +1,7 @@
 import type { FleetHost, PromisedGuest } from "@berth/claims";
 import { Prng } from "../time/prng.ts";
 import type { Wish } from "./fleet.ts";
-import type { FleetSpec } from "./fleet-spec.ts";
+import { type FleetSpec, nodeName } from "./fleet-spec.ts";
 
 /** Whose policy is asked for. */
 export interface PolicyReader {
@@ -21,6 +21,7 @@ export function promisedGuests(
   unnamed: { readonly own: boolean; readonly guarded: boolean },
 ): PromisedGuest[] {
   const promised: PromisedGuest[] = [];
+  const self = nodeName(spec, reader.node);
   for (const [index, guest] of spec.guests.entries()) {
     const wish = wishes[index];
     const holds = wish?.eligible.includes(reader.node) === true;
@@ -42,6 +43,8 @@ export function promisedGuests(
       ...(guest.guarded === true && !holds && { guarded: true }),
       ...(guest.fencesDisk === true && { diskFence: "command" }),
       memoryKib: guest.memoryMib * 1024,
+      ...guest.promise,
+      ...(guest.promise?.wishes?.prefer?.includes(self) === true && { preferred: [self] }),
     });
   }
   return promised;

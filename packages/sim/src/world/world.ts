@@ -26,6 +26,7 @@ import type { Fleet, Wish } from "./fleet.ts";
 import { type FleetSpec, nodeCount } from "./fleet-spec.ts";
 import { firstConfig, foundVoters, plantGuests } from "./founding.ts";
 import { machineParts } from "./machine-parts.ts";
+import { Migration } from "./migration.ts";
 import { type Envelope, fairWeather, Network } from "./network.ts";
 import { Operator } from "./operator.ts";
 import { memberList, promisedGuests } from "./policy-sheet.ts";
@@ -261,6 +262,8 @@ export class World implements Fleet {
       fenceDisk: (host, guest) => {
         for (const machine of this.machines) if (machine.identity === host) machine.storage.fence(guest);
       },
+      settings: spec.settings ?? {},
+      move: (from, act, ended) => new Migration(this, this.random, this.machineAt(from), act, ended),
       coreThrew: (host, error) => {
         const text = error instanceof Error ? (error.stack ?? error.message) : String(error);
         this.oracle.report("CORE_THREW", `${host}: ${text}`);
@@ -290,6 +293,8 @@ export class World implements Fleet {
 
   #diskOf(guest: string): GuestDisk {
     const { guests } = this.spec;
+    const known = this.#disks.get(guest);
+    if (known !== undefined) return known;
     const spec = guests.find(({ name }) => name === guest);
     const own = spec?.twinOf === undefined ? spec : guests[spec.twinOf];
     const name = own?.name ?? guest;

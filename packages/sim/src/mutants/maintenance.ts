@@ -1,0 +1,217 @@
+import { grantMs, priorityOf } from "@berth/claims";
+import { productionRules, type Rules } from "@berth/claims/testing";
+import { type Mutant, withRules } from "./mutant.ts";
+
+const { placement } = productionRules;
+
+function inStories(name: string, weakens: string, rules: Partial<Rules>, ...scenarios: string[]): Mutant {
+  return { ...withRules({ name, weakens, seeds: 0 }, rules), scenarios };
+}
+
+function planWithout(rule: string, scenario: string): Mutant {
+  const conditions = placement.conditions.filter(({ name }) => name !== rule);
+  const preferences = placement.preferences.filter(({ name }) => name !== rule);
+  return inStories(
+    `plan-without-${rule}`,
+    `the plan lacks its rule "${rule}"`,
+    { placement: { ...placement, conditions, preferences } },
+    scenario,
+  );
+}
+
+const inEachPhase = (story: string) =>
+  ["prepare", "copy", "last-round", "answer"].map((phase) => `${story}-in-${phase}`);
+
+/** Weakenings of moves, holds, the plan and the order of starts, each with the stories that it spoils. */
+export const maintenanceMutants: readonly Mutant[] = [
+  inStories(
+    "failed-move-is-vouched-for",
+    "the owner gives its word however the move ended",
+    { vouchesForCopy: () => true },
+    ...inEachPhase("move-link-cut"),
+    ...inEachPhase("move-destination-dies"),
+    "move-called-off",
+  ),
+  inStories(
+    "arrived-copy-needs-no-word",
+    "a copy that has arrived is resumed under any claim",
+    { resumesArrived: () => true },
+    "move-answer-lost-then-owner-dies",
+    "move-owner-dies-in-answer",
+  ),
+  inStories(
+    "word-is-not-heard",
+    "no copy that has arrived is resumed",
+    { resumesArrived: () => false },
+    "move",
+    "move-owner-dies-after-its-word",
+    "drain-live",
+  ),
+  inStories(
+    "unvouched-copy-stays",
+    "a copy waits for its owner's word for ever",
+    { dropsUnvouched: () => false },
+    "move-link-cut-in-answer",
+    "move-owner-agent-restarts",
+  ),
+  inStories(
+    "move-outlasts-lease",
+    "a move goes on while the lease runs out",
+    { goesOnMoving: () => true },
+    "move-lease-lost",
+  ),
+  inStories(
+    "hold-from-one-voter",
+    "one voter's answer makes a long lease",
+    { isHoldGranted: () => true },
+    "hold-without-majority",
+  ),
+  inStories(
+    "hold-is-a-word",
+    "a hold makes no lease longer",
+    { isHoldGranted: () => false },
+    "hold-outage",
+    "hold-host-was-away",
+  ),
+  inStories(
+    "hold-is-forgotten",
+    "voters do not write long leases down",
+    { isDurable: ({ kind }) => kind !== "voter-holds" },
+    "hold-voters-restart",
+  ),
+  inStories(
+    "hold-is-not-counted",
+    "voters grant a long lease and wait for an ordinary one",
+    { longGrantMs: grantMs },
+    "hold-host-crashes",
+    "hold-voters-restart",
+  ),
+  inStories(
+    "hold-without-drift",
+    "a long lease has no more room for drift than a short one",
+    { longGrantMs: (profile, leaseMs) => leaseMs + grantMs(profile) - profile.fenceMs },
+    "hold-slow-clock",
+  ),
+  inStories(
+    "hold-is-not-cut",
+    "a host gives its long lease back and keeps its deadline",
+    { cutsBeforeAsking: () => false },
+    "hold-ended-early",
+  ),
+  inStories(
+    "late-end-cuts-hold",
+    "voters take requests for long leases in any order",
+    { isLaterHold: () => true },
+    "hold-request-overtaken",
+  ),
+  inStories(
+    "sealed-in-a-hold",
+    "the voters are changed while a long lease runs",
+    { maySeal: () => true },
+    "hold-voters-changed",
+  ),
+  inStories(
+    "held-host-is-fenced",
+    "a held host that gave its lease back is fenced",
+    { mayFence: (lease) => productionRules.mayFence({ ...lease, onHold: false }) },
+    "hold-host-reboots",
+  ),
+  inStories(
+    "held-host-is-robbed",
+    "the guests of a held host are taken when it has begun anew",
+    { awaitsHeldHost: () => false },
+    "hold-host-reboots",
+  ),
+  inStories(
+    "held-guest-is-started",
+    "a held guest is started when it is off",
+    { leavesHeldAlone: () => false },
+    "hold-guest",
+  ),
+  inStories("held-guest-is-taken", "any host may claim a held guest", { mayClaimHeld: () => true }, "hold-guest"),
+  planWithout("class", "plan-class"),
+  planWithout("open", "plan-rack-lost"),
+  planWithout("memory", "plan-gives-way"),
+  planWithout("not-held", "plan-held-host"),
+  planWithout("apart", "plan-apart"),
+  planWithout("with", "plan-with"),
+  planWithout("prefer", "plan-prefer"),
+  planWithout("emptiest", "plan-emptiest"),
+  planWithout("share", "plan-spreads"),
+  inStories(
+    "plan-without-priority",
+    "guests are placed by size alone",
+    { placement: { ...placement, guestOrder: (a, b) => b.memoryKib - a.memoryKib } },
+    "plan-priority",
+  ),
+  inStories(
+    "no-guest-gives-way",
+    "guests of priority 0 keep their memory",
+    { placement: { ...placement, givesWay: () => false } },
+    "plan-gives-way",
+  ),
+  inStories(
+    "any-guest-gives-way",
+    "whichever guest is less important is stopped",
+    { placement: { ...placement, givesWay: (running, to) => priorityOf(running) < priorityOf(to) } },
+    "plan-priority",
+  ),
+  inStories(
+    "late-host-is-planned",
+    "a host that has missed renewals is given guests",
+    { shunsLateHost: () => false },
+    "plan-rack-lost",
+  ),
+  inStories(
+    "plan-stands-for-ever",
+    "a guest waits for the host that lets it pass",
+    { plansAgain: () => false },
+    "plan-let-pass",
+  ),
+  inStories(
+    "own-books-are-not-asked",
+    "a host takes what it is given",
+    { fitsOwnBooks: () => true },
+    "plan-own-books",
+    "move-refused",
+  ),
+  inStories(
+    "first-policy-wins",
+    "new guests are planned before their policy has spread",
+    { awaitsPolicy: () => false },
+    "plan-policy-spreads",
+  ),
+  inStories("slow-host-is-robbed", "no host is waited for after a power cut", { powerUpMs: () => 0 }, "plan-power-up"),
+  inStories("starts-do-not-wait", "guests start in any order", { startWaits: () => false }, "start-order"),
+  inStories(
+    "starts-wait-for-ever",
+    "a guest waits for one that never comes",
+    { startWaits: () => true },
+    "start-order-gives-up",
+  ),
+  inStories("running-is-up", "a guest is up as soon as it runs", { isUp: () => true }, "start-order"),
+  inStories(
+    "crashes-without-pause",
+    "a guest that crashes is started again at once",
+    { crashPauseMs: () => 0 },
+    "crashing",
+  ),
+  inStories(
+    "crashing-guest-stays",
+    "a guest that crashes tries no other host",
+    { triesAnotherHost: () => false },
+    "crashing",
+  ),
+  inStories(
+    "crashing-guest-wanders",
+    "a guest that crashes goes from host to host",
+    { triesAnotherHost: (short) => short >= 3 },
+    "crashing",
+  ),
+  inStories(
+    "balance-at-any-time",
+    "guests move by themselves while a host is drained",
+    { mayBalance: () => true },
+    "balance-by-itself",
+  ),
+];

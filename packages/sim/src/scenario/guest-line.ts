@@ -1,0 +1,61 @@
+/** The line of a scenario that describes one guest. */
+import type { DiskKind, DiskSpec } from "../storage/guest-disk.ts";
+import type { GuestSpec, OnIsolated } from "../world/fleet-spec.ts";
+import type { Words } from "./text.ts";
+
+type Promised = NonNullable<GuestSpec["promise"]>;
+
+const promised = ({ promise }: GuestSpec, more: Promised) => ({ promise: { ...promise, ...more } });
+const wished = (guest: GuestSpec, more: Promised["wishes"]) =>
+  promised(guest, { wishes: { ...guest.promise?.wishes, ...more } });
+
+const options: Readonly<Record<string, (words: Words, guest: GuestSpec) => Partial<GuestSpec>>> = {
+  on: (w) => ({ eligible: w.nodes() }),
+  "runs-on": (w) => ({ runsAlreadyOn: w.nodes() }),
+  gossip: () => ({ mode: "gossip" }),
+  "newest-epoch": () => ({ keep: "newest_epoch" }),
+  isolated: (w) => ({ onIsolated: readIsolated(w) }),
+  disk: (w) => ({ disk: readDisk(w) }),
+  later: () => ({ comesLater: true }),
+  gib: (w) => ({ memoryMib: w.number() * 1024 }),
+  live: (_, guest) => promised(guest, { movable: true }),
+  after: (w, guest) => promised(guest, { after: [w.word("a guest")] }),
+  up: (w, guest) => promised(guest, { up: w.timeMs() }),
+  priority: (w, guest) => wished(guest, { priority: w.number() }),
+  apart: (w, guest) => wished(guest, { apart: [w.word("a group")] }),
+  with: (w, guest) => wished(guest, { with: [w.word("a group")] }),
+  prefer: (w, guest) => wished(guest, { prefer: [w.word("a host")] }),
+};
+
+/** Reads name and options. @param eligible the hosts that may run it unless it says otherwise */
+export function readGuest(words: Words, eligible: readonly number[]): GuestSpec {
+  let guest: GuestSpec = {
+    ...{ name: words.word("a name"), mode: "quorum", onIsolated: { kind: "pause" }, eligible },
+    ...{ keep: "longest_running", memoryMib: 1024, runsAlreadyOn: [] },
+  };
+  while (!words.done) {
+    const option = words.word();
+    const read = options[option] ?? words.fail(`"${option}" is not an option of a guest`);
+    guest = { ...guest, ...read(words, guest) };
+  }
+  return guest;
+}
+
+function readIsolated(words: Words): OnIsolated {
+  const kind = words.word("pause, down, pause-then-down or run");
+  if (kind === "pause" || kind === "down" || kind === "run") return { kind };
+  if (kind === "pause-then-down") return { kind, afterMs: words.timeMs() };
+  return words.fail(`"${kind}" is not pause, down, pause-then-down or run`);
+}
+
+/** `locks`, `no-locks` or `fences`, with `in-kernel` where the host's kernel is the storage's client. */
+function readDisk(words: Words): DiskSpec {
+  const kinds: Readonly<Record<string, DiskKind>> = {
+    locks: "locks",
+    "no-locks": "no locks",
+    fences: "fences the old client",
+  };
+  const word = words.word("locks, no-locks or fences");
+  const kind = kinds[word] ?? words.fail(`"${word}" is not locks, no-locks or fences`);
+  return { kind, client: words.take("in-kernel") ? "kernel" : "process" };
+}

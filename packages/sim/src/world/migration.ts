@@ -1,0 +1,174 @@
+import type { Act } from "@berth/claims";
+import type { AgentProcess } from "../host/agent-process.ts";
+import type { GuestProcess } from "../host/guest-process.ts";
+import type { MoveEnd } from "../host/host-ports.ts";
+import type { Machine } from "../host/machine.ts";
+import type { Prng } from "../time/prng.ts";
+import type { Fleet } from "./fleet.ts";
+
+/**
+ * One live move, as two agents and their hypervisors carry it out.
+ *
+ * Each phase takes its time and needs both hosts and the link between them. One that cannot end for five seconds fails the move. As libvirt does it, the
+ * source then runs again, whoever paused it meanwhile, and a copy that was whole already stays where it is.
+ */
+const phases = ["offer", "prepare", "copy", "last round", "answer"] as const;
+type Phase = (typeof phases)[number];
+
+/** In a steady world; else anything up to twice as long. The last two are long, so that faults meet them. */
+const takesMs: Readonly<Record<Phase, number>> = {
+  offer: 100,
+  prepare: 400,
+  copy: 3_000,
+  "last round": 300,
+  answer: 200,
+};
+const patienceMs = 5_000;
+const lookMs = 50;
+
+/** A move under way. */
+export class Migration {
+  readonly #fleet: Fleet;
+  readonly #random: Prng;
+  readonly #act: Extract<Act, { kind: "move" }>;
+  readonly #from: Machine;
+  readonly #to: Machine;
+  readonly #agents: readonly (AgentProcess | undefined)[];
+  readonly #source: GuestProcess | undefined;
+  readonly #ended: (end: MoveEnd) => void;
+  #phase = 0;
+  #dueMs = 0;
+  #ticket: string | undefined;
+  #copy: GuestProcess | undefined;
+  #isCancelled = false;
+  #wasRunning = false;
+
+  constructor(
+    fleet: Fleet,
+    random: Prng,
+    from: Machine,
+    act: Extract<Act, { kind: "move" }>,
+    ended: (end: MoveEnd) => void,
+  ) {
+    this.#fleet = fleet;
+    this.#random = random;
+    this.#act = act;
+    this.#from = from;
+    this.#to = fleet.machineNamed(act.to) ?? from;
+    this.#agents = [from.agent, this.#to.agent];
+    this.#source = from.hypervisor.processes.get(act.guest);
+    this.#ended = ended;
+    this.#begin("offer");
+  }
+
+  cancel(): void {
+    this.#isCancelled = true;
+  }
+
+  #begin(phase: Phase): void {
+    const { queue, spec } = this.#fleet;
+    this.#dueMs = queue.nowMs + takesMs[phase] * (spec.timing === "steady" ? 1 : this.#random.between(0, 2));
+    if (phase !== "offer") this.#fleet.say(this.#from.name, `move of ${this.#act.guest}: ${phase}`);
+    this.#lookAgain();
+  }
+
+  #lookAgain(): void {
+    this.#fleet.queue.after(lookMs, () => this.#look(), undefined);
+  }
+
+  #look(): void {
+    const source = this.#source;
+    const lateMs = this.#fleet.queue.nowMs - this.#dueMs;
+    const broken = this.#broken() ?? (lateMs >= patienceMs ? "the link is silent" : undefined);
+    if (this.#from.frozen) this.#lookAgain();
+    else if (broken !== undefined || source === undefined) this.#fail(broken ?? "it is off");
+    else if (lateMs < 0 || !this.#isLinked()) this.#lookAgain();
+    else {
+      const failure = this.#finish(phases[this.#phase++] ?? "answer", source);
+      const next = phases[this.#phase];
+      if (failure !== undefined) this.#fail(failure);
+      else if (next !== undefined) this.#begin(next);
+    }
+  }
+
+  #broken(): string | undefined {
+    const { guest } = this.#act;
+    if (this.#isCancelled) return "it was called off";
+    if (this.#agents.some((agent) => agent?.alive !== true)) return "an agent has ended";
+    if (!this.#from.hypervisor.libvirtdUp || !this.#to.hypervisor.libvirtdUp) return "a hypervisor is away";
+    if (this.#from.hypervisor.processes.get(guest) !== this.#source || this.#source?.unkillable === true)
+      return "its process is gone";
+    return this.#copy !== undefined && this.#to.hypervisor.processes.get(guest) !== this.#copy
+      ? "its copy is gone"
+      : undefined;
+  }
+
+  #isLinked(): boolean {
+    const { network } = this.#fleet;
+    const [from, to] = [this.#from, this.#to];
+    return from.answering && to.answering && network.reaches(from.node, to.node) && network.reaches(to.node, from.node);
+  }
+
+  /** @returns why the phase failed */
+  #finish(phase: Phase, source: GuestProcess): string | undefined {
+    const [from, to] = [this.#from, this.#to];
+    if (phase === "offer") return this.#offer();
+    if (phase !== "answer" && to.agent?.core.guest(source.guest)?.arrival?.ticket !== this.#ticket)
+      return "it is expected no more";
+    switch (phase) {
+      case "prepare":
+        this.#copy = to.hypervisor.receive(source);
+        if (this.#copy === undefined) return "no process can be made for it";
+        source.isMoving = true;
+        this.#wasRunning = !source.paused;
+        break;
+      case "copy":
+        from.hypervisor.setPaused(source, true);
+        break;
+      case "last round":
+        if (!source.paused || from.storage.lostMs !== undefined || !from.storage.letGo(source))
+          return "its disk does not answer";
+        Object.assign(this.#copy ?? {}, {
+          isMoving: false,
+          copiedAfter: source.executions,
+          pausedByHand: source.pausedByHand,
+        });
+        break;
+      case "answer":
+        from.hypervisor.end(source, "move");
+        this.#end({ outcome: "done" });
+    }
+    to.agent?.observe();
+    return undefined;
+  }
+
+  #offer(): string | undefined {
+    const { guest, pausedByHand = false } = this.#act;
+    const { agent } = this.#to;
+    const from = this.#from.identity;
+    const refusal = agent?.core.refusesArrival(guest, from, this.#to.now());
+    if (refusal !== undefined) return refusal;
+    agent?.handle({ kind: "arrival", guest, from, pausedByHand });
+    this.#ticket = agent?.core.guest(guest)?.arrival?.ticket;
+    return this.#ticket === undefined ? "it got no ticket" : undefined;
+  }
+
+  #fail(reason: string): void {
+    const { hypervisor, storage } = this.#from;
+    const source = this.#source;
+    if (this.#copy?.isMoving === true) this.#to.hypervisor.end(this.#copy, "move");
+    if (source?.isMoving === true) {
+      source.isMoving = false;
+      if (this.#wasRunning && hypervisor.libvirtdUp && !source.unkillable && storage.reopen(source))
+        hypervisor.setPaused(source, false);
+    }
+    this.#end({ outcome: "failed", reason });
+  }
+
+  #end(end: MoveEnd): void {
+    const ticket = this.#ticket;
+    const failed = end.outcome === "failed" && this.#agents[0]?.alive === true && this.#isLinked();
+    if (ticket !== undefined) this.#agents[1]?.handle({ kind: "arrival-over", guest: this.#act.guest, ticket, failed });
+    this.#ended(ticket === undefined ? end : { ...end, ticket });
+  }
+}
