@@ -21,6 +21,9 @@ leave() {
   while sleep 20; do systemd-notify EXTEND_TIMEOUT_USEC=60000000; done > /dev/null 2>&1 &
   "$berth" drain --anyway --wait --boot-after at_shutdown --timeout "${BERTH_DRAIN_TIMEOUT:-60s}"
   drained=$?
+  # What is held has refused the drain, or stayed behind: it is shut down here, and waits for this host. 4: nothing is held.
+  "$berth" hold --switching-off 2> /dev/null
+  case $? in 0) drained=0 ;; 1) drained=1 ;; esac
   kill $!
   [ "$drained" = 0 ] && return 0
   # No host to hand over to, or a guest that takes too long. What is left would be paused in a moment, so it ends here.

@@ -38,6 +38,34 @@ groups:
         annotations:
           summary: "Promised to run, and not seen running (fleet {{ $labels.fleet }})"
           description: "Bring the silent host back, or see on it whether they run: `berth explain guest/NAME` says what is waited for. `berth status` has the details."
+      - alert: BerthGuestCrashing
+        expr: 'max by (fleet) (berth_finding{code="GUEST_CRASHING",level!="itself"}) > 0'
+        for: 2m
+        labels: { severity: critical }
+        annotations:
+          summary: "Guests that do not stay up (fleet {{ $labels.fleet }})"
+          description: "Look at its console and its log. Once it is mended, `berth retry GUEST` starts it without the pause. `berth status` has the details."
+      - alert: BerthGuestIoError
+        expr: 'max by (fleet) (berth_finding{code="GUEST_IO_ERROR",level!="itself"}) > 0'
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "Paused by an I/O error (fleet {{ $labels.fleet }})"
+          description: "Make room on its storage, or bring that back: the guest keeps its memory and goes on by itself. `berth status` has the details."
+      - alert: BerthHoldEndsUnheard
+        expr: 'max by (fleet) (berth_finding{code="HOLD_ENDS_UNHEARD",level!="itself"}) > 0'
+        for: 30s
+        labels: { severity: critical }
+        annotations:
+          summary: "A hold ends while hosts are not heard (fleet {{ $labels.fleet }})"
+          description: "Bring the network back before then: only a host that hears a majority can be held for longer. `berth status` has the details."
+      - alert: BerthHeldHostAway
+        expr: 'max by (fleet) (berth_finding{code="HELD_HOST_AWAY",level!="itself"}) > 0'
+        for: 15m
+        labels: { severity: critical }
+        annotations:
+          summary: "Guests of a held host that is away (fleet {{ $labels.fleet }})"
+          description: "Nothing if it is only cut off, or reboots in order. If it has crashed, make sure of that: then `berth confirm-dead HOST` frees its guests. `berth status` has the details."
       - alert: BerthHypervisorSilent
         expr: 'max by (fleet) (berth_finding{code="HYPERVISOR_SILENT",level!="itself"}) > 0'
         for: 2m
@@ -59,6 +87,20 @@ groups:
         annotations:
           summary: "One more failure would stop the fleet (fleet {{ $labels.fleet }})"
           description: "Bring the silent voter back. Where it is gone for good, `berth fleet remove HOST` gives its vote to another host. `berth status` has the details."
+      - alert: BerthNoSpareRoom
+        expr: 'max by (fleet) (berth_finding{code="NO_SPARE_ROOM",level!="itself"}) > 0'
+        for: 1h
+        labels: { severity: warning }
+        annotations:
+          summary: "One more failure cannot be borne (fleet {{ $labels.fleet }})"
+          description: "Add memory or a host, or give guests that may be stopped for others `priority=0`. `berth status` has the details."
+      - alert: BerthMemoryPromisedTwice
+        expr: 'max by (fleet) (berth_finding{code="MEMORY_PROMISED_TWICE",level!="itself"}) > 0'
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: "Memory is promised twice (fleet {{ $labels.fleet }})"
+          description: "Move guests away before they use it. Where it is meant, say so with `memory_overcommit`. `berth status` has the details."
       - alert: BerthPromiseNotKept
         expr: 'berth_finding{code="PROMISE_NOT_KEPT",level!="itself"} > 0'
         for: 15m

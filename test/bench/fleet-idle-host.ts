@@ -97,7 +97,14 @@ export class IdleHost {
     host.putPolicy(policy);
     // The dead-man watches the hypervisor of `kvm`.
     const uris = { test: libvirtd.testUri(), kvm: libvirtd.testUri() };
-    const config = { uris, state_dir: stateDir, run_dir: runDir, policy: host.#policy, http_listen: "" };
+    const config = {
+      uris,
+      state_dir: stateDir,
+      run_dir: runDir,
+      policy: host.#policy,
+      http_listen: "",
+      power_up_wait: 0,
+    };
     writeFileSync(join(stateDir, "config.yaml"), JSON.stringify(config), { mode: 0o600 });
     if (deadMan) host.#start("dead-man");
     else host.#heartbeat.start();

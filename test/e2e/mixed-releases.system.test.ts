@@ -9,6 +9,7 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { monotonicMs, readExecutions } from "@berth/agent/adapters/embedded/execution-journal";
 import { executionIntervals, executionOverlaps } from "@berth/agent/adapters/embedded/execution-overlap";
+import { agentClient } from "@berth/agent/api/client";
 import { afterAll, beforeAll, beforeEach, expect, it } from "vitest";
 import { fleetPolicy } from "../../packages/agent/test/fleet-policy.ts";
 import { ownLoopback } from "../support/loopback.ts";
@@ -97,6 +98,17 @@ function overlapMs(): number {
   return Math.max(0, ...executionOverlaps(intervals, monotonicMs()).map(({ durationMs }) => durationMs));
 }
 
+/** With one host upgraded no majority knows holds; with two the third has to be named, and is sent nothing of it. */
+async function holdBesideReleased(host: string): Promise<void> {
+  const hold = (...words: string[]) => berth(host, "hold", ...words);
+  if (host === "h1") return expect(() => hold("--for", "1h")).toThrow(/ended with 6\n.*no majority.*h2 has no holds/);
+  if (host === "h2") expect(() => hold("--for", "1h")).toThrow(/ended with 6\n.*the release on h3 has no holds/);
+  hold("--for", "1h", ...(host === "h2" ? ["--without", "h3"] : []));
+  hold("--end");
+  const { counters } = await agentClient({ socketPath: join(stateDir("h3"), "run/agent.sock") }).snapshot();
+  expect(counters.malformed).toBe(0);
+}
+
 it("goes from the released version to this one host by host: guests move both ways, and none runs twice", async () => {
   const addresses = hosts.map((host) => [host, `/ip4/${ownLoopback()}/tcp/7946`] as const);
   for (const [host] of addresses) {
@@ -137,6 +149,7 @@ it("goes from the released version to this one host by host: guests move both wa
       berth(host, "release", guest, "--to", to, "--operator", "test");
       await expect.poll(() => places(host).get(guest), patient).toBe(to);
     }
+    await holdBesideReleased(host);
     const versions = berth(host, "get", "hosts", "-o", "json").match(/"release": "[^"]*"/g) ?? [];
     expect(versions.length).toBe(hosts.length);
   }

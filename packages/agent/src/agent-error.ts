@@ -51,6 +51,8 @@ export type AgentErrorCode =
   | "TOKEN_REFUSED"
   /** No agent answers at the agent's socket. */
   | "AGENT_UNREACHABLE"
+  /** It would break a hold, or a hold could not keep its word. */
+  | "REFUSED"
   /** The agent refuses this caller. */
   | "NOT_AUTHORISED";
 

@@ -39,6 +39,8 @@ weight: 2.5
 memory_overcommit: 1.5
 moves: { bandwidth: 80, max_pause: 50, auto_converge: false, post_copy_after: 9, address: 192.0.2.7, at_shutdown: 60 }
 remote_orders: false
+power_up_wait: 0
+balance: auto
 `,
   );
   const { config, agent } = await readAgentConfig({ file, env: {} });
@@ -74,6 +76,8 @@ remote_orders: false
       atShutdown: 60,
     },
     remoteOrders: false,
+    powerUpWaitSeconds: 0,
+    balance: "auto",
   });
 });
 

@@ -17,7 +17,6 @@ export * from "./messages.ts";
 export * from "./placement/balance.ts";
 export * from "./placement/books.ts";
 export { hostMarks } from "./placement/host-marks.ts";
-export * from "./placement/placement.ts";
 export * from "./placement/plan.ts";
 export * from "./profile.ts";
 export { isVoterCountAllowed, majority, recommendedVoters } from "./quorum.ts";

@@ -138,6 +138,21 @@ export const commandTable: readonly CommandEntry[] = [
     load: () => import("./commands/release.ts"),
   },
   {
+    name: "balance",
+    summary: "even the hosts out after maintenance, by live moves",
+    load: () => import("./commands/balance.ts"),
+  },
+  {
+    name: "hold",
+    summary: "hold the fleet, a host or a guest still for planned work",
+    load: () => import("./commands/hold.ts"),
+  },
+  {
+    name: "retry",
+    summary: "start a guest now that waits after crashes",
+    load: () => import("./commands/retry.ts"),
+  },
+  {
     name: "takeover",
     summary: "take a guest of a host that you have made sure is off",
     load: () => import("./commands/takeover.ts"),

@@ -77,6 +77,7 @@ const exitCodeOfFailure: Readonly<Record<string, ExitCode>> = {
   AGENT_UNREACHABLE: exitCodes.agentUnreachable,
   NOT_AUTHORISED: exitCodes.notAuthorised,
   NOT_FOUND: exitCodes.notFound,
+  REFUSED: exitCodes.refusedForSafety,
 };
 
 /** I/O failures of the agent carry a stable code; everything else that is thrown is a bug and shall be seen as one. */

@@ -53,16 +53,29 @@ export function refuseLiving(name: string, fleet: FleetHosts): void {
   });
 }
 
+/** Whether enough voters answer this host. */
+export async function hearsMajority(client: AgentClient, fleet: FleetHosts): Promise<boolean> {
+  return (await votersShort(client, fleet)) === undefined;
+}
+
+async function votersShort(client: AgentClient, fleet: FleetHosts) {
+  const { voters, voters_needed: needed = 0, held } = (await client.status()).items[0]?.lease ?? {};
+  const left = voters?.filter((voter) => fleet.hosts.some(({ name, state }) => name === voter && state === "up"));
+  // The lease of a held host says nothing of who answers now.
+  const isRenewed = held === true && hostNamed(fleet.self, fleet).held_until === undefined;
+  return left === undefined || isRenewed || left.length >= needed ? undefined : { left, needed };
+}
+
 /**
  * A fence is the voters' act: without their majority an operator's word moves nothing.
  *
  * @throws CliError REFUSED, with the command that helps and the host for it
  */
 export async function requireMajority(client: AgentClient, { hosts, self }: FleetHosts): Promise<void> {
-  const { voters, voters_needed: needed = 0, held } = (await client.status()).items[0]?.lease ?? {};
+  const short = await votersShort(client, { hosts, self });
+  if (short === undefined) return;
+  const { left, needed } = short;
   const silent = hosts.filter(({ state }) => state !== "up").map(({ name }) => name);
-  const left = voters?.filter((voter) => hosts.some(({ name, state }) => name === voter && state === "up"));
-  if (left === undefined || held === true || left.length >= needed) return;
   const dead = silent.map((name) => `--dead ${name} --i-have-fenced ${name}`).join(" ");
   const where = left.includes(self) ? self : (left[0] ?? self);
   throw new CliError(

@@ -48,6 +48,15 @@ export function parseMoment(option: string, text: string, nowMs: number): number
   );
 }
 
+/** A moment ahead, in milliseconds since 1970. A time of day that has passed is tomorrow's. @throws CliError USAGE */
+export function parseEnd(option: string, text: string, nowMs: number): number {
+  const tomorrow = new Date(nowMs);
+  tomorrow.setDate(tomorrow.getDate() + 1);
+  const moment = [nowMs, tomorrow.getTime()].map((day) => dateAndTime(text.trim(), day) ?? 0).find((ms) => ms > nowMs);
+  if (moment !== undefined) return moment;
+  throw new CliError("USAGE", `${option}: "${text}" is no time ahead, such as 04:00 or "2026-12-01 04:00"`);
+}
+
 function namedMoment(words: string, nowMs: number): number | undefined {
   if (words === "now") return nowMs;
   const midnight = new Date(nowMs);

@@ -1,4 +1,6 @@
 /** `berth plan` in a fleet: who takes which guest, and which guests no host could. */
+
+import type { AgentSnapshot } from "@berth/agent/api/running-agent";
 import { beforeEach, describe, expect, it } from "vitest";
 import { fleetSnapshot } from "./support/fleet-fixture.ts";
 import { type ShownAgent, showFleet } from "./support/shown-agent.ts";
@@ -7,7 +9,31 @@ import { run } from "./terminal-double.ts";
 let agent: ShownAgent;
 beforeEach(async () => {
   ({ agent } = await showFleet());
+  agent.show(fleetSnapshot({ books: books(1_000_000) }));
 });
+
+/** h1 and h2 have 8 GB free; only h2 may run batch1. */
+function books(memoryKib: number): NonNullable<AgentSnapshot["books"]> {
+  const open = {
+    weight: 1,
+    capacityKib: Number.POSITIVE_INFINITY,
+    freeKib: 8_000_000,
+    closed: undefined,
+    isHeld: false,
+  };
+  const hosts = ["h1", "h2"].map((host) => ({
+    ...open,
+    host,
+    matches: new Set(["any", host]),
+    prefers: new Set<string>(),
+  }));
+  const guests = Object.entries({ web1: "h1", db1: "h1", web2: "h2", web3: "h3", batch1: "h2" }).map(
+    ([guest, host]) => {
+      return { guest, host, memoryKib, wishes: {}, placementKey: guest === "batch1" ? "h2" : "any" };
+    },
+  );
+  return () => ({ hosts, guests });
+}
 
 const plan = (line: string) => run(["plan", ...line.split(" "), "--socket", agent.socketPath]);
 const rows = (stdout: string) =>
@@ -18,7 +44,12 @@ describe("the fleet's plan", () => {
     const { gossip } = fleetSnapshot();
     const batch = structuredClone(gossip.find(({ what }) => what.key === "guest/web2")) as (typeof gossip)[number];
     const copy = { ...batch.what, key: "guest/batch1", body: { ...batch.what.body, guest: "batch1", uuid: "u" } };
-    agent.show(fleetSnapshot({ gossip: [...gossip, { ...batch, what: copy } as (typeof gossip)[number]] }));
+    agent.show(
+      fleetSnapshot({
+        books: books(1_000_000),
+        gossip: [...gossip, { ...batch, what: copy } as (typeof gossip)[number]],
+      }),
+    );
     const { exitCode, stdout, stderr } = await plan("--without h2 -o json");
     expect({ exitCode, items: rows(stdout) }).toMatchObject({ exitCode: 0, items: { web2: "h1", batch1: null } });
     expect(Object.keys(rows(stdout))).not.toContain("web1");
@@ -39,9 +70,7 @@ describe("the fleet's plan", () => {
   });
 
   it("counts what the guests before took: two that need all of the room do not both fit", async () => {
-    const { policy } = fleetSnapshot();
-    const promises = policy.promises.map((promise) => ({ ...promise, resources: { memoryKib: 6_000_000, cpus: 1 } }));
-    agent.show(fleetSnapshot({ policy: { ...policy, promises: promises as typeof policy.promises } }));
+    agent.show(fleetSnapshot({ books: books(6_000_000) }));
     const { stdout } = await plan("--without h1 -o json");
     const next = Object.values(rows(stdout));
     expect(next.filter((host) => host === "h2")).toHaveLength(1);

@@ -281,7 +281,7 @@ describe("what another host does not do", () => {
       3,
       /h2 cannot be reached from h1: last heard 42 s ago; h3 still hears it[\s\S]*run it on h3/,
     ],
-    [{ kind: "too-old" }, 1, /takes no orders from other hosts[\s\S]*ssh h2 berth/],
+    [{ kind: "too-old" }, 1, /takes no such order from other hosts[\s\S]*ssh h2 berth/],
     [{ kind: "not-recorded", reason: "ENOSPC" }, 1, /nothing was asked of h2: ENOSPC/],
     [{ kind: "unanswered", afterMs: 3_000 }, 3, /did not answer within 3 s: whether it does so is not known/],
   ])("is told with what to do: %j", async (outcome, exitCode, told) => {

@@ -67,11 +67,25 @@ interface EnvironmentPromiseBase extends Omit<FieldsAt<"promise">, "resources" |
   readonly position: SourcePosition;
 }
 
+/** What the tags of `meta` say of a guest's place in a fleet. No list is empty. */
+export interface PlacementTags {
+  readonly priority?: number;
+  readonly apart?: readonly string[];
+  readonly with?: readonly string[];
+  /** Class expressions. */
+  readonly prefer?: readonly string[];
+  /** Those of them that hold on this host. */
+  readonly preferred?: readonly string[];
+  /** A number is seconds. */
+  readonly up?: "agent" | number;
+}
+
 /** One guest that policy wants. */
 export interface GuestPromise extends EnvironmentPromiseBase {
   readonly kind: "guest";
   readonly type: GuestType;
   readonly interface?: EnvironmentInterface;
+  readonly placement?: PlacementTags;
 }
 
 /** One virtual network that policy wants. Networks belong to their host and need no claim. */

@@ -135,6 +135,12 @@ const job = struct({
   params: typedParameters,
 });
 
+/** virDomainDiskError; libvirt sends 256 at most. */
+const diskErrors = struct({
+  errors: array(struct({ disk: text, error: enumeration(["none", "unspecified", "no-space"], "unspecified") }), 256),
+  count: int32,
+});
+
 /** The methods of `connection.domains`. */
 export const domainProcedures = {
   /** All domains which pass the filter. */
@@ -147,6 +153,8 @@ export const domainProcedures = {
   lookupById: procedure("DOMAIN_LOOKUP_BY_ID", 22, [int32], domain),
   state: procedure("DOMAIN_GET_STATE", 212, [withoutFlags(domain)], stateWithReason),
   info: procedure("DOMAIN_GET_INFO", 16, [domain], info),
+  /** Disks of an active domain whose I/O has failed, at most so many. */
+  diskErrors: procedure("DOMAIN_GET_DISK_ERRORS", 263, [domain, withoutFlags(uint32)], diskErrors),
   /** The XML of an active domain as it runs; with `inactive`, as its next start would be. */
   xml: procedure(
     "DOMAIN_GET_XML_DESC",

@@ -32,6 +32,7 @@ export type { NotHandledPromises } from "./evaluate/not-handled.ts";
 export * from "./evaluate/policy-world.ts";
 export { type FormatResult, formatPolicy } from "./format/format-policy.ts";
 export { contradictionOf, environmentKey } from "./guest-environments/contradiction.ts";
+export { dependenciesOf } from "./guest-environments/dependencies.ts";
 export { canonify } from "./hard-classes/canonify.ts";
 export { hardClasses, hostNames } from "./hard-classes/hard-classes.ts";
 export type { BrokenDownTime, HostFacts, InterfaceFacts, UserFacts } from "./hard-classes/host-facts.ts";

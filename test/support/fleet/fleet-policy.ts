@@ -17,6 +17,8 @@ export interface GuestPromise {
   readonly state?: "create" | "running" | "suspended" | "down" | "delete";
   /** Items of `meta`, such as `mode=gossip`. @default none */
   readonly meta?: readonly string[];
+  /** Further attributes, such as `handle => "db"`. @default none */
+  readonly attributes?: readonly string[];
   /** Elements put into `<devices>`; quotes are single ones. @default none */
   readonly devices?: string;
   /** It writes on it all the time. @default none: it only ticks */
@@ -70,6 +72,7 @@ export function fleetPolicy(
       'environment_type => "kvm"',
       `environment_host => "${guest.host ?? "any"}"`,
       `environment_state => "${guest.state ?? "running"}"`,
+      ...(guest.attributes ?? []),
       ...(guest.meta === undefined ? [] : [`meta => { ${guest.meta.map((item) => `"${item}"`).join(", ")} }`]),
     ];
     return `  "${guest.name}"\n    ${attributes.join(",\n    ")};\n`;
@@ -94,9 +97,9 @@ ${[...lines, ...promises].join("\n")}}
 ${bodies.join("\n")}`;
 }
 
-/** A test's guests do not listen to a request to power off, so it is soon given up. */
+/** A test's guests do not listen to a request to power off, so it is soon given up. Its hosts' uptime is the machine's. */
 export function fleetConfig(more: readonly string[]): string {
-  return ["shutdown_timeout: 1", 'http_listen: ""', ...more, ""].join("\n");
+  return ["shutdown_timeout: 1", "power_up_wait: 0", 'http_listen: ""', ...more, ""].join("\n");
 }
 
 /** The same on every host, and known beforehand: guests are also started by hand in tests. */

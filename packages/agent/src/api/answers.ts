@@ -3,6 +3,7 @@
  * Shapes only, so that the command loads nothing for them.
  */
 import type { Unreachable } from "./envelope.ts";
+import type { HoldItem } from "./holds/hold-answers.ts";
 
 export type { ExplainStep, ExplanationItem, Obstacle } from "./explanation.ts";
 
@@ -20,6 +21,11 @@ export interface GuestItem {
   readonly state: ShownState;
   /** Why it is unknown, such as `h3 unheard 42s`. */
   readonly state_reason?: string;
+  /** What its host says is wrong with it, whatever its state at this moment. */
+  readonly condition?: "crashing" | "crashed" | "io-error";
+  readonly condition_reason?: string;
+  /** The end of its own hold. */
+  readonly held_until?: string;
   /** Of a guest that runs on no host, such as `ec2:eu-central-1`: `host` is the one that manages it then, and `state` says whether it does. */
   readonly place?: string;
   /** The state that the policy of the answering host asks for; null where it does not name the guest. */
@@ -54,6 +60,11 @@ export interface HostItem {
   readonly hypervisor_up: boolean | null;
   readonly leased: boolean | null;
   readonly draining: boolean | null;
+  /** The end of its hold, or of the fleet's. */
+  readonly held_until?: string;
+  /** Its guests for which no other host would have the memory. */
+  readonly no_room_for?: { readonly guests: number; readonly largest: string; readonly largest_bytes: number };
+  readonly overbooked?: { readonly promised_bytes: number; readonly capacity_bytes: number };
   readonly incarnation: number | null;
   /** Guests that it owns, by its own word. */
   readonly guests: number | null;
@@ -216,6 +227,8 @@ export interface StatusItem {
   readonly up_seconds: number;
   readonly at: string;
   readonly draining: boolean;
+  /** Absent where this host has never known one. */
+  readonly holds?: readonly HoldItem[];
   readonly lease: {
     readonly held: boolean;
     /** To a tenth: a lease is a few seconds long. */

@@ -24,6 +24,7 @@ export class RefusedRequest extends Error {
 const statusOf: Partial<Record<AgentErrorCode, number>> = {
   NOT_FOUND: 404,
   OPERATION_INVALID: 409,
+  REFUSED: 409,
   NOT_AUTHORISED: 403,
 };
 

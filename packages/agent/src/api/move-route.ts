@@ -1,3 +1,4 @@
+import { holdAgainst, refuseHeld } from "../fleet/held-still.ts";
 import { type OperatorCall, operatorCalls } from "../move/move-calls.ts";
 import { RefusedRequest } from "./api-failure.ts";
 import type { RunningAgent } from "./running-agent.ts";
@@ -8,6 +9,11 @@ export function askOfMoves(
   [host = "", call = ""]: readonly string[],
   body: unknown,
 ): Promise<object> {
+  if (call === "start") {
+    const { claims } = agent.snapshot();
+    for (const { guest, to = host, boots } of operatorCalls.start[0].safeParse(body).data?.moves ?? [])
+      refuseHeld(holdAgainst({ kind: "move", guest, to, boots }, host, claims));
+  }
   if (agent.moves !== undefined && Object.hasOwn(operatorCalls, call))
     return agent.moves.ask(host, call as OperatorCall, body as never);
   throw new RefusedRequest(404, "NOT_FOUND", `this agent has nothing at /v1/moves/${host}/${call}`);

@@ -3,7 +3,7 @@ import { RefusedRequest } from "./api-failure.ts";
 /** Named one by one, so that a new answer is closed until it is known to hold no secret. The snapshot has definitions of guests, with their passwords. */
 const open: ReadonlySet<string> = new Set([
   ...["status", "guests", "hosts", "networks", "claims", "promises", "peers"],
-  ...["explain", "events", "policy", "members"],
+  ...["explain", "events", "policy", "members", "holds"],
 ]);
 
 /** Of a request on the socket of `observer_group`. @throws RefusedRequest */

@@ -4,7 +4,9 @@
  */
 import type { OperatorCommand } from "@berth/claims";
 import * as z from "zod";
+import { holdSubject } from "../peers/word-schema.ts";
 import type { OrderCommand } from "../ports/agent-notice.ts";
+import type { HoldRequest } from "./holds/hold-answers.ts";
 
 /** Characters of a definition that the hook hands over; a real one has some thousand. */
 export const hookXmlMost = 500_000;
@@ -18,6 +20,7 @@ const voters = z
 
 const release = z.strictObject({ kind: z.literal("release"), guest: name, to: name.exactOptional() });
 const drain = z.strictObject({ kind: z.literal("drain") });
+const retry = z.strictObject({ kind: z.literal("retry"), guest: name });
 const undrain = z.strictObject({ kind: z.literal("undrain") });
 
 const operatorSchema = z.discriminatedUnion("kind", [
@@ -31,6 +34,8 @@ const operatorSchema = z.discriminatedUnion("kind", [
   }),
   z.strictObject({ kind: z.literal("change-voters"), voters }),
   z.strictObject({ kind: z.literal("claim"), guest: name }),
+  z.strictObject({ kind: z.literal("switching-off") }),
+  retry,
   release,
   drain,
   undrain,
@@ -39,7 +44,14 @@ const operatorSchema = z.discriminatedUnion("kind", [
 const orderSchema = z.strictObject({
   host: name,
   operator: person,
-  command: z.discriminatedUnion("kind", [release, drain, undrain]),
+  command: z.discriminatedUnion("kind", [release, retry, drain, undrain]),
+});
+
+const holdSchema = z.strictObject({
+  subject: holdSubject,
+  seconds: z.number().nonnegative(),
+  without: z.array(name).max(1024).exactOptional(),
+  operator: person,
 });
 
 const leaveSchema = z.strictObject({ operator: person });
@@ -86,6 +98,11 @@ export interface OrderRequest {
 /** Checks the body of `POST /v1/orders`. */
 export function checkOrder(body: unknown): Checked<OrderRequest> {
   return check(orderSchema, body);
+}
+
+/** Checks the body of `POST /v1/holds`. */
+export function checkHold(body: unknown): Checked<HoldRequest> {
+  return check(holdSchema, body);
 }
 
 /** Checks the body of `POST /v1/leave`. */

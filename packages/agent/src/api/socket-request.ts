@@ -144,7 +144,13 @@ const codes: Readonly<Record<number, AgentErrorCode>> = {
 };
 
 /** Codes of a refusal that a caller tells apart; any other one is read off the status. */
-const carried: readonly AgentErrorCode[] = ["NOT_FOUND", "OPERATION_INVALID", "NOT_AUTHORISED", "AGENT_UNREACHABLE"];
+const carried: readonly AgentErrorCode[] = [
+  "NOT_FOUND",
+  "OPERATION_INVALID",
+  "NOT_AUTHORISED",
+  "AGENT_UNREACHABLE",
+  "REFUSED",
+];
 
 function refusal(status: number, text: string, { socketPath }: SocketTarget): AgentError {
   const said = refusalText(text);

@@ -58,6 +58,8 @@ export const agentFileShape = {
   remote_orders: z.boolean().optional(),
   moves: moves.optional(),
   weight: z.number().positive().max(1000).optional(),
+  power_up_wait: z.number().min(0).max(86_400).optional(),
+  balance: z.enum(["manual", "auto"]).optional(),
   memory_overcommit: z.number().positive().max(1000).optional(),
 };
 
@@ -87,6 +89,8 @@ export function toAgentConfig(content: AgentFileContent): PartialAgentConfig {
     remoteOrders: content.remote_orders,
     moves: content.moves && toMoves(content.moves),
     weight: content.weight,
+    powerUpWaitSeconds: content.power_up_wait,
+    balance: content.balance,
     memoryOvercommit: content.memory_overcommit,
   };
   return Object.fromEntries(Object.entries(set).filter(([, value]) => value !== undefined)) as PartialAgentConfig;

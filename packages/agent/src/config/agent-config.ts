@@ -42,6 +42,10 @@ export interface AgentConfig {
   readonly weight: number;
   /** How much of this host's memory guests may be promised, as a factor. @default 1: none is promised twice */
   readonly memoryOvercommit: number;
+  /** For so many seconds after its boot a host leaves guests to owners that it has not heard since. @default 240: servers boot for minutes */
+  readonly powerUpWaitSeconds: number;
+  /** `auto`: this host sends guests away, live, when it has too many. @default manual */
+  readonly balance: "manual" | "auto";
   readonly moves: MoveSettings;
 }
 
@@ -82,6 +86,8 @@ export function defaultAgentConfig(runDir = "/run/berth"): AgentConfig {
     remoteOrders: true,
     weight: 1,
     memoryOvercommit: 1,
+    powerUpWaitSeconds: 240,
+    balance: "manual",
     moves: defaultMoveSettings,
   };
 }

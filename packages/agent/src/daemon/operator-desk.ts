@@ -1,7 +1,9 @@
 /** What people ask of this host, here or by way of another one: written down, told to the protocol, or passed on. */
 import type { GuestId, HostId, OperatorCommand } from "@berth/claims";
 import { reasonOf } from "../agent-error.ts";
+import type { AuditEntry } from "../fleet/audit-trail.ts";
 import { auditEntryOf, recordActLater } from "../fleet/audit-trail.ts";
+import { heldText, holdAgainst, refuseHeld } from "../fleet/held-still.ts";
 import { OrderExchange } from "../fleet/order-exchange.ts";
 import type { OrderCommand } from "../ports/agent-notice.ts";
 import type { MemberDocument } from "../ports/member-document.ts";
@@ -39,10 +41,11 @@ export class OperatorDesk {
     });
   }
 
-  /** Asked on this host. */
-  operate(command: OperatorCommand): void {
+  /** Asked on this host. @throws AgentError REFUSED */
+  operate(command: OperatorCommand, asker?: Pick<AuditEntry, "operator" | "reason">): void {
     const { home, journal } = this.#parts;
-    const entry = auditEntryOf(command, home.self, new Date().toISOString());
+    refuseHeld(this.#holdAgainst(command));
+    const entry = { ...auditEntryOf(command, home.self, new Date().toISOString()), ...asker };
     recordActLater(home.stateDir, entry).catch((error: unknown) => {
       const text = `"${entry.act}" could not be written down: ${reasonOf(error)}`;
       journal.write({ level: "warning", code: "AUDIT", text });
@@ -57,8 +60,15 @@ export class OperatorDesk {
     this.#tell(command);
   }
 
+  #holdAgainst(command: OperatorCommand) {
+    const { home, machine, clock } = this.#parts;
+    return holdAgainst(command, home.self, machine.standing(clock.now()));
+  }
+
   /** An order of another host. */
   #carryOut(command: OrderCommand): string | undefined {
+    const hold = this.#holdAgainst(command);
+    if (hold !== undefined) return heldText(hold);
     const { home, agent, machine } = this.#parts;
     const self: HostId = home.self;
     const guest = (name: GuestId) => machine.guest(name);

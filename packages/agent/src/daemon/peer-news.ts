@@ -12,6 +12,8 @@ import type { AgentComponents } from "./agent-components.ts";
 import { DiskMemory } from "./disk-memory.ts";
 import { FactsExchange } from "./facts-exchange.ts";
 import { fleetHosts } from "./fleet-hosts.ts";
+import { GuestOutlook } from "./guest-outlook.ts";
+import { HoldExchange } from "./hold-exchange.ts";
 import type { HostWorks } from "./host-works.ts";
 import { JournalExchange } from "./journal-exchange.ts";
 import { ownFacts } from "./own-facts.ts";
@@ -33,6 +35,8 @@ export interface PeerNewsLinks {
 export class PeerNews {
   readonly facts: FactsExchange;
   readonly room: RoomWatch;
+  readonly holds: HoldExchange;
+  readonly #outlook: GuestOutlook;
   readonly #parts: AgentComponents;
   readonly #links: PeerNewsLinks;
   readonly #troubles: TroubleExchange;
@@ -53,7 +57,12 @@ export class PeerNews {
       disk: () => ({ id: store.diskId, commit: store.commit }),
     });
     this.#journals = new JournalExchange({ channel, wallMs: () => Date.now() });
-    journal.listen((event) => this.#journals.add(event));
+    this.holds = new HoldExchange({ channel, standing: () => links.works.loop.standing() });
+    this.#outlook = new GuestOutlook(components, links.works.guests);
+    journal.listen((event) => {
+      this.#journals.add(event);
+      this.#outlook.stir();
+    });
     this.#keyCopies = new KeyCopyWatch(folder);
     this.room = new RoomWatch({ folder, nowMs, note: (note) => this.#note(note) });
   }
@@ -72,18 +81,22 @@ export class PeerNews {
     this.facts.take(from, notice, this.#parts.clock.now());
     this.#troubles.take(from, notice);
     this.#journals.take(from, notice);
+    this.holds.take(from, notice);
+    if (notice.kind === "journal") this.#outlook.stir();
     if (notice.kind === "troubles") this.#compareDisk(from, notice.disk);
     if (notice.kind === "set-back") this.#doubtOwnDisk(from, notice.disk);
   }
 
   peerUp(host: HostId): void {
-    for (const exchange of [this.facts, this.#troubles, this.#journals]) exchange.peerUp(host);
+    for (const exchange of [this.facts, this.#troubles, this.#journals, this.holds]) exchange.peerUp(host);
   }
 
   /** To be called about once a second. */
   tick(members: ReadonlySet<HostId>): void {
-    for (const part of [this.facts, this.#troubles, this.#journals, this.#disks]) part.retain(members);
+    for (const part of [this.facts, this.#troubles, this.#journals, this.#disks, this.holds]) part.retain(members);
     this.facts.tick(this.#parts.clock.now());
+    this.holds.tick();
+    this.#outlook.tick();
     this.#troubles.tick();
     this.#journals.tick();
     const peers = this.#parts.network.members();
@@ -140,7 +153,7 @@ export class PeerNews {
       setBack: this.#disks.troubles,
       startFaults: startFaults.all,
     });
-    return { ...troubles, pending, signs: this.#keyCopies.isHere };
+    return { ...troubles, ...this.#outlook.latest, pending, signs: this.#keyCopies.isHere };
   }
 
   #note(note: Note | undefined): void {

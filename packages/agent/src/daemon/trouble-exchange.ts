@@ -36,7 +36,7 @@ export class TroubleExchange {
   tick(): void {
     const notice = this.#notice();
     const { commit } = notice.disk;
-    const text = JSON.stringify([notice.host, notice.guests, notice.pending, notice.signs]);
+    const text = JSON.stringify({ ...notice, disk: undefined });
     const isDue = commit !== this.#toldCommit && this.#parts.nowMs() - this.#toldMs >= markMs;
     if (text === this.#toldText && !isDue) return;
     this.#toldText = text;
@@ -61,8 +61,9 @@ export class TroubleExchange {
   }
 
   #notice(): Extract<AgentNotice, { readonly kind: "troubles" }> {
-    const { host, guests, pending = [], signs = false } = this.#parts.own();
+    const { host, guests, pending = [], signs = false, ...outlook } = this.#parts.own();
     return {
+      ...outlook,
       kind: "troubles",
       disk: this.#parts.disk(),
       host: host.slice(0, most.host).map((text) => text.slice(0, most.text)),

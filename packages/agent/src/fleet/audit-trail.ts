@@ -41,6 +41,9 @@ function objectOf(command: OperatorCommand): string {
       return ` ${command.host}`;
     case "release":
       return ` ${command.guest}${command.to === undefined ? "" : ` for ${command.to}`}`;
+    case "hold":
+      return ` ${command.subject} ${command.forMs === 0 ? "--end" : `for ${Math.round(command.forMs / 1_000)} s`}`;
+    case "retry":
     case "claim":
       return ` ${command.guest}`;
     case "reset-quorum":

@@ -4,6 +4,7 @@
  */
 import { matchesMost } from "@berth/claims";
 import { type Diagnostic, type EnvironmentPromise, hypervisorOf } from "@berth/model";
+import { dependenciesOf } from "@berth/policy";
 import type { BerthConfig } from "../config/berth-config.ts";
 
 /** Codes of {@link fleetFindings}. */
@@ -29,17 +30,12 @@ export function fleetFindings(
   ];
 }
 
-/** Networks are there before any guest starts; the start of one guest waits for no other, which may be anywhere. */
+/** A start waits for guests to be up, never for one to be off. */
 function dependencyFindings(promises: readonly EnvironmentPromise[]): readonly Diagnostic[] {
-  const guests = new Set(
-    promises.flatMap(({ kind, handle }) => (kind === "guest" && handle !== undefined ? [handle] : [])),
-  );
-  return promises.flatMap(({ kind, name, dependsOn, position }) => {
-    const waitsFor = kind === "guest" ? dependsOn.filter((handle) => guests.has(handle)) : [];
-    if (waitsFor.length === 0) return [];
-    const message =
-      `${name} depends on ${waitsFor.join(", ")}, which its start in a fleet does not wait for: each guest starts when its own host has claimed it, ` +
-      "wherever the other is; let the guest itself wait for what it needs";
+  return dependenciesOf(promises).flatMap(({ promise: { kind, name, position }, on }) => {
+    const idle = on.find((other) => other.kind === "guest" && other.state !== "create" && other.state !== "running");
+    if (kind !== "guest" || idle === undefined) return [];
+    const message = `${name} depends on ${idle.name}, which is promised ${idle.state}: a fleet does not wait for that; let it run, or take it out of depends_on`;
     return [{ severity: "warning", code: "FLEET_DEPENDS_ON", message, position }];
   });
 }

@@ -13,6 +13,7 @@ export interface GuestRun {
   readonly process?: ProcessIdentity;
   /** Wall clock, ms. */
   readonly startedAtMs: number;
+  readonly agentUp?: boolean;
 }
 
 /** The whole list. `runOf` is asked for active domains only. */

@@ -6,6 +6,8 @@ export const memoryStepKib = 256 * 1024;
 
 /** What the host keeps for itself: its kernel, its page cache, and what each QEMU needs beside its guest's memory. */
 const ownShare = 1 / 16;
+/** And 1 GiB at least, but of a small host no more than a quarter. */
+const ownLeastKib = 1024 * 1024;
 
 /**
  * What guests may be promised together, KiB. A guest that has just started uses little of its memory; when all of them use theirs, the kernel kills
@@ -13,7 +15,8 @@ const ownShare = 1 / 16;
  * @param overcommit `memory_overcommit`: above 1 for hosts whose guests share or never use a part of it
  */
 export function memoryForGuestsKib(overcommit: number, totalKib = totalmem() / 1024): number {
-  return Math.floor(totalKib * (1 - ownShare) * overcommit);
+  const ownKib = Math.max(totalKib * ownShare, Math.min(ownLeastKib, totalKib / 4));
+  return Math.floor((totalKib - ownKib) * overcommit);
 }
 
 /** What guests could still have of this machine's memory, KiB: the kernel's own estimate (proc_meminfo(5), MemAvailable). */

@@ -9,10 +9,16 @@ export class PromiseRounds {
   readonly #pass: Pick<Pass, "run">;
   readonly #locks: PromiseLocks | undefined;
   readonly #done = new Map<string, { promise: EnvironmentPromise; report: PromiseReport }>();
-
   readonly #order = new Set<string>();
+  readonly #awaited: (promise: EnvironmentPromise) => readonly string[];
 
-  constructor(pass: Pick<Pass, "run">, locks: PromiseLocks | undefined) {
+  /** @param awaited the handles that a promise waits for. @default all of its `depends_on` */
+  constructor(
+    pass: Pick<Pass, "run">,
+    locks: PromiseLocks | undefined,
+    awaited = ({ dependsOn }: EnvironmentPromise) => dependsOn,
+  ) {
+    this.#awaited = awaited;
     this.#pass = pass;
     this.#locks = locks;
   }
@@ -72,7 +78,7 @@ export class PromiseRounds {
     const waitingHandles = new Set(waiting.map(({ handle }) => handle));
     const reports = Map.groupBy(this.#done.values(), ({ promise }) => promise.handle);
     for (const promise of dependent) {
-      for (const handle of promise.dependsOn) {
+      for (const handle of this.#awaited(promise)) {
         const done = reports.get(handle)?.map(({ report }) => report) ?? [];
         const bad = done.find((report) => !isMet(report));
         if (waitingHandles.has(handle)) obstacles.set(promise, `"${handle}", which waits too`);

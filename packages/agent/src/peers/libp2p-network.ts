@@ -20,7 +20,7 @@ import { createPeerNode, type PeerNode } from "./libp2p-node.ts";
 import { listenFault } from "./listen-fault.ts";
 import { Listeners } from "./listeners.ts";
 import { MemberList } from "./member-list.ts";
-import { isAllowed, priorityOf, splitMessage } from "./message-rules.ts";
+import { isAllowed, isKnownTo, priorityOf, splitMessage } from "./message-rules.ts";
 import { featureOfNotice, isNoticeAllowed, nameOfNotice } from "./notice-parts.ts";
 import { PeerEngine } from "./peer-engine.ts";
 import { type PeerInternals, productionInternals } from "./peer-internals.ts";
@@ -172,6 +172,7 @@ export class Libp2pNetwork implements PeerNetwork, NoticeChannel {
     if (!isAllowed(this.#members.selfRole, message)) return { kind: "dropped", reason: "not-entitled" };
     const link = engine.links.get(host);
     if (link?.hello === undefined) return { kind: "dropped", reason: "not-connected" };
+    if (!isKnownTo(link, message)) return { kind: "dropped", reason: "unsupported" };
     return this.#sendOver((bytes, priority) => link.send(bytes, priority), this.#proofs.signed(message));
   }
 

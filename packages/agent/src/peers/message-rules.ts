@@ -8,6 +8,11 @@ export function isAllowed(role: MemberRole, message: Message): boolean {
   return message.kind === "gossip-digest" || message.kind === "gossip-summary" || message.kind === "gossip-want";
 }
 
+/** Whether the other side's release knows this kind: to it, any other one is malformed. */
+export function isKnownTo(peer: { can(feature: string): boolean }, { kind }: Message): boolean {
+  return (kind !== "hold" && kind !== "hold-reply") || peer.can("holds");
+}
+
 /** Gossip waits for votes and renewals, of which every millisecond counts. */
 export function priorityOf(message: Message): "urgent" | "bulk" {
   switch (message.kind) {

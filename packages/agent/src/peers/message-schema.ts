@@ -2,7 +2,7 @@
 import type { AcceptReply, Ballot, ClaimValue, Configuration, Message, SnapshotPage } from "@berth/claims";
 import { z } from "zod";
 import { gossipMessages } from "./gossip-schema.ts";
-import { count, counter, guestId, head, hostId, id, short, text } from "./word-schema.ts";
+import { count, counter, guestId, head, holdSubject, hostId, id, short, text } from "./word-schema.ts";
 
 const ballot: z.ZodType<Ballot> = z.strictObject({ n: counter, host: hostId, life: counter });
 const value: z.ZodType<ClaimValue> = z.strictObject({
@@ -53,7 +53,23 @@ const ack = z.strictObject({ kind: z.literal("ack") });
 const remaining = <K extends string>(kind: K) => z.strictObject({ kind: z.literal(kind), remainingMs: z.number() });
 const phase = z.enum(["prepare", "accept"]);
 
+const duration = z.number().nonnegative();
+const orders = z
+  .array(
+    z.strictObject({ subject: holdSubject, serial: counter, remainingMs: duration, owner: hostId.exactOptional() }),
+  )
+  .max(count);
+
 const requests = [
+  z.strictObject({
+    kind: z.literal("hold"),
+    ...request,
+    inc: counter,
+    nonce: short,
+    attempt: counter,
+    leaseMs: duration,
+    orders,
+  }),
   z.strictObject({ kind: z.literal("renew"), ...request, inc: counter, nonce: short, attempt: counter }),
   z.strictObject({ kind: z.literal("prepare"), ...request, ballot, guests: z.array(guestId).max(guests) }),
   z.strictObject({
@@ -101,6 +117,7 @@ const acceptResults: z.ZodType<AcceptReply["results"]> = z
   .max(guests);
 
 const replies = [
+  z.strictObject({ kind: z.literal("hold-reply"), ...reply, attempt: counter, granted: z.boolean(), orders }),
   z.strictObject({
     kind: z.literal("renew-reply"),
     ...reply,

@@ -11,6 +11,12 @@ export const id = z.string().min(1).max(128);
 export const hostId = id;
 /** A guest: the promiser. */
 export const guestId = z.string().min(1).max(256);
+/** What is held still. */
+export const holdSubject = z.union([
+  z.literal("fleet"),
+  z.templateLiteral(["host/", hostId]),
+  z.templateLiteral(["guest/", guestId]),
+]);
 /** Nonces, cursors, run ids: may be empty. */
 export const short = z.string().max(512);
 /** What people wrote. */

@@ -90,6 +90,8 @@ export interface Hypervisor {
   volumeBytes(paths: readonly string[]): Promise<ReadonlyMap<string, number>>;
   /** Those of the disk images at these absolute paths that boot with UEFI only. One that cannot be read is not among them. */
   efiImages(paths: readonly string[]): Promise<ReadonlySet<string>>;
+  /** The disks for whose errors a domain is paused, for a person to read. Absent where the hypervisor does not tell. */
+  failedDisks?(name: string): Promise<readonly string[]>;
   /** libvirt's host capabilities XML. */
   capabilitiesXml(): Promise<string>;
   /**

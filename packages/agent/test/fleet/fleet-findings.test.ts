@@ -29,13 +29,13 @@ describe("what a fleet does not do", () => {
     expect(fleetFindings([guestPromise("web1", { state, action: fix })], suspended)).toEqual([]);
   });
 
-  it("names each guest that waits for another guest, and none that waits for a network, which is there first", () => {
+  it("names each guest that depends on one that is not to run, and none that depends on a network or a running guest", () => {
     const lan = { ...guestPromise("lan", { handle: "net" }), kind: "network", type: "kvm_net" } as const;
-    const db = guestPromise("db", { handle: "db_up" });
-    const web = guestPromise("web", { dependsOn: ["net", "db_up"] });
-    const found = fleetFindings([lan, db, web, guestPromise("mail", { dependsOn: ["net"] })], down);
+    const db = guestPromise("db", { handle: "db_up", state: "down" });
+    const web = guestPromise("web", { handle: "web", dependsOn: ["net", "db_up"] });
+    const found = fleetFindings([lan, db, web, guestPromise("mail", { dependsOn: ["net", "web"] })], down);
     expect(found).toMatchObject([{ severity: "warning", code: "FLEET_DEPENDS_ON" }]);
-    expect(found[0]?.message).toMatch(/^web depends on db_up/);
+    expect(found[0]?.message).toMatch(/^web depends on db, which is promised down/);
   });
 
   it("names a guest that two hypervisors are promised under one name", () => {
@@ -55,7 +55,7 @@ describe("what a fleet does not do", () => {
   it("has a code for each of its findings", () => {
     const promises = [
       ...Array.from({ length: 1_025 }, (_, index) => guestPromise(`g${index}`, { hostClass: `c${index}` })),
-      guestPromise("web1", { action: fix, classes: { promise_kept: ["x"] }, handle: "w" }),
+      guestPromise("web1", { action: fix, classes: { promise_kept: ["x"] }, handle: "w", state: "down" }),
       guestPromise("web2", { action: fix, dependsOn: ["w"] }),
       guestPromise("web2", { action: fix, type: "xen" }),
     ];

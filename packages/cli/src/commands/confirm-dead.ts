@@ -2,6 +2,7 @@ import type { Command } from "commander";
 import { type ActOptions, addActOption, tellActs } from "../act-answer.ts";
 import { type AgentOptions, addAgentOptions, connect } from "../agent-session.ts";
 import { addConfirmOption, type ConfirmOptions, confirmAct, someOf } from "../confirm.ts";
+import { awaitsFormerSelf } from "../hold/hold-guards.ts";
 import { operatorName, readHosts, refuseLiving, requireFenced, requireMajority } from "../operator-guards.ts";
 import type { Session } from "../session.ts";
 
@@ -23,14 +24,16 @@ export function define(command: Command, session: Session): void {
       const operator = operatorName(options.operator, session);
       const client = await connect(options, session);
       const fleet = await readHosts(client);
-      refuseLiving(host, fleet);
+      const isBack = await awaitsFormerSelf(host, client, fleet);
+      if (!isBack) refuseLiving(host, fleet);
+      const dead = isBack ? `${host} as it was before its last boot` : host;
       await requireMajority(client, fleet);
       const owned = (await client.list("claims")).items.filter(({ owner }) => owner === host).map(({ guest }) => guest);
       const starts = owned.length === 0 ? "It owned no guest." : `Other hosts may start at once: ${someOf(owned)}.`;
-      const sentence = `${host} is fenced. ${starts} What still runs there would run twice.`;
+      const sentence = `${dead} is fenced. ${starts} What still runs there would run twice.`;
       await confirmAct([sentence], options, session);
       await client.operate({ kind: "confirm-dead", host, operator });
-      session.note(`${operator} vouches that ${host} is off: the voters are asked to fence it at once.`);
+      session.note(`${operator} vouches that ${dead} is off: the voters are asked to fence it at once.`);
       session.note(
         owned.length === 0
           ? `${host} owned no guest, as far as ${fleet.self} knows.`
@@ -46,4 +49,5 @@ const help = `
 Berth fences a silent host by itself once its lease has run out at the voters; this only saves the waiting, or ends it
 where the voters cannot know. If HOST still runs its guests, they will run twice: make sure first.
 Run it on any host that hears a majority of the voters. Without one, or if HOST answers, it is refused (exit code 6).
+A host that crashed in a hold and is back without a lease may be named, also on itself: you vouch for its former self.
 `;

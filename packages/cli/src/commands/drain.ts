@@ -6,6 +6,7 @@ import { type Act, type ActOptions, addActOption, tellActs } from "../act-answer
 import { type AgentOptions, addAgentOptions, connect } from "../agent-session.ts";
 import { CliError } from "../cli-error.ts";
 import { addConfirmOption, type ConfirmOptions, confirmAct, someOf } from "../confirm.ts";
+import { refuseWhileHeld } from "../hold/hold-guards.ts";
 import { readDaemonConfig } from "../host-config.ts";
 import { addMoveOptions, type MoveOptions, tuningOf } from "../move/move-options.ts";
 import { MoveProgress } from "../move/move-progress.ts";
@@ -50,6 +51,7 @@ async function drain(named: string | undefined, options: Options, session: Sessi
     session.note(`${host} is a witness: it has no guests to give up.`);
     return tellActs([drained(host, "unchanged", null)], options, session, fleet.self);
   }
+  await refuseHolds(client, host, options);
   // Of a host that is not heard the agent says so; what could be stranded there is not known.
   if (options.anyway !== true && options.dryRun !== true && state === "up") await refuseStranded(client, host);
   const names = await guestsOf(client, host);
@@ -79,6 +81,12 @@ async function drain(named: string | undefined, options: Options, session: Sessi
   await waitUntil({ look, timeoutSeconds: timeoutSeconds + (bootAfter ?? 0), what: "the drain", quiet }, session);
   session.note(`${host} owns no guest any more.`);
   await tellActs([drained(host, "done", operator)], options, session, fleet.self);
+}
+
+/** With `--anyway` a guest that is held stays behind, and the others go. */
+async function refuseHolds(client: AgentClient, host: string, { anyway }: Options): Promise<void> {
+  const guests = anyway === true ? [] : (await client.list("guests")).items.filter(({ owner }) => owner === host);
+  await refuseWhileHeld(client, [`host/${host}`, ...guests.map(({ name }) => `guest/${name}`)]);
 }
 
 /** Seconds for live moves; undefined where they may take their time. */
@@ -161,7 +169,13 @@ async function ownedBy(client: AgentClient, host: string): Promise<Progress> {
 
 async function guestsOf(client: AgentClient, host: string): Promise<readonly string[]> {
   const { asSeenBy, items } = await client.list("guests");
-  return [...new Set(items.filter((guest) => isOwnedBy(host, guest, asSeenBy)).map(({ name }) => name))];
+  return [
+    ...new Set(
+      items
+        .filter((guest) => isOwnedBy(host, guest, asSeenBy) && guest.held_until === undefined)
+        .map(({ name }) => name),
+    ),
+  ];
 }
 
 /** By the host's own agent where that answers, by the fleet's word elsewhere. */

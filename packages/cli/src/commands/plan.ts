@@ -48,7 +48,10 @@ async function plan(files: readonly string[], options: Options, session: Session
     return session.note("The fleet's plan is not shown: no agent answers here.");
   }
   if (!fleet.isWitness) await runPass({ ...pass, elsewhere: fleet.elsewhere }, session);
-  await showFleet(options, session, "\n");
+  await showFleet(options, session, "\n").catch((error: { readonly code?: string }) => {
+    if (error.code !== "NOT_FOUND") throw error;
+    session.note("The fleet's plan is not shown: the agent that runs here is of an older release.");
+  });
 }
 
 /** Undefined where no agent answers. */
@@ -78,7 +81,7 @@ async function showFleet(options: Options, session: Session, before = ""): Promi
   const hosts = await readHosts(client);
   for (const host of without) hostNamed(host, hosts);
   const { fleetPlan } = await import("@berth/agent/api/views/fleet-plan");
-  const found = fleetPlan(await client.snapshot(), without);
+  const found = fleetPlan(await client.snapshot(), await client.books(), without);
   if (found.guests.length > 0 || options.output !== "table") {
     session.data(before);
     const extra = { without, voters: found.voters };

@@ -3,6 +3,7 @@ import type { Command } from "commander";
 import { type ActOptions, addActOption, tellActs } from "../act-answer.ts";
 import { type AgentOptions, addAgentOptions, connect } from "../agent-session.ts";
 import { CliError } from "../cli-error.ts";
+import { refuseWhileHeld } from "../hold/hold-guards.ts";
 import { type FleetHosts, operatorName, readHosts, refuseLiving, requireFenced } from "../operator-guards.ts";
 import type { Session } from "../session.ts";
 
@@ -42,6 +43,10 @@ async function reset(options: Options, session: Session): Promise<void> {
   const fleet = await readHosts(client);
   for (const host of dead) refuseLiving(host, fleet);
   refuseUnnamed(dead, fleet);
+  await refuseWhileHeld(
+    client,
+    fleet.hosts.flatMap(({ name }) => (dead.includes(name) ? [] : `host/${name}`)),
+  );
   const { fleet: name, voter } = await readQuorum(client, fleet.self, dead);
   await requireTyped(name, options.confirm, fleet.self, session);
   const sinceId = (await client.events()).items.at(-1)?.id ?? 0;

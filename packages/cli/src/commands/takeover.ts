@@ -4,6 +4,7 @@ import { type ActOptions, addActOption, tellActs } from "../act-answer.ts";
 import { type AgentOptions, addAgentOptions, connect } from "../agent-session.ts";
 import { CliError } from "../cli-error.ts";
 import { addConfirmOption, type ConfirmOptions, confirmAct, someOf } from "../confirm.ts";
+import { refuseWhileHeld } from "../hold/hold-guards.ts";
 import {
   hostNamed,
   operatorName,
@@ -44,6 +45,7 @@ async function takeOver(guest: string, options: Options, session: Session): Prom
       remedy: `Run it on the host that shall have ${guest}, or let the fleet choose: berth confirm-dead ${from}`,
     });
   }
+  await refuseWhileHeld(client, [`guest/${guest}`, `host/${from}`, `host/${fleet.self}`]);
   refuseLiving(from, fleet);
   await requireMajority(client, fleet);
   const claims = (await client.list("claims")).items;

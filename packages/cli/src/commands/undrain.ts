@@ -37,5 +37,5 @@ export function define(command: Command, session: Session): void {
 }
 
 const help = `
-Nothing moves back by itself: \`berth release GUEST --to HOST\` brings one back.
+Nothing moves back by itself: \`berth balance\` evens the hosts out, \`berth move GUEST --to HOST\` brings one back.
 `;

@@ -5,6 +5,7 @@
 import type { DiskView } from "@berth/agent/fleet/leave-fleet";
 import { connect } from "../agent-session.ts";
 import { CliError } from "../cli-error.ts";
+import { refuseWhileHeld } from "../hold/hold-guards.ts";
 import { operatorName } from "../operator-guards.ts";
 import { askerName } from "../operator-order.ts";
 import type { Session } from "../session.ts";
@@ -45,6 +46,15 @@ export async function tiesOf(host: string, options: FleetOptions, session: Sessi
     ...(owned.length === 0 ? [] : [`it owns ${owned.length === 1 ? "guest" : "guests"} ${owned.join(", ")}`]),
     ...(config.voters.some((voter) => voter.host === host) ? ["it is one of the voters"] : []),
   ];
+}
+
+/** Members and voters stay as they are in a hold. Where no agent runs, none is known. @throws AgentError REFUSED */
+export async function refuseInHold(options: FleetOptions, session: Session): Promise<void> {
+  try {
+    await refuseWhileHeld(await connect(options, session));
+  } catch (error) {
+    if (!hasCode(error, "AGENT_UNREACHABLE")) throw error;
+  }
 }
 
 /** What stands behind an act that a check would have refused. */

@@ -52,6 +52,8 @@ const colourOfWord: Readonly<Record<string, Colour>> = {
   failed: "red",
   denied: "red",
   crashed: "red",
+  crashing: "red",
+  "io-error": "red",
   error: "red",
   warning: "yellow",
   alarm: "red",

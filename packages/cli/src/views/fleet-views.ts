@@ -25,10 +25,11 @@ export const fleetGuestView: ListView<GuestItem> = {
 };
 
 /** The state, and what a reader must know with it. */
-export function guestState({ state, state_reason, duplicate, place }: GuestItem): string {
+export function guestState({ state, state_reason, duplicate, place, condition, held_until }: GuestItem): string {
   if (place !== undefined) return `${state === "running" ? "managed" : "unmanaged"} at ${place}`;
   if (state_reason !== undefined) return `${state} (${state_reason})`;
-  return duplicate ? `${state} (twice)` : state;
+  if (duplicate) return `${state} (twice)`;
+  return `${condition ?? state}${held_until === undefined ? "" : " (held)"}`;
 }
 
 /** What the policy of the answering host says; a guest that only other hosts' policies name is protected by those. */
@@ -70,8 +71,9 @@ export const fleetHostView: ListView<HostItem> = {
   json: (item) => item,
 };
 
-function hostState({ state, state_reason, draining }: HostItem): string {
+function hostState({ state, state_reason, draining, held_until }: HostItem): string {
   if (state_reason !== undefined) return `${state} (${state_reason})`;
+  if (held_until !== undefined) return `${state} (held${draining === true ? ", draining" : ""})`;
   return draining === true ? `${state} (draining)` : state;
 }
 

@@ -4,6 +4,7 @@ import { guestAttributes } from "@berth/model";
 import { functionDoc } from "../functions/function-docs.ts";
 import { functionTable } from "../functions/function-table.ts";
 import type { PolicyFunction } from "../functions/function-types.ts";
+import { metaTags } from "../guest-environments/meta-tags.ts";
 import { systemVariableTable } from "../hard-classes/system-variable-rows.ts";
 import {
   type AttributeTable,
@@ -50,11 +51,22 @@ export interface Meaning {
 export function suggestionsAt(place: PolicyPlace, known: PolicyKnowledge): readonly Suggestion[] {
   if (place.variable !== undefined) return variablesFor(place, known);
   if (!place.inBlock) return headingWords(place);
+  if (isGuestTag(place))
+    return [...metaTags].map(([tag, [detail, doc]]) => ({ label: `${tag}=`, kind: "word", detail, doc }));
   if (place.attribute !== undefined) return valuesFor(place, known);
   if (place.inString) return [];
   if (place.block === "body" || place.inPromise) return attributesFor(place);
   const types = [...promiseTypesOf(place.blockType ?? "")];
   return types.map((label) => ({ label, kind: "type", text: `${label}:`, ...docOf(promiseTypeDoc(label)) }));
+}
+
+function isGuestTag({ promiseType, attribute, inString }: PolicyPlace): boolean {
+  return promiseType === "guest_environments" && attribute === "meta" && inString;
+}
+
+function tagMeaning(word: string): Meaning | undefined {
+  const [takes, doc] = metaTags.get(word.split("=")[0]?.trim() ?? "") ?? [];
+  return doc === undefined ? undefined : { code: `"${word}"`, doc: `${doc} It takes ${takes}.` };
 }
 
 function headingWords(place: PolicyPlace): readonly Suggestion[] {
@@ -147,8 +159,12 @@ export function signatureOf(name: string, { parameters, optional = 0, variadic }
 
 /** What the word at a place means: a heading in code, then a sentence; undefined where nothing is known of it. */
 export function meaningAt(place: PolicyPlace, known: PolicyKnowledge): Meaning | undefined {
-  const { word, attribute } = place;
   if (place.variable !== undefined) return variableMeaning(place, known);
+  return isGuestTag(place) ? tagMeaning(place.word) : wordMeaning(place, known);
+}
+
+function wordMeaning(place: PolicyPlace, known: PolicyKnowledge): Meaning | undefined {
+  const { word, attribute } = place;
   const table = tableFor(place);
   const own = attribute === undefined ? table?.get(word) : undefined;
   if (own !== undefined) return { code: `${word} => ${valueShape(word, own)}`, doc: own.doc };

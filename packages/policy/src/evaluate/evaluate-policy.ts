@@ -1,4 +1,5 @@
 import type { Diagnostic, EnvironmentPromise, GuestPromise, SourcePosition } from "@berth/model";
+import { dependencyFindings } from "../guest-environments/dependencies.ts";
 import { hardClasses } from "../hard-classes/hard-classes.ts";
 import type { HostFacts } from "../hard-classes/host-facts.ts";
 import { systemVariables } from "../hard-classes/system-variables.ts";
@@ -122,11 +123,16 @@ export function evaluatePolicy(request: EvaluationRequest): Evaluation {
     asksHypervisors: state.classes.asksHypervisors,
     classes: state.classes.all(),
     variables: new PrintedVariables(state.variables.all()),
-    diagnostics: inTextOrder(withQuietInputs(state.findings.all(), loaded.files), [...sources.keys()]),
+    diagnostics: [...withQuietInputs(state.findings.all(), loaded.files)],
     sources,
   };
   // Last, for it leaves variables behind.
-  return { ...evaluation, guarded: isComplete(loaded) ? guardedGuests(request, state, sink, loaded.files) : [] };
+  const guarded = isComplete(loaded) ? guardedGuests(request, state, sink, loaded.files) : [];
+  const diagnostics = [
+    ...evaluation.diagnostics,
+    ...dependencyFindings(evaluation.promises, guarded, state.doubts.handles),
+  ];
+  return { ...evaluation, guarded, diagnostics: inTextOrder(diagnostics, [...sources.keys()]) };
 }
 
 function guardedGuests(
@@ -194,7 +200,6 @@ function run(request: EvaluationRequest, state: EvaluationState, sink: RunSink, 
   }
   checkClassCase(files, state);
   addPassingGuests(state, sink);
-  checkHandles(sink, state);
   if (state.budget.exhausted) reportExhausted(state, state.budget.stoppedAt ?? files[0]?.position);
 }
 
@@ -209,15 +214,4 @@ function reportExhausted(state: EvaluationState, position: SourcePosition | unde
   if (state.findings.all().some(({ code }) => limitCodes.has(code))) return;
   const message = `this policy takes more than ${evaluationLimits.steps} steps or ${evaluationLimits.expandedCharacters} characters to evaluate; evaluation was stopped`;
   state.findings.add("POLICY_EVALUATION_TOO_LONG", position, message);
-}
-
-/** A guest that waits for a promise that is never made is never carried out. */
-function checkHandles(sink: RunSink, state: EvaluationState): void {
-  for (const promise of sink.environments.values()) {
-    for (const handle of promise.dependsOn) {
-      if (sink.environmentHandles.has(handle) || state.doubts.handles.has(handle)) continue;
-      const message = `${promise.name} depends on the handle ${JSON.stringify(handle)}, which no promise on this host has`;
-      state.findings.add("POLICY_UNKNOWN_HANDLE", promise.position, message, { severity: "warning" });
-    }
-  }
 }

@@ -22,6 +22,7 @@ import { suspendedNetwork } from "./guest-combinations.ts";
 import { checkHostClass } from "./host-class-warnings.ts";
 import { classOfHostName } from "./host-name.ts";
 import { warnOfLacks } from "./lacking-attributes.ts";
+import { readPlacement } from "./meta-tags.ts";
 import { readResources } from "./read-resources.ts";
 import { statedFields } from "./stated-fields.ts";
 
@@ -81,7 +82,7 @@ function readPromise(
   if (!isGuestType(type)) return undefined;
   const environmentInterface = readInterface(reader);
   warnOfLacks(type, state, reader);
-  const guest = Object.assign(shared, { kind: "guest" as const, type });
+  const guest = Object.assign(shared, { kind: "guest" as const, type }, readPlacement(round, shared.meta));
   return environmentInterface === undefined ? guest : { ...guest, interface: environmentInterface };
 }
 

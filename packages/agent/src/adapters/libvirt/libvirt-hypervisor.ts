@@ -15,6 +15,7 @@ import type {
 } from "../../ports/hypervisor.ts";
 import { DefinitionTexts } from "./definition-texts.ts";
 import { DomainStops } from "./domain-stops.ts";
+import { failedDisks } from "./failed-disks.ts";
 import { needsEfi } from "./image-firmware.ts";
 import { LibvirtChanges } from "./libvirt-changes.ts";
 import { isLibvirtCode, libvirtFailure, unreachable } from "./libvirt-failure.ts";
@@ -176,6 +177,10 @@ class LibvirtHypervisor implements Hypervisor {
   async efiImages(paths: readonly string[]): Promise<ReadonlySet<string>> {
     const needs = await Promise.all(paths.map(needsEfi));
     return new Set(paths.filter((_, index) => needs[index]));
+  }
+
+  failedDisks(name: string): Promise<readonly string[]> {
+    return failedDisks(this.uri, name);
   }
 
   capabilitiesXml(): Promise<string> {

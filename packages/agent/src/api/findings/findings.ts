@@ -7,7 +7,9 @@
 import type { FindingItem } from "../answers.ts";
 import type { FindingRule, FleetLook } from "./finding.ts";
 import * as guests from "./guest-findings.ts";
+import * as holds from "./hold-findings.ts";
 import * as hosts from "./host-findings.ts";
+import * as memory from "./memory-findings.ts";
 import * as policy from "./policy-findings.ts";
 
 /** All there are, the most pressing first. */
@@ -50,6 +52,35 @@ export const findingRules = {
       "Bring the silent host back, or see on it whether they run: `berth explain guest/NAME` says what is waited for.",
     find: guests.mayRunNowhere,
   },
+  GUEST_CRASHING: {
+    level: "now",
+    alert: { of: "fleet", after: "2m" },
+    title: "Guests that do not stay up",
+    whatToDo: "Look at its console and its log. Once it is mended, `berth retry GUEST` starts it without the pause.",
+    find: guests.crashes,
+  },
+  GUEST_IO_ERROR: {
+    level: "now",
+    alert: { of: "fleet", after: "1m" },
+    title: "Paused by an I/O error",
+    whatToDo: "Make room on its storage, or bring that back: the guest keeps its memory and goes on by itself.",
+    find: guests.lacksDisk,
+  },
+  HOLD_ENDS_UNHEARD: {
+    level: "now",
+    alert: { of: "fleet", after: "30s" },
+    title: "A hold ends while hosts are not heard",
+    whatToDo: "Bring the network back before then: only a host that hears a majority can be held for longer.",
+    find: holds.endsUnheard,
+  },
+  HELD_HOST_AWAY: {
+    level: "now",
+    alert: { of: "fleet", after: "15m" },
+    title: "Guests of a held host that is away",
+    whatToDo:
+      "Nothing if it is only cut off, or reboots in order. If it has crashed, make sure of that: then `berth confirm-dead HOST` frees its guests.",
+    find: holds.waitsForHeldHost,
+  },
   HYPERVISOR_SILENT: {
     level: "now",
     alert: { of: "fleet", after: "2m" },
@@ -71,6 +102,20 @@ export const findingRules = {
     whatToDo:
       "Bring the silent voter back. Where it is gone for good, `berth fleet remove HOST` gives its vote to another host.",
     find: hosts.noSpareVoter,
+  },
+  NO_SPARE_ROOM: {
+    level: "today",
+    alert: { of: "fleet", after: "1h" },
+    title: "One more failure cannot be borne",
+    whatToDo: "Add memory or a host, or give guests that may be stopped for others `priority=0`.",
+    find: memory.noSpareRoom,
+  },
+  MEMORY_PROMISED_TWICE: {
+    level: "today",
+    alert: { of: "fleet", after: "15m" },
+    title: "Memory is promised twice",
+    whatToDo: "Move guests away before they use it. Where it is meant, say so with `memory_overcommit`.",
+    find: memory.promisedTwice,
   },
   PROMISE_NOT_KEPT: {
     level: "today",
@@ -147,6 +192,12 @@ export const findingRules = {
     title: "Draining",
     whatToDo: "Nothing: an operator is draining it. `berth undrain HOST` ends it.",
     find: hosts.draining,
+  },
+  HELD: {
+    level: "note",
+    title: "Held",
+    whatToDo: "Nothing: a hold ends by itself.",
+    find: holds.held,
   },
   RECENT_ALARMS: {
     level: "note",

@@ -1,6 +1,7 @@
 /** What can be wrong with guests: twice, nowhere, or where they should not be. */
 import type { GuestItem } from "../answers.ts";
 import { atMost, type FleetLook, type Found, listed, plural, verb } from "./finding.ts";
+import { awaitingHold } from "./hold-findings.ts";
 
 /** A guest whose UUID executes on several hosts under its own name. */
 export function runsTwice({ status, guests }: FleetLook): Found | undefined {
@@ -57,6 +58,42 @@ export function sharesUuid({ guests }: FleetLook): Found | undefined {
   };
 }
 
+/** It ends soon after each start, or is kept as it crashed. */
+export function crashes({ guests }: FleetLook): Found | undefined {
+  return ailing(
+    guests.filter(({ condition }) => condition === "crashing" || condition === "crashed"),
+    ["does not stay up", "do not stay up"],
+  );
+}
+
+/** Its hypervisor has paused it. */
+export function lacksDisk({ guests }: FleetLook): Found | undefined {
+  return ailing(
+    guests.filter(({ condition }) => condition === "io-error"),
+    ["is paused by an I/O error", "are paused by I/O errors"],
+  );
+}
+
+function ailing(copies: readonly GuestItem[], words: readonly [one: string, several: string]): Found | undefined {
+  if (copies.length === 0) return undefined;
+  const names = copies.map(({ name }) => name);
+  return {
+    headline: `${listed(names)} ${verb(names, ...words)}`,
+    lines: atMost(copies.map(({ name, host, condition_reason: why }) => `${name} on ${host}: ${why}`)),
+    guests: names,
+    command: `berth events guest/${names[0]}`,
+  };
+}
+
+/** Those that do not run, and of which no other finding says why. */
+function unexplained(look: FleetLook): readonly NotRunning[] {
+  const told = new Set([
+    ...awaitingHold(look).keys(),
+    ...look.guests.filter(({ condition }) => condition).map(({ name }) => name),
+  ]);
+  return look.status.guests.not_running.filter(({ name }) => !told.has(name));
+}
+
 /** Seconds after a host fell silent within which its guests are on their way to others. */
 const moving = ({ status: { lease } }: FleetLook): number => (lease.free_after_seconds ?? 5) + 15;
 
@@ -67,14 +104,14 @@ function isTakeoverDue(look: FleetLook): boolean {
 }
 
 /** Claimed by the host where it is to run, and not up yet. */
-export function isStarting({ state, host, owner }: GuestItem): boolean {
-  return state === "off" && host !== null && host === owner;
+export function isStarting({ state, host, owner, condition, held_until }: GuestItem): boolean {
+  return state === "off" && host !== null && host === owner && (condition ?? held_until) === undefined;
 }
 
 /** Promised to run, and every host that could have it has said that it does not run there. */
 export function runsNowhere(look: FleetLook): Found | undefined {
-  const { status, guests } = look;
-  const stuck = status.guests.not_running.filter(isNowhere);
+  const { guests } = look;
+  const stuck = unexplained(look).filter(isNowhere);
   if (stuck.length === 0) return undefined;
   const names = stuck.map(({ name }) => name);
   const starting = new Set(guests.filter(isStarting).map(({ name }) => name));
@@ -95,7 +132,7 @@ export function runsNowhere(look: FleetLook): Found | undefined {
 
 /** Promised to run, and a host that may have it cannot be asked. */
 export function mayRunNowhere(look: FleetLook): Found | undefined {
-  const unsure = look.status.guests.not_running.filter((one) => !isNowhere(one));
+  const unsure = unexplained(look).filter((one) => !isNowhere(one));
   if (unsure.length === 0) return undefined;
   const names = unsure.map(({ name }) => name);
   const { free_after_seconds: freeS = 5 } = look.status.lease;

@@ -12,6 +12,12 @@ const hearsaySeconds = 15;
 export function noLease({ status }: FleetLook): Found | undefined {
   if (status.lease.held || !status.hypervisor_host) return undefined;
   const { host, lease } = status;
+  if (status.holds !== undefined && lease.voters_heard >= lease.voters_needed)
+    return {
+      headline: `${host} has no lease, although the voters answer`,
+      lines: [leaseText(status)],
+      what_to_do: `If ${host} crashed in a hold, the long lease of its former self still runs. \`berth confirm-dead ${host}\` ends it.`,
+    };
   return {
     headline: `${host} has no lease; its guests are paused`,
     lines: [leaseText(status), "what is protected here is paused until a majority of the voters answers"],
@@ -29,6 +35,8 @@ export function noSpareVoter({ status }: FleetLook): Found | undefined {
   if (lost.length === 0) return oneVoter({ status, guests: [] });
   if (heard > needed) return undefined;
   const count = `${listed(lost)} ${verb(lost, "is", "are")} silent: ${heard} of ${plural(voters.length, "voter")} ${heard === 1 ? "is" : "are"} left, and ${needed} are needed`;
+  if (heard < needed && status.holds?.some(({ subject }) => subject === "fleet") === true)
+    return { headline: "The voters have no majority: guests run until the hold ends", lines: [count] };
   // Without a majority the hosts have no lease, and say so; a witness needs none, and says it here.
   if (heard < needed)
     return status.hypervisor_host

@@ -1,5 +1,6 @@
 /** Lease and dead-man of the answering host in one line each, for findings and for the screen of `berth status`. */
 import type { StatusItem } from "../answers.ts";
+import { shortDuration } from "../views/hearing.ts";
 
 /** Whether this host has a lease, and who grants it. */
 export function leaseText({ lease }: Pick<StatusItem, "lease">): string {
@@ -7,8 +8,13 @@ export function leaseText({ lease }: Pick<StatusItem, "lease">): string {
   const all = `${voters_total} voter${voters_total === 1 ? "" : "s"}`;
   const voters = `${voters_heard} of ${all} answered lately, ${voters_needed} needed`;
   return held
-    ? `held, ${left} s left, incarnation ${incarnation}; ${voters}`
+    ? `held, ${leaseLeftText(left)} left, incarnation ${incarnation}; ${voters}`
     : `none, incarnation ${incarnation}; ${voters}`;
+}
+
+/** Seconds as a rule, hours in a hold. */
+export function leaseLeftText(seconds: number): string {
+  return seconds < 120 ? `${seconds} s` : shortDuration(seconds * 1_000);
 }
 
 /** Whether the dead-man watches, and by which means. */

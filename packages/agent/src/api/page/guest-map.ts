@@ -15,6 +15,8 @@ export const explainedMost = 20;
 /** Word and class of one copy. One that runs needs no word: it is the rule. */
 function shown(copy: GuestItem): readonly [kind: string, word: string] {
   if (copy.duplicate) return ["twice", "twice"];
+  if (copy.condition !== undefined) return [copy.state === "paused" ? "paused" : "off", copy.condition];
+  if (copy.held_until !== undefined && copy.state === "off") return ["paused", "off, held"];
   if (copy.state === "running") return ["runs", ""];
   if (isStarting(copy)) return ["starts", "starts"];
   if (copy.state === "unknown") return ["unknown", "unknown"];
@@ -68,16 +70,20 @@ function key(copies: readonly GuestItem[]): Markup {
 
 /** A lease is renewed each second; only one that is not renewed is counted down. */
 function standing(host: HostItem, { status }: PageFacts, count: number): Markup {
-  if (host.state === "up") {
-    const notes = [
-      ...(host.leased === false ? ["no lease"] : []),
-      ...(host.draining === true ? [count > 0 ? "draining" : "drained"] : []),
-      ...(host.hypervisor_up === false ? ["libvirt silent"] : []),
-    ];
-    return html`${counted(count, "guest")}${notes.map((note) => html` <em>${note}</em>`)}`;
-  }
+  if (host.state !== "up") return silence(host, status);
+  const notes = [
+    ...(host.held_until === undefined ? [] : ["held"]),
+    ...(host.leased === false ? ["no lease"] : []),
+    ...(host.draining === true ? [count > 0 ? "draining" : "drained"] : []),
+    ...(host.hypervisor_up === false ? ["libvirt silent"] : []),
+  ];
+  return html`${counted(count, "guest")}${notes.map((note) => html` <em>${note}</em>`)}`;
+}
+
+function silence(host: HostItem, status: PageFacts["status"]): Markup {
   const age = host.age_seconds;
   if (age === null) return html`never heard`;
+  if (host.held_until !== undefined) return html`<em>silent ${span(age)}</em> held`;
   const { paused_after_seconds: pausedS = 0, free_after_seconds: freeS = 0, held } = status.lease;
   const stage = age < pausedS ? `lease ends in ${Math.ceil(pausedS - age)} s` : age < freeS ? "lease has ended" : "";
   // On the side that is cut off, nothing is known of the others' leases.

@@ -1,6 +1,7 @@
 /** Claim, lease, fence, dead-man, and what the hypervisor shows: has this host the right to run the guest, and does it? */
 import { storageFindingCodes } from "../../policy/storage-findings.ts";
 import type { ExplainStep } from "../answers.ts";
+import { leaseLeftText } from "../findings/standing-words.ts";
 import { itemsOf } from "./fleet-guests.ts";
 import { shortDuration } from "./hearing.ts";
 import { ownerState } from "./owner-state.ts";
@@ -53,7 +54,11 @@ function leaseStep({ on, snapshot }: Question): ExplainStep {
     const { leaseRemainingMs, votersHeard, votersNeeded } = snapshot.claims;
     const voters = `${votersHeard} voter${votersHeard === 1 ? "" : "s"} answered lately, ${votersNeeded} needed`;
     if (leaseRemainingMs <= 0) return { check, verdict: "no", text: `this host has no lease: ${voters}` };
-    return { check, verdict: "yes", text: `${(leaseRemainingMs / 1000).toFixed(1)} s of lease are left; ${voters}` };
+    return {
+      check,
+      verdict: "yes",
+      text: `${leaseLeftText(Math.round(leaseRemainingMs / 100) / 10)} of lease are left; ${voters}`,
+    };
   }
   if (!on.heard || on.advert === undefined)
     return { check, verdict: "unknown", text: `whether ${on.host} has a lease is not known` };

@@ -19,8 +19,9 @@ export function promiseItems(snapshot: AgentSnapshot): PromiseItem[] {
   return policy.promises.map((promise) => {
     const report = reports.get(`${promise.kind}/${promise.name}`);
     const copies = promise.kind === "guest" ? (guests.get(promise.name) ?? []) : [];
-    const isNowhere = runsNowhere(copies);
-    if (isNowhere) told += 1;
+    const fault =
+      copies.find(({ condition }) => condition !== undefined)?.condition_reason ??
+      (runsNowhere(copies) ? nowhereText(snapshot, copies, ++told <= explainedMost) : undefined);
     return {
       name: promise.name,
       kind: promise.kind,
@@ -29,10 +30,8 @@ export function promiseItems(snapshot: AgentSnapshot): PromiseItem[] {
       class: promise.hostClass,
       holds_here: promise.hostHolds,
       holds_on: promise.kind === "guest" ? matchingHosts(promise, snapshot) : [],
-      outcome: isNowhere && report !== undefined ? "failed" : (report?.outcome ?? null),
-      reason:
-        report?.failure?.message ??
-        (isNowhere ? nowhereText(snapshot, copies, told <= explainedMost) : (report?.reason ?? "")),
+      outcome: fault !== undefined && report !== undefined ? "failed" : (report?.outcome ?? null),
+      reason: report?.failure?.message ?? fault ?? report?.reason ?? "",
       now: nowText(promise, report, copies),
       pending: (promise.kind === "guest" ? elsewhere.get(promise.name) : undefined) ?? report?.pending ?? [],
       place: formatPosition(promise.position),

@@ -1,0 +1,61 @@
+/** Holds, wishes, start order and ailments. Each is named only where it applies. */
+import { unmetWishes } from "@berth/claims";
+import { guestHold, heldText, hostHold } from "../../fleet/held-still.ts";
+import { promisedPlaces } from "../../policy/promised-places.ts";
+import type { ExplainStep } from "../answers.ts";
+import { listed } from "../findings/finding.ts";
+import { itemsOf } from "./fleet-guests.ts";
+import type { Question } from "./question.ts";
+
+/** A step says "no" where it is why the guest does not run at all. */
+export function explainPlace(question: Question): ExplainStep[] {
+  return [holdStep, wishStep, orderStep, conditionStep].flatMap((step) => step(question) ?? []);
+}
+
+function holdStep({ snapshot, guest, known, heard }: Question): ExplainStep | undefined {
+  const [check, owner] = ["hold", known?.claim?.claim.owner ?? undefined];
+  const own = guestHold(snapshot.claims, guest);
+  const hold = own ?? hostHold(snapshot.claims, owner);
+  if (hold === undefined || known === undefined) return undefined;
+  const runs = itemsOf(known, snapshot, heard).some(({ state }) => state === "running");
+  if (own !== undefined)
+    return { check, verdict: runs ? "yes" : "no", text: `${heldText(hold)}: Berth neither starts, stops nor moves it` };
+  if (owner === undefined) return undefined;
+  const isAway = heard.get(owner)?.heard !== true || heard.get(owner)?.advert?.leased === false;
+  const text = `${heldText(hold)}: it stays with ${owner}`;
+  return isAway
+    ? { check, verdict: "no", text: `${text}, unless \`berth confirm-dead ${owner}\` frees it` }
+    : { check, verdict: "yes", text };
+}
+
+function wishStep({ snapshot, guest, known }: Question): ExplainStep | undefined {
+  const tags = known?.promise?.kind === "guest" ? known.promise.placement : undefined;
+  const owner = known?.claim?.claim.owner ?? null;
+  if ((tags?.apart ?? tags?.with ?? tags?.prefer) === undefined || owner === null || !snapshot.books) return undefined;
+  const unmet = unmetWishes(snapshot.books(), guest);
+  const text =
+    unmet.length === 0
+      ? `its wishes are met on ${owner}`
+      : `not met on ${owner}: ${unmet.join(", ")}; wishes count when it is placed, and move no guest`;
+  return { check: "wishes", verdict: "yes", text };
+}
+
+function orderStep({ snapshot, known }: Question): ExplainStep | undefined {
+  if (known?.promise?.kind !== "guest" || known.promise.dependsOn.length === 0) return undefined;
+  const after = promisedPlaces(snapshot.policy).get(known.promise)?.after;
+  if (after === undefined) return undefined;
+  const owner = known.claim?.claim.owner;
+  // An owner tells it behind the name of the run.
+  if (known.said.some(({ origin, advert }) => origin === owner && advert.runId.endsWith("\twaits")))
+    return {
+      check: "order",
+      verdict: "no",
+      text: `its start on ${owner} waits for ${listed(after)} to be up (depends_on)`,
+    };
+  return { check: "order", verdict: "yes", text: `it starts after ${listed(after)} (depends_on)` };
+}
+
+function conditionStep({ snapshot, known, heard }: Question): ExplainStep | undefined {
+  const copy = known && itemsOf(known, snapshot, heard).find(({ condition }) => condition !== undefined);
+  return copy && { check: "condition", verdict: "no", text: `on ${copy.host}: ${copy.condition_reason}` };
+}

@@ -1,0 +1,56 @@
+/** What promises say of where and when their guests start, in the protocol's words. Worked out once for each policy. */
+import { hash } from "node:crypto";
+import type { PromisedGuest } from "@berth/claims";
+import { type EnvironmentPromise, type GuestPromise, isManagedType } from "@berth/model";
+import { dependenciesOf } from "@berth/policy";
+import { placementKey } from "./placement-key.ts";
+import type { PolicyInForce } from "./policy-in-force.ts";
+
+type Place = Pick<PromisedGuest, "wishes" | "preferred" | "up" | "after" | "definition">;
+type Places = ReadonlyMap<GuestPromise, Place>;
+
+const worked = new WeakMap<PolicyInForce["promises"], Places>();
+
+/** Of every guest, also of those that are promised on other hosts only: all hosts make the same plan. */
+export function promisedPlaces({ promises, guarded }: Pick<PolicyInForce, "promises" | "guarded">): Places {
+  const places = worked.get(promises) ?? workOut([...promises, ...guarded]);
+  worked.set(promises, places);
+  return places;
+}
+
+/** A guest that Berth starts: no other waits, or is waited for. */
+export function isToRun({ kind, state, action }: EnvironmentPromise): boolean {
+  return kind === "guest" && (state === "create" || state === "running") && action.policy === "fix";
+}
+
+function workOut(all: readonly EnvironmentPromise[]): Places {
+  const heeded = dependenciesOf(all).filter(({ promise, isCircle }) => !isCircle && isToRun(promise));
+  const byPromise = Map.groupBy(heeded, ({ promise }) => promise);
+  const places = new Map<GuestPromise, Place>();
+  for (const promise of all) {
+    if (promise.kind !== "guest") continue;
+    const after = new Set(byPromise.get(promise)?.flatMap(({ on }) => on.filter(isToRun).map(({ name }) => name)));
+    places.set(promise, {
+      ...tagsOf(promise),
+      definition: digestOf(promise),
+      ...(after.size > 0 && { after: [...after] }),
+    });
+  }
+  return places;
+}
+
+function tagsOf({ placement = {}, type }: GuestPromise): Place {
+  const { prefer, preferred, up, ...rest } = placement;
+  const wishes = { ...rest, ...(prefer && { prefer: prefer.map(placementKey) }) };
+  return {
+    ...(Object.keys(wishes).length > 0 && { wishes }),
+    ...(preferred && { preferred: preferred.map(placementKey) }),
+    ...(typeof up === "number" && { up: up * 1_000 }),
+    ...(up === "agent" && !isManagedType(type) && { up }),
+  };
+}
+
+/** Without positions: a line that is added above a promise makes no other guest of it. */
+function digestOf({ type, resources: { spec, ...sizes }, interface: card }: GuestPromise): string {
+  return hash("sha256", `${JSON.stringify([type, sizes, card])}${spec?.xml ?? ""}`, "base64").slice(0, 12);
+}

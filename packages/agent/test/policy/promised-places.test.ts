@@ -1,0 +1,65 @@
+/** From the text of a policy to what the plan and the start order are told. */
+import { meaningAt, placeAt, suggestionsAt } from "@berth/policy";
+import { expect, it } from "vitest";
+import { defaultConfig } from "../../src/config/berth-config.ts";
+import { loadPolicy } from "../../src/policy/policy-load.ts";
+import { promisedPlaces } from "../../src/policy/promised-places.ts";
+
+async function read(promises: string) {
+  const text = `bundle agent main { vars: "dbs" slist => { "db1", "db2" }; classes: "ssd" expression => "any";
+    guest_environments: ${promises.replaceAll(";", ', environment_host => "any", environment_type => "kvm";')} }
+    body environment_resources cpus(n) { env_cpus => "$(n)"; }`;
+  const load = await loadPolicy({
+    files: ["/site.cf"],
+    config: defaultConfig,
+    openTexts: new Map([["/site.cf", text]]),
+  });
+  const places = Object.fromEntries([...promisedPlaces(load)].map(([{ name }, place]) => [name, place]));
+  return { places, warnings: load.diagnostics.filter(({ severity }) => severity !== "info").map(({ code }) => code) };
+}
+
+it("reads every tag, with the classes of the promise's own bundle", async () => {
+  const { places, warnings } = await read(
+    '"a" meta => { "priority=0", "apart=x", "apart = y", "with=z", "prefer=ssd", "prefer=!ssd", "up=30", "team=7" };',
+  );
+  expect(warnings).toEqual([]);
+  const wishes = { priority: 0, apart: ["x", "y"], with: ["z"], prefer: ["ssd", "!ssd"] };
+  expect(places.a).toEqual({ wishes, preferred: ["ssd"], up: 30_000, definition: expect.any(String) });
+});
+
+it.each(["priority=100", "priority=high", "apart=", "with=a,b", "prefer=a|(", "prefer=", "up=-1"])(
+  "warns of %s and leaves it out",
+  async (tag) => {
+    expect(await read(`"a" meta => { "${tag}" };`)).toEqual({
+      places: { a: { definition: expect.any(String) } },
+      warnings: ["GUEST_META_INVALID"],
+    });
+  },
+);
+
+it("waits for all guests of a handle, also for those that are promised on other hosts only", async () => {
+  const { places, warnings } = await read('"web" depends_on => { "db" }; elsewhere:: "$(dbs)" handle => "db";');
+  expect([places.web?.after, warnings]).toEqual([["db1", "db2"], []]);
+});
+
+it("waits for no circle, no unknown handle and no guest that is to be down", async () => {
+  const { places, warnings } =
+    await read(`"a" handle => "a", depends_on => { "b" }; "b" handle => "b", depends_on => { "a" };
+    "off" handle => "off", environment_state => "down"; "c" depends_on => { "a", "off", "typo" };`);
+  expect([places.a?.after, places.b?.after, places.c?.after]).toEqual([undefined, undefined, ["a"]]);
+  expect(warnings).toEqual(["POLICY_DEPENDS_IN_CIRCLE", "POLICY_DEPENDS_IN_CIRCLE", "POLICY_UNKNOWN_HANDLE"]);
+});
+
+it("tells another definition from the same one on another line", async () => {
+  const digest = async (before: string, cpus: number) =>
+    (await read(`${before}"a" environment_resources => cpus("${cpus}");`)).places.a?.definition;
+  expect(await digest("\n", 1)).toBe(await digest("", 1));
+  expect(await digest("", 2)).not.toBe(await digest("", 1));
+});
+
+it("offers and explains the tags in an editor", () => {
+  const text = 'bundle agent main { guest_environments: "a" meta => { "up=3", "apart=web" }; }';
+  const [place, known] = [placeAt(text, text.indexOf("part")), { names: [], variables: new Map() }];
+  expect(suggestionsAt(place, known).map(({ label }) => label)).toContain("priority=");
+  expect(meaningAt(place, known)?.doc).toContain("different hosts");
+});

@@ -1,0 +1,99 @@
+import type { AgentClient } from "@berth/agent/api/client";
+import { balance } from "@berth/agent/api/views/fleet-plan";
+import type { MovePlan } from "@berth/agent/move/move-calls";
+import type { Command } from "commander";
+import { type Act, type ActOptions, addActOption, tellActs, wantsData } from "../act-answer.ts";
+import { type AgentOptions, addAgentOptions, connect } from "../agent-session.ts";
+import { CliError } from "../cli-error.ts";
+import { addConfirmOption, type ConfirmOptions, confirmAct, someOf } from "../confirm.ts";
+import { refuseWhileHeld } from "../hold/hold-guards.ts";
+import { followMoves } from "../move/follow-moves.ts";
+import { addMoveOptions, type MoveOptions, tuningOf } from "../move/move-options.ts";
+import { planMoves, showPlans, startMoves } from "../move/plan-moves.ts";
+import { addOperatorOption, askerName } from "../operator-order.ts";
+import { parsePeriod } from "../period.ts";
+import type { Session } from "../session.ts";
+
+interface Options extends AgentOptions, ActOptions, ConfirmOptions, MoveOptions {
+  readonly boot?: true;
+  readonly wait: boolean;
+  readonly timeout: string;
+  readonly operator?: string;
+}
+
+/** `berth balance`: guests move from the fullest hosts until the fleet is even enough. */
+export function define(command: Command, session: Session): void {
+  command
+    .option("--boot", "also guests that cannot go live: they are shut down and boot there")
+    .option("--no-wait", "return once the moves are asked for")
+    .option("--timeout <period>", "how long to wait; the moves go on", "1d");
+  addAgentOptions(addActOption(addOperatorOption(addConfirmOption(addMoveOptions(command)))))
+    .addHelpText("after", help)
+    .action((options: Options) => evenOut(options, session));
+}
+
+async function evenOut(options: Options, session: Session): Promise<void> {
+  const [tuning, timeoutSeconds] = [tuningOf(options), parsePeriod("--timeout", options.timeout)];
+  const { operator = askerName(session), progress } = options;
+  const client = await connect(options, session);
+  await refuseWhileHeld(client, []);
+  const { asSeenBy, items } = await client.status();
+  if (items[0]?.policy.generation === 0)
+    throw new CliError("ELSEWHERE", `${asSeenBy} has no policy, so it does not know where guests may run`, {
+      remedy: "Run it on a host with guests.",
+    });
+  const { plans, staying, reasons } = await choose(client, options);
+  for (const reason of reasons) session.note(`${reason}.`);
+  for (const [why, same] of Map.groupBy(
+    staying,
+    ({ how, reason }) => `${reason}${how === "boot" ? "; --boot allows a boot" : ""}`,
+  ))
+    session.note(`Not moved: ${someOf(same.map(({ guest }) => guest))} (${why}).`);
+  if (plans.length + staying.length === 0)
+    session.note("Nothing to move: the fleet is as even as classes and wishes allow.");
+  if (plans.length > 0 || wantsData(options)) await showPlans(plans, options, session);
+  if (options.dryRun === true) return;
+  if (plans.length > 0) {
+    await confirmAct([], options, session);
+    await startMoves(client, plans, { tuning, operator });
+    if (options.wait) await followMoves(client, plans, { progress, timeoutSeconds }, session);
+  }
+  const outcome = options.wait ? "done" : "asked";
+  const acts = plans.map(
+    ({ guest, from, to, how }): Act => ({
+      act: "balance",
+      target: `guest/${guest}`,
+      outcome,
+      details: { from, to, how, operator },
+    }),
+  );
+  await tellActs(acts, options, session, asSeenBy);
+}
+
+/** A guest that cannot go is pinned, and others are looked for in its place. */
+async function choose(client: AgentClient, { boot }: Options) {
+  const books = await client.books();
+  const staying: MovePlan[] = [];
+  for (;;) {
+    const pinned = new Set(staying.map(({ guest }) => guest));
+    const moves = balance({
+      ...books,
+      guests: books.guests.map((one) => (pinned.has(one.guest) ? { ...one, isPinned: true } : one)),
+    });
+    const plans = await planMoves(client, moves);
+    const unable = plans.filter(({ how }) => how === "stay" || (how === "boot" && boot !== true));
+    if (unable.length === 0)
+      return {
+        plans,
+        staying,
+        reasons: [...Map.groupBy(moves, ({ from }) => from).values()].map(([first]) => first?.why),
+      };
+    staying.push(...unable);
+  }
+}
+
+const help = `
+Nothing moves back by itself after maintenance. This lists the moves that even out promised memory and the number of
+guests, then makes them, live. No guest boots without --boot. Hosts and guests that are held are left out; while the
+fleet is held it is refused (exit code 6).
+`;

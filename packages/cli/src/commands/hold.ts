@@ -1,0 +1,102 @@
+import type { HoldItem } from "@berth/agent/api/holds/hold-answers";
+import { timeOfDay } from "@berth/agent/fleet/held-still";
+import { type Command, Option } from "commander";
+import { type ActOptions, addActOption, tellActs, wantsData } from "../act-answer.ts";
+import { type AgentOptions, addAgentOptions, connect } from "../agent-session.ts";
+import { CliError } from "../cli-error.ts";
+import { addConfirmOption, type ConfirmOptions } from "../confirm.ts";
+import { beginHold, endHold, switchOff } from "../hold/hold-acts.ts";
+import { collect } from "../membership/fleet-options.ts";
+import { readHosts } from "../operator-guards.ts";
+import { addOperatorOption, askerName } from "../operator-order.ts";
+import type { ListView } from "../output/list-view.ts";
+import { formatDuration } from "../output/units.ts";
+import { parseEnd, parsePeriod } from "../period.ts";
+import type { Session } from "../session.ts";
+import { parseThing } from "../thing-name.ts";
+
+interface Options extends AgentOptions, ActOptions, ConfirmOptions {
+  readonly for?: string;
+  readonly until?: string;
+  readonly end?: true;
+  readonly switchingOff?: true;
+  readonly without?: readonly string[];
+  readonly timeout: string;
+  readonly operator?: string;
+}
+
+/** `berth hold [HOST|guest/NAME] --for 4h`: nothing pauses, is taken over or moves. */
+export function define(command: Command, session: Session): void {
+  command
+    .argument("[target]", "HOST or guest/NAME (otherwise the fleet)")
+    .option("--for <period>", "how long from now, 24h at most")
+    .addOption(new Option("--until <time>", "until when, such as 04:00").conflicts("for"))
+    .addOption(new Option("--end", "end it now").conflicts(["for", "until"]))
+    .option("--without <host>", "go on without a member that cannot take part; commas separate several", collect)
+    .addOption(
+      new Option("--switching-off", "this host goes down: shut its guests down, keep them here").conflicts([
+        "for",
+        "until",
+        "end",
+        "without",
+      ]),
+    )
+    .option("--timeout <period>", "how long to wait for the hosts' word", "90s");
+  addAgentOptions(addActOption(addOperatorOption(addConfirmOption(command))))
+    .addHelpText("after", help)
+    .action((target: string | undefined, options: Options) => hold(target, options, session));
+}
+
+async function hold(target: string | undefined, options: Options, session: Session): Promise<void> {
+  const [subject, seconds] = [subjectOf(target), secondsOf(options, session.terminal.nowMs())];
+  if (seconds === undefined && (target ?? options.without) !== undefined)
+    throw new CliError("USAGE", "say how long with --for or --until, or --end");
+  if (seconds === undefined && options.switchingOff !== true) return list(options, session);
+  const timeoutSeconds = parsePeriod("--timeout", options.timeout);
+  const client = await connect(options, session);
+  const scene = { client, session, options, timeoutSeconds, fleet: await readHosts(client) };
+  const { without = [], operator = askerName(session) } = options;
+  const order = seconds === 0 ? endHold : beginHold;
+  const act = await (seconds === undefined ? switchOff(scene) : order({ subject, seconds, without, operator }, scene));
+  await tellActs([act], options, session, scene.fleet.self);
+}
+
+function subjectOf(target = "fleet"): HoldItem["subject"] {
+  if (target === "fleet") return target;
+  const { kind, name } = parseThing(target.includes("/") ? target : `host/${target}`);
+  if (kind === "network") throw new CliError("USAGE", "a network cannot be held: name a host, guest/NAME or nothing");
+  return `${kind}/${name}`;
+}
+
+/** 0 for an end; undefined where no time is named. */
+function secondsOf({ for: period, until, end }: Options, nowMs: number): number | undefined {
+  if (until !== undefined) return Math.ceil((parseEnd("--until", until, nowMs) - nowMs) / 1_000);
+  if (period === undefined) return end && 0;
+  const seconds = parsePeriod("--for", period);
+  if (seconds > 0) return seconds;
+  throw new CliError("USAGE", `--for: "${period}" is no time at all; --end ends a hold`);
+}
+
+async function list(options: Options, session: Session): Promise<void> {
+  const { items, asSeenBy, unreachable } = await (await connect(options, session)).holds();
+  if (items.length === 0 && !wantsData(options))
+    return session.note("Nothing is held. `berth hold --for 1h` holds the fleet.");
+  await session.list(holdView, items, { output: options.output, headers: true }, { asSeenBy, unreachable });
+}
+
+const holdView: ListView<HoldItem> = {
+  kind: "HoldList",
+  columns: [
+    { title: "HELD", cell: ({ subject }) => subject },
+    { title: "UNTIL", cell: ({ until }) => timeOfDay(until) },
+    { title: "LEFT", cell: ({ remaining_seconds }) => formatDuration(remaining_seconds) },
+  ],
+  name: ({ subject }) => subject,
+  json: (item) => item,
+};
+
+const help = `
+A held host runs its guests without any network, and no other host takes them, also if it dies. A held guest is neither
+started, stopped nor moved. Pull no cable before the command has returned. Refused (exit code 6) without a majority,
+or while a member is unheard or too old. Without options it lists the holds.
+`;

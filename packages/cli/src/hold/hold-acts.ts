@@ -1,0 +1,102 @@
+/** Each act returns on the word of the hosts that it concerns: only then may a cable be pulled. */
+import type { AgentClient } from "@berth/agent/api/client";
+import type { HoldRequest, HoldTaken } from "@berth/agent/api/holds/hold-answers";
+import { endCommand, subjectText, timeOfDay } from "@berth/agent/fleet/held-still";
+import type { Act } from "../act-answer.ts";
+import { CliError } from "../cli-error.ts";
+import { type ConfirmOptions, confirmAct, someOf } from "../confirm.ts";
+import { type FleetHosts, hearsMajority, hostNamed } from "../operator-guards.ts";
+import type { Session } from "../session.ts";
+import { type Progress, waitUntil } from "../wait-until.ts";
+
+/** What an act works with. */
+export interface HoldScene {
+  readonly client: AgentClient;
+  readonly session: Session;
+  readonly fleet: FleetHosts;
+  readonly options: ConfirmOptions;
+  readonly timeoutSeconds: number;
+}
+
+/** Begins a hold, or gives it another end. */
+export async function beginHold(request: HoldRequest, scene: HoldScene): Promise<Act> {
+  const { subject, operator } = request;
+  const taken = await scene.client.hold(request);
+  const { hosts, left_out, hold } = taken;
+  await awaitWords(subject, taken, scene).catch((error: unknown) => {
+    if (!(error instanceof CliError)) throw error;
+    const remedy = `Pull no cable: some hosts may be held and others not. Ask again, or take it back: ${endCommand(subject)}`;
+    throw new CliError(error.code, error.message, { remedy });
+  });
+  const until = hold?.until ?? "";
+  scene.session.note(`Held until ${timeOfDay(until)}: ${subject === "fleet" ? someOf(hosts) : subjectText(subject)}.`);
+  if (left_out.length > 0) scene.session.note(`Not waited for: ${someOf(left_out)}.`);
+  return { act: "hold", target: subject, outcome: "done", details: { until, hosts, left_out, operator } };
+}
+
+/** Also without a majority, for `reset-quorum` needs that. */
+export async function endHold(request: HoldRequest, scene: HoldScene): Promise<Act> {
+  const { client, session, fleet } = scene;
+  const { subject, operator } = request;
+  const act = { act: "hold --end", target: subject };
+  const before = await client.holds();
+  for (const other of before.items.filter((item) => item.subject !== subject))
+    session.note(`The hold of ${subjectText(other.subject)} stays: \`${endCommand(other.subject)}\` ends it.`);
+  if (before.hosts.every(({ serials }) => serials[subject] === undefined)) {
+    session.note(`There is no hold of ${subjectText(subject)}.`);
+    return { ...act, outcome: "unchanged" };
+  }
+  const isCutOff = !(await hearsMajority(client, fleet));
+  if (isCutOff)
+    await confirmAct(
+      [`${fleet.self} hears no majority: guests that run only by this hold will pause.`],
+      scene.options,
+      session,
+    );
+  const taken = await client.hold(request);
+  if (!isCutOff) await awaitWords(subject, taken, scene);
+  const { hosts, left_out } = taken;
+  session.note(
+    `The hold of ${subjectText(subject)} has ended${isCutOff ? ` on ${fleet.self}, which hears no majority` : ""}.`,
+  );
+  if (left_out.length > 0)
+    session.note(`A long lease of ${someOf(left_out)} runs on until that host gives it back, or is confirmed dead.`);
+  return { ...act, outcome: isCutOff ? "asked" : "done", details: { hosts, left_out, operator } };
+}
+
+/** For a host that goes down with guests which no other host may take. @throws CliError NOT_FOUND where it has none such */
+export async function switchOff(scene: HoldScene): Promise<Act> {
+  const { client, session, fleet, timeoutSeconds } = scene;
+  const { self } = fleet;
+  const own = (await client.list("guests")).items.filter(({ here }) => here?.owned === true);
+  if ([hostNamed(self, fleet), ...own].every(({ held_until }) => held_until === undefined))
+    throw new CliError("NOT_FOUND", `nothing is held on ${self}`, { remedy: "`berth drain` hands its guests over." });
+  await confirmAct(
+    [`Every guest of ${self} is shut down, and stays off until its agent starts again.`],
+    scene.options,
+    session,
+  );
+  await client.operate({ kind: "switching-off" });
+  const look = async (): Promise<Progress> =>
+    (await client.holds()).hosts.some(({ host, settled }) => host === self && settled)
+      ? { done: true }
+      : { done: false, left: `${self} shuts its guests down and gives its long lease back` };
+  await waitUntil({ look, timeoutSeconds, what: "that" }, session);
+  session.note(`${self} may be switched off: its guests are off, and wait for it.`);
+  return { act: "hold --switching-off", target: `host/${self}`, outcome: "done" };
+}
+
+function awaitWords(
+  subject: string,
+  { hold, hosts }: HoldTaken,
+  { client, session, timeoutSeconds }: HoldScene,
+): Promise<void> {
+  const look = async (): Promise<Progress> => {
+    const agreed = (await client.holds()).hosts.filter(
+      ({ settled, serials }) => settled && serials[subject] === hold?.serial,
+    );
+    const open = hosts.filter((name) => !agreed.some(({ host }) => host === name));
+    return open.length === 0 ? { done: true } : { done: false, left: `no word yet of ${someOf(open)}` };
+  };
+  return waitUntil({ look, timeoutSeconds, what: "the order", quiet: true }, session);
+}

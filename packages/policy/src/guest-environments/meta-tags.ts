@@ -1,0 +1,69 @@
+/** The tags of `meta` that Berth reads on a guest. Any other entry is a note of the policy's author. */
+import type { PlacementTags } from "@berth/model";
+import { evaluateClassExpression } from "../class-expression/class-expression.ts";
+import type { PromiseRound } from "../evaluate/run-promise.ts";
+
+/** What each takes, and what it means. The last three are settings too, so the agent reads them. */
+export const metaTags: ReadonlyMap<string, readonly [takes: string, doc: string]> = new Map([
+  [
+    "priority",
+    [
+      "a whole number from 0 to 99",
+      "The higher guest is placed and started first; 0 gives way when memory is short. Default 50.",
+    ],
+  ],
+  ["apart", ["the name of one group", "Guests of this group go to different hosts."]],
+  ["with", ["the name of one group", "Guests of this group go to the same host."]],
+  ["prefer", ["a class expression", "The guest goes to a host of this class if one can take it."]],
+  [
+    "up",
+    ["agent, or whole seconds", "When it counts as up for guests that depend on it. Default: as soon as it runs."],
+  ],
+  ["mode", ["quorum or gossip", "quorum: never two copies. gossip: always one where a host lives."]],
+  [
+    "on_isolated",
+    ["pause, hold, down, pause_then_down:SECONDS or run", "What becomes of it when its host loses the lease."],
+  ],
+  ["keep", ["longest_running or newest_epoch", "Which of two copies survives."]],
+]);
+
+/** Reads the tags of placement. One that cannot be read is a warning, and is left out. */
+export function readPlacement(round: PromiseRound, meta: readonly string[]): { readonly placement?: PlacementTags } {
+  let placement: PlacementTags = {};
+  for (const entry of meta) {
+    const [, tag = "", rest = ""] = /^\s*(\w+)\s*=(.*)$/s.exec(entry) ?? [];
+    const value = rest.trim();
+    const read = readTag(tag, value, placement, round);
+    if (read !== false) placement = { ...placement, ...read };
+    else {
+      const message = `meta: ${tag} is ${metaTags.get(tag)?.[0]}, not ${JSON.stringify(value)}; the tag is left out`;
+      const { position } = round.attributes.get("meta")?.value ?? round.promise;
+      round.context.state.findings.add("GUEST_META_INVALID", position, message, { severity: "warning" });
+    }
+  }
+  return Object.keys(placement).length === 0 ? {} : { placement };
+}
+
+function readTag(tag: string, value: string, before: PlacementTags, { context }: PromiseRound): PlacementTags | false {
+  const added = (list: readonly string[] = []) => [...new Set([...list, value])];
+  switch (tag) {
+    case "priority":
+      return /^\d\d?$/.test(value) && { priority: Number(value) };
+    case "up":
+      return value === "agent" ? { up: value } : /^\d{1,5}$/.test(value) && { up: Number(value) };
+    case "apart":
+    case "with":
+      return /^[^\s,$]+$/.test(value) && { [tag]: added(before[tag]) };
+    case "prefer": {
+      const { state, bundle, classes } = context;
+      const parsed = state.expression(value);
+      if (!parsed.ok) return false;
+      const holds = evaluateClassExpression(parsed.expression, (name) =>
+        state.classes.isSet(name, bundle.namespace, classes),
+      );
+      return { prefer: added(before.prefer), ...(holds && { preferred: added(before.preferred) }) };
+    }
+    default:
+      return {};
+  }
+}
