@@ -2,7 +2,7 @@
  * A store that was put back has forgotten what its voter promised since, and could let two hosts have one guest. Its own sums cannot tell, so three
  * things outside of them do: when its files were born, how far it had come in this boot, and how far other hosts have seen it come.
  */
-import { readFileSync, statSync, writeFileSync } from "node:fs";
+import { readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { AgentError } from "../agent-error.ts";
 import type { RecordStore } from "../ports/record-store.ts";
@@ -34,7 +34,11 @@ export function refuseOldCopy(store: RecordStore, path: string, runDir: string):
       return store.commit;
     },
     load: () => store.load(),
-    close: () => store.close(),
+    close: () => {
+      // A store at rest may be moved to another disk.
+      ifPossible(() => rmSync(join(path, birthFile), { force: true }));
+      return store.close();
+    },
     put: (batch) => store.put(batch).then(remember),
   };
 }
@@ -45,7 +49,7 @@ export function condemnStore(path: string, why: string): AgentError {
   return setBack(path, why);
 }
 
-/** The journal is only ever written in place. */
+/** What was copied under a running agent is not its last state. The journal is only ever written in place. */
 function refuseNewFiles(path: string): void {
   const born = birthOf(storePaths(path).journals[0] ?? "");
   if (born === undefined) return;
@@ -53,8 +57,8 @@ function refuseNewFiles(path: string): void {
   const known = textOf(file);
   if (known === undefined) ifPossible(() => writeFileAtomically(file, born));
   else if (known !== born) {
-    throw new AgentError("STORE_SET_BACK", `the store ${path} is a copy, perhaps an old one, and is not used`, {
-      remedy: `from a backup: ${beginAnew(path)}. Only moved here, and no agent ran since it was copied: remove ${file}`,
+    throw new AgentError("STORE_SET_BACK", `the store ${path} is a copy of one that was in use, and is not used`, {
+      remedy: `from a backup: ${beginAnew(path)}. Moved here after a crash, and no agent ran since: remove ${file}`,
     });
   }
 }

@@ -23,7 +23,11 @@ test("a store that is put back is refused: in the same boot, after a reboot, and
   const refused = (text: string) => ({ code: "STORE_SET_BACK", message: expect.stringContaining(text) });
   await fleet.stopAgent("h3");
   cpSync(store, backup, { recursive: true });
+  // Only moved, with its agent stopped: it opens.
+  putBack();
   await fleet.startAgent("h3");
+  // From here on the backup is as one that was made while the agent ran.
+  cpSync(join(store, "born"), join(backup, "born"));
   const guests = ["web0"];
   while (guests.length < 8) {
     guests.push(`web${guests.length}`);
