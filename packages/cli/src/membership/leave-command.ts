@@ -5,6 +5,7 @@ import type { Command } from "commander";
 import { type ActOptions, addActOption, tellActs } from "../act-answer.ts";
 import { connect } from "../agent-session.ts";
 import { CliError } from "../cli-error.ts";
+import { addConfirmOption, type ConfirmOptions, confirmAct, someOf } from "../confirm.ts";
 import { fleetSign } from "../fleet-sign.ts";
 import { operatorName } from "../operator-guards.ts";
 import type { Session } from "../session.ts";
@@ -12,7 +13,7 @@ import { waitUntil } from "../wait-until.ts";
 import { type Insistence, recordInsistence } from "./fleet-knowledge.ts";
 import { addFleetOptions, type FleetOptions, stateDirOf } from "./fleet-options.ts";
 
-type LeaveOptions = FleetOptions & ActOptions & Insistence;
+type LeaveOptions = FleetOptions & ActOptions & ConfirmOptions & Insistence;
 
 /** The host that leaves, as its files have it. */
 interface Leaver {
@@ -29,7 +30,7 @@ const leaveSeconds = 60;
 
 /** Adds the sub-command. */
 export function defineLeaveCommand(fleet: Command, session: Session): void {
-  addFleetOptions(addActOption(fleet.command("leave")))
+  addFleetOptions(addActOption(addConfirmOption(fleet.command("leave"))))
     .summary("take this host out of its fleet")
     .description("Takes this host out of its fleet: the files of the fleet are moved aside. Its agent must not run.")
     .option("--force", "although the list still has this host on it, or it owns guests")
@@ -64,6 +65,9 @@ async function leaveByFiles(leaver: Leaver, options: LeaveOptions, session: Sess
   const { leaveFleet, readDiskView } = await import("@berth/agent/fleet/leave-fleet");
   const { owned } = await readDiskView(stateDir);
   if (options.force === true) {
+    const guests =
+      owned.length === 0 ? "" : ` It owns ${someOf(owned)}: what still runs here may be started elsewhere too.`;
+    await confirmAct([`${self} forgets fleet ${fleet}, its vote and its claims.${guests}`], options, session);
     await recordInsistence(`leave ${fleet}`, options, options, session);
   } else if (owned.length > 0) {
     throw new CliError("REFUSED", `${self} owns ${owned.join(", ")}`, {
