@@ -8,6 +8,8 @@ const alone = ["test/e2e/wall-clock.system.test.ts"];
 const lanes = Math.min(2, availableParallelism());
 /** Linux containers: libvirt 9 now and then loses one that starts or ends among others, so they are run by a command of their own. */
 const containers = process.env.BERTH_CONTAINERS === "yes" ? [] : ["**/container*.system.test.ts"];
+/** What can go wrong in a live move takes ten minutes: `npm run moves`. */
+const moves = process.env.BERTH_MOVES === "yes" ? [] : ["test/move/long/**"];
 const nodeModules = "**/node_modules/**";
 /** A condition that comes true is waited for as long as a busy machine may need. */
 const poll = { timeout: 20_000 };
@@ -37,7 +39,7 @@ export default defineConfig({
         test: {
           name: "system",
           include: ["packages/*/test/**/*.system.test.ts", "test/**/*.system.test.ts"],
-          exclude: [nodeModules, ...alone, ...containers],
+          exclude: [nodeModules, ...alone, ...containers, ...moves],
           globalSetup: ["test/setup/system-packages.ts"],
           sequence: { groupOrder: 1 },
           maxWorkers: lanes,
