@@ -49,7 +49,7 @@ export class EvaluationState {
   /** cf-agent would have ended by now. */
   isAborted = false;
   readonly calls: CallCache;
-  /** Bundles whose variables have had a first look. */
+  /** Bundles whose variables need no further look before they run. */
   readonly rehearsed = new Set<Bundle>();
   /** References of texts, found once. */
   readonly references = new ReferenceCache();

@@ -18,9 +18,12 @@ export interface IterationPlan {
   readonly dynamic: readonly { readonly name: string; readonly isAwaited: boolean }[];
 }
 
+const once: IterationPlan = { lists: [], dynamic: [] };
+
 /** Collects what a promise refers to, each name once, and finds the lists among it. */
 export class ReferenceCollector {
-  readonly #names = new Map<string, ReferenceName & { readonly context: EvaluationContext }>();
+  /** Most promises refer to nothing. */
+  #names: Map<string, ReferenceName & { readonly context: EvaluationContext }> | undefined;
 
   addText(text: string, context: EvaluationContext, mayWait = false): void {
     if (!text.includes("$")) return;
@@ -38,14 +41,16 @@ export class ReferenceCollector {
   #add(references: readonly ReferenceName[], context: EvaluationContext, mayWait: boolean): void {
     for (const reference of references) {
       const isAwaited = mayWait && reference.isAwaited;
+      this.#names ??= new Map();
       const known = this.#names.get(reference.name);
       if (known === undefined || (isAwaited && !known.isAwaited))
-        this.#names.set(reference.name, { ...reference, isAwaited, context });
+        this.#names.set(reference.name, { name: reference.name, plain: reference.plain, isAwaited, context });
     }
   }
 
   /** Looks up what was collected. */
   plan(): IterationPlan {
+    if (this.#names === undefined) return once;
     const lists: { name: string; items: readonly string[] }[] = [];
     const dynamic: { name: string; isAwaited: boolean }[] = [];
     for (const [name, { plain, isAwaited, context }] of this.#names) {

@@ -3,7 +3,7 @@
  * twice when all are. The order is cf-agent's, as observed. It shows, because a class or a variable that was defined too early stays.
  */
 import type { Bundle, Value } from "../syntax/ast.ts";
-import type { RunSink } from "./bundle-run.ts";
+import type { BundleRun, RunSink } from "./bundle-run.ts";
 import type { EvaluationState } from "./evaluation-state.ts";
 import { newRun, runSections } from "./run-bundle.ts";
 
@@ -30,11 +30,14 @@ function look(
   bundle: Bundle,
   types: readonly ("meta" | "vars" | "classes")[],
 ): void {
-  const run = newRun(state, sink, { bundle, depth: 0 });
+  let run: BundleRun | undefined;
   for (const type of types) {
-    if (type === "vars" && state.rehearsed.has(bundle) && isPlain(bundle)) continue;
-    state.findings.withoutFindings(() => runSections(run, type, 1));
-    if (type === "vars") state.rehearsed.add(bundle);
+    if (type === "vars" && state.rehearsed.has(bundle)) continue;
+    if (!bundle.sections.some(({ promiseType }) => promiseType.text === type)) continue;
+    const current = run ?? newRun(state, sink, { bundle, depth: 0 });
+    run = current;
+    state.findings.withoutFindings(() => runSections(current, type, 1));
+    if (type === "vars" && isPlain(bundle)) state.rehearsed.add(bundle);
   }
 }
 

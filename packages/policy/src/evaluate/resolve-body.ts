@@ -22,6 +22,8 @@ export interface ResolvedAttribute {
   readonly context: EvaluationContext;
 }
 
+const none: ReadonlyMap<string, never> = new Map<string, never>();
+
 /**
  * @param type the attribute's name, which is the body's type
  * @param value the attribute's right side: a name or a call
@@ -59,6 +61,7 @@ function textOf(value: Value, context: EvaluationContext): string {
 }
 
 function bodyParameters(body: Body, value: Value, context: EvaluationContext): ReadonlyMap<string, PolicyValue> {
+  if (body.parameters.length === 0) return none;
   const args = value.kind === "call" ? value.args : [];
   return new Map(
     body.parameters.flatMap((parameter, index) => {
@@ -80,10 +83,10 @@ function inherited(
   context: EvaluationContext,
   depth: number,
 ): ReadonlyMap<string, ResolvedAttribute> {
-  const parent = body.attributes
-    .filter((each) => each.name.text === "inherit_from" && holdsInBody(each, body, context))
-    .at(-1);
-  if (parent === undefined) return new Map();
+  const parent = body.attributes.findLast(
+    (each) => each.name.text === "inherit_from" && holdsInBody(each, body, context),
+  );
+  if (parent === undefined) return none;
   if (depth >= evaluationLimits.inheritDepth) {
     const message = `body ${type} ${body.name.text} inherits through more than ${evaluationLimits.inheritDepth} bodies; the bodies lead in a circle`;
     context.state.findings.add("POLICY_INHERITANCE_TOO_DEEP", parent.position, message);

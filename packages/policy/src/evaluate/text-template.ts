@@ -81,7 +81,9 @@ export function wholeListReference(text: string): string | undefined {
   return match?.[1] ?? match?.[2];
 }
 
+const simpleReference = /\$\([\w.:]{1,256}\)/;
+
 /** Whether a text still holds a hole. */
 export function hasReference(text: string): boolean {
-  return text.includes("$") && !parseTemplate(text).plain;
+  return text.includes("$") && (simpleReference.test(text) || !parseTemplate(text).plain);
 }

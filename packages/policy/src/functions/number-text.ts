@@ -45,7 +45,8 @@ export function parseLenientInteger(text: string): number | undefined {
 /** Reads `1.5`, `-2`, `1e3`, `2k`; `undefined` where the text is no number. */
 export function parseReal(text: string): number | undefined {
   const match = /^\s*([-+]?(?:\d{1,300}(?:\.\d{0,300})?|\.\d{1,300})(?:[eE][-+]?\d{1,18})?)([kmgKMG]?)\s*$/.exec(text);
-  return match === null ? undefined : Number(match[1]) * (multipliers[match[2] ?? ""] ?? 1);
+  const value = match === null ? Number.NaN : Number(match[1]) * (multipliers[match[2] ?? ""] ?? 1);
+  return Number.isFinite(value) ? value : undefined;
 }
 
 /** A real as CFEngine prints it: six digits after the point. */

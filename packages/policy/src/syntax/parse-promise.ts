@@ -38,14 +38,15 @@ export function parsePromiseRest(
 export function finishPromise(context: ParseContext, draft: PromiseDraft, promiseType: string): PolicyPromise {
   const { guard, promiser, promisee, attributes } = draft;
   reportDuplicates(context, attributes, { what: "promise", type: promiseType });
-  return {
+  // A copy has no room to grow, which is most of an array of three.
+  const promise: PolicyPromise = {
     kind: "promise",
     position: promiser.position,
-    ...(guard === undefined ? {} : { guard }),
     promiser,
-    ...(promisee === undefined ? {} : { promisee }),
-    attributes,
+    attributes: attributes.slice(),
   };
+  const guarded = guard === undefined ? promise : { ...promise, guard };
+  return promisee === undefined ? guarded : { ...guarded, promisee };
 }
 
 function parsePromisee(context: ParseContext): Value | undefined {
