@@ -65,7 +65,7 @@ async function settings(options: Options, session: Session): ReturnType<typeof r
 }
 
 const help = `
-The set-up installs it in /etc/libvirt/hooks for each driver. It exits 1, with one sentence on stderr that libvirt shows to the
+The set-up installs it in /etc/libvirt/hooks. It exits 1, with one sentence on stderr that libvirt shows to the
 user who typed the start, where the guest is another host's; a guest that no policy promises always passes. It never
 calls libvirt, which waits for it.
 `;
