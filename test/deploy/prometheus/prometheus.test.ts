@@ -9,8 +9,9 @@ import { beforeEach, describe, expect, it, onTestFinished } from "vitest";
 import { fleetMoment } from "../../../packages/agent/test/api/fleet-moment.ts";
 import { shownAgent } from "../../../packages/agent/test/api/shown-agent.ts";
 import { alertRules } from "./alert-rules.ts";
+import { findPromtool } from "./promtool.ts";
 
-const promtool = "/usr/bin/promtool";
+const promtool = findPromtool();
 const rulesFile = fileURLToPath(new URL("../../../deploy/prometheus/berth-alerts.yaml", import.meta.url));
 const dashboardFile = fileURLToPath(new URL("../../../deploy/grafana/berth.json", import.meta.url));
 
@@ -32,7 +33,7 @@ describe("the alert rules", () => {
 
 describe("promtool", () => {
   beforeEach((context) => {
-    if (!existsSync(promtool)) context.skip("promtool is not installed: apt-get install prometheus");
+    if (!existsSync(promtool)) context.skip("promtool is not installed: npm run monitoring");
   });
 
   it("takes the alert rules, and the metrics that they read", async () => {

@@ -13,7 +13,7 @@ const chromium = "/usr/bin/chromium";
 
 /** Why no browser can be started here; undefined where one can. */
 export function browserProblem(): string | undefined {
-  return existsSync(chromium) ? undefined : "chromium is not installed: apt-get install chromium";
+  return existsSync(chromium) ? undefined : "chromium is not installed: npm run monitoring";
 }
 
 /** How a page is looked at. */
