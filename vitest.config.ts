@@ -10,6 +10,8 @@ const lanes = Math.min(2, availableParallelism());
 const containers = process.env.BERTH_CONTAINERS === "yes" ? [] : ["**/container*.system.test.ts"];
 /** What can go wrong in a live move takes ten minutes: `npm run moves`. */
 const moves = process.env.BERTH_MOVES === "yes" ? [] : ["test/move/long/**"];
+/** Holds and pauses on real hosts take minutes: `npm run placement`. */
+const placement = process.env.BERTH_PLACEMENT === "yes" ? [] : ["test/placement/real-hosts.system.test.ts"];
 const nodeModules = "**/node_modules/**";
 /** A condition that comes true is waited for as long as a busy machine may need. */
 const poll = { timeout: 20_000 };
@@ -39,7 +41,7 @@ export default defineConfig({
         test: {
           name: "system",
           include: ["packages/*/test/**/*.system.test.ts", "test/**/*.system.test.ts"],
-          exclude: [nodeModules, ...alone, ...containers, ...moves],
+          exclude: [nodeModules, ...alone, ...containers, ...placement, ...moves],
           globalSetup: ["test/setup/system-packages.ts"],
           sequence: { groupOrder: 1 },
           maxWorkers: lanes,

@@ -13,7 +13,7 @@ beforeEach(() => {
   folder = mkdtempSync(join(tmpdir(), "berth-shutdown-"));
   for (const sub of ["deploy", "packages/cli/bin", "state", "path"]) mkdirSync(join(folder, sub), { recursive: true });
   copyFileSync(script, join(folder, "deploy/host-shutdown.sh"));
-  standIn("path/virsh", 'case "$*" in *list*) printf "web1\\nother\\n" ;; esac');
+  standIn("path/virsh", 'case "$*" in *qemu*list*) printf "web1\\nother\\n" ;; esac');
   writeFileSync(join(folder, "state/owned-guests"), '["web1","web2"] 12345678\n');
 });
 afterEach(() => rmSync(folder, { recursive: true, force: true }));
@@ -56,7 +56,7 @@ describe("the last act of the agent's unit", () => {
   });
 
   test("drains a host that goes down, and takes that back after the boot, once", () => {
-    expect(run("leave", "stopping", status(false, true)).at(-1)).toMatch(/^berth.js drain --anyway --wait/);
+    expect(run("leave", "stopping", status(false, true)).at(-2)).toMatch(/^berth.js drain --anyway --wait/);
     expect(marked()).toBe(true);
     expect(run("back", "running", "")).toEqual(["berth.js undrain"]);
     expect(run("back", "running", "")).toEqual([]);
@@ -73,8 +73,14 @@ describe("the last act of the agent's unit", () => {
     expect(marked()).toBe(true);
   });
 
+  test("leaves the guests of a held host to its agent, and switches them off only where that is not done in time", () => {
+    const held = (exit: number) => run("leave", "stopping", `case $1 in drain) exit 6 ;; hold) exit ${exit} ;; esac`);
+    expect(held(0).at(-1)).toBe("berth.js hold --switching-off");
+    expect(held(1)).toContain("virsh -q -c qemu:///system destroy --graceful web1");
+  });
+
   test("switches off what is left of its own guests, and no other host's", () => {
-    const asked = run("leave", "stopping", "case $1 in drain) exit 1 ;; esac").filter((line) =>
+    const asked = run("leave", "stopping", "case $1 in drain) exit 1 ;; hold) exit 4 ;; esac").filter((line) =>
       line.includes("destroy"),
     );
     expect(asked).toEqual(["virsh -q -c qemu:///system destroy --graceful web1"]);

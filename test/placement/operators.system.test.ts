@@ -59,6 +59,16 @@ it("has guests on every host again after each was drained in turn and the fleet 
   expect(await berth("h3", "balance")).toContain("Nothing to move");
 });
 
+it("boots a guest for the sake of balance only when told to", async () => {
+  const guests = (host: string) => ["a", "b"].map((name) => ({ ...tagged(name, "mode=gossip"), host }));
+  const { fleet, berth, items, calm } = await typingFleet({ hosts: 2, guests: guests("h1") });
+  await calm();
+  fleet.writePolicy(fleetPolicy(guests("any")));
+  await expect.poll(() => berth("h1", "balance")).toMatch(/Not moved: .*--boot allows a boot/);
+  expect([...(await calm()).values()]).toEqual(["h1", "h1"]);
+  expect(await items("h1", "balance --boot")).toMatchObject([{ to: "h2", how: "boot", outcome: "done" }]);
+});
+
 it("leaves a held guest alone, refuses what would move one in a held fleet, and runs on there without any voter", async () => {
   const web = tagged("web", "prefer=h1");
   const { fleet, berth, items, calm } = await typingFleet({ guests: [web] });

@@ -35,6 +35,10 @@ export class MachineRoom {
     this.#hosts.set(name, host);
     const number = this.#names.indexOf(name) + 1;
     await this.#fabric?.connect(name, host.pid, `192.0.2.${number}`, `52:54:00:00:02:${10 + number}`);
+    // Its uptime is that of the machine that runs the test.
+    host.must(
+      `d=/run/systemd/system/berth-agent.service.d; mkdir -p $d; printf '[Service]\\nEnvironment=BERTH_POWER_UP_WAIT=0\\n' > $d/uptime.conf`,
+    );
     // No name server is in this network. An index of manuals would be made anew after each installation.
     host.must(`set -e; hostname ${name}; echo ${name} > /etc/hostname; echo "127.0.1.1 ${name}" >> /etc/hosts
       rm -f /etc/resolv.conf /var/lib/man-db/auto-update; mkdir -p /srv/guests /media/stick

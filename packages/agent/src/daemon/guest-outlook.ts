@@ -45,14 +45,14 @@ export class GuestOutlook {
     this.#restUntilMs = beganMs + Math.min(calmMs, restFactor * (performance.now() - beganMs));
   }
 
-  #ailmentOf({ guest, phase, reason, trouble = "" }: GuestView): Ailment | undefined {
+  #ailmentOf({ guest, phase, reason, crashes, trouble = reason }: GuestView): Ailment | undefined {
     const domain = this.#guests.domains.get(guest);
     if (domain?.cause === "io-error") {
       const disks = this.#guests.details.of(domain)?.failedDisks?.join(", ") || "a disk";
       return { guest, condition: "io-error", why: `paused by an I/O error on ${disks}` };
     }
     if (domain?.cause === "crashed" && phase === "suspended") return { guest, condition: "crashed", why: reason };
-    return trouble.includes("soon after each") ? { guest, condition: "crashing", why: trouble } : undefined;
+    return crashes === undefined ? undefined : { guest, condition: "crashing", why: trouble };
   }
 }
 

@@ -43,6 +43,11 @@ describe("a guest that is promised to be deleted", () => {
   });
 });
 
+test("a promise does not wait for a guest that is promised on other hosts only", async () => {
+  const [report] = await ground.run({ ...lan("create"), extra: { depends_on: '{ "db" }' } });
+  expect(report?.outcome).toBe("repaired");
+});
+
 describe("a network", () => {
   const networks = async () => (await ground.look()).networks.map(({ name, active }) => ({ name, active }));
   const up = [{ name: "lan", active: true }];

@@ -23,7 +23,8 @@ export async function beginHold(request: HoldRequest, scene: HoldScene): Promise
   const { subject, operator } = request;
   const taken = await scene.client.hold(request);
   const { hosts, left_out, hold } = taken;
-  await awaitWords(subject, taken, scene).catch((error: unknown) => {
+  const timeoutSeconds = Math.min(scene.timeoutSeconds, request.seconds);
+  await awaitWords(subject, taken, { ...scene, timeoutSeconds }).catch((error: unknown) => {
     if (!(error instanceof CliError)) throw error;
     const remedy = `Pull no cable: some hosts may be held and others not. Ask again, or take it back: ${endCommand(subject)}`;
     throw new CliError(error.code, error.message, { remedy });

@@ -15,7 +15,8 @@ export interface Dependency {
 export function dependenciesOf(promises: readonly EnvironmentPromise[]): readonly Dependency[] {
   const dependent = promises.filter(({ dependsOn }) => dependsOn.length > 0);
   if (dependent.length === 0) return [];
-  const byHandle = Map.groupBy(promises, ({ handle }) => handle);
+  const byHandle = new Map(promises.map(({ handle }) => [handle, [] as EnvironmentPromise[]]));
+  for (const promise of promises) byHandle.get(promise.handle)?.push(promise);
   const needs = new Map([...byHandle].map(([handle, all]) => [handle, new Set(all.flatMap((p) => p.dependsOn))]));
   const needed = new Set(dependent.flatMap(({ dependsOn }) => dependsOn));
   const leadsTo = (from: string, to: string): boolean => {

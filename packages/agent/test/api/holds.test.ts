@@ -1,0 +1,43 @@
+/** Holds that are refused or warned of, at moments that real agents take long to reach. */
+import { type HoldOrder, holdsMost } from "@berth/claims";
+import { expect, it } from "vitest";
+import { orderHold } from "../../src/api/holds/order-hold.ts";
+import { statusItem } from "../../src/api/views/status-item.ts";
+import { fleetMoment, type Moment } from "./fleet-moment.ts";
+import { shownAgent } from "./shown-agent.ts";
+
+function heldFleet(orders: readonly HoldOrder[], more: Partial<Moment> = {}) {
+  const moment = fleetMoment({ hosts: ["h1", "h2", "h3"], guests: { web1: "h1", web3: "h3" }, ...more });
+  const peers = moment.peers.map((peer) => ({ ...peer, features: ["holds"] }));
+  return { ...moment, peers, claims: { ...moment.claims, holds: { orders, isSettled: true } } };
+}
+
+const findings = (minutes: number, more?: Partial<Moment>) =>
+  statusItem(heldFleet([{ subject: "host/h3", serial: 1, remainingMs: minutes * 60_000 }], more), []).findings;
+
+it("tells of a hold, and calls the fleet well", () => {
+  expect(findings(5)).toMatchObject([{ code: "HELD", needs_look: false }]);
+});
+
+it("promises no takeover from a silent host that is held, and warns in the last ten minutes", () => {
+  const codes = (minutes: number) => findings(minutes, { silent: { h3: 3 } }).map(({ code }) => code);
+  expect(codes(11)).toEqual(["HELD_HOST_AWAY", "NO_SPARE_VOTER", "HOST_SILENT", "HELD"]);
+  expect(codes(9)).toContain("HOLD_ENDS_UNHEARD");
+});
+
+it("refuses one hold more than travel in a message, for that would push another one out", () => {
+  const orders = Array.from(
+    { length: holdsMost },
+    (_, serial): HoldOrder => ({ subject: `guest/web${serial}`, serial, remainingMs: 1_000 }),
+  );
+  const agent = shownAgent(() => heldFleet(orders));
+  expect(() => orderHold(agent, { subject: "fleet", seconds: 60, operator: "ops" })).toThrow("no more can be");
+  expect(orderHold(agent, { subject: "guest/web1", seconds: 60, operator: "ops" }).hosts).toHaveLength(3);
+});
+
+it("holds no guest without its owner", () => {
+  const agent = shownAgent(() => heldFleet([], { silent: { h3: 3 } }));
+  expect(() => orderHold(agent, { subject: "guest/web3", seconds: 60, without: ["h3"], operator: "ops" })).toThrow(
+    "h3's to keep",
+  );
+});
