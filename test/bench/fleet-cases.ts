@@ -6,7 +6,7 @@ import type { Target } from "./figures.ts";
 import { claimMs, measureClaims } from "./fleet-claim.ts";
 import { measureDuplicate, measureFailover, measureIsolation } from "./fleet-failover.ts";
 import { type FleetFigure, middle } from "./fleet-figures.ts";
-import { type IdleCase, type IdleCost, measureAsking, measureIdle } from "./fleet-idle.ts";
+import { type IdleCase, type IdleCost, measureAsking, measureGrowth, measureIdle } from "./fleet-idle.ts";
 import { install, type Peer, peers } from "./fleet-peers.ts";
 
 /** What a case has measured so far. */
@@ -42,7 +42,7 @@ const idleSizes: readonly (IdleCase & Pick<FleetCase, "limitSeconds">)[] = [
   { peers: 3, guests: 1000, limitSeconds: 240 },
   { peers: 10, guests: 10, limitSeconds: 180 },
   { peers: 30, guests: 10, limitSeconds: 300 },
-  { peers: 30, guests: 1000, limitSeconds: 1500 },
+  { peers: 30, guests: 1000, limitSeconds: 600 },
 ];
 
 /** All cases, those with a target first: if the time is not enough, the others are left out. */
@@ -53,21 +53,28 @@ export const fleetCases: readonly FleetCase[] = [
   failoverCase("fast"),
   { name: "isolated", limitSeconds: 300, measure: isolationCase },
   ...idleSizes.slice(0, 1).map(idleCase),
+  sizedCase("growth", 31, 1000, measureGrowth),
   ...peers.map(peerCase),
   ...idleSizes.slice(1).map(idleCase),
 ];
 
 /** Measured only where they are named. */
 export const longCases: readonly FleetCase[] = [
-  { peers: 2, guests: 200 },
-  { peers: 49, guests: 2000 },
-].map((size) => ({
-  name: `status-${size.peers + 1}-${size.guests}`,
-  limitSeconds: 3600,
-  async *measure({ folder }) {
-    yield { targets: await measureAsking(folder, size) };
-  },
-}));
+  sizedCase("status", 3, 200, measureAsking),
+  sizedCase("status", 50, 2000, measureAsking),
+  sizedCase("growth", 10, 1000, measureGrowth),
+  sizedCase("growth", 60, 1000, measureGrowth),
+];
+
+function sizedCase(name: string, hosts: number, guests: number, targetsOf: typeof measureGrowth): FleetCase {
+  return {
+    name: `${name}-${hosts}-${guests}`,
+    limitSeconds: 1200,
+    async *measure({ folder }) {
+      yield { targets: await targetsOf(folder, { peers: hosts - 1, guests }) };
+    },
+  };
+}
 
 async function* claimCase({ folder, quick }: CaseInit): AsyncGenerator<CaseResult> {
   const ms = claimMs(await measureClaims(folder, quick ? 50 : 300));

@@ -140,6 +140,11 @@ export class IdleHost {
     return (await this.#connection.domains.list({ running: true })).length;
   }
 
+  /** By the agent's journal, since its start. */
+  get leasesLost(): number {
+    return readFileSync(join(this.#stateDir, "events.jsonl"), "utf8").split('"LEASE_LOST"').length - 1;
+  }
+
   /** Undefined where the host has no such daemon. */
   use(daemon: "agent" | "dead-man"): ProcessUse | undefined {
     const pid = this.#daemons.get(daemon)?.pid;

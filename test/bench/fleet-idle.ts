@@ -12,9 +12,7 @@ import { middle } from "./fleet-figures.ts";
 import { IdleHost } from "./fleet-idle-host.ts";
 import { viewTargetsOf } from "./views.ts";
 
-/** Guests promised in one step of {@link IdleFleet.promiseInSteps}; fewer where more hosts hear of each of them. */
-const guestsAtOnce = (hosts: number): number => (hosts > hostsInARoom ? 25 : 100);
-/** Hosts that are booted, or given another policy, at the same time: all of them, each with a sliver of these cores, would miss their leases. */
+/** Hosts that are booted at the same time. */
 const hostsAtOnce = 3;
 
 /** With more hosts than these on one machine each waits so long for its turn that leases of 4 s are lost: they get those of 10 s. */
@@ -51,9 +49,7 @@ export interface IdleCost extends IdleCase {
  */
 export async function measureIdle(folder: string, one: IdleCase, windowSeconds: number): Promise<IdleCost> {
   await using fleet = await IdleFleet.start(folder, one.peers);
-  const began = performance.now();
-  await fleet.promiseInSteps(one.guests);
-  const settledSeconds = (performance.now() - began) / 1000;
+  const settledSeconds = await fleet.promise(one.guests);
   await fleet.untilQuiet();
   const agents = await fleet.watch("agent", windowSeconds);
   const deadMen = await fleet.watch("dead-man", windowSeconds);
@@ -73,9 +69,25 @@ export async function measureIdle(folder: string, one: IdleCase, windowSeconds: 
 /** Starts the same fleet, and asks its first host for status and page. */
 export async function measureAsking(folder: string, one: IdleCase): Promise<readonly Target[]> {
   await using fleet = await IdleFleet.start(folder, one.peers);
-  await fleet.promiseInSteps(one.guests);
+  await fleet.promise(one.guests);
   await fleet.untilQuiet();
   return await viewTargetsOf(fleet.firstSocket, `${one.peers + 1} real agents and ${one.guests} guests`);
+}
+
+/** Starts the same fleet without guests, and promises all of them in one step. */
+export async function measureGrowth(folder: string, { peers, guests }: IdleCase): Promise<readonly Target[]> {
+  await using fleet = await IdleFleet.start(folder, peers);
+  await fleet.untilQuiet();
+  const lostBefore = fleet.leasesLost;
+  const seconds = await fleet.promise(guests);
+  await fleet.untilQuiet();
+  const size = `${guests} guests on ${peers + 1} agents`;
+  const fullest = (Math.max(...(await fleet.loads())) * (peers + 1)) / guests;
+  return [
+    { what: `${size}: all run after`, limit: 120, seen: seconds, unit: "s" },
+    { what: `${size}: leases lost`, limit: 0, seen: fleet.leasesLost - lostBefore, unit: "" },
+    { what: `${size}: fullest host beside the mean`, limit: 1.5, seen: fullest, unit: "x" },
+  ];
 }
 
 class IdleFleet {
@@ -113,28 +125,22 @@ class IdleFleet {
     await this.#allLinked();
   }
 
-  /**
-   * Promises the guests some at a time. All hosts share the cores of this one machine, each of which has its own in a real
-   * fleet: what starting a thousand guests at once costs them together is not what is measured here.
-   */
-  async promiseInSteps(guests: number): Promise<void> {
-    for (let promised = 0; promised < guests; ) {
-      promised = Math.min(guests, promised + guestsAtOnce(this.#hosts.length));
-      await this.#promise(policyOf(promised));
-      await this.#untilAllRun(promised, 120_000);
-    }
+  /** Gives all hosts the policy at one moment, and waits until its guests run. @returns how long that took, s */
+  async promise(guests: number): Promise<number> {
+    const text = policyOf(guests);
+    const began = performance.now();
+    for (const host of this.#hosts) host.putPolicy(text);
+    await this.#untilAllRun(guests, 300_000);
+    return (performance.now() - began) / 1000;
   }
 
-  async #promise(text: string): Promise<void> {
-    for (let at = 0; at < this.#hosts.length; at += hostsAtOnce) {
-      const hosts = this.#hosts.slice(at, at + hostsAtOnce);
-      const digests = () => Promise.all(hosts.map(async (host) => (await host.status())?.policy.digest));
-      const before = await digests();
-      for (const host of hosts) host.putPolicy(text);
-      const inForce = async () =>
-        (await digests()).every((digest, index) => digest !== undefined && digest !== before[index]);
-      await this.#until("a policy is in force", 60_000, inForce);
-    }
+  get leasesLost(): number {
+    return this.#hosts.reduce((sum, host) => sum + host.leasesLost, 0);
+  }
+
+  /** Running guests by host. */
+  loads(): Promise<number[]> {
+    return Promise.all(this.#hosts.map((host) => host.runningGuests()));
   }
 
   /** Every agent that was started hears all others. */
@@ -148,7 +154,7 @@ class IdleFleet {
   async #untilAllRun(guests: number, withinMs: number): Promise<void> {
     let counts: number[] = [];
     const allRun = async () => {
-      counts = await Promise.all(this.#hosts.map((host) => host.runningGuests()));
+      counts = await this.loads();
       return counts.reduce((sum, count) => sum + count, 0) === guests;
     };
     await this.#until(`${guests} guests run`, withinMs, allRun, () => counts.join(" "));

@@ -6,7 +6,7 @@ import type { HostFacts } from "@berth/policy";
 import { type EvaluationHooks, failedLoad } from "./policy-evaluation.ts";
 import type { PolicyLoad, PolicyLoadInit } from "./policy-load-types.ts";
 
-/** How long the agent's own thread evaluates. @default 250 ms: 1,000 guests take half of it, and a lease lasts seconds */
+/** How long the agent's own thread evaluates. @default 250 ms: a lease lasts seconds */
 const promptMs = 250;
 /** How long the other one may take, commands included. @default 5 minutes */
 const besidesMs = 5 * 60_000;

@@ -37,7 +37,8 @@ interface Circumstances {
 }
 
 function evaluateFile(file: string, { init, facts, world, hooks }: Circumstances): PolicyLoad {
-  const read = readPolicyFile(world, file);
+  const hooked = withHook(world, hooks.onCommand);
+  const read = readPolicyFile(hooked, file);
   if (!read.ok) return unreadable(file, read.error);
   return evaluatePolicy({
     entryFile: file,
@@ -45,7 +46,7 @@ function evaluateFile(file: string, { init, facts, world, hooks }: Circumstances
     text: read.text,
     facts,
     world: {
-      ...withHook(world, hooks.onCommand),
+      ...hooked,
       askServers: (question) => {
         if (init.config.allowNetwork !== true) return undefined;
         hooks.onCommand?.();
@@ -65,12 +66,19 @@ function evaluateFile(file: string, { init, facts, world, hooks }: Circumstances
 
 /** What is hashed in some milliseconds. */
 const promptBytes = 8 * 1024 * 1024;
+/** And what is parsed in as many: nothing can end the parse of one file. */
+const promptChars = 128 * 1024;
 
 function withHook(world: PolicyWorld, onCommand: (() => void) | undefined): PolicyWorld {
   const { runCommand, digest } = world;
   if (onCommand === undefined || runCommand === undefined || digest === undefined) return world;
   return {
     ...world,
+    readFile: (...asked) => {
+      const read = world.readFile(...asked);
+      if (read.ok && read.text.length > promptChars) onCommand();
+      return read;
+    },
     runCommand: (...asked) => {
       onCommand();
       return runCommand(...asked);

@@ -12,3 +12,13 @@ export async function inTurns<Result>(work: Generator<unknown, Result>): Promise
     began = performance.now();
   }
 }
+
+/** The same for each of many things. */
+export function mapInTurns<Item, Result>(items: readonly Item[], each: (item: Item) => Result): Promise<Result[]> {
+  function* all() {
+    const results: Result[] = [];
+    for (const item of items) yield results.push(each(item));
+    return results;
+  }
+  return inTurns(all());
+}
