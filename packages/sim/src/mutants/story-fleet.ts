@@ -27,3 +27,8 @@ export function kernelsDisk(spec: FleetSpec): FleetSpec {
 export function fencedDisk(spec: FleetSpec): FleetSpec {
   return { ...spec, guests: kernelsDisk(spec).guests.map((guest) => ({ ...guest, fencesDisk: true })) };
 }
+
+/** The same faults with other delays of messages and disks, for a schedule that must not hang on one order of them. */
+export function inTimings(spec: FleetSpec): readonly FleetSpec[] {
+  return [1, 2, 3, 4].map((seed) => ({ ...spec, seed }));
+}

@@ -1,6 +1,6 @@
 import { drawFleet } from "../seeds/draw-fleet.ts";
 import { buildsWith, type Mutant, mutant, withRules } from "./mutant.ts";
-import { anyHost, fencedDisk, story } from "./story-fleet.ts";
+import { anyHost, fencedDisk, inTimings, story } from "./story-fleet.ts";
 
 /** A resume is under way while the guest is given up, and the agent can see nothing of how it ends. */
 const resumeHangs = story([
@@ -101,7 +101,7 @@ export const storyMutants: readonly Mutant[] = [
       weakens: "an incarnation older than the known one is granted a lease where it was not fenced by name",
       seeds: 0,
       // A copied disk is cut off from one voter after the other: that voter has let in incarnation 3 and never heard of 2.
-      directed: [drawFleet(561, { rare: true }), drawFleet(635, { rare: true })],
+      directed: inTimings(drawFleet(561, { rare: true })),
     },
     { refusesRenewal: (known, inc) => inc <= known.fenced },
   ),

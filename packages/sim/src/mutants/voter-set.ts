@@ -1,6 +1,7 @@
 import { drawFleet } from "../seeds/draw-fleet.ts";
 import type { FleetSpec, GuestSpec } from "../world/fleet-spec.ts";
 import { type Mutant, withRules } from "./mutant.ts";
+import { inTimings, story } from "./story-fleet.ts";
 
 /**
  * A change of voters in the moment after one voter alone has fenced a host.
@@ -53,6 +54,32 @@ const outageAfterChange: FleetSpec = {
   ],
 };
 
+/** The voter that carries a change out has missed a claim; then the other voter that knows it is lost, and its owner too. */
+const changedByLaggard: FleetSpec = {
+  ...story([
+    { atMs: 0, kind: "partition", side: [0], forMs: 15_000 },
+    { atMs: 16_000, kind: "replace-voter", out: 1, by: 4 },
+    { atMs: 18_000, kind: "host-lost", host: 2 },
+    { atMs: 18_000, kind: "host-lost", host: 3 },
+    { atMs: 18_000, kind: "class", guest: 0, hosts: [0] },
+  ]),
+  ...{ voters: [0, 1, 2], guests: [guest("web1", [3])] },
+};
+
+/** The founder has missed high ballots that the other surviving voter has accepted. The new set chooses without that one, and then needs it. */
+const resetByLaggard: FleetSpec = {
+  ...story([
+    { atMs: 8_000, kind: "partition", side: [0], forMs: 32_000 },
+    ...[3, 2, 3, 2].map((to, at) => ({ atMs: 10_000 + 7_000 * at, kind: "class", guest: 0, hosts: [to] }) as const),
+    ...[2, 3, 4].map((host) => ({ atMs: 39_000, kind: "host-lost", host }) as const),
+    { atMs: 45_000, kind: "reset-quorum", host: 0, voters: [0, 1, 5], dead: [2, 3, 4] },
+    { atMs: 60_000, kind: "partition", side: [1], forMs: 15_000 },
+    { atMs: 61_000, kind: "class", guest: 0, hosts: [6] },
+    { atMs: 75_000, kind: "host-lost", host: 5 },
+  ]),
+  ...{ hosts: 7, voters: [0, 1, 2, 3, 4], guests: [guest("web1", [2, 3])], tailMs: 90_000 },
+};
+
 /** Weakenings of the change of voters. */
 export const voterSetMutants: readonly Mutant[] = [
   withRules(
@@ -69,7 +96,7 @@ export const voterSetMutants: readonly Mutant[] = [
       name: "copy-from-one",
       weakens: "the copy for a new voter set is taken from one sealed voter, not from a majority",
       seeds: 0,
-      directed: [drawFleet(222, { kinds: ["replace-voter", "partition", "release", "power-loss", "mute", "deaf"] })],
+      directed: inTimings(changedByLaggard),
     },
     { copiesFrom: (_voters, whole) => whole.length > 0 },
   ),
@@ -96,7 +123,7 @@ export const voterSetMutants: readonly Mutant[] = [
       name: "reset-keeps-ballots",
       weakens: "what a voter accepted under the lost majority outranks what the majority of a new set chooses",
       seeds: 0,
-      directed: [drawFleet(32836)],
+      directed: inTimings(resetByLaggard),
     },
     { ballotFloor: () => 0 },
   ),
