@@ -142,3 +142,16 @@ test("a guest that policy dropped, and that an operator starts on a second host,
   expect(fleet.running("g")).toEqual([owner]);
   expect(fleet.machine(owner).acts.filter((act) => /suspend|destroy/.test(act))).toEqual([]);
 });
+
+test("a guest that the same policy promises on all hosts but its owner stays claimed, and does not run twice in a partition", () => {
+  const fleet = new SmallFleet({ hosts: ["h1", "h2", "h3"], guests: [promised("g")] });
+  fleet.pass(10_000);
+  const owner = fleet.running("g")[0] ?? "";
+  fleet.setPolicy([], owner);
+  fleet.give(owner, { kind: "same-policy", everywhere: true });
+  fleet.pass(620_000);
+  expect(fleet.running("g")).toEqual([owner]);
+  fleet.machine(owner).cut = true;
+  fleet.pass(30_000);
+  expect(fleet.running("g")).toHaveLength(1);
+});

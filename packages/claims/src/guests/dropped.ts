@@ -2,6 +2,7 @@
  * A guest that runs here although policy promises it no more. Its owner keeps it for a while, for policy reaches hosts one by one and may be taken back.
  * Once all hosts agree, it is libvirt's alone: no claim, no dead-man, and production from before Berth should a policy promise it again.
  */
+import { hostMarks } from "../placement/host-marks.ts";
 import type { Now } from "../time.ts";
 import { free, ownedClaim } from "./claim.ts";
 import { become } from "./claim-change.ts";
@@ -17,7 +18,7 @@ export function leaveToLibvirt(parts: GuestParts, g: GuestState, now: Now): bool
   // One that Berth itself has paused is resumed first.
   if (g.observed?.state !== "running" && claim.pausedByHand !== true) return false;
   const agreedMs = now.bootMs - Math.max(samePolicySinceMs, g.droppedMs);
-  if (!parts.rules.mayLeaveRunning(agreedMs) || isRenamed(parts, g)) return false;
+  if (!parts.rules.mayLeaveRunning(agreedMs) || isRenamed(parts, g) || othersWantOthers(parts)) return false;
   const { inc, epoch } = claim;
   become(parts, g, claim.by === "gossip" ? free : { is: "released", claim: { inc, epoch } });
   g.lastPromise = undefined;
@@ -28,6 +29,12 @@ export function leaveToLibvirt(parts: GuestParts, g: GuestState, now: Now): bool
   parts.outbox.note({ level: "info", code: "LEFT_TO_LIBVIRT", guest: g.guest, text });
   tell(parts, g, now);
   return true;
+}
+
+/** One text can promise other guests on another host: here it may only warn, after `abortclasses` for instance. That host would start this one. */
+function othersWantOthers({ gathering, gossip, here }: GuestParts): boolean {
+  const adverts = gathering.others.flatMap(({ host }) => gossip.store.hosts.get(host) ?? []);
+  return adverts.some((advert) => (hostMarks(advert).policy ?? here.policy) !== here.policy);
 }
 
 /** Policy promises its UUID or one of its disks under another name: that guest would start beside it. */
