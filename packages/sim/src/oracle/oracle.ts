@@ -253,7 +253,8 @@ export class Oracle {
       this.takeovers.push({ atMs: this.#queue.nowMs, guest, from, to });
     }
     for (const copy of [...this.executions.copiesOf(guest)]) {
-      if (copy.excuse !== undefined && copy.excuse !== "wake-up" && this.#machines[copy.node]?.identity === to) {
+      const machine = this.#machines[copy.node];
+      if (copy.excuse !== undefined && copy.excuse !== "wake-up" && machine && this.#owns(machine, guest)) {
         this.#endExcuse(copy);
       }
       this.#checkCopy(copy);
