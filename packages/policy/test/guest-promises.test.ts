@@ -154,6 +154,15 @@ describe("a wrong guest promise", () => {
     expect(promises).toHaveLength(1);
   });
 
+  test.each(["zone", "vbox"])("is warned that a network makes no guest of type %s", (type) => {
+    const { diagnostics } = evaluate(`bundle agent main { guest_environments:
+      "g" environment_host => "any", environment_type => "${type}", environment_interface => wire; }
+      body environment_interface wire { env_network => "lan"; }`);
+    expect(diagnostics.filter(({ code }) => code === "GUEST_ATTRIBUTE_LACKING")).toMatchObject([
+      { position: { line: 3 } },
+    ]);
+  });
+
   test("is told the nearest word", () => {
     const { diagnostics } = evaluate(guest('environment_state => "runing"'));
     expect(diagnostics).toMatchObject([{ code: "GUEST_UNKNOWN_OPTION", hint: "running", position: { line: 3 } }]);

@@ -12,9 +12,11 @@ export function warnOfLacks(type: GuestType, state: EnvironmentState, reader: At
     for (const name of ["env_addresses", "env_name"])
       warn("environment_interface", name, `${name} has no effect for type esx: the guest itself has to know it`);
   }
-  if (type !== "zone" || state !== "create") return;
+  if ((type !== "zone" && type !== "vbox") || state !== "create") return;
   const isSpecified = ["env_spec", "env_spec_file"].some((name) => reader.raw("environment_resources", name));
   if (isSpecified) return;
+  const why = `makes no ${type === "zone" ? "container" : "guest of VirtualBox"}: one that is not there needs env_spec`;
+  for (const name of ["env_network", "env_addresses"]) warn("environment_interface", name, `${name} ${why}`);
   for (const name of ["env_cpus", "env_memory", "env_disk", "env_baseline"])
-    warn("environment_resources", name, `${name} makes no container: one that is not there needs env_spec`);
+    warn("environment_resources", name, `${name} ${why}`);
 }
