@@ -182,6 +182,18 @@ describe("what a promise cannot say", () => {
   });
 });
 
+test("a guest of Eucalyptus is made, stopped and deleted at the configured address", async () => {
+  const file = join(folder, "policy.cf");
+  await using host = new BerthHost({
+    config: { ...defaultConfig, stateDir: folder, uris: { eucalyptus: cloud.endpoint } },
+  });
+  for (const [state, reached] of Object.entries({ create: ["running"], down: ["stopped"], delete: [] })) {
+    writeFileSync(file, fleetPolicy([web1(state, sized, { type: "eucalyptus" })]));
+    expect(outcomes(await host.converge({ files: [file], ignoreLocks: true }))).toEqual(["repaired"]);
+    expect(states().filter((one) => one !== "terminated")).toEqual(reached);
+  }
+});
+
 test("a cloud without region, or without an address, is an error before anything is asked", async () => {
   delete process.env.AWS_REGION;
   const noRegion = await pass(web1("create"));
