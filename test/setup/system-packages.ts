@@ -14,6 +14,15 @@ const needed: Readonly<Record<string, string>> = {
   nftables: "/usr/sbin/nft",
   tini: "/usr/bin/tini",
   cfengine3: "/usr/bin/cf-promises",
+  "golang-go": "/usr/bin/go",
+  "golang-github-vmware-govmomi-dev": "/usr/share/gocode/src/github.com/vmware/govmomi/simulator",
+  ...(process.env.BERTH_VM === "yes" && {
+    mmdebstrap: "/usr/bin/mmdebstrap",
+    e2fsprogs: "/usr/sbin/mkfs.ext4",
+    gcc: "/usr/bin/gcc",
+    socat: "/usr/bin/socat",
+  }),
+  ...(process.env.BERTH_MONITORING === "yes" && { chromium: "/usr/bin/chromium" }),
   ...(process.env.BERTH_ANSIBLE === "yes" && {
     "ansible-core": "/usr/bin/ansible-playbook",
     "python3-apt": "/usr/lib/python3/dist-packages/apt/__init__.py",

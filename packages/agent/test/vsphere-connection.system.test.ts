@@ -2,14 +2,13 @@
 
 import { chmodSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { afterAll, beforeAll, expect, test } from "vitest";
+import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { type SimulatedVsphere, startVsphere } from "../../../test/support/vsphere/start.ts";
-import { describeVsphere } from "../../../test/support/vsphere/suite.ts";
 import { openVsphere } from "../src/adapters/esx/vsphere-hypervisor.ts";
 import { VsphereSession } from "../src/adapters/esx/vsphere-session.ts";
 import { readTarget } from "../src/adapters/esx/vsphere-target.ts";
 
-describeVsphere("a connection to vSphere", () => {
+describe("a connection to vSphere", () => {
   let vsphere: SimulatedVsphere;
   beforeAll(async () => {
     vsphere = await startVsphere();

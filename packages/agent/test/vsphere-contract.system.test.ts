@@ -1,7 +1,4 @@
-import { describeVsphere } from "../../../test/support/vsphere/suite.ts";
 import { describeHypervisorContract } from "./hypervisor-contract.ts";
 import { vsphereHost } from "./vsphere-host.ts";
 
-describeVsphere("vSphere", () => {
-  describeHypervisorContract("a simulated ESX host", vsphereHost, { guestsPowerOff: false, inVsphere: true });
-});
+describeHypervisorContract("a simulated ESX host", vsphereHost, { guestsPowerOff: false, inVsphere: true });

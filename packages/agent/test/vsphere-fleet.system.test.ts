@@ -1,8 +1,7 @@
 import { join } from "node:path";
 import { textOf } from "@berth/domain-xml";
-import { afterAll, beforeAll, expect, test } from "vitest";
+import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { type SimulatedVsphere, startVsphere } from "../../../test/support/vsphere/start.ts";
-import { describeVsphere } from "../../../test/support/vsphere/suite.ts";
 import type { HypervisorOpener } from "../src/adapters/adapter-table.ts";
 import { EmbeddedHypervisor } from "../src/adapters/embedded/embedded-hypervisor.ts";
 import { StateStore } from "../src/adapters/embedded/state-store.ts";
@@ -18,7 +17,7 @@ const open: HypervisorOpener = async (uri, { stateDir }) =>
     ? openVsphere(uri)
     : new EmbeddedHypervisor({ store: new StateStore(join(stateDir, "embedded.json")) });
 
-describeVsphere("a fleet beside vSphere", () => {
+describe("a fleet beside vSphere", () => {
   const promises = (state: string): readonly GuestLine[] => [
     { name: "web1", type: "esx", state, resources: { env_cpus: "1", env_memory: "65536" } },
     {

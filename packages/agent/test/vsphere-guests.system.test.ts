@@ -3,9 +3,8 @@
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { afterAll, beforeAll, expect, test } from "vitest";
+import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { type SimulatedVsphere, startVsphere } from "../../../test/support/vsphere/start.ts";
-import { describeVsphere } from "../../../test/support/vsphere/suite.ts";
 import { openVsphere } from "../src/adapters/esx/vsphere-hypervisor.ts";
 import { defaultConfig } from "../src/config/berth-config.ts";
 import { BerthHost } from "../src/pass/converge.ts";
@@ -59,7 +58,7 @@ const machine = (name: string, vcpus: number, devices: string) => `<domain type=
   <name>${name}</name><memory unit='MiB'>64</memory><vcpu>${vcpus}</vcpu>
   <os><type arch='x86_64'>hvm</type></os><devices>${devices}</devices></domain>`;
 
-describeVsphere("an ESX host", () => {
+describe("an ESX host", () => {
   let ground: Ground;
   beforeAll(async () => {
     ground = await Ground.start("host", "LocalDS_0");
@@ -125,7 +124,7 @@ describeVsphere("an ESX host", () => {
   });
 });
 
-describeVsphere("a switch of an ESX host", () => {
+describe("a switch of an ESX host", () => {
   let ground: Ground;
   beforeAll(async () => {
     ground = await Ground.start("host", "LocalDS_0");
@@ -152,7 +151,7 @@ describeVsphere("a switch of an ESX host", () => {
   });
 });
 
-describeVsphere("a vCenter", () => {
+describe("a vCenter", () => {
   let ground: Ground;
   beforeAll(async () => {
     ground = await Ground.start("vcenter", "LocalDS_0", "DC0/DC0_C0");

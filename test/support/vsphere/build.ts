@@ -38,15 +38,6 @@ const strictness: readonly (readonly [before: string, added: string])[] = [
   ],
 ];
 
-/** Why there can be no simulator on this machine; undefined where there can. */
-export function simulatorLacks(): string | undefined {
-  const missing = [
-    ["golang-go", "/usr/bin/go"],
-    ["golang-github-vmware-govmomi-dev", library],
-  ].flatMap(([name = "", proof = ""]) => (existsSync(proof) ? [] : [name]));
-  return missing.length === 0 ? undefined : `needs Debian's ${missing.join(" and ")}`;
-}
-
 /** The simulator's path. Building it takes half a minute of processor time. */
 export function buildSimulator(): string {
   const main = readFileSync(join(import.meta.dirname, "main.go"), "utf8");
