@@ -6,7 +6,7 @@ import { FleetsFirst } from "./test/setup/fleets-first.ts";
 const alone = ["test/e2e/wall-clock.system.test.ts"];
 /** Of suites that start daemons. A fleet that has to share one processor with another one loses leases, and then guests pause. */
 const lanes = Math.min(2, availableParallelism());
-/** Linux containers: libvirt 9 now and then loses one that starts or ends among others, so they are run by a command of their own. */
+/** Linux containers: their private hosts need cgroup v1, so they are run by a command of their own. */
 const containers = process.env.BERTH_CONTAINERS === "yes" ? [] : ["**/container*.system.test.ts"];
 /** What can go wrong in a live move takes ten minutes: `npm run moves`. */
 const moves = process.env.BERTH_MOVES === "yes" ? [] : ["test/move/long/**"];

@@ -19,11 +19,20 @@ const policy = (storage: string) => `body common control { bundlesequence => { "
 bundle agent fleet
 {
 guest_environments:
+  "lan"
+    environment_host => "any",
+    environment_type => "zone_net",
+    environment_state => "running",
+    environment_resources => lan;
   "web1"
     environment_host => "any",
     environment_type => "zone",
     environment_state => "running",
     environment_resources => container;
+}
+body environment_resources lan
+{
+  env_spec => "<network><name>lan</name><bridge name='zones'/></network>";
 }
 body environment_resources container
 {
@@ -32,6 +41,7 @@ body environment_resources container
     <os><type>exe</type><init>/bin/sh</init><initarg>/mnt/program</initarg></os>
     <devices><filesystem type='mount'><source dir='/'/><target dir='/'/></filesystem>
     <filesystem type='mount'><source dir='${storage}'/><target dir='/mnt'/></filesystem>
+    <interface type='network'><source network='lan'/></interface>
     <console type='pty'/></devices></domain>";
 }
 `;
@@ -81,6 +91,18 @@ describe("a container", () => {
     await fleet.startBerth();
   });
   afterAll(() => fleet?.stop());
+
+  it("is on its network, and libvirt's hook keeps another host from starting it by hand", async () => {
+    const first = await owner();
+    expect((await first.libvirtd.run("ip", "link", "show", "master", "zones")).stdout).toContain("vnet");
+    const file = join(fleet.storage, "web1.xml");
+    writeFileSync(
+      file,
+      (await first.libvirtd.run("virsh", "-c", "lxc:///system", "dumpxml", "--inactive", "web1")).stdout,
+    );
+    const other = fleet.hosts.find((host) => host !== first);
+    await expect(other?.libvirtd.run("virsh", "-c", "lxc:///system", "create", file)).rejects.toThrow("berth: web1 ");
+  });
 
   it("runs on one host of the fleet, and on another one when that host loses power", async () => {
     const first = await owner();
