@@ -1,0 +1,75 @@
+/** What a host with nothing but KVM pays for the other hypervisors: this checkout beside the release that had no adapters for them. */
+import { spawn } from "node:child_process";
+import { once } from "node:events";
+import { readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { createInterface } from "node:readline";
+import { fleetPolicy } from "../../packages/agent/test/fleet-policy.ts";
+import { startLibvirtd } from "../support/libvirtd.ts";
+import { releasedCheckout } from "../support/released-checkout.ts";
+import { tinyGuestXml } from "../support/tiny-guest.ts";
+import type { Figure, Target } from "./figures.ts";
+import { measureInTurns, type Program } from "./process.ts";
+
+const guests = 10;
+/** Two runs of one program differ by about as much. */
+const limit = 1.1;
+
+/** A cold pass over guests that are as promised, and the memory of a dead-man that has begun to watch. */
+export async function measureKvmOnly(
+  folder: string,
+  runs: number,
+): Promise<{ readonly figures: readonly Figure[]; readonly targets: readonly Target[] }> {
+  const released = releasedCheckout();
+  if ("problem" in released) throw new Error(released.problem);
+  const policy = join(folder, "kvm-only.cf");
+  const names = Array.from({ length: guests }, (_, index) => `guest-${index}`);
+  const lines = names.map((name) => ({
+    name,
+    type: "kvm",
+    state: "suspended",
+    resources: { env_spec: tinyGuestXml({ name }) },
+  }));
+  writeFileSync(policy, fleetPolicy(lines), { mode: 0o600 });
+  const libvirtd = await startLibvirtd();
+  try {
+    const programs = [join(import.meta.dirname, "../.."), released.folder].map((checkout, index): Program => {
+      const places = { BERTH_STATE_DIR: join(folder, `state-${index}`), BERTH_RUN_DIR: join(folder, `run-${index}`) };
+      const environment = { ...places, BERTH_URIS: `kvm=${libvirtd.qemuUri()}` };
+      return { command: join(checkout, "packages/cli/bin/berth.js"), args: ["converge", "-K", policy], environment };
+    });
+    const samples = await measureInTurns(programs.map((program) => ({ program, runs })));
+    const figures = samples.map((sample, index) => {
+      return {
+        program: `berth converge${index === 0 ? "" : ", released"}`,
+        fleet: "KVM only",
+        guests,
+        runs,
+        ...sample,
+      };
+    });
+    const pairs = {
+      "processor time of a cold pass": samples.map(({ cpuSeconds }) => cpuSeconds),
+      "peak memory of a cold pass": samples.map(({ peakMib }) => peakMib),
+      "memory of the dead-man": await Promise.all(programs.map(deadManKib)),
+    };
+    const targets = Object.entries(pairs).map(([what, [now = Number.NaN, before = 0]]) => {
+      return { what: `KVM only: ${what}`, limit, seen: now / before, unit: "x released" };
+    });
+    return { figures, targets };
+  } finally {
+    await libvirtd.stop();
+  }
+}
+
+async function deadManKib({ command, environment }: Program): Promise<number> {
+  const child = spawn(command, ["dead-man"], { env: { ...process.env, ...environment } });
+  const ended = once(child, "exit");
+  try {
+    for await (const line of createInterface(child.stderr)) if (line.includes("STARTED")) break;
+    return Number(/^VmRSS:\s+(\d+)/m.exec(readFileSync(`/proc/${child.pid}/status`, "utf8"))?.[1]);
+  } finally {
+    child.kill("SIGKILL");
+    await ended;
+  }
+}
