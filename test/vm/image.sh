@@ -2,17 +2,24 @@
 # Makes the machine that the tests of this folder boot: Debian 12 with its own kernel, systemd, AppArmor, libvirt and QEMU, as a
 # host has them, and nothing of Berth. Needs root, mmdebstrap, e2fsprogs and Debian's mirror; takes some minutes.
 #
-#   test/vm/image.sh FOLDER     writes FOLDER/root.img, FOLDER/vmlinuz and FOLDER/initrd.img; the image last
+#   test/vm/image.sh FOLDER        writes FOLDER/root.img, FOLDER/vmlinuz and FOLDER/initrd.img; the image last
+#   test/vm/image.sh FOLDER xen    the same for a host of Xen, and the hypervisor as FOLDER/xen
 set -eu
 folder=${1:?name a folder}
+hypervisor=${2:-kvm}
 mkdir -p "$folder"
 tree=$folder/tree
 rm -rf "$tree"
 trap 'rm -rf "$tree"' EXIT
 
-packages=systemd-sysv,udev,dbus,kmod,procps,iproute2,nftables,iptables,apparmor,ca-certificates,git,npm
+packages=systemd-sysv,udev,dbus,kmod,procps,iproute2,nftables,iptables,apparmor,ca-certificates
 packages=$packages,linux-image-amd64,initramfs-tools,zstd,qemu-guest-agent
-packages=$packages,libvirt-daemon-system,libvirt-clients,qemu-system-x86,qemu-utils,dnsmasq-base
+packages=$packages,libvirt-daemon-system,libvirt-clients,qemu-utils,dnsmasq-base
+case $hypervisor in
+  kvm) packages=$packages,qemu-system-x86,git,npm ;;
+  xen) packages=$packages,xen-system-amd64,libvirt-daemon-driver-xen,qemu-system-xen,socat ;;
+  *) echo "image.sh: $hypervisor is neither kvm nor xen" >&2; exit 64 ;;
+esac
 
 # Of the kernel's modules the first file system needs three; with all of them the emulated processor unpacks for a minute.
 early='mkdir -p "$1/etc/initramfs-tools/conf.d" "$1/etc/initramfs-tools/hooks"
@@ -33,6 +40,15 @@ mmdebstrap --quiet --variant=minbase --include="$packages" --essential-hook="$ea
   --customize-hook="$late" bookworm "$tree"
 cp "$(ls "$tree"/boot/vmlinuz-* | tail -n 1)" "$folder/vmlinuz"
 cp "$(ls "$tree"/boot/initrd.img-* | tail -n 1)" "$folder/initrd.img"
+if [ "$hypervisor" = xen ]; then
+  gzip -dc "$tree"/boot/xen-*-amd64.gz > "$folder/xen"
+  # libvirt's Xen driver insists on a name for the processor, and the emulated one lacks a feature that even the oldest has.
+  sed -i /vme/d "$tree/usr/share/libvirt/cpu_map/x86_486.xml"
+  # As docs/xen.md tells every host of Debian 12 to.
+  echo '/usr/libexec/xen-qemu-system-i386 PUx,' >> "$tree/etc/apparmor.d/local/usr.sbin.libvirtd"
+  # Under an emulated Xen each of these takes many seconds.
+  chroot "$tree" systemctl -q mask systemd-networkd-wait-online e2scrub_reap systemd-binfmt getty.target timers.target
+fi
 rm -rf "$tree"/boot/* "$tree"/var/cache/apt/archives/*.deb
 mkfs.ext4 -q -L root -d "$tree" "$folder/root.img.new" 6G
 mv "$folder/root.img.new" "$folder/root.img"

@@ -1,17 +1,13 @@
 /** What machines need before they can be switched on: the image, and a disk with Berth's package. */
 import { execFileSync } from "node:child_process";
-import { existsSync, mkdirSync, mkdtempSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import { mkdirSync, mkdtempSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { fileURLToPath } from "node:url";
 import { buildDebianPackage } from "../support/debian-package.ts";
 import { tickingRom } from "../support/fleet/ticking-guest.ts";
 import { guestPolicy, guestXml } from "./guest-policy.ts";
+import { debianImage } from "./image.ts";
 import { Machine, type MachineInit } from "./machine.ts";
-
-const checkout = fileURLToPath(new URL("../..", import.meta.url));
-/** Debian alone, kept from run to run: making it takes minutes, and nothing of Berth is in it. */
-const image = process.env.BERTH_VM_IMAGE ?? "/var/cache/berth-vm";
 
 /** Machines of one test, on one wire. */
 export class Lab {
@@ -23,16 +19,13 @@ export class Lab {
 
   constructor(init: { readonly guests: readonly string[] }) {
     this.guests = init.guests;
-    if (!existsSync(join(image, "root.img"))) {
-      process.stderr.write(`making Debian's image in ${image}, which takes minutes\n`);
-      execFileSync(join(checkout, "test/vm/image.sh"), [image], { stdio: ["ignore", "inherit", "inherit"] });
-    }
     this.#packLoad();
   }
 
   /** A machine of its own disk, switched on, with Berth's package in /var/tmp, and nothing installed. */
   async machine(name: string, more: Partial<MachineInit> = {}): Promise<Machine> {
     const folder = join(this.folder, name);
+    const image = debianImage("kvm");
     mkdirSync(folder);
     execFileSync("cp", ["--sparse=always", "--reflink=auto", join(image, "root.img"), join(folder, "disk.img")]);
     const number = this.#machines.length + 1;

@@ -20,8 +20,10 @@ export interface MachineInit {
   readonly folder: string;
   /** A file that it sees as a second disk. */
   readonly load: string;
-  /** UDP port of the wire that the machines of a test share, on the loopback interface. */
-  readonly wire: number;
+  /** What the machines of a test share: a UDP port on the loopback interface, or a network namespace with a tap of each one's name. */
+  readonly wire: number | { readonly namespace: string };
+  /** Xen boots first, and gives Linux so much of the memory. @default no Xen */
+  readonly dom0Mib?: number;
   /** Whether the board has a watchdog that resets it. */
   readonly watchdog: boolean;
   /** Guests whose signs of life come out (`ticks`). */
@@ -69,10 +71,19 @@ export class Machine {
 
   /** Starts it, and returns when its agent answers. */
   async powerOn(): Promise<void> {
-    const { folder, guests } = this.#init;
+    const { folder, guests, wire } = this.#init;
     mkdirSync(folder, { recursive: true });
     const log = openSync(join(folder, "qemu.log"), "a");
-    const args = ["--pdeathsig", "KILL", "qemu-system-x86_64", ...this.#board(), ...this.#ports()];
+    const inside = typeof wire === "number" ? [] : ["nsenter", `--net=${wire.namespace}`];
+    const args = [
+      "--pdeathsig",
+      "KILL",
+      ...inside,
+      "qemu-system-x86_64",
+      ...this.#boot(),
+      ...this.#board(),
+      ...this.#ports(),
+    ];
     this.#qemu = spawn("setpriv", args, { stdio: ["ignore", log, log] });
     this.#qemu.on("error", () => {});
     const seen = ({ event = "", data = {} }: Message, atMs: number) => {
@@ -111,7 +122,7 @@ export class Machine {
         return { status: status.exitcode ?? 128 + (status.signal ?? 0), out };
       }
       // The longer it takes, the more rarely it is asked: each answer costs the emulated processor time.
-      await delay(Math.min(50 + (performance.now() - beganMs) / 10, 2_000));
+      await delay(Math.min(50 + (performance.now() - beganMs) / 4, 2_000));
     }
     throw new Error(`${this.name}: not done within ${withinMs / 1000} s: ${line}`);
   }
@@ -141,21 +152,44 @@ export class Machine {
     await gone;
   }
 
+  #boot(): string[] {
+    const { name, image, dom0Mib } = this.#init;
+    const [kernel, initrd] = [join(image, "vmlinuz"), join(image, "initrd.img")];
+    const words = `root=/dev/vda rw mitigations=off systemd.hostname=${name}`;
+    if (dom0Mib === undefined) {
+      return ["-cpu", "max", "-kernel", kernel, "-initrd", initrd, "-append", `${words} console=ttyS0`];
+    }
+    return [
+      // Few features: Xen 4.17 does not start with smap as QEMU emulates it.
+      ...[
+        "-cpu",
+        "qemu64,+svm,+npt,+ssse3,+sse4.1,+sse4.2,+popcnt,+rdrand,+fsgsbase",
+        "-kernel",
+        join(image, "xen"),
+        "-initrd",
+        `${kernel} ${words} console=hvc0 quiet,${initrd}`,
+      ],
+      ...["-append", `console=com1 dom0_mem=${dom0Mib}M,max:${dom0Mib}M spec-ctrl=no xpti=no bootscrub=0`],
+    ];
+  }
+
   #board(): string[] {
-    const { name, number, image, folder, load, wire, watchdog, memoryMib = 1024 } = this.#init;
+    const { name, number, folder, load, wire, watchdog, memoryMib = 1024 } = this.#init;
     const mac = `52:54:00:aa:00:${number.toString(16).padStart(2, "0")}`;
     // Nothing is lost with the process but what the machine itself had not written yet: as with the power of a real one.
     const disk = `file=${folder}/disk.img,format=raw,if=virtio,cache=unsafe`;
+    const cable =
+      typeof wire === "number"
+        ? `socket,mcast=230.0.0.79:${wire},localaddr=127.0.0.1`
+        : `tap,ifname=${name},script=no,downscript=no`;
     return [
       ...["-name", name, "-uuid", `be570000-0000-4000-8000-0000000000${number.toString(16).padStart(2, "0")}`],
-      ...["-machine", "pc", "-accel", "tcg,tb-size=256", "-cpu", "max", "-smp", "1", "-m", String(memoryMib)],
+      ...["-machine", "pc", "-accel", "tcg,tb-size=256", "-smp", "1", "-m", String(memoryMib)],
       // Its clock goes by what its processor has done: where that is short of time, nothing inside is late for it.
       ...["-icount", "shift=0,sleep=on"],
       ...["-display", "none", "-nodefaults", "-no-user-config", "-serial", `file:${folder}/console.log`],
-      ...["-kernel", join(image, "vmlinuz"), "-initrd", join(image, "initrd.img")],
-      ...["-append", `root=/dev/vda rw console=ttyS0 mitigations=off systemd.hostname=${name}`],
       ...["-drive", disk, "-drive", `file=${load},format=raw,if=virtio,readonly=on`],
-      ...["-netdev", `socket,id=wire,mcast=230.0.0.79:${wire},localaddr=127.0.0.1`],
+      ...["-netdev", `${cable},id=wire`],
       ...["-device", `virtio-net-pci,netdev=wire,mac=${mac},romfile=`, "-device", "virtio-rng-pci"],
       ...(watchdog ? ["-device", "i6300esb", "-action", "watchdog=reset"] : []),
     ];
@@ -180,7 +214,7 @@ export class Machine {
   }
 
   async #opened(id: string, onEvent: (message: Message, atMs: number) => void): Promise<JsonSocket> {
-    const endMs = performance.now() + 10_000;
+    const endMs = performance.now() + 120_000;
     for (;;) {
       try {
         return await JsonSocket.open(this.#path(id), onEvent);

@@ -14,6 +14,8 @@ const memoryBelievedMs = 30_000;
 export class XenHypervisor extends BehindLibvirt {
   readonly #xl: Xl;
   readonly #steps: XenSteps;
+  /** Guests of which libvirt knew nothing at the last look. */
+  #strays: readonly string[] = [];
   #info = { text: "", runs: "", untilMs: 0 };
 
   constructor({ libvirt, xl = new Xl() }: { readonly libvirt: Hypervisor; readonly xl?: Xl }) {
@@ -33,8 +35,16 @@ export class XenHypervisor extends BehindLibvirt {
       if (own !== undefined) unknown.delete(own);
       return [own === undefined || own.state === "ended" ? domain : { ...domain, state: own.state, run: own.id }];
     });
+    this.#strays = [...unknown].map(({ name }) => name);
     return { domains: [...known, ...[...unknown].map(asTransient)], networks, memory: await this.#memory(living) };
   }
+
+  override domainXml: Hypervisor["domainXml"] = async (names, view, options) => {
+    const answers = await this.libvirt.domainXml(names, view, options);
+    const why = "it was made with xl, and libvirt has no definition of it: `virsh define` it, or shut it down once";
+    const strays = this.#strays.filter((name) => names.includes(name) && !answers.texts.has(name));
+    return { ...answers, refused: new Map([...answers.refused, ...strays.map((name) => [name, why] as const)]) };
+  };
 
   async perform(step: Step, signal?: AbortSignal, mayBegin?: () => void): Promise<void> {
     switch (step.kind) {

@@ -1,0 +1,40 @@
+import { connect, type Socket } from "node:net";
+import type { Said } from "../machine.ts";
+
+/** Shells of a machine that stay open behind a socket: under an emulated Xen a command by QEMU's guest agent costs several times as much. */
+export class Shells {
+  readonly #path: string;
+  readonly #idle: Socket[] = [];
+
+  constructor(path: string) {
+    this.#path = path;
+  }
+
+  /** Runs a line of shell as root. */
+  run(line: string): Promise<Said> {
+    const shell =
+      this.#idle.pop() ??
+      connect(this.#path)
+        .setEncoding("utf8")
+        .on("error", () => {});
+    const { promise, resolve } = Promise.withResolvers<Said>();
+    let text = "";
+    const lost = () => resolve({ status: 255, out: "the machine is gone" });
+    shell.on("close", lost).on("data", (chunk) => {
+      text += chunk;
+      const [, out = "", status] = /^(.*)ended with (\d+)\n$/s.exec(text) ?? [];
+      if (status === undefined) return;
+      this.#idle.push(shell.off("close", lost).removeAllListeners("data"));
+      resolve({ status: Number(status), out });
+    });
+    shell.write(`{ ${line}\n} < /dev/null 2>&1; echo "ended with $?"\n`);
+    return promise;
+  }
+
+  /** The same, for a command that must succeed. */
+  async must(line: string): Promise<string> {
+    const { status, out } = await this.run(line);
+    if (status !== 0) throw new Error(`${line}: ended with ${status}\n${out}`);
+    return out;
+  }
+}
