@@ -24,6 +24,8 @@ export interface EpisodeInit {
   readonly boundMs: number;
   /** Whether the machine's wall clock may be set. */
   readonly clock: boolean;
+  /** Whether guests move live all the while. */
+  readonly moves: boolean;
 }
 
 /**

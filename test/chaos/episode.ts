@@ -14,6 +14,7 @@ import {
 } from "../support/fleet/run-record.ts";
 import { type EpisodeInit, type PlannedFault, planEpisode } from "./episode-plan.ts";
 import type { FaultScene } from "./fault.ts";
+import { whileGuestsMove } from "./moves-meanwhile.ts";
 
 /** What an episode came to. */
 export interface EpisodeReport {
@@ -29,6 +30,8 @@ export interface EpisodeReport {
   /** From a power cut to a guest of that host on another. */
   readonly afterPowerCutMs: readonly number[];
   readonly pausesMs: readonly number[];
+  /** Live moves, by libvirt's events. */
+  readonly moves: { readonly begun: number; readonly completed: number };
   /** Hypervisor processes that ended, and why that was right. */
   readonly ended: readonly { readonly what: string; readonly why: string }[];
   /** Why this episode is a failure; empty when it is none. */
@@ -53,7 +56,9 @@ export async function runEpisode(fleet: Fleet, init: EpisodeInit): Promise<Episo
     const pastHook = (guest: string) => handActs.push({ guest, host: host.name, atMs: nowMs() });
     return { fleet, host, choice, note, pastHook };
   };
-  await Promise.all(plan.map((planned) => withoutError(problems, () => stage(planned, sceneOf(planned), powerCuts))));
+  const faults = Promise.all(plan.map((each) => withoutError(problems, () => stage(each, sceneOf(each), powerCuts))));
+  if (init.moves) await withoutError(problems, () => whileGuestsMove(fleet, faults, init, note));
+  await faults;
   const healedMs = nowMs();
   problems.push(...(await reviveDaemons(fleet)));
   const settled = await withoutError(problems, () =>
@@ -119,13 +124,14 @@ async function stage(planned: PlannedFault, scene: FaultScene, powerCuts: Map<st
   scene.note(`${host.name}: ${fault.name} is over`);
 }
 
-function figuresOf(
-  scene: Scene,
-): Pick<EpisodeReport, "overlaps" | "overlapsByHand" | "ended" | "failoversMs" | "afterPowerCutMs" | "pausesMs"> {
+function figuresOf(scene: Scene): Omit<EpisodeReport, "number" | "plan" | "settledMs" | "problems" | "notes"> {
   const { record, sinceMs, powerCuts } = scene;
   const moves = handOversOf(record.spans).filter(({ firstMs }) => firstMs >= sinceMs);
   const overlaps = overlapsOf(record.spans, sinceMs);
+  const migrated = (name: string) =>
+    record.events.filter(({ event, detail }) => event === name && detail === "migrated");
   return {
+    moves: { begun: migrated("started").length, completed: migrated("stopped").length },
     overlaps: overlaps.filter((overlap) => !isByHand(overlap, scene)),
     overlapsByHand: overlaps.filter((overlap) => isByHand(overlap, scene)),
     ended: record.processes.flatMap((life) => endOf(life, scene)),

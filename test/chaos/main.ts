@@ -4,6 +4,7 @@
  * host in time, or when something was destroyed without need.
  *
  *     npm run chaos -- --minutes 30 --seed 7
+ *     npm run chaos -- --moves                             guests move live while the faults strike
  *     npm run chaos -- --seed 7 --from 12 --episodes 1     one episode again
  */
 import { copyFileSync, mkdtempSync, writeFileSync } from "node:fs";
@@ -11,6 +12,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
 import { grantMs } from "@berth/claims";
+import { withBallast } from "../move/moving-guests.ts";
 import { Fleet } from "../support/fleet/fleet.ts";
 import { launcher } from "../support/fleet/fleet-host.ts";
 import { nowMs } from "../support/fleet/recorder.ts";
@@ -28,6 +30,7 @@ const { values } = parseArgs({
     episodes: { type: "string" },
     // The wall clock belongs to the whole machine, so it is set only where the command line says so.
     clock: { type: "boolean", default: false },
+    moves: { type: "boolean", default: false },
     "bound-seconds": { type: "string", default: "60" },
   },
 });
@@ -41,6 +44,7 @@ const guests = Array.from({ length: Number(values.guests) }, (_, index) => ({
   host: index + 1 === Number(values.guests) ? "web" : "any",
   // On half of the disks a lock keeps a second copy out; on the others only Berth does.
   disk: index % 2 === 0 ? ("locked" as const) : ("unlocked" as const),
+  ...(values.moves && { edit: withBallast }),
 }));
 
 const reports: EpisodeReport[] = [];
@@ -52,7 +56,13 @@ console.log(
 await fleet.calm(fleet.guests, 120_000);
 const endMs = nowMs() + Number(minutes) * 60_000;
 for (let number = Number(from); number < last && nowMs() < endMs; number += 1) {
-  const report = await runEpisode(fleet, { seed: Number(seed), number, boundMs, clock: values.clock });
+  const report = await runEpisode(fleet, {
+    seed: Number(seed),
+    number,
+    boundMs,
+    clock: values.clock,
+    moves: values.moves,
+  });
   reports.push(report);
   const settled = report.settledMs === undefined ? "NOT SETTLED" : `calm after ${report.settledMs.toFixed(0)} ms`;
   console.log(
@@ -62,7 +72,7 @@ for (let number = Number(from); number < last && nowMs() < endMs; number += 1) {
   console.log(`  ${report.notes.join("\n  ")}`);
   for (const problem of report.problems) console.log(`  PROBLEM ${problem}`);
   console.log(
-    `  again: npm run chaos -- --seed ${seed} --from ${number} --episodes 1 --profile ${profile} --hosts ${hosts} --guests ${guests.length}`,
+    `  again: npm run chaos -- --seed ${seed} --from ${number} --episodes 1 --profile ${profile} --hosts ${hosts} --guests ${guests.length}${values.moves ? " --moves" : ""}`,
   );
   console.log(`  logs are kept in ${await keepLogs()}`);
   // Without calm the next episode would not begin where its plan says.

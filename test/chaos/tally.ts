@@ -10,10 +10,12 @@ export function tally(reports: readonly EpisodeReport[]): readonly string[] {
   const byHand = reports.flatMap((report) => report.overlapsByHand);
   const moved = reports.flatMap(({ failoversMs }) => failoversMs);
   const settled = reports.flatMap(({ settledMs }) => settledMs ?? []);
+  const moves = (key: keyof EpisodeReport["moves"]) => reports.reduce((sum, report) => sum + report.moves[key], 0);
   return [
     `episodes: ${reports.length}; with problems: ${reports.filter(({ problems }) => problems.length > 0).length}`,
     `overlap: ${overlaps.reduce((sum, { ms }) => sum + ms, 0).toFixed(0)} ms in ${overlaps.length} cases`,
     `overlap after a resume by hand: ${spread(byHand.map(({ ms }) => ms))}`,
+    `live moves: ${moves("begun")} begun, ${moves("completed")} completed`,
     `power cut to executing elsewhere: ${spread(reports.flatMap((r) => r.afterPowerCutMs))}`,
     `interruption of a guest that moved: ${spread(moved)}; the shortest ${moved.length === 0 ? "none" : `${Math.min(...moved).toFixed(0)} ms`}`,
     `pauses of guests that stayed: ${spread(reports.flatMap((r) => r.pausesMs))}`,

@@ -146,7 +146,10 @@ it("goes from the released version to this one host by host: guests move both wa
       ["web1", host],
     ] as const) {
       if (places(host).get(guest) === to) continue;
-      berth(host, "release", guest, "--to", to, "--operator", "test");
+      const isLive = [places(host).get(guest) ?? "", to].every((end) => releases.get(end) === thisCheckout);
+      const move = (...more: string[]) => berth(host, "move", guest, "--to", to, ...more);
+      await expect.poll(() => move("--dry-run"), patient).toMatch(isLive ? / live +64MiB/ : / boot .* upgrade Berth/);
+      move("--boot", "--timeout", "2m");
       await expect.poll(() => places(host).get(guest), patient).toBe(to);
     }
     await holdBesideReleased(host);

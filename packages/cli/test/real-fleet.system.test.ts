@@ -93,6 +93,34 @@ describe("a real fleet", () => {
     expect((await berth(from, `events ${guest?.name}`)).stdout).toContain("RELEASED");
   });
 
+  it("moves a guest live, and refuses what makes no sense", async () => {
+    await allAgree();
+    const { name, host: from } = (await guestsOn("h1"))[0] ?? {};
+    expect((await berth("h2", `move ${name} --bandwidth fast`)).exitCode).toBe(64);
+    expect((await berth("h2", `move ${name} --to ${from}`)).exitCode).toBe(6);
+    expect((await berth("h2", `move ${name} --cancel`)).stderr).toContain("is not moving");
+    const [act] = JSON.parse((await berth("h2", `move ${name} -o json`)).stdout).items;
+    expect(act).toMatchObject({ act: "move", outcome: "done", how: "live", from });
+    expect((await berth(act.to, `events ${name}`)).stdout).toContain(`has come live from ${from}`);
+  });
+
+  it("keeps a guest whose drain is taken back, and boots one whose time for a live move is up", async () => {
+    await allAgree();
+    const [guest] = await guestsOn("h1");
+    const from = guest?.host ?? "";
+    const moves = async () => (await berth("h1", "move")).stdout;
+    await berth("h1", `drain ${from} --bandwidth 1`);
+    await expect.poll(moves).toMatch(/memory +memory \d+% of/);
+    await berth("h1", `undrain ${from}`);
+    await expect.poll(moves).toMatch(/failed +the move is no longer wanted/);
+    await allAgree();
+    expect((await guestsOn("h1"))[0]).toMatchObject({ host: from, epoch: guest?.epoch });
+    const late = await berth(from, "drain --anyway --bandwidth 1 --boot-after 2s --wait --timeout 30s");
+    expect(late).toMatchObject({ exitCode: 0, stderr: expect.stringContaining(`${guest?.name} is shut down`) });
+    await berth(from, "undrain");
+    await allAgree();
+  });
+
   it("empties a host that is drained, and says so there and elsewhere", async () => {
     expect(await berth("h3", "drain --wait --timeout 30s")).toMatchObject({ exitCode: 0 });
     expect((await guestsOn("h3")).filter(({ here }) => here?.owned === true)).toEqual([]);

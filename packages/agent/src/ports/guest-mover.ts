@@ -66,6 +66,8 @@ export interface Sending {
   /** Resolves when the guest stands still here. Where it rejects, the guest runs on. */
   send(cookie: string): Promise<{ readonly cookie: string; readonly postCopy: boolean }>;
   startPostCopy(): Promise<void>;
+  /** In post-copy: the link has failed, and the hypervisor would wait for another one for ever. */
+  isCut(): Promise<boolean>;
   /** Ends the copy here. */
   confirm(cookie: string): Promise<void>;
   /** After `send`: the guest runs on here. */

@@ -83,6 +83,8 @@ export class EmbeddedMover implements GuestMover {
       startPostCopy: async () => {
         this.#hurries = true;
       },
+      // All is sent before the guest stops.
+      isCut: async () => false,
       confirm: () => this.destroy(),
       takeBack: () => this.#hypervisor.perform({ kind: "resume-domain", ...this.#step }),
     };

@@ -155,6 +155,12 @@ export class LinkEnds {
 
 function join(near: Socket, far: Socket): void {
   near.on("error", () => far.destroy()).pipe(far);
+  // TLS hands over 16 KiB at a time: what comes in one turn leaves by one system call.
+  far.on("data", () => {
+    if (near.writableCorked > 0) return;
+    near.cork();
+    setImmediate(() => near.uncork());
+  });
   far.on("error", () => near.destroy()).pipe(near);
 }
 

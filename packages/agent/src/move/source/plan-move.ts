@@ -5,6 +5,7 @@ import { reasonOf } from "../../agent-error.ts";
 import { copyBytes } from "../disks/disk-images.ts";
 import type { MovePlan, Question } from "../move-calls.ts";
 import { type MoveParts, withMover } from "../move-parts.ts";
+import { whyHeld } from "./held.ts";
 import { survey } from "./survey.ts";
 
 /** Hosts that a plan looks at for one where the guest can go live. */
@@ -15,7 +16,8 @@ export async function planMove(parts: MoveParts, { guest, to, among = [] }: Ques
   const underWay = parts.board.underWay(guest);
   if (underWay !== undefined && (to ?? underWay.to) === underWay.to) return { ...underWay, how: "live", remedy: null };
   const blank = { guest, from: parts.self, reason: null, remedy: null, memory_bytes: 0, disk_bytes: 0 };
-  if (underWay !== undefined) return { ...blank, to: null, how: "stay", reason: `it is moving to ${underWay.to}` };
+  const reason = underWay === undefined ? whyHeld(parts, guest) : `it is moving to ${underWay.to}`;
+  if (reason !== undefined) return { ...blank, to: null, how: "stay", reason };
   if (to !== undefined) return { ...blank, to, ...(await planTo(parts, guest, to)) };
   const books = parts.machine.books(parts.clock.now());
   const plans: MovePlan[] = [];

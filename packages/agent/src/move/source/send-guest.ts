@@ -62,7 +62,9 @@ export async function sendGuest(
     const last = await parts.exchange.ask(to, "finish", { id, ...sent }, signal);
     await departure.handOver(ticket);
     await delay(handOverMs);
-    await sending.confirm(sent.postCopy ? await landed(departure, mover) : last.cookie).catch(() => mover.destroy());
+    await sending
+      .confirm(sent.postCopy ? await landed(departure, mover, sending) : last.cookie)
+      .catch(() => mover.destroy());
   } catch (error) {
     const goesOn = !sent.postCopy && !departure.hasLeft && (await departure.isLeased());
     await (goesOn ? sending.takeBack() : mover.destroy());
@@ -114,7 +116,7 @@ async function steer(
 }
 
 /** In post-copy the process here serves memory until the destination has all. @returns the destination's last cookie */
-async function landed(departure: Departure, mover: GuestMover): Promise<string> {
+async function landed(departure: Departure, mover: GuestMover, sending: Sending): Promise<string> {
   const { parts, id, to } = departure;
   const pace = new Pace();
   for (; parts.links.isUp(to); await delay(watchMs)) {
@@ -123,7 +125,7 @@ async function landed(departure: Departure, mover: GuestMover): Promise<string> 
     departure.show({ ...reading?.item, phase: "post-copy" });
     const answer = await parts.exchange.ask(to, "landed", { id }).catch(() => undefined);
     if (answer?.cookie !== undefined) return answer.cookie;
-    if (answer?.over === true || reading?.hopeless !== undefined) break;
+    if (answer?.over === true || reading?.hopeless !== undefined || (await sending.isCut())) break;
   }
   throw new AgentError("OPERATION_FAILED", `the rest of its memory did not reach ${to} in post-copy: it boots anew`);
 }

@@ -4,6 +4,7 @@ import type { MoveTuning } from "../../config/move-settings.ts";
 import { recordActLater } from "../../fleet/audit-trail.ts";
 import type { Question } from "../move-calls.ts";
 import type { MoveParts } from "../move-parts.ts";
+import { whyHeld } from "./held.ts";
 
 /** What an operator has said of one guest's move, beside where to. */
 export interface Wish {
@@ -78,11 +79,14 @@ export class Wishes {
 
   tick(): void {
     const { machine, board, note } = this.#parts;
-    for (const [guest, { bootAtMs }] of this.#wishes) {
+    for (const [guest, { bootAtMs, drain }] of this.#wishes) {
+      const held = whyHeld(this.#parts, guest);
       if (machine.guest(guest)?.owned !== true) {
         this.#wishes.delete(guest);
         if (board.get(guest)?.phase === "waiting")
           board.change(guest, { phase: "boot", reason: "it left before its turn" });
+      } else if (held !== undefined) {
+        if (!drain) this.failed(guest, held);
       } else if (performance.now() >= bootAtMs) {
         this.#wishes.delete(guest);
         const [reason, to] = ["the time for a live move is up", board.get(guest)?.to ?? undefined];

@@ -86,6 +86,7 @@ class LibvirtMover implements GuestMover {
         return { cookie, postCopy: terms.postCopy && (await domains.state(domain)).reason === "postcopy" };
       },
       startPostCopy: () => migration.startPostCopy(domain),
+      isCut: async () => (await domains.state(domain)).reason === "postcopy-failed",
       confirm: (cookie) => migration.confirm(domain, parameters, cookie, flags, false),
       takeBack: () => migration.confirm(domain, parameters, "", flags, true),
     };

@@ -1,0 +1,85 @@
+import { existsSync, mkdtempSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { describe, expect, it, onTestFinished } from "vitest";
+import { folderObstacle, roomObstacle } from "../../src/move/disks/disk-images.ts";
+import { asidePath, type DiskEntry, DiskLedger, isDecided, setAside } from "../../src/move/disks/disk-ledger.ts";
+import { diskWay } from "../../src/move/disks/disk-way.ts";
+import type { Image, OfferedDisk } from "../../src/move/move-calls.ts";
+
+const top: Image = { path: "/d/a", name: "a", local: true, isFile: true, inode: "7", bytes: 9, usedBytes: 9 };
+const base: Image = { ...top, path: "/d/base", name: "base" };
+const disk: OfferedDisk = {
+  target: "vda",
+  path: top.path,
+  format: "raw",
+  access: "write",
+  encrypted: false,
+  capacityBytes: 9,
+  top,
+  below: [],
+};
+
+it.each<[string, Partial<OfferedDisk>, Image[], string]>([
+  ["that both hosts have", {}, [top], "^there"],
+  ["that the source exports", {}, [{ ...top, name: "nfs", local: false }], "^there"],
+  ["that the destination lacks", { below: [base] }, [], "^copy"],
+  ["of which a cloned host has a twin", {}, [{ ...top, name: "twin" }], "another disk"],
+  [
+    "without a name on either host",
+    { top: { ...top, name: undefined } },
+    [{ ...top, name: undefined }],
+    "another disk",
+  ],
+  ["on storage that is not mounted there", { top: { ...top, local: false } }, [], "is missing$"],
+  ["that is shared, over a missing image", { below: [base] }, [top], "base is missing"],
+  ["that is only read, with a copy there", { access: "read" }, [{ ...top, name: "twin" }], "^there"],
+  ["that is only read, with another file there", { access: "read" }, [{ ...top, bytes: 8 }], "another size"],
+  ["that is a device", { top: { ...top, isFile: false } }, [], "a device"],
+  ["of several guests", { access: "shared" }, [], "several guests"],
+  ["that is encrypted", { encrypted: true }, [], "encrypted"],
+])("a disk %s", (_title, change, there, verdict) => {
+  const way = diskWay({ ...disk, ...change }, (path) => there.find((image) => image.path === path));
+  expect(typeof way === "string" ? way : way.why).toMatch(new RegExp(verdict));
+});
+
+it("a disk needs its folder, and room for what its copy takes", async () => {
+  const huge = { ...disk, path: join(tmpdir(), "a"), capacityBytes: 2 ** 52 };
+  expect((await roomObstacle([huge]))?.why).toMatch(/lacks \d+ MiB/);
+  expect(await roomObstacle([{ ...huge, format: "qcow2" }])).toBeUndefined();
+  expect((await folderObstacle([disk]))?.why).toBe("there is no folder /d");
+});
+
+describe("the ledger of copied disks", () => {
+  async function noted() {
+    const folder = mkdtempSync(join(tmpdir(), "berth-ledger-"));
+    onTestFinished(() => rmSync(folder, { recursive: true }));
+    const paths = ["a", "b"].map((name) => join(folder, name));
+    for (const path of paths) writeFileSync(path, path);
+    const entry: DiskEntry = {
+      id: "c0ffee",
+      guest: "web1",
+      peer: "h2",
+      side: "leaving",
+      paths,
+      at: new Date().toISOString(),
+    };
+    await new DiskLedger(folder).put(entry);
+    return { folder, entry };
+  }
+
+  it("finishes after a crash what the first rename has decided", async () => {
+    const { folder, entry } = await noted();
+    expect(isDecided(entry)).toBe(false);
+    renameSync(join(folder, "a"), asidePath(entry, join(folder, "a")));
+    expect(new DiskLedger(folder).open.map(isDecided)).toEqual([true]);
+    expect((await setAside(entry)).map((path) => readFileSync(path, "utf8"))).toEqual(entry.paths);
+    expect(entry.paths.filter(existsSync)).toEqual([]);
+  });
+
+  it("is refused when it is damaged: read as empty, a guest could boot from half a disk", async () => {
+    const { folder, entry } = await noted();
+    writeFileSync(new DiskLedger(folder).fileOf(entry.id), "{");
+    expect(() => new DiskLedger(folder)).toThrow("c0ffee.json cannot be read");
+  });
+});

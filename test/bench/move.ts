@@ -1,0 +1,82 @@
+/** `npm run bench -- --case move`: how long a guest stands still, and how fast its memory travels, beside `virsh migrate` over plain TCP. */
+import { loadavg } from "node:os";
+import { agentOf, moveOf, startMovingFleet, virshMigrate } from "../move/moving-fleet.ts";
+import { withBallast } from "../move/moving-guests.ts";
+import type { Fleet } from "../support/fleet/fleet.ts";
+import type { FleetHost } from "../support/fleet/fleet-host.ts";
+import { fleetGuestXml } from "../support/fleet/fleet-policy.ts";
+import { nowMs } from "../support/fleet/recorder.ts";
+import { handOversOf, quantile } from "../support/fleet/run-record.ts";
+import { markdown } from "./markdown.ts";
+
+/** What each guest has in its memory, and the rate of the network. */
+const settings = [
+  { title: "256 MiB, 1 Gbit/s", mib: 256, rate: "1gbit", judged: true },
+  { title: "256 MiB, no limit but the processors", mib: 256, rate: undefined, judged: false },
+  { title: "1 MiB, no limit: the hand-over alone", mib: 1, rate: undefined, judged: false },
+] as const;
+
+const [pauseMost, speedLeast] = [1.3, 0.8];
+
+interface Sample {
+  readonly pauseMs: number;
+  readonly mibPerSecond: number;
+}
+
+/** Prints its table. @returns whether the targets are met */
+export async function benchMove(rounds: number): Promise<boolean> {
+  const load = loadavg()[0]?.toFixed(1);
+  const rows: string[][] = [];
+  let isMet = true;
+  for (const setting of settings) {
+    const { ours, bare } = await takeTurns(setting, rounds);
+    const row = (what: string, key: keyof Sample, target: string, holds: (ratio: number) => boolean) => {
+      const [one = 0, other = 0] = [ours, bare].map((all) =>
+        quantile(
+          all.map((each) => each[key]).sort((a, b) => a - b),
+          0.5,
+        ),
+      );
+      const verdict = `${target}: ${holds(one / other) ? "met" : "missed"}${setting.judged ? "" : " (not judged)"}`;
+      rows.push([setting.title, what, one.toFixed(0), other.toFixed(0), (one / other).toFixed(2), verdict]);
+      isMet &&= !setting.judged || holds(one / other);
+    };
+    row("pause, ms", "pauseMs", `at most ${pauseMost}`, (ratio) => ratio <= pauseMost);
+    if (setting.mib > 1) row("MiB/s", "mibPerSecond", `at least ${speedLeast}`, (ratio) => ratio >= speedLeast);
+  }
+  process.stdout.write(
+    markdown(["memory in use, network", "what", "berth move", "virsh migrate", "ratio", "target"], rows),
+  );
+  process.stdout.write(
+    `Medians of ${rounds} moves each, in turns; load before ${load}. Both may stop the guest for QEMU's default of 300 ms.\n`,
+  );
+  return isMet;
+}
+
+/** Two guests of one definition on the same hosts: policy promises one, and the other is libvirt's alone. */
+async function takeTurns({ mib, rate }: (typeof settings)[number], rounds: number) {
+  const edit = (xml: string) => withBallast(xml, mib);
+  await using fleet = await startMovingFleet({ guests: [{ name: "ours", edit }], later: ["bare"], hook: false });
+  let [from, to] = [fleet.host("h1"), fleet.host("h2")];
+  await from.createByHand(fleetGuestXml({ name: "bare", edit }, ""));
+  for (const { libvirtd } of rate === undefined ? [] : [from, to])
+    await libvirtd.run("tc", ...`qdisc add dev eth0 root tbf rate ${rate} burst 1mb latency 10ms`.split(" "));
+  const samples = { ours: [] as Sample[], bare: [] as Sample[] };
+  for (let round = 0; round < rounds; round += 1, [from, to] = [to, from]) {
+    const moves = [{ guest: "ours", to: to.name, boots: false }];
+    samples.bare.push(await sample(fleet, "bare", to, () => virshMigrate(from, to, "bare", "--auto-converge")));
+    const move = () => agentOf(from).move(from.name, "start", { moves, operator: "bench" });
+    samples.ours.push(await sample(fleet, "ours", to, move));
+    if ((await moveOf(from, "ours"))?.phase !== "arrived") throw new Error("the guest did not move live");
+  }
+  return samples;
+}
+
+/** The pause is the guest's own: from its last tick there to its first one here. The speed is by libvirt's count of bytes and time. */
+async function sample(fleet: Fleet, guest: string, to: FleetHost, move: () => Promise<unknown>): Promise<Sample> {
+  const sinceMs = nowMs();
+  await Promise.all([move(), fleet.settled([guest], { withinMs: 120_000, steadyMs: 1_500, on: [to.name] })]);
+  const { firstMs = Number.NaN, lastMs = 0 } = handOversOf((await fleet.recorder.look(sinceMs)).spans).at(-1) ?? {};
+  const job = await to.libvirtd.virsh("domjobinfo", guest, "--completed", "--rawstats");
+  return { pauseMs: firstMs - lastMs, mibPerSecond: Number(/memory_bps: (\d+)/.exec(job)?.[1]) / 2 ** 20 };
+}

@@ -1,0 +1,57 @@
+/** Live moves that go on while the faults of an episode come and go. */
+import { agentOf } from "../move/moving-fleet.ts";
+import type { Fleet } from "../support/fleet/fleet.ts";
+import { nowMs } from "../support/fleet/recorder.ts";
+import { executingOn } from "../support/fleet/run-record.ts";
+import type { EpisodeInit } from "./episode-plan.ts";
+import { SeededChoice } from "./seeded-choice.ts";
+
+/** Returns when the faults are over and the last move has ended. */
+export async function whileGuestsMove(
+  fleet: Fleet,
+  faults: Promise<unknown>,
+  { seed, number, boundMs }: EpisodeInit,
+  note: (text: string) => void,
+): Promise<void> {
+  const over = new AbortController();
+  // Choices of their own: an episode has the same faults with moves and without.
+  await Promise.all([
+    askForMoves(fleet, new SeededChoice(seed + 1, number), over.signal, note),
+    faults.finally(() => over.abort()),
+  ]);
+  await movesEnded(fleet, boundMs);
+}
+
+/** Asks for a move about every second until `over`, slow ones and fast ones, so that faults meet every phase. */
+async function askForMoves(
+  fleet: Fleet,
+  choice: SeededChoice,
+  over: AbortSignal,
+  note: (text: string) => void,
+): Promise<void> {
+  for (; !over.aborted; await fleet.pass(choice.between(300, 2_000))) {
+    const guest = choice.of(fleet.guests);
+    const [from] = executingOn(await fleet.recorder.look(nowMs()), guest);
+    const to = choice.of(fleet.hosts.filter(({ name }) => name !== from)).name;
+    const tuning = { bandwidth: choice.of([0, 2, 8]) };
+    if (from === undefined || !fleet.host(from).isAwake) continue;
+    // Not waited for: its agent may be the next to stand still.
+    agentOf(fleet.host(from))
+      .move(from, "start", { moves: [{ guest, to, boots: false }], tuning, operator: "chaos" })
+      .then(
+        () => note(`${guest} is asked to move from ${from} to ${to}`),
+        (error: Error) => note(`${guest} is not asked to move: ${error.message}`),
+      );
+  }
+}
+
+/** Waits until no host sends or expects a guest. */
+async function movesEnded(fleet: Fleet, withinMs: number): Promise<void> {
+  const isQuiet = async () => {
+    const snapshots = await Promise.all(fleet.hosts.map((host) => host.snapshot().catch(() => undefined)));
+    return snapshots.every((each) =>
+      each?.claims.guests.every(({ phase }) => phase !== "moving" && phase !== "arriving"),
+    );
+  };
+  await fleet.until("no move is under way", isQuiet, { withinMs });
+}

@@ -1,0 +1,203 @@
+/** What can happen to a move between real libvirtds. `npm run moves` */
+import { afterAll, afterEach, beforeAll, describe, expect, it, vi } from "vitest";
+import { Incident } from "../../e2e/incident.ts";
+import { readDisk } from "../../support/fleet/disk-record.ts";
+import type { Fleet } from "../../support/fleet/fleet.ts";
+import type { FleetHost } from "../../support/fleet/fleet-host.ts";
+import { executingOn } from "../../support/fleet/run-record.ts";
+import { agentOf, berth, localFiles, moveOf, route, startMovingFleet, virshMigrate } from "../moving-fleet.ts";
+import { localFolder, withBallast, withLocalDisk } from "../moving-guests.ts";
+
+vi.setConfig({ testTimeout: 300_000, hookTimeout: 300_000 });
+
+let fleet: Fleet;
+const patient = { timeout: 90_000 };
+
+afterEach(async ({ task }) => {
+  if (task.result?.state !== "fail") return;
+  const lastWords = "grep -h -B3 'shutting down' /var/log/libvirt/qemu/*.log; true";
+  for (const { name, libvirtd } of fleet.hosts.filter(({ isUp }) => isUp))
+    console.log(`QEMU on ${name}:\n${(await libvirtd.run("sh", "-c", lastWords)).stdout}`);
+});
+
+/** Returns in the middle of a slow move. */
+async function underWay(guest: string, title: string, phase = guest === "local" ? "disks" : "memory", more = "") {
+  const [from, to, third] = await route(fleet, guest);
+  const incident = await Incident.begin(fleet, `${guest} moves, ${title}`);
+  const boots = diskOn(from, guest).boots.length;
+  expect(await berth(third, `move ${guest} --to ${to.name} --bandwidth 1 --no-wait${more}`)).toMatchObject({ code: 0 });
+  await expect.poll(() => moveOf(from, guest), patient).toMatchObject({ phase });
+  const mayEnd = [from, to].map(({ name }) => `${guest} on ${name}`);
+  /** @returns how often it has booted meanwhile */
+  const endsOn = async (...hosts: readonly FleetHost[]) => {
+    await incident.finish({ on: hosts.map(({ name }) => name), mayEnd, withinMs: 180_000 });
+    const disk = diskOn(await fleet.ownerOf(guest), guest);
+    expect(disk.faults).toEqual([]);
+    return disk.boots.length - boots;
+  };
+  return { from, to, third, endsOn };
+}
+
+function diskOn(host: FleetHost, guest: string) {
+  return guest === "local" ? readDisk(host.disk(`${localFolder}/local.img`)) : fleet.diskOf(guest);
+}
+
+/** Does this to what comes to the port of moves, until it is disposed of. */
+async function firewall({ libvirtd }: FleetHost, verdict: string): Promise<AsyncDisposable> {
+  await libvirtd.run(
+    "nft",
+    `add table inet wall; add chain inet wall in { type filter hook input priority 0; }; add rule inet wall in tcp dport 7949 ${verdict}`,
+  );
+  return { [Symbol.asyncDispose]: async () => void (await libvirtd.run("nft", "delete table inet wall")) };
+}
+
+/** The link of a host carries 8 Mbit/s, until it is disposed of: libvirt does not limit post-copy. */
+async function slowLink({ libvirtd }: FleetHost): Promise<AsyncDisposable> {
+  await libvirtd.run("tc", ..."qdisc add dev eth0 root tbf rate 8mbit burst 64kb latency 50ms".split(" "));
+  return { [Symbol.asyncDispose]: async () => void (await libvirtd.run("tc", "qdisc", "del", "dev", "eth0", "root")) };
+}
+
+async function killAgent(host: FleetHost): Promise<void> {
+  host.daemon("agent").signal("SIGKILL");
+  await host.daemon("agent").ended;
+  await host.start("agent");
+}
+
+const told = async (host: FleetHost) => (await agentOf(host).events()).items.map(({ text }) => text).join("\n");
+
+function commonCases(guest: string): void {
+  it("runs on when the link is cut", async () => {
+    const { from, to, endsOn } = await underWay(guest, "link cut");
+    await using _wall = await firewall(to, "reject with tcp reset");
+    await expect.poll(() => moveOf(from, guest), patient).toMatchObject({ phase: "failed" });
+    expect(await endsOn(from)).toBe(0);
+  });
+
+  it("runs on when the destination loses its power, and no disk of its name is left there", async () => {
+    const { from, to, endsOn } = await underWay(guest, "destination dies");
+    await to.powerCut();
+    await expect.poll(() => moveOf(from, guest), patient).toMatchObject({ phase: "failed" });
+    await to.boot();
+    expect(await endsOn(from)).toBe(0);
+    if (guest === "local") await expect.poll(() => localFiles(to)).toEqual([expect.stringContaining(".unfinished-")]);
+  });
+
+  it("runs on when the destination's agent is killed", async () => {
+    const { from, to, endsOn } = await underWay(guest, "destination's agent killed");
+    await killAgent(to);
+    expect(await endsOn(from)).toBe(0);
+  });
+
+  it("is paused, not killed, when all hosts lose their leases", async () => {
+    const { from, to, third, endsOn } = await underWay(guest, "no quorum");
+    await fleet.partition([from.name], [to.name, third.name]);
+    await fleet.partition([to.name], [third.name]);
+    await fleet.until("it is paused", (record) => executingOn(record, guest).length === 0, { withinMs: 30_000 });
+    await fleet.pass(fleet.profile.stopMs);
+    await fleet.heal();
+    expect(await endsOn(from)).toBe(0);
+  });
+
+  it("ends on one host when its own agent is killed", async () => {
+    const { from, endsOn } = await underWay(guest, "owner's agent killed");
+    await killAgent(from);
+    await endsOn(...(guest === "local" ? [from] : fleet.hosts));
+  });
+}
+
+describe("a moving guest with a shared disk", () => {
+  beforeAll(async () => {
+    fleet = await startMovingFleet({ guests: [{ name: "shared", disk: "unlocked", edit: withBallast }] });
+  });
+  afterAll(() => fleet?.stop());
+
+  commonCases("shared");
+
+  it("boots elsewhere when its owner loses its power", async () => {
+    const { from, to, third, endsOn } = await underWay("shared", "owner dies");
+    await from.powerCut();
+    expect(await endsOn(to, third)).toBe(1);
+    await from.boot();
+  });
+
+  it("goes on at its owner when the destination's libvirtd hangs in the last phase", async () => {
+    const { from, to, endsOn } = await underWay("shared", "no answer to finish");
+    await to.libvirtd.stopDaemon("SIGSTOP");
+    await expect.poll(() => moveOf(from, "shared"), patient).toMatchObject({ phase: "failed" });
+    await to.libvirtd.stopDaemon("SIGCONT");
+    expect(await endsOn(from)).toBe(0);
+  });
+
+  it("is not resumed from a whole copy whose owner died before it gave its word", async () => {
+    const { from, to, third, endsOn } = await underWay("shared", "owner dies while both stand still");
+    await to.libvirtd.stopDaemon("SIGSTOP");
+    await fleet.until("both stand still", (record) => executingOn(record, "shared").length === 0, { withinMs: 60_000 });
+    await from.powerCut();
+    await to.libvirtd.stopDaemon("SIGCONT");
+    expect(await endsOn(to, third)).toBe(1);
+    await from.boot();
+  });
+
+  it("runs at the destination before its memory is there, with post-copy", async () => {
+    await using _slow = await slowLink(await fleet.ownerOf("shared"));
+    const { from, to, endsOn } = await underWay("shared", "post-copy", "post-copy", " --post-copy-after 1s");
+    await expect.poll(() => to.libvirtd.virsh("domstate", "shared", "--reason")).toBe("running (post-copy)");
+    expect(await endsOn(to)).toBe(0);
+    expect(await moveOf(from, "shared")).toMatchObject({ phase: "arrived" });
+  });
+
+  it("boots anew when the link is cut in post-copy", async () => {
+    await using _slow = await slowLink(await fleet.ownerOf("shared"));
+    const { from, to, endsOn } = await underWay("shared", "post-copy cut", "post-copy", " --post-copy-after 1s");
+    await using _wall = await firewall(to, "reject with tcp reset");
+    await expect.poll(() => moveOf(from, "shared"), patient).toMatchObject({ phase: "failed" });
+    expect(await endsOn(...fleet.hosts)).toBe(1);
+  });
+
+  it("is told beforehand of a firewall, and boots only where that is allowed", async () => {
+    const [from, to] = await route(fleet, "shared");
+    await using _wall = await firewall(to, "drop");
+    const move = (more: string) => berth(from, `move shared --to ${to.name}${more}`);
+    await expect.poll(async () => (await move(" -n")).stdout, patient).toMatch(/boot .* let TCP port 7949 pass/);
+    expect(await move("")).toMatchObject({ code: 6 });
+    expect(await move(" --boot")).toMatchObject({ code: 0 });
+    expect(await fleet.ownerOf("shared")).toBe(to);
+  });
+});
+
+describe("a moving guest with a local disk", () => {
+  beforeAll(async () => {
+    fleet = await startMovingFleet({ guests: [{ name: "local", disk: "locked", edit: withLocalDisk }] });
+  });
+  afterAll(() => fleet?.stop());
+
+  commonCases("local");
+
+  it("is refused by `virsh migrate`, with the command that takes the disk along", async () => {
+    const [from, to] = await route(fleet, "local");
+    await expect(virshMigrate(from, to, "local", "--copy-storage-all")).rejects.toThrow("berth move local --to");
+  });
+
+  it("never boots from half a disk when both hosts lose their power and the destination is back first", async () => {
+    const { from, to, endsOn } = await underWay("local", "both die");
+    await Promise.all([from.powerCut(), to.powerCut()]);
+    await to.boot();
+    await expect.poll(() => told(to), patient).toContain("its disks here may be incomplete");
+    await from.boot();
+    expect(await endsOn(from)).toBe(1);
+    expect(localFiles(to)).not.toContain("local.img");
+  });
+
+  it("never boots from the stale disk when its new host dies", async () => {
+    const [from, to] = await route(fleet, "local");
+    expect(await berth(from, `move local --to ${to.name}`)).toMatchObject({ code: 0 });
+    const cutMs = await to.powerCut();
+    await expect.poll(() => told(from), patient).toMatch(/local\.img.*No such file/);
+    await to.boot();
+    expect(await fleet.ownerOf("local")).toBe(to);
+    expect((await fleet.recorder.look()).spans.filter(({ host, toMs }) => host !== to.name && toMs > cutMs)).toEqual(
+      [],
+    );
+    expect(diskOn(to, "local").faults).toEqual([]);
+  });
+});
