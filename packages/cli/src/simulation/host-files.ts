@@ -46,6 +46,8 @@ function hostConfig(plan: SimulationPlan, host: string, network: SimulatedNetwor
     // So that a policy can name a host of the simulation: the machine's own name is the same on all of them.
     classes: [host],
     peer_addresses: Object.fromEntries(others.map((to) => [to, [network.dialAddress({ from: host, to })]])),
+    // The simulated cables carry the port of peers alone. A cut ends a move all the same: its hosts no longer hear each other.
+    moves: { address: network.listenAddress(host).split("/")[2] },
     http_listen: "",
     ...(plan.watchdog === true ? { watchdog: places.watchdog } : {}),
     pass_period: 5,
