@@ -15,6 +15,7 @@ import { type Condition, type Fleet, startFleet, writePolicy } from "./fleet.ts"
 import { renderFleetFigures, renderFleetTargets } from "./fleet-figures.ts";
 import { benchFleet, casesNamed, type FleetBench, fleetNotes, renderCosts } from "./fleet-main.ts";
 import { measureInstalled } from "./installed.ts";
+import { benchMove } from "./move.ts";
 import { measure, measureInTurns, type Program, requireTools } from "./process.ts";
 import { berthConverge, cfAgent, type RunPlace, virshList, virshStates } from "./programs.ts";
 import { measureViews } from "./views.ts";
@@ -33,6 +34,8 @@ const { values } = parseArgs({
 if (!/^(host|checks|installed|views|fleet|host installed views fleet)$/.test(values.only)) {
   throw new Error(`--only is host, checks, installed, views or fleet, not ${values.only}`);
 }
+// It has a table of its own, and runs alone.
+if (values.case.join() === "move") values.only = "move";
 const folder = mkdtempSync(join(tmpdir(), "berth-bench-"));
 const figures: Figure[] = [];
 const targets: Target[] = [];
@@ -59,6 +62,7 @@ try {
     await benchPolicyChecks();
     process.stdout.write(`${renderFigures(figures, targets)}\n${machine}\n`);
   }
+  if (values.only === "move" && !(await benchMove(runs))) process.exitCode = 1;
   if (!targets.every(isMet)) process.exitCode = 1;
   keep();
   if (values.only.includes("fleet")) await benchFleetToo();

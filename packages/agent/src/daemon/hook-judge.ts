@@ -53,6 +53,11 @@ function judgeStart({ parts, works, promisedBefore }: HookKnowledge, guest: Gues
     promisedBefore: promisedBefore.has(guest),
   });
   if (isOwnStart || verdict.kind === "refused") return verdict;
+  if (works.moves.doubtsDisks(guest))
+    return {
+      kind: "refused",
+      sentence: `a move of ${guest} is not settled: its disks here may be incomplete or stale`,
+    };
   const sentence = identityConflict({
     ...{ guest, self: home.self, ...startIdentity(xml, diskHost(readMounts())) },
     promised: policy.guests,

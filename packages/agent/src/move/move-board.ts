@@ -1,8 +1,8 @@
 import type { GuestId, HostId } from "@berth/claims";
 import type { MoveItem } from "./move-calls.ts";
 
-/** Moves that are remembered: as many fit into one answer. */
-const keptMost = 500;
+/** Moves that are listed: as many fit into one answer. */
+const keptMost = 1_000;
 
 /** The last move of each guest that left this host, or is to. For people; nothing is decided by it. */
 export class MoveBoard {

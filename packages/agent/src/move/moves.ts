@@ -70,6 +70,11 @@ export class Moves {
     return this.departures.of(guest)?.hasLeft === true;
   }
 
+  /** Whether it is open on which host the guest's local disks are the current ones. */
+  doubtsDisks(guest: GuestId): boolean {
+    return this.#parts.ledger.open.some((entry) => entry.guest === guest);
+  }
+
   /** To be called with each note of the protocol. */
   noted({ code, guest, text }: Note): void {
     if (code === "MOVE_FAILED" && guest !== undefined) this.departures.wishes.failed(guest, text);

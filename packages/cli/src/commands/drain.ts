@@ -10,7 +10,6 @@ import { refuseWhileHeld } from "../hold/hold-guards.ts";
 import { readDaemonConfig } from "../host-config.ts";
 import { addMoveOptions, type MoveOptions, tuningOf } from "../move/move-options.ts";
 import { MoveProgress } from "../move/move-progress.ts";
-import { isFlowing } from "../move/move-views.ts";
 import { bootPlan, planMoves, showPlans, startMoves } from "../move/plan-moves.ts";
 import { hostNamed, readHosts } from "../operator-guards.ts";
 import { addOperatorOption, ask, askerName } from "../operator-order.ts";
@@ -74,7 +73,7 @@ async function drain(named: string | undefined, options: Options, session: Sessi
   const look = async (): Promise<Progress> => {
     const owned = await ownedBy(client, host);
     // In post-copy a guest needs the host that no longer owns it.
-    const isSending = (await progress.look(plans)).some((item) => isFlowing(item) || item.phase === "preparing");
+    const isSending = await progress.isSending(plans);
     return owned.done && isSending ? { done: false, left: `${host} still sends memory` } : owned;
   };
   const quiet = plans.some(({ how }) => how === "live");

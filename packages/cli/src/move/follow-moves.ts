@@ -8,6 +8,8 @@ import { type Progress, waitUntil } from "../wait-until.ts";
 import type { MoveOptions } from "./move-options.ts";
 import { MoveProgress } from "./move-progress.ts";
 
+const remedy = "`berth get guests` says where each guest runs.";
+
 /** Shows the moves until each guest runs at its destination. @throws CliError MOVE_FAILED once all have ended, NOT_DONE_YET */
 export async function followMoves(
   client: AgentClient,
@@ -21,8 +23,10 @@ export async function followMoves(
     items = await progress.look(plans);
     const copies = (await client.list("guests")).items;
     const open = plans.filter((plan) => {
-      const phase = items.find(({ guest }) => guest === plan.guest)?.phase ?? "boot";
-      if (phase !== "arrived" && phase !== "boot") return phase !== "failed";
+      const phase = items.find(({ guest }) => guest === plan.guest)?.phase;
+      if (phase === undefined && plan.how === "live")
+        throw new CliError("MOVE_FAILED", `the agent of ${plan.from} began anew while ${plan.guest} moved`, { remedy });
+      if (phase !== undefined && phase !== "arrived" && phase !== "boot") return phase !== "failed";
       return !copies.some((copy) => isThere(plan, copy));
     });
     return open.length === 0 ? { done: true } : { done: false, left: `not there yet: ${names(open)}` };
@@ -31,7 +35,7 @@ export async function followMoves(
   const failed = items.filter(({ phase }) => phase === "failed");
   if (failed.length === 0) return items;
   throw new CliError("MOVE_FAILED", `${names(failed)} did not move`, {
-    remedy: "`berth get guests` says where each runs.",
+    remedy,
   });
 }
 

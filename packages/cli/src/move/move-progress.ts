@@ -1,3 +1,4 @@
+import { AgentError } from "@berth/agent/agent-error";
 import type { AgentClient } from "@berth/agent/api/client";
 import type { MoveItem, MovePlan } from "@berth/agent/move/move-calls";
 import { printable } from "../output/printable.ts";
@@ -35,6 +36,16 @@ export class MoveProgress {
       for (const item of items)
         if (this.#isNew(item, JSON.stringify(item))) this.#session.data(`${JSON.stringify(item)}\n`);
     return items;
+  }
+
+  /** Looks, for a drain: that outlives an owner's silence, and a restart of its agent. */
+  async isSending(plans: readonly MovePlan[]): Promise<boolean> {
+    try {
+      return (await this.look(plans)).some((item) => isFlowing(item) || item.phase === "preparing");
+    } catch (error) {
+      if (error instanceof AgentError && error.code === "AGENT_UNREACHABLE") return false;
+      throw error;
+    }
   }
 
   #show(items: readonly MoveItem[]): void {

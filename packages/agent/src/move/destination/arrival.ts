@@ -114,8 +114,8 @@ export class Arrival {
     const paths = disks.map(({ path }) => path);
     for (const path of paths)
       if (await imageAt(path)) throw new AgentError("OPERATION_INVALID", `${path} is there already`);
-    const { id, guest, from: peer } = this;
-    await this.#parts.ledger.put({ id, guest, peer, paths, side: "arriving", at: new Date().toISOString() });
+    const { id, guest, ticket, from: peer } = this;
+    await this.#parts.ledger.put({ id, guest, peer, ticket, paths, side: "arriving", at: new Date().toISOString() });
     for (const disk of disks) {
       await mover.makeDisk({ ...disk, backing: [] });
       this.#made.push(disk.path);
@@ -133,7 +133,7 @@ export class Arrival {
   }
 
   async #end(): Promise<void> {
-    const { links, ledger, machine } = this.#parts;
+    const { links } = this.#parts;
     await this.#preparing;
     await links.close(this.id);
     const isBroken = this.#mover !== undefined && this.cookie === undefined;
@@ -145,8 +145,6 @@ export class Arrival {
       await this.#mover?.close();
     }
     if (isBroken) await removeCopies(this.#made);
-    const runsHere = machine.guest(this.guest)?.claim?.runId.startsWith(this.ticket) === true;
-    if (isBroken || runsHere) await ledger.remove(this.id);
   }
 
   #requireOpen(): void {

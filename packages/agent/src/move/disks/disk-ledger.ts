@@ -12,6 +12,8 @@ const entrySchema = z.object({
   ...{ id: z.string(), guest: z.string(), peer: z.string(), at: z.iso.datetime() },
   /** `left`: all disks have their stale names, and the guest's process here has ended. */
   side: z.enum(["leaving", "left", "arriving"]),
+  /** At the destination: the name of the run that the source's release vouches for. */
+  ticket: z.string().optional(),
   paths: z.array(z.string()),
 });
 

@@ -1,4 +1,5 @@
 /** Ends what the ledger has open, after a move as after a crash. */
+import { existsSync } from "node:fs";
 import { AgentError } from "../../agent-error.ts";
 import { type MoveParts, withMover } from "../move-parts.ts";
 import { type DiskEntry, isDecided, setAside } from "./disk-ledger.ts";
@@ -18,8 +19,10 @@ async function settleOriginals(parts: MoveParts, entry: DiskEntry): Promise<void
   parts.note({ level: "info", code: "DISK_STALE", guest, text });
 }
 
-async function settleCopies({ exchange, ledger, note, self }: MoveParts, entry: DiskEntry): Promise<void> {
-  const { guest, peer, id } = entry;
+async function settleCopies({ exchange, ledger, machine, note, self }: MoveParts, entry: DiskEntry): Promise<void> {
+  const { guest, peer, id, ticket } = entry;
+  const isVouched = ticket !== undefined && machine.guest(guest)?.claim?.runId.startsWith(ticket);
+  if (isVouched || !entry.paths.some((path) => existsSync(path))) return ledger.remove(id);
   const outcome = await exchange.ask(peer, "outcome", { id });
   if (outcome.guest === "moving") throw new AgentError("OPERATION_INVALID", `${peer} is still sending them`);
   const unfinished = outcome.guest === "stayed" ? await setAside(entry) : [];

@@ -70,9 +70,11 @@ export class Wishes {
   /** The protocol has forgotten the wish. A drain tries again, on the same terms. */
   failed(guest: GuestId, reason: string): void {
     const { board, self } = this.#parts;
-    if (this.of(guest)?.drain === false) this.#wishes.delete(guest);
+    const wish = this.of(guest);
+    if (wish === undefined) return;
+    if (!wish.drain) this.#wishes.delete(guest);
     if (["waiting", "boot"].includes(board.get(guest)?.phase ?? "")) board.change(guest, { phase: "failed", reason });
-    if (this.of(guest) === undefined) return;
+    if (!wish.drain) return;
     const ways = `\`berth release ${guest}\` boots it elsewhere, \`berth undrain ${self}\` keeps it`;
     board.change(guest, { reason: `${board.get(guest)?.reason}. The drain tries again; ${ways}` });
   }
@@ -105,8 +107,10 @@ export class Wishes {
   }
 
   #takeBack(guest: GuestId): void {
+    const { board, machine } = this.#parts;
     this.#wishes.delete(guest);
-    this.failed(guest, "the move is no longer wanted");
+    if (board.underWay(guest) === undefined && machine.guest(guest)?.owned === true)
+      board.change(guest, { phase: "failed", reason: "the move is no longer wanted" });
     this.#tell({ kind: "stay", guest });
   }
 
