@@ -1,5 +1,5 @@
 /**
- * `npm run bench [-- --json FILE] [--quick] [--only host|checks|installed|views|fleet] [--case NAME ...] [--minutes 25]`: Berth beside cf-agent and virsh on one host, then a
+ * `npm run bench [-- --json FILE] [--quick] [--only host|checks|kvm|installed|views|fleet] [--case NAME ...] [--minutes 25]`: Berth beside cf-agent and virsh on one host, then a
  * fleet beside Pacemaker, Keepalived, Serf and etcd, in one run on one machine. Quote the ratios; the times belong to the
  * machine.
  */
@@ -15,6 +15,7 @@ import { type Condition, type Fleet, startFleet, writePolicy } from "./fleet.ts"
 import { renderFleetFigures, renderFleetTargets } from "./fleet-figures.ts";
 import { benchFleet, casesNamed, type FleetBench, fleetNotes, renderCosts } from "./fleet-main.ts";
 import { measureInstalled } from "./installed.ts";
+import { measureKvmOnly } from "./kvm-only.ts";
 import { benchMove } from "./move.ts";
 import { measure, measureInTurns, type Program, requireTools } from "./process.ts";
 import { berthConverge, cfAgent, type RunPlace, virshList, virshStates } from "./programs.ts";
@@ -31,8 +32,8 @@ const { values } = parseArgs({
     minutes: { type: "string", default: "25" },
   },
 });
-if (!/^(host|checks|installed|views|fleet|host installed views fleet)$/.test(values.only)) {
-  throw new Error(`--only is host, checks, installed, views or fleet, not ${values.only}`);
+if (!/^(host|checks|kvm|installed|views|fleet|host installed views fleet)$/.test(values.only)) {
+  throw new Error(`--only is host, checks, kvm, installed, views or fleet, not ${values.only}`);
 }
 // It has a table of its own, and runs alone.
 if (values.case.join() === "move") values.only = "move";
@@ -58,8 +59,8 @@ try {
   if (values.only.includes("host")) await benchHost();
   if (values.only.includes("installed")) await benchPart("what a host gets", measureInstalled);
   if (values.only.includes("views")) await benchPart("status and page of a large fleet", measureViews);
-  if (values.only === "checks") {
-    await benchPolicyChecks();
+  if (values.only === "checks" || values.only === "kvm") {
+    await (values.only === "kvm" ? benchKvmOnly() : benchPolicyChecks());
     process.stdout.write(`${renderFigures(figures, targets)}\n${machine}\n`);
   }
   if (values.only === "move" && !(await benchMove(runs))) process.exitCode = 1;
@@ -105,6 +106,13 @@ async function benchHost(): Promise<void> {
   await passOverTenThousand();
   judge();
   process.stdout.write(`${renderFigures(figures, targets)}\n${notes}\n`);
+}
+
+async function benchKvmOnly(): Promise<void> {
+  requireTools();
+  const measured = await measureKvmOnly(folder, runs * 2);
+  figures.push(...measured.figures);
+  targets.push(...measured.targets);
 }
 
 async function benchPolicyChecks(): Promise<void> {

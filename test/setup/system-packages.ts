@@ -14,6 +14,8 @@ const needed: Readonly<Record<string, string>> = {
   nftables: "/usr/sbin/nft",
   tini: "/usr/bin/tini",
   cfengine3: "/usr/bin/cf-promises",
+  ovmf: "/usr/share/OVMF",
+  "swtpm-tools": "/usr/bin/swtpm_setup",
   "golang-go": "/usr/bin/go",
   "golang-github-vmware-govmomi-dev": "/usr/share/gocode/src/github.com/vmware/govmomi/simulator",
   ...(process.env.BERTH_VM === "yes" && {
