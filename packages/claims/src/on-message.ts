@@ -26,6 +26,9 @@ export function onMessage(components: MessageComponents, life: Life, from: HostI
   if (isRequest(message)) {
     if (message.kind === "fence" && message.confirmedBy !== undefined)
       life.guests.onConfirmedOff(message.host, message.inc);
+    // A guest that arrives stands still while it is claimed: the ballot of its release spares that claim a round.
+    if (message.kind === "accept" && message.values.some(({ guest }) => life.guests.parts.all.get(guest)?.arrival))
+      life.claimant.sawBallot(message.ballot);
     const before = life.membership.config.number;
     life.voter?.handle(from, message, now);
     if (life.membership.config.number !== before) onConfigChange(life, now);

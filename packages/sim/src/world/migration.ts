@@ -41,6 +41,7 @@ export class Migration {
   #ticket: string | undefined;
   #copy: GuestProcess | undefined;
   #isCancelled = false;
+  #sleptMs = Number.NEGATIVE_INFINITY;
   #wasRunning = false;
 
   constructor(
@@ -80,6 +81,7 @@ export class Migration {
     const source = this.#source;
     const lateMs = this.#fleet.queue.nowMs - this.#dueMs;
     const broken = this.#broken() ?? (lateMs >= patienceMs ? "the link is silent" : undefined);
+    if (this.#from.frozen) this.#sleptMs = this.#fleet.queue.nowMs;
     if (this.#from.frozen) this.#lookAgain();
     else if (broken !== undefined || source === undefined) this.#fail(broken ?? "it is off");
     else if (lateMs < 0 || !this.#isLinked()) this.#lookAgain();
@@ -159,6 +161,8 @@ export class Migration {
     if (this.#copy?.isMoving === true) this.#to.hypervisor.end(this.#copy, "move");
     if (source?.isMoving === true) {
       source.isMoving = false;
+      // As any guest of a host that wakes, it runs until the dead-man has looked.
+      source.resumedAtWake = this.#fleet.queue.nowMs - this.#sleptMs <= 2 * lookMs;
       if (this.#wasRunning && hypervisor.libvirtdUp && !source.unkillable && storage.reopen(source))
         hypervisor.setPaused(source, false);
     }
