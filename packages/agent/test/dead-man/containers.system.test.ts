@@ -5,6 +5,7 @@ import { type PrivateLibvirtd, startContainerLibvirtd } from "../../../../test/s
 import { openLibvirtHypervisor } from "../../src/adapters/libvirt/libvirt-hypervisor.ts";
 import { openContainerHand } from "../../src/adapters/lxc/container-hand.ts";
 import { ContainerHypervisor } from "../../src/adapters/lxc/container-hypervisor.ts";
+import { AgentError } from "../../src/agent-error.ts";
 import type { GuestHand } from "../../src/ports/guest-hand.ts";
 import { containerXml } from "../container-host.ts";
 import { stepOf } from "../contract-host.ts";
@@ -58,6 +59,17 @@ it("a container whose end libvirt has missed is off, and libvirt is put right be
   await hypervisor.perform(stepOf({ kind: "start-domain", domain: "brief", paused: false, discardSave: false }));
   expect(performed.mock.calls[0]?.[0].kind).toBe("destroy-domain");
   expect(await seen("brief")).toBe("running");
+  await hypervisor.close();
+});
+
+it("a container that libvirt cannot ask to shut down yet is asked again before any force", async () => {
+  await (await started("young")).close();
+  const libvirt = await openLibvirtHypervisor(libvirtd.uri("lxc:///system"));
+  const hypervisor = new ContainerHypervisor({ libvirt, cgroupRoot: libvirtd.outsidePath("/sys/fs/cgroup") });
+  const performed = vi.spyOn(libvirt, "perform").mockRejectedValueOnce(new AgentError("ABORTED", "not yet"));
+  await hypervisor.perform(stepOf({ kind: "shutdown-domain", domain: "young", timeoutMs: 5_000 }));
+  expect(performed.mock.calls[1]?.[0].kind).toBe("shutdown-domain");
+  expect(await seen("young")).toBe("off");
   await hypervisor.close();
 });
 

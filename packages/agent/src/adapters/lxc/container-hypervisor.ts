@@ -16,6 +16,7 @@ type StepOf<Kind extends DomainStep["kind"]> = Extract<DomainStep, { readonly ki
 /** How long the processes of a container may take to end. @default 20 s: milliseconds, unless one waits for a disk */
 const endDeadlineMs = 20_000;
 const lookMs = 20;
+const askAgainMs = 200;
 
 /** The libvirt connection of the driver, and where control groups are mounted. */
 export interface ContainerHypervisorComponents {
@@ -104,7 +105,7 @@ export class ContainerHypervisor extends BehindLibvirt {
   async #shutDown(step: StepOf<"shutdown-domain">, signal: AbortSignal | undefined): Promise<void> {
     const group = this.#groupOf(step.domain);
     if (group === undefined || freezerState(group) === "thawed") {
-      const refusal = await refusalOf(this.libvirt.perform({ ...step, askOnly: true }, signal));
+      const refusal = await this.#ask(step, signal);
       const isOverdue = refusal?.code === "ABORTED" && step.askOnly !== true && signal?.aborted !== true;
       const hasEnded = group !== undefined && this.#groupOf(step.domain) === undefined;
       if (refusal !== undefined && !isOverdue && !hasEnded) throw refusal;
@@ -112,6 +113,15 @@ export class ContainerHypervisor extends BehindLibvirt {
     } else if (step.askOnly === true)
       throw new AgentError("ABORTED", `'${step.domain}' is paused and hears no request`);
     return this.#destroy({ ...step, kind: "destroy-domain" });
+  }
+
+  /** libvirt cannot ask a container in its first moments, which is no reason for force. @returns why it has not shut down */
+  async #ask(step: StepOf<"shutdown-domain">, signal: AbortSignal | undefined): Promise<AgentError | undefined> {
+    for (const endMs = performance.now() + step.timeoutMs; ; await delay(askAgainMs)) {
+      const timeoutMs = Math.max(0, endMs - performance.now());
+      const refusal = await refusalOf(this.libvirt.perform({ ...step, timeoutMs, askOnly: true }, signal));
+      if (refusal?.code !== "ABORTED" || signal?.aborted === true || performance.now() >= endMs) return refusal;
+    }
   }
 
   /** A process that is stopped does not end, so libvirt would wait for it in vain. */
