@@ -74,8 +74,12 @@ describe("a drain that is taken back", () => {
   test("leaves a guest where it is that did not react, also when the time for it would be over", async () => {
     const deaf = "<metadata><berth:embedded xmlns:berth='urn:berth:embedded' on-shutdown='ignore'/></metadata>";
     const xml = `<domain type='kvm'><name>web1</name><memory unit='MiB'>32</memory><os><type>hvm</type></os>${deaf}</domain>`;
-    const guests = [{ ...builtGuest("web1"), resources: { env_spec: xml } }];
+    // In gossip mode it cannot go live, so it is asked to shut down.
+    const guests = [builtGuest("web1", { resources: { env_spec: xml }, extra: { meta: '{ "mode=gossip" }' } })];
     await using fleet = await DaemonFleet.start({ guests, config: () => ({ shutdownTimeoutMs: 4_000 }) });
+    // Until the hosts have heard each other, such a guest may start on several.
+    const owners = () => new Set(fleet.hosts.map(({ host }) => fleet.snapshot(host).claims.guests[0]?.claim?.owner));
+    await fleet.until(() => [...owners()].map((host) => typeof host), ["string"]);
     const owner = (await fleet.settled(["web1"])).get("web1") ?? "";
     const codes = () =>
       fleet
@@ -115,9 +119,9 @@ describe("a start by hand", () => {
       owner,
     );
     const sentence = `web1 is owned by ${owner}, not by ${other}: start it there, or move it here with \`berth release web1 --to ${other}\``;
-    expect(fleet.agent(other).hook("web1", "prepare")).toEqual({ kind: "refused", sentence });
-    expect(fleet.agent(owner).hook("web1", "prepare")).toEqual({ kind: "allowed" });
-    expect(fleet.agent(other).hook("unpromised", "prepare")).toEqual({ kind: "allowed" });
+    expect(await fleet.agent(other).hook("web1", "prepare")).toEqual({ kind: "refused", sentence });
+    expect(await fleet.agent(owner).hook("web1", "prepare")).toEqual({ kind: "allowed" });
+    expect(await fleet.agent(other).hook("unpromised", "prepare")).toEqual({ kind: "allowed" });
   });
 });
 
