@@ -95,7 +95,7 @@ test("a guest whose process hangs keeps no other one waiting", async () => {
 
 test("shares of the host's processors and memory change while the guest runs, where the host can limit them", async () => {
   const tuned = (shares: number, quota: number, mib: number) =>
-    `<memtune><soft_limit unit='MiB'>${mib}</soft_limit></memtune><cputune><shares>${shares}</shares><quota>${quota}</quota></cputune>`;
+    `<memtune><hard_limit unit='MiB'>${mib}</hard_limit></memtune><cputune><shares>${shares}</shares><quota>${quota}</quota></cputune>`;
   const guest = (extra: string) => ({ tuned: tinyGuestXml({ name: "tuned", extra }) });
   await pass("create", guest(""));
   for (const [shares, quota, mib] of [
@@ -111,7 +111,7 @@ test("shares of the host's processors and memory change while the guest runs, wh
     const limits = `${await libvirtd.virsh("schedinfo", "tuned")}\n${await libvirtd.virsh("memtune", "tuned")}`;
     expect(limits).toMatch(new RegExp(`cpu_shares *: ${shares}\\b`));
     expect(limits).toMatch(new RegExp(`vcpu_quota *: ${quota}\\b`));
-    expect(limits).toMatch(new RegExp(`soft_limit *: ${mib * 1024}\\b`));
+    expect(limits).toMatch(new RegExp(`hard_limit *: ${mib * 1024}\\b`));
   }
 });
 
