@@ -74,12 +74,9 @@ describe("a drain that is taken back", () => {
   test("leaves a guest where it is that did not react, also when the time for it would be over", async () => {
     const deaf = "<metadata><berth:embedded xmlns:berth='urn:berth:embedded' on-shutdown='ignore'/></metadata>";
     const xml = `<domain type='kvm'><name>web1</name><memory unit='MiB'>32</memory><os><type>hvm</type></os>${deaf}</domain>`;
-    // In gossip mode it cannot go live, so it is asked to shut down.
-    const guests = [builtGuest("web1", { resources: { env_spec: xml }, extra: { meta: '{ "mode=gossip" }' } })];
+    // It has no other host to go to live, so it is asked to shut down.
+    const guests = [builtGuest("web1", { resources: { env_spec: xml }, host: "h1" })];
     await using fleet = await DaemonFleet.start({ guests, config: () => ({ shutdownTimeoutMs: 4_000 }) });
-    // Until the hosts have heard each other, such a guest may start on several.
-    const owners = () => new Set(fleet.hosts.map(({ host }) => fleet.snapshot(host).claims.guests[0]?.claim?.owner));
-    await fleet.until(() => [...owners()].map((host) => typeof host), ["string"]);
     const owner = (await fleet.settled(["web1"])).get("web1") ?? "";
     const codes = () =>
       fleet
