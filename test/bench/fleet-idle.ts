@@ -157,7 +157,7 @@ class IdleFleet {
       counts = await this.loads();
       return counts.reduce((sum, count) => sum + count, 0) === guests;
     };
-    await this.#until(`${guests} guests run`, withinMs, allRun, () => counts.join(" "));
+    await this.#until(`${guests} guests run`, withinMs, allRun, () => counts.join(" "), 2_000);
   }
 
   /** Quiet is when the dearest agent's last five seconds were not a third dearer than the five before. */

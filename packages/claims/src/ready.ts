@@ -4,7 +4,8 @@
  *   persist (all on the disk)  ->  feed (the dead-man's file replaced)  ->  send  ->  act
  *
  * Nothing of a batch is sent before all of its records are durable, and no guest is started or resumed before the
- * dead-man knows of it. Batches are carried out in the order in which they were taken.
+ * dead-man knows of it. Batches are carried out in the order in which they were taken; only renewals and their answers may pass
+ * the writes of claims (`loop/host-loop.ts`).
  */
 import type { Message } from "./messages.ts";
 import type { DurableRecord } from "./records.ts";

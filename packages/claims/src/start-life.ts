@@ -4,6 +4,7 @@ import { Claimant } from "./claimant/claimant.ts";
 import type { ClaimantParts } from "./claimant/parts.ts";
 import type { StartEvent } from "./events.ts";
 import { Gossip } from "./gossip/gossip.ts";
+import { ClaimPace } from "./guests/claim-pace.ts";
 import { Guests } from "./guests/guests.ts";
 import type { Circumstances } from "./guests/parts.ts";
 import { HoldOrders } from "./hold/hold-orders.ts";
@@ -131,13 +132,14 @@ function circumstances({ hypervisor, balances = false }: HostInit, event: StartE
     memoryPendingKib: 0,
     memoryPromisedKib: 0,
     claiming: 0,
+    claimPace: new ClaimPace(),
     starting: 0,
     matches: [],
     prefers: [],
     policy: "",
     newlyWanted: 0,
     policyHeardMs: 0,
-    plans: { isUrgent: false, fresh: new Set(), nextMs: Number.POSITIVE_INFINITY },
+    plans: { tookMs: new Map(), isUrgent: false, fresh: new Set(), nextMs: Number.POSITIVE_INFINITY },
     balances,
     balanceMs: 0,
   };

@@ -104,3 +104,17 @@ test("what is refused is not asked for either, however often its origin offers i
   expect(offer(refused)).toEqual([]);
   expect(offer([{ ...word(0), seq: 99_999 }])).toEqual([{ origin: "mad", key: "guest/g0" }]);
 });
+
+test("a large store is compared once a minute while news keeps coming, and soon after it has ended", () => {
+  const peer = new Peer("h1");
+  hear(peer, words(0, 200));
+  const digestsAt: number[] = [];
+  for (let second = 2; second <= 76; second += 2) {
+    const now = { bootMs: second * 1_000, monoMs: second * 1_000 };
+    const entries = second <= 70 ? [word(200 + second)] : [];
+    peer.gossip.onMessage("mad", { kind: "gossip-push", fleet: "f", cfg: 1, entries }, now);
+    peer.gossip.tick(now);
+    if (peer.take().some(({ kind }) => kind === "gossip-digest")) digestsAt.push(second);
+  }
+  expect(digestsAt).toEqual([2, 62, 74, 76]);
+});

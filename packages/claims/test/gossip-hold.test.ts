@@ -124,6 +124,24 @@ describe("gossip that waits a moment", () => {
     hold.flush();
   });
 
+  it("waits three times as long on a late host of a fleet of thirty", () => {
+    let nowMs = 0;
+    const publish = vi.fn();
+    const hold = new GossipHold(
+      publish,
+      timer(() => nowMs),
+      () => 30,
+    );
+    hold.take(push([entry("host", 1)]));
+    nowMs += 1_000;
+    vi.advanceTimersByTime(gossipHoldMs);
+    hold.take(push([entry("host", 2)]));
+    vi.advanceTimersByTime(3 * gossipHoldMostMs - 1);
+    expect(publish).toHaveBeenCalledTimes(1);
+    vi.advanceTimersByTime(1);
+    expect(publish).toHaveBeenCalledTimes(2);
+  });
+
   it("publishes nothing when nothing waits", () => {
     const { hold, published } = holdWithLog();
     hold.flush();

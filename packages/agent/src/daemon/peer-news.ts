@@ -31,6 +31,11 @@ export interface PeerNewsLinks {
   readonly failed: (error: unknown) => void;
 }
 
+/** News for people goes from each host to each other: every second among 12 hosts, every 9 s among 30, every 30 s at least. */
+function ticksBetweenNews(hosts: number): number {
+  return Math.min(30, Math.max(1, Math.round((hosts / 10) ** 2)));
+}
+
 /** The news of one host and of its peers. */
 export class PeerNews {
   readonly facts: FactsExchange;
@@ -44,6 +49,7 @@ export class PeerNews {
   readonly #keyCopies: KeyCopyWatch;
   readonly #twins = new TwinNotes();
   readonly #disks = new DiskMemory();
+  #ticks = 0;
 
   constructor(components: AgentComponents, links: PeerNewsLinks) {
     const { network: channel, store, journal, home } = components;
@@ -96,9 +102,9 @@ export class PeerNews {
     for (const part of [this.facts, this.#troubles, this.#journals, this.#disks, this.holds]) part.retain(members);
     this.facts.tick(this.#parts.clock.now());
     this.holds.tick();
-    this.#outlook.tick();
-    this.#troubles.tick();
-    this.#journals.tick();
+    this.#ticks += 1;
+    if (this.#ticks % ticksBetweenNews(members.size) === 0)
+      for (const part of [this.#outlook, this.#troubles, this.#journals]) part.tick();
     const peers = this.#parts.network.members();
     for (const note of this.#twins.look(peers)) this.#note(note);
     for (const { member, twins } of peers) if (twins !== undefined) this.#disks.clear(member.hostId);

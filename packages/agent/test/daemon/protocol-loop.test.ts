@@ -35,6 +35,7 @@ function loopOver(batches: readonly Partial<Ready>[], change: Partial<LoopCompon
       link: { writeFeed: () => void done.push("feed") },
       network: {
         self: "h1",
+        members: () => [],
         send: (to) => {
           done.push(`send ${to}`);
           return { kind: "queued" };

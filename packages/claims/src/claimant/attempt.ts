@@ -6,6 +6,10 @@ import type { MarkId } from "./marks.ts";
 import type { ClaimantParts } from "./parts.ts";
 import type { Intent, SideIntent, Try } from "./try.ts";
 
+/** A request for so many registers is first repeated after so long. */
+const largeFrom = 8;
+const largeResendMs = 1_000;
+
 /** One ballot under way. */
 export class Attempt {
   static readonly guestsMax = guestsPerMessage;
@@ -16,6 +20,7 @@ export class Attempt {
   readonly tries = new Map<GuestId, Try>();
   readonly #toPrepare = new Set<GuestId>();
   readonly #toAccept = new Set<GuestId>();
+  #resentAfterMs = 0;
 
   constructor(ballot: Ballot, startedAt: Now) {
     this.key = attemptKey(ballot);
@@ -87,8 +92,10 @@ export class Attempt {
     this.#toAccept.clear();
   }
 
-  /** Repeats to each voter what it has not answered. */
-  resend(parts: ClaimantParts): void {
+  /** Repeats to each voter what it has not answered; a large request ever more rarely, since it may be what keeps the voter busy. */
+  resend(parts: ClaimantParts, afterMs: number): void {
+    if (this.tries.size >= largeFrom && afterMs < Math.max(largeResendMs, 3 * this.#resentAfterMs)) return;
+    this.#resentAfterMs = afterMs;
     this.#sendPrepare(parts, () => true);
     this.#sendAccept(parts, () => true);
   }

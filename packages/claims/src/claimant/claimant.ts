@@ -238,7 +238,7 @@ export class Claimant implements Claiming {
       const forMs = now.bootMs - attempt.startedAt.bootMs;
       if (forMs >= resendMs) this.#endRefreshed(attempt);
       if (forMs >= resendMs) this.#giveUpRejected(attempt, now);
-      if (forMs < limitMs) attempt.resend(this.parts);
+      if (forMs < limitMs) attempt.resend(this.parts, forMs);
       else for (const late of [...attempt.tries.values()]) this.fail(attempt, late, "too few voters answered", now);
     }
     const isDone = this.attempts.size === 0 && !this.fences.isConfirming;

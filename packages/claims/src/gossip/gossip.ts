@@ -26,6 +26,9 @@ export const gossipMs = 2_000;
 const quietMs = 10_000;
 /** For so long after the last news digests come every {@link gossipMs}: each host gets and sends ten. */
 const newsMs = 20_000;
+/** A store of more entries is compared only this often while news of guests keeps coming. */
+const largeStore = 128;
+const floodedMs = 60_000;
 /** A host to which every link stands repeats its word about itself this often: for operators who read it, and for what links do not show. */
 const repeatMs = 30_000;
 /** A host that was heard of within this time without a link to it may not hear this one either, except through others. */
@@ -71,6 +74,8 @@ export class Gossip {
   #isAwaited = true;
   #saidMs = Number.NEGATIVE_INFINITY;
   #newsMs: number;
+  #guestNewsMs = Number.NEGATIVE_INFINITY;
+  #digestedMs = Number.NEGATIVE_INFINITY;
 
   constructor(parts: GossipParts, init: { readonly self: HostId; readonly life: number }, now: Now) {
     this.#parts = parts;
@@ -164,8 +169,15 @@ export class Gossip {
     }
     if (now.bootMs < this.#nextDigestMs) return;
     this.#nextDigestMs = now.bootMs + (now.bootMs - this.#newsMs < newsMs ? gossipMs : quietMs);
+    if (this.#isFlooded(now) && now.bootMs - this.#digestedMs < floodedMs) return;
+    this.#digestedMs = now.bootMs;
     const peer = this.#parts.random.pick([...this.#peers]);
     if (peer !== undefined) this.#sendDigest(peer);
+  }
+
+  /** While news is on its way digests always differ, and to compare a large store costs more than the news itself. */
+  #isFlooded(now: Now): boolean {
+    return now.bootMs - this.#guestNewsMs < 2 * gossipMs && this.store.all().length > largeStore;
   }
 
   /**
@@ -240,7 +252,10 @@ export class Gossip {
     }
     this.#arrivedMs.set(entry, now.bootMs);
     if (entry.key === "host") this.#heardMs.set(entry.origin, now.bootMs);
-    else this.#newsMs = now.bootMs;
+    else {
+      this.#newsMs = now.bootMs;
+      this.#guestNewsMs = now.bootMs;
+    }
     this.#news.push(entry);
   }
 

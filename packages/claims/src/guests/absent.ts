@@ -29,7 +29,7 @@ export function evaluateAbsent(parts: GuestParts, g: GuestState, promise: Promis
   const silentMs = Number.isFinite(knownDueMs) ? undefined : Math.max(silenceDueMs(parts, g), leftToOwnerMs(parts, g));
   const dueMs = silentMs ?? knownDueMs;
   if (isAnothers(parts, g, promise, silentMs, now)) {
-    noteOccupied(g, now);
+    noteOccupied(parts, g, now);
     return;
   }
   const isOwn = g.wished || g.known?.owner === parts.self || g.known?.next === parts.self;
@@ -101,6 +101,7 @@ function claim(parts: GuestParts, g: GuestState, now: Now): boolean {
     parts.awaitRoom(g, "claiming");
     return false;
   }
+  parts.here.claimPace.begin(now);
   say(g, "claiming", "no host runs it; the voters are being asked");
   const evenIfReserved = now.bootMs >= g.knownSinceMs + reservedMs;
   parts.claimant.propose(

@@ -73,7 +73,7 @@ function evaluateAbsence(
   parts.wakeGuest(g, now.bootMs + lookMs);
   if (away !== undefined || promise.wanted === "down" || !promise.eligible || here.draining || !here.hypervisor) {
     g.knownSinceMs = now.bootMs;
-    noteOccupied(g, now);
+    noteOccupied(parts, g, now);
     say(g, "idle", away ?? "not for this host");
     return;
   }

@@ -64,7 +64,8 @@ export class Guests {
 
   /** Boot-time moment of the next look at some guest. */
   get nextMs(): number {
-    return Math.min(this.#turns.nextMs, this.parts.here.plans.nextMs);
+    const { plans, claimPace } = this.parts.here;
+    return Math.min(this.#turns.nextMs, plans.nextMs, claimPace.nextMs);
   }
 
   /** What the last life left behind; `feed` when it was the same boot. */
@@ -179,7 +180,7 @@ export class Guests {
 
   /** Looks at every guest that is due or was touched. `clearing`: an old incarnation is being taken down, owned guests wait. */
   run(now: Now, clearing: boolean): void {
-    const { all, claimant } = this.parts;
+    const { all, claimant, here, membership } = this.parts;
     for (const name of this.#turns.take(all, now)) {
       const g = all.get(name);
       if (g === undefined || (clearing && g.claim.is === "owned")) continue;
@@ -191,6 +192,7 @@ export class Guests {
       this.#turns.forget(name);
       this.#news.withdraw(name, now);
     }
+    if (here.claiming === 0) here.claimPace.idle(now, membership.config.profile, here.starting > 0);
     makePlan(this.parts, now);
     balanceByItself(this.parts, now);
   }

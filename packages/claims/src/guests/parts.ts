@@ -11,6 +11,7 @@ import type { Gathering } from "../placement/gathering.ts";
 import type { Rules } from "../rules.ts";
 import type { Now } from "../time.ts";
 import type { GuestId, HostId } from "../words.ts";
+import type { ClaimPace } from "./claim-pace.ts";
 import { type GuestState, newGuestState, type Portion } from "./state.ts";
 import type { PlansWanted } from "./vacancy.ts";
 
@@ -88,6 +89,7 @@ export interface Circumstances {
   /** Guests for which the voters are being asked, and those that the hypervisor is starting. */
   claiming: number;
   starting: number;
+  readonly claimPace: ClaimPace;
   /** Placement keys that hold here, in order; and those that guests prefer. */
   matches: readonly string[];
   prefers: readonly string[];
@@ -102,12 +104,12 @@ export interface Circumstances {
   balanceMs: number;
 }
 
-/** So many guests are being claimed at a time, and as many started. @default 96, what one ballot carries: no step takes long, and no start waits beyond its limit */
-const portionMost = guestsPerMessage;
+/** So many guests are being started at a time. @default 96, what one ballot carries: no step takes long, and no start waits beyond its limit */
+const startingMost = guestsPerMessage;
 
 /** For how many more guests it may be begun now. */
 export function roomLeft(here: Circumstances, portion: Portion): number {
-  return Math.max(0, portionMost - here[portion]);
+  return portion === "claiming" ? here.claimPace.room : Math.max(0, startingMost - here.starting);
 }
 
 /** Memory that is free now and not about to be taken. */

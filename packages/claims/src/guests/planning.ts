@@ -1,7 +1,7 @@
 /**
  * Every host makes the same plan, alone, and at once claims its own part of it.
  *
- * Looks note which guests wait; then all of them are planned together. A plan stands for longer than news takes. What no host has taken by then is
+ * Looks note which guests wait; then all of them are planned together. A plan stands for longer than news takes, and while its host goes on taking its part. What no host has taken by then is
  * planned again, without the host that let it pass.
  */
 import { hostMarks } from "../placement/host-marks.ts";
@@ -46,10 +46,12 @@ export function noteVacant(g: GuestState, dueMs: number): Vacancy {
 }
 
 /** It waits no more. One that a quicker host took stays in the plan that is yet to be made here, or that would differ from the others'. */
-export function noteOccupied(g: GuestState, now: Now): void {
+export function noteOccupied({ here }: GuestParts, g: GuestState, now: Now): void {
   const { vacancy } = g;
   if (vacancy === undefined) return;
   vacancy.takenMs ??= now.bootMs;
+  const owner = g.known?.owner;
+  if (typeof owner === "string" && owner === vacancy.planned?.host) here.plans.tookMs.set(owner, now.bootMs);
   const isTaken = vacancy.planned === undefined && (g.known?.epoch ?? 0) > vacancy.epoch;
   if (!isTaken || now.bootMs - vacancy.takenMs > togetherMs) g.vacancy = undefined;
 }
@@ -65,7 +67,8 @@ export function isOwnTurn(
   const { self, here, rules } = parts;
   const { planned } = vacancy;
   if (planned?.host === self && rules.fitsOwnBooks(memoryLeftKib(here), promise.memoryKib)) return true;
-  const untilMs = planned === undefined ? 0 : Math.max(planned.sinceMs, vacancy.dueMs) + planned.forMs;
+  const tookMs = here.plans.tookMs.get(planned?.host ?? "") ?? 0;
+  const untilMs = planned === undefined ? 0 : Math.max(planned.sinceMs, vacancy.dueMs, tookMs) + planned.forMs;
   if (planned !== undefined && (now.bootMs < untilMs || !rules.plansAgain())) {
     if (planned.host === self) makeRoom(parts, g, planned);
     say(g, "idle", waitText(self, planned));

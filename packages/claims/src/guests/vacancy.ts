@@ -20,6 +20,8 @@ export interface Vacancy {
 
 /** The plans that looks have asked for. */
 export interface PlansWanted {
+  /** When each host was last seen to take a guest that was planned for it (boot-time). */
+  readonly tookMs: Map<HostId, number>;
   /** For a guest that is missed. */
   isUrgent: boolean;
   /** For fresh guests, by their placement keys. */

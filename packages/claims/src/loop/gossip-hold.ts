@@ -27,18 +27,23 @@ export const gossipHoldMostMs = 2_000;
 const lateMs = 25;
 /** How many times the timer's lateness news waits, so that publishing takes a tenth of the loop's time at most. */
 const patience = 10;
+/** Every publication is work for every host: beyond so many, patience and the longest wait grow with the fleet, by this factor at most. */
+const fewHosts = 10;
+const crowdMost = 5;
 
 /** What waits to be published. */
 export class GossipHold {
   readonly #publish: (push: GossipPush) => void;
   readonly #timer: HoldTimer;
+  readonly #hosts: () => number;
   readonly #entries = new Map<string, GossipEntry>();
   #head: GossipPush | undefined;
   #takeBack: (() => void) | undefined;
   #holdMs = gossipHoldMs;
   #dueMs = 0;
 
-  constructor(publish: (push: GossipPush) => void, timer: HoldTimer) {
+  constructor(publish: (push: GossipPush) => void, timer: HoldTimer, hosts: () => number = () => fewHosts) {
+    this.#hosts = hosts;
     this.#publish = publish;
     this.#timer = timer;
   }
@@ -78,8 +83,9 @@ export class GossipHold {
 
   #fire(): void {
     const byMs = this.#timer.nowMs() - this.#dueMs;
-    const wantedMs = byMs > lateMs ? byMs * patience : this.#holdMs / 2;
-    this.#holdMs = Math.min(gossipHoldMostMs, Math.max(gossipHoldMs, wantedMs));
+    const crowd = Math.min(crowdMost, Math.max(1, this.#hosts() / fewHosts));
+    const wantedMs = byMs > lateMs ? byMs * patience * crowd : this.#holdMs / 2;
+    this.#holdMs = Math.min(gossipHoldMostMs * crowd, Math.max(gossipHoldMs, wantedMs));
     this.flush();
   }
 }

@@ -28,9 +28,17 @@ export interface LoopPorts {
   failed(error: unknown): void;
 }
 
+/** With more batches than these waiting for the disk, the wait may cost a lease. */
+const crowdedFrom = 16;
+/** A disk that is further behind is not busy but stuck: its host must lose the lease, or no other takes its guests. */
+const stuckMs = 8_000;
+
+const isOfClaim = ({ kind }: DurableRecord) => kind === "voter-register" || kind === "owned";
+
 interface Batch {
-  readonly ready: Ready;
+  ready: Ready;
   written: boolean;
+  readonly takenMs: number;
 }
 
 /** One life of a host's machine. */
@@ -58,7 +66,7 @@ export class HostLoop {
       this.#machine.step(event, now);
       const ready = this.#machine.takeReady();
       if (ready.nextWakeMs !== undefined) this.#ports.wakeAt(ready.nextWakeMs, now);
-      this.#take(ready);
+      this.#take(ready, now);
     });
   }
 
@@ -75,18 +83,29 @@ export class HostLoop {
     this.#ports.failed(error);
   }
 
-  #take(ready: Ready): void {
+  #take(ready: Ready, now: Now): void {
     for (const note of ready.notes) this.#ports.note(note);
     const { persist, feed, send, act } = ready;
     if (persist.length === 0 && feed === undefined && send.length === 0 && act.length === 0) return;
-    const batch: Batch = { ready, written: persist.length === 0 };
+    const batch: Batch = { ready, written: persist.length === 0, takenMs: now.bootMs };
     this.#batches.push(batch);
+    if (this.#batches.length > crowdedFrom) this.#letLeasesPass(batch);
     if (!batch.written)
       this.#ports.persist(persist, () => {
         batch.written = true;
         this.#orFail(() => this.#carryOn());
       });
     this.#carryOn();
+  }
+
+  /** On a busy host renewals and their answers do not wait for the writes of claims: they say nothing of them. */
+  #letLeasesPass(batch: Batch): void {
+    if (batch.takenMs - (this.#batches[0]?.takenMs ?? 0) > stuckMs) return;
+    const { send } = batch.ready;
+    const passing = send.filter(({ message }) => message.kind === "renew" || message.kind === "renew-reply");
+    if (passing.length === 0 || !this.#batches.every(({ ready }) => ready.persist.every(isOfClaim))) return;
+    batch.ready = { ...batch.ready, send: send.filter((each) => !passing.includes(each)) };
+    for (const each of passing) this.#ports.send(each);
   }
 
   /** Everything that waits for no write any more. */

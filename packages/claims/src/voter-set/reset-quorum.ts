@@ -77,7 +77,7 @@ function whyNotNow(
     ...(voter?.state.long.holders(now) ?? []),
   ];
   const alive = [...new Set(held)].filter((host) => !dead.includes(host));
-  return alive.length === 0 ? undefined : `held: ${alive.join(", ")}; run \`berth hold --end\` there first`;
+  return alive.length === 0 ? undefined : `held: ${alive.join(", ")}; run \`berth hold [HOST] --end\` there first`;
 }
 
 function whyNotHere(

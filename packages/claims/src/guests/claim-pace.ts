@@ -1,0 +1,52 @@
+/**
+ * Many guests are claimed in portions, as fast as the voters answer.
+ *
+ * Renewals wait in the same queues as claims, so hosts that all ask for all their guests at once lose their leases at slow
+ * voters. A portion that was answered briskly is followed at once by a larger one, a slow one by a rest and a smaller one.
+ */
+import { guestsPerMessage } from "../messages.ts";
+import type { Now } from "../time.ts";
+import type { Profile } from "../words.ts";
+
+/** The first portion, and what each brisk one adds. */
+const step = 8;
+const least = 4;
+
+/** How many claims a host may begin. */
+export class ClaimPace {
+  #size = step;
+  #begun = 0;
+  #beganMs = 0;
+  #restEndsMs = Number.POSITIVE_INFINITY;
+
+  get room(): number {
+    return this.#size - this.#begun;
+  }
+
+  /** Boot-time moment at which a rest ends. */
+  get nextMs(): number {
+    return this.#restEndsMs;
+  }
+
+  begin(now: Now): void {
+    if (this.#begun === 0) this.#beganMs = now.bootMs;
+    this.#begun += 1;
+  }
+
+  /** To be told whenever no claim is under way. A rest goes on while guests are starting. */
+  idle(now: Now, { renewMs, fenceMs }: Pick<Profile, "renewMs" | "fenceMs">, isStarting = false): void {
+    const tookMs = now.bootMs - this.#beganMs;
+    if (this.#begun === 0) return;
+    if (this.room > 0) this.#open(step);
+    else if (now.bootMs >= this.#restEndsMs && isStarting) this.#restEndsMs = now.bootMs + renewMs / 4;
+    else if (now.bootMs >= this.#restEndsMs) this.#open(Math.max(least, Math.floor(this.#size / 2)));
+    else if (tookMs <= renewMs / 4) this.#open(Math.min(guestsPerMessage, this.#size + step));
+    else this.#restEndsMs = Math.min(this.#restEndsMs, now.bootMs + Math.min(2 * tookMs, fenceMs));
+  }
+
+  #open(size: number): void {
+    this.#size = size;
+    this.#begun = 0;
+    this.#restEndsMs = Number.POSITIVE_INFINITY;
+  }
+}
