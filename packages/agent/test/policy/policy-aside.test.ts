@@ -2,7 +2,7 @@
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { afterEach, beforeEach, expect, test } from "vitest";
+import { afterEach, beforeEach, expect, onTestFinished, test, vi } from "vitest";
 import { defaultConfig } from "../../src/config/berth-config.ts";
 import { loadPolicy } from "../../src/policy/policy-load.ts";
 import { PolicyMemo } from "../../src/policy/policy-memo.ts";
@@ -41,6 +41,10 @@ test("a command of the policy does not hold the thread up, and its result counts
 test("a policy that multiplies is evaluated whole, and the thread has its turns", async () => {
   const guests = `vars: "a" slist => expandrange("a[1-100]", 1); "b" slist => expandrange("b[1-100]", 1); "x[$(a)$(b)]" string => "$(a)";
     reports: "$(x[a7b9])";`;
+  // A quick machine is done before its time is up: this thread's clock makes it a slow one.
+  const now = performance.now.bind(performance);
+  const clock = vi.spyOn(performance, "now").mockImplementation(() => now() * 100);
+  onTestFinished(() => clock.mockRestore());
   const loading = load(guests);
   expect(await turnsDuring(loading)).toBeGreaterThan(3);
   expect((await loading).reports).toEqual(["a7"]);
