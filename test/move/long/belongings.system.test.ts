@@ -52,8 +52,8 @@ it("an overlay arrives with all that lay below it, stays thin, and never replace
     devices: `<disk type='file'><driver type='qcow2'/><source file='${top}'/><target dev='vda'/></disk>`,
   });
   writeFileSync(h2.disk(top), "another guest's");
-  await planOf("thin").toMatchObject(because("stay", /on h2: .*thin.qcow2 is another disk/));
-  expect(await berth(h1, "drain")).toMatchObject({ code: 6 });
+  await planOf("thin").toMatchObject(because("boot", /on h2: .*thin.qcow2 is another disk/));
+  expect(await berth(h1, "move", "thin")).toMatchObject({ code: 6 });
   rmSync(h2.disk(top));
   await movesLive("thin");
   await h2.libvirtd.run("qemu-io", "-Ur", "-c", "read -P 7 0 1M", "-c", "read -P 9 1M 1M", top);

@@ -90,6 +90,8 @@ export const moveCalls = {
       obstacle: obstacle.optional(),
       copied: z.array(text),
       lacksDisk: z.boolean(),
+      /** Something lies at the path of each disk: the guest would boot from that, as after a takeover. */
+      hasImages: z.boolean().optional(),
     }),
   ],
   knock: [z.object({ id }), door],

@@ -22,11 +22,12 @@ export async function examine(
     (await folderObstacle(copied)) ??
     (await roomObstacle(copied)) ??
     (xml === undefined ? undefined : await withMover(parts, guest, (mover) => mover.obstacleToCome(xml)));
-  // A local file of the same name would boot, from old data.
+  // A local file of the same name is not the guest's disk.
   const lacksDisk = disks.some(
     ({ access, top }, index) => access !== "read" && ways[index] !== "there" && (top.local || !here.get(top.path)),
   );
-  return { obstacle, copied: copied.map(({ target }) => target), lacksDisk };
+  const hasImages = disks.every(({ access, top }) => access === "read" || here.get(top.path) !== undefined);
+  return { obstacle, copied: copied.map(({ target }) => target), lacksDisk, hasImages };
 }
 
 /** Why this host does not take the guest at this moment. */
