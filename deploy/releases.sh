@@ -92,7 +92,7 @@ leave_release() {
 # Hook and units are those of the release in use.
 install_its_parts() {
   berth=$root$releases/$(readlink "$root$current")
-  install_hook
+  install_hooks
   install_units
 }
 
