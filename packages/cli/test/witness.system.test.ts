@@ -5,7 +5,7 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { expect, it, onTestFinished } from "vitest";
+import { expect, it, onTestFailed, onTestFinished } from "vitest";
 import { ownLoopback } from "../../../test/support/loopback.ts";
 import { run } from "./terminal-double.ts";
 
@@ -29,7 +29,9 @@ it("one command joins and stays as the agent; typed again it needs no token, and
   const [h1, nas] = [configOf("h1"), configOf("nas")];
   const place = (host: string) => ["--host", host, "--listen", `/ip4/${ownLoopback()}/tcp/7946`];
   const start = (...argv: readonly string[]) => {
-    const child = spawn(launcher, argv, { stdio: ["pipe", "pipe", "ignore"] });
+    const child = spawn(launcher, argv);
+    const said = child.stderr.toArray();
+    onTestFailed(async () => console.error(`berth ${argv[0]}: ${(await said).join("")}`));
     const ended = once(child, "exit");
     const stop = async () => void (child.kill() && (await ended));
     onTestFinished(stop);
