@@ -10,7 +10,6 @@ import { buildDebianPackage, otherRelease } from "../support/debian-package.ts";
 import { uuidOf } from "../support/fleet/fleet-policy.ts";
 import { tickingRom } from "../support/fleet/ticking-guest.ts";
 import { SystemdHost, systemdHostProblem } from "../support/systemd-host.ts";
-import { tinyGuestType } from "../support/tiny-guest.ts";
 
 const problem = systemdHostProblem();
 const patient = { timeout: 120_000, interval: 250 };
@@ -29,7 +28,7 @@ beforeAll(async () => {
   otherRelease(first, at("broken"), { version: "0.2.0+3", code: `if (${isAgent}) process.exit(1);` });
   const takesOver = `${isAgent} && process.env.NOTIFY_SOCKET`;
   otherRelease(first, at("faulty"), { version: "0.2.0+4", code: `if (${takesOver}) process.exit(1);` });
-  writeFileSync(join(host.share, "ticking.rom"), tickingRom(tinyGuestType()));
+  writeFileSync(join(host.share, "ticking.rom"), tickingRom("qemu"));
   writeFileSync(join(host.share, "promises.cf"), policy);
   writeFileSync(join(host.share, "stray.xml"), guestXml("stray"));
 }, 600_000);
@@ -43,10 +42,10 @@ beforeEach((context) => {
   if (problem !== undefined) context.skip(problem);
 });
 
-/** Each writes a byte fifty times a second into a file of its host, as long as it executes. */
+/** Each writes a byte fifty times a second into a file of its host, as long as it executes. Emulated: /dev/kvm may be root's alone. */
 function guestXml(name: string): string {
   return [
-    `<domain type='${tinyGuestType()}'><name>${name}</name><uuid>${uuidOf(name)}</uuid>`,
+    `<domain type='qemu'><name>${name}</name><uuid>${uuidOf(name)}</uuid>`,
     "<memory unit='MiB'>16</memory><vcpu>1</vcpu>",
     "<os><type arch='x86_64' machine='pc'>hvm</type><loader readonly='yes' type='rom'>/share/ticking.rom</loader></os>",
     "<devices><emulator>/usr/bin/qemu-system-x86_64</emulator>",
