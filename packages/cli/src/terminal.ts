@@ -39,7 +39,10 @@ export function processTerminal(): Terminal {
     environment: process.env,
     nowMs: Date.now,
     interruptSignal,
-    ...(process.stdin.isTTY && process.stderr.isTTY && !isAskedByScript() ? { person: { ask: askOnTerminal } } : {}),
+    // Not `process.stdin`: once that is touched, a plain read of a pipe fails instead of waiting.
+    ...(process.stderr.isTTY && process.getBuiltinModule("node:tty").isatty(0) && !isAskedByScript()
+      ? { person: { ask: askOnTerminal } }
+      : {}),
   };
 }
 
