@@ -53,7 +53,7 @@ it("an overlay arrives with all that lay below it, stays thin, and never replace
   });
   writeFileSync(h2.disk(top), "another guest's");
   await planOf("thin").toMatchObject(because("boot", /on h2: .*thin.qcow2 is another disk/));
-  expect(await berth(h1, "move", "thin")).toMatchObject({ code: 6 });
+  expect(await berth(h1, "move thin")).toMatchObject({ code: 6 });
   rmSync(h2.disk(top));
   await movesLive("thin");
   await h2.libvirtd.run("qemu-io", "-Ur", "-c", "read -P 7 0 1M", "-c", "read -P 9 1M 1M", top);
