@@ -163,6 +163,11 @@ export const commandTable: readonly CommandEntry[] = [
     load: () => import("./commands/confirm-dead.ts"),
   },
   {
+    name: "forget",
+    summary: "take a host that will not come back off the list, as `fleet remove` does",
+    load: () => import("./commands/forget.ts"),
+  },
+  {
     name: "reset-quorum",
     summary: "found the voters anew when their majority is lost",
     load: () => import("./commands/reset-quorum.ts"),

@@ -70,6 +70,15 @@ describe("berth fleet remove", () => {
     expect((await berth("audit -o json")).stdout).toMatch(/"operator": "ada",\s+"act": "remove h4"/);
   });
 
+  it("is also `berth forget`, which says what follows and refuses the same", async () => {
+    expect(await berth("forget h3")).toMatchObject({ exitCode: 6, stderr: expect.stringContaining("owns guest web3") });
+    expect(await berth("forget h4")).toMatchObject({
+      exitCode: 0,
+      stderr: expect.stringContaining("whose guests pause"),
+    });
+    expect(namesOn("h1")).toEqual(["h1", "h2", "w", "h3"]);
+  });
+
   it("removes the host on which the operator insists, and writes down who and why", async () => {
     const { exitCode, stderr } = await berth("fleet remove h2 --force");
     expect(exitCode).toBe(64);
