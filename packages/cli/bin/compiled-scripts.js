@@ -1,10 +1,11 @@
 // Node's own cache keeps what V8 has compiled before a file runs, which is none of its functions. This one keeps what is
-// compiled after the run, so that the next `berth check` compiles next to nothing.
+// compiled after the run, so that the next `berth check` or `berth converge` compiles next to nothing.
 const { mkdirSync, readFileSync, renameSync, writeFileSync } = process.getBuiltinModule("node:fs");
+const { createRequire } = process.getBuiltinModule("node:module");
 const { Script } = process.getBuiltinModule("node:vm");
 
 /**
- * Loads the CommonJS files that build/check-scripts.ts made. Their names hold a hash of their text, and V8 refuses code of
+ * Loads the CommonJS files that build/command-scripts.ts made. Their names hold a hash of their text, and V8 refuses code of
  * another version or other flags, so what is kept cannot be stale.
  */
 export class CompiledScripts {
@@ -18,9 +19,9 @@ export class CompiledScripts {
     this.#cache = cache;
   }
 
-  /** The exports of `./file` in the folder, or of a module of Node. */
+  /** The exports of `./file` in the folder, of a module of Node, or of a package. */
   require = (name) => {
-    if (!name.startsWith("./")) return process.getBuiltinModule(name);
+    if (!name.startsWith("./")) return process.getBuiltinModule(name) ?? createRequire(this.#folder)(name);
     if (!this.#modules.has(name)) {
       const module = { exports: {} };
       const filename = this.#folder + name.slice(2);
@@ -48,7 +49,7 @@ export class CompiledScripts {
     const text = readFileSync(filename, "latin1");
     const code = `(function (exports, require, module, __filename, __dirname) {"use strict";${text}\n})`;
     // The entry has no hash in its name, and only names the file that has.
-    if (name === "./check.cjs") return new Script(code, { filename });
+    if (name === "./scripts.cjs") return new Script(code, { filename });
     const path = `${this.#cache}/${name}.v8`;
     const script = new Script(code, { filename, cachedData: readIfThere(path) });
     if (script.cachedDataRejected !== false) this.#unsaved.set(path, script);

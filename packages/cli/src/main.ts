@@ -20,8 +20,8 @@ export async function main(
     run: (inner) => main(inner, terminal),
     wholeProgram: () => buildProgram(session, () => true),
   });
-  // What follows `check` are files, also one that is called `plan`.
-  const words = new Set(argv[0] === "check" ? ["check"] : argv);
+  // What follows `check` or `converge` are files, also one that is called `plan`.
+  const words = new Set(argv[0] === "check" || argv[0] === "converge" ? [argv[0]] : argv);
   let program: Command | undefined;
   try {
     program = await buildProgram(session, (entry) => words.has(entry.name));

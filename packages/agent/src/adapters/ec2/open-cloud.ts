@@ -69,7 +69,7 @@ async function loadSdk(type: CloudType): Promise<CloudSdk> {
   try {
     return await import("@aws-sdk/client-ec2");
   } catch (cause) {
-    if ((cause as NodeJS.ErrnoException).code !== "ERR_MODULE_NOT_FOUND") throw cause;
+    if (!/^(?:ERR_)?MODULE_NOT_FOUND$/.test((cause as NodeJS.ErrnoException).code ?? "")) throw cause;
     // Beside Berth and not in it: an upgrade replaces what is in it.
     const place = import.meta.dirname.replace(/(?:\/node_modules)?\/[^/]+\/packages\/.*$/, "");
     throw new AgentError(

@@ -1,4 +1,4 @@
-import { spawnSync } from "node:child_process";
+import { execFile, spawnSync } from "node:child_process";
 import {
   appendFileSync,
   cpSync,
@@ -17,9 +17,12 @@ import { isBuiltin } from "node:module";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { afterAll, beforeAll, describe, expect, it } from "vitest";
+import { promisify } from "node:util";
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from "vitest";
+import { startCloud } from "../../packages/agent/test/cloud/cloud-standin.ts";
+import { fleetPolicy } from "../../packages/agent/test/fleet-policy.ts";
 
-const checkout = fileURLToPath(new URL("../../..", import.meta.url));
+const checkout = fileURLToPath(new URL("../..", import.meta.url));
 /** A copy of the checkout, so that sources may be changed. What npm installed is shared. */
 const copy = mkdtempSync(join(tmpdir(), "berth-bundle-"));
 const cli = join(copy, "packages", "cli");
@@ -100,6 +103,22 @@ describe("the bundle", () => {
     const { status, stdout } = run("env", "BERTH_ALLOW_EXECRESULT=true", launcher, "check", policy);
     expect({ status, stdout }).toEqual({ status: 1, stdout: expect.stringContaining('not "92eb5ffee6ae2fec') });
   });
+
+  it("converges a guest in a cloud from its compiled scripts, and names the SDK where that is missing", async () => {
+    const cloud = await startCloud();
+    onTestFinished(() => cloud.close());
+    const policy = join(copy, "cloud.cf");
+    const resources = { env_baseline: "ami-01234560", env_cpus: "2", env_memory: "1048576" };
+    writeFileSync(policy, fleetPolicy([{ name: "web1", type: "ec2", state: "create", resources }]));
+    const places = { BERTH_URIS: `ec2=${cloud.endpoint}`, BERTH_STATE_DIR: join(copy, "state"), NODE_PATH: "" };
+    const converge = () =>
+      promisify(execFile)(launcher, ["converge", "-K", policy], { env: { ...process.env, ...places } });
+    await converge();
+    await converge();
+    expect(cloud.account.named("web1")).toHaveLength(1);
+    rmSync(join(copy, "node_modules", "@aws-sdk"));
+    await expect(converge()).rejects.toThrow(/npm install .* @aws-sdk\/client-ec2/);
+  }, 60_000);
 
   it("is left alone as soon as a source differs from what it was made of", () => {
     const manifest = join(copy, "packages", "agent", "package.json");
