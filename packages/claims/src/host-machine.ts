@@ -121,7 +121,7 @@ export class HostMachine implements Host {
         guests.hostDirty = true;
         return;
       case "dead-man-alive":
-        if (now.bootMs - here.deadManSeenMs > 1_000) guests.touchAll();
+        guests.onDeadManAlive();
         here.deadManSeenMs = now.bootMs;
         here.deadManStoppedMs = event.stoppedMs;
         return;

@@ -297,3 +297,6 @@ export type VoterReply =
 export type GossipMessage = GossipPush | GossipDigest | GossipSummary | GossipWant;
 /** Everything that may arrive from another agent. */
 export type Message = VoterRequest | VoterReply | ConfigNotice | GossipMessage;
+
+/** A request for so many registers is work: it is repeated more seldom, and lets renewals go first. */
+export const largeRequestFrom = 8;

@@ -19,13 +19,13 @@ describe("the pace of many claims", () => {
     expect(sizes).toEqual([8, 16, 24, 32, 40, 48, 56, 64, 72, 80, 88, 96, 96, 96]);
   });
 
-  it("rests twice as long as a slow portion took, however often it is looked at, and goes on with half", () => {
+  it("rests as long as a slow portion took, however often it is looked at, and goes on with half", () => {
     const pace = new ClaimPace();
     portion(pace, 0, 10);
     portion(pace, 10, 610);
-    pace.idle(at(1_800), profiles.lan);
-    expect([pace.room, pace.nextMs]).toEqual([0, 1_810]);
-    pace.idle(at(1_810), profiles.lan);
+    pace.idle(at(1_200), profiles.lan);
+    expect([pace.room, pace.nextMs]).toEqual([0, 1_210]);
+    pace.idle(at(1_210), profiles.lan);
     expect([pace.room, pace.nextMs]).toEqual([8, Number.POSITIVE_INFINITY]);
   });
 
@@ -41,7 +41,7 @@ describe("the pace of many claims", () => {
     for (let ms = 0; ms < 100_000; ms += 14_000) {
       portion(pace, ms, ms + 10_000);
       pace.idle(at(ms + 14_000), profiles.lan);
-      expect(pace.room).toBe(4);
+      expect(pace.room).toBe(6);
     }
   });
 

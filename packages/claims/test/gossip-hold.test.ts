@@ -142,6 +142,24 @@ describe("gossip that waits a moment", () => {
     expect(publish).toHaveBeenCalledTimes(2);
   });
 
+  it("waits ever longer in a large fleet while timers stay late, and not at all after a quiet while", () => {
+    let [nowMs, fire] = [0, () => {}];
+    const waits: number[] = [];
+    const after = (ms: number, work: () => void) => {
+      waits.push(ms);
+      nowMs += ms + 30;
+      fire = work;
+      return () => {};
+    };
+    const hold = new GossipHold(vi.fn(), { nowMs: () => nowMs, after }, () => 30);
+    for (const quietMs of [0, 0, 0, 0, 0, 31_000]) {
+      nowMs += quietMs;
+      hold.take(push([entry("host", 1)]));
+      fire();
+    }
+    expect(waits).toEqual([20, 900, 1_800, 3_600, 6_000, 20]);
+  });
+
   it("publishes nothing when nothing waits", () => {
     const { hold, published } = holdWithLog();
     hold.flush();

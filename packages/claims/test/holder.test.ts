@@ -195,3 +195,11 @@ test("a wake-up that looks ahead brings a renewal that would soon be due, and on
   h.pass(100);
   expect(renewals(0)).toBe(3);
 });
+
+test("a host is strained from when a renewal is a whole period overdue until its lease ends", () => {
+  const h = new OneHolder();
+  const attempt = h.send();
+  h.answer("disk-v1", attempt);
+  h.answer("disk-v2", attempt);
+  expect([1_900, 200, 2_000].map((ms) => h.holder.isStrained(h.pass(ms).now))).toEqual([false, true, false]);
+});

@@ -3,11 +3,12 @@ import { HoldOrders } from "../src/hold/hold-orders.ts";
 import { Membership } from "../src/membership.ts";
 import { guestsPerMessage, type Message, type VoterRequest } from "../src/messages.ts";
 import { Outbox } from "../src/outbox.ts";
+import { profiles } from "../src/profile.ts";
 import { applyRecord, type DurableRecord } from "../src/records.ts";
 import { productionRules } from "../src/rules.ts";
 import type { Now } from "../src/time.ts";
 import { Voter } from "../src/voter/voter.ts";
-import type { Ballot, ClaimValue } from "../src/words.ts";
+import type { Ballot, ClaimValue, Profile } from "../src/words.ts";
 import { configuration } from "./small-machine.ts";
 
 /** One voter, its disk, and a clock that the test turns. */
@@ -17,13 +18,16 @@ class OneVoter {
   readonly outbox = new Outbox({ rules: productionRules });
   #voter: Voter;
 
-  constructor() {
+  readonly #profile: Profile;
+
+  constructor(profile: Profile = profiles.lan) {
+    this.#profile = profile;
     applyRecord(this.store, { kind: "voter-active", value: { cfg: 1 } });
     this.#voter = this.#start();
   }
 
   #start(): Voter {
-    const config = configuration(["v1", "v2", "v3"]);
+    const config = { ...configuration(["v1", "v2", "v3"]), profile: this.#profile };
     const membership = new Membership({ outbox: this.outbox }, { fleet: "f", config });
     const durable = [...this.store.values()];
     return new Voter(
@@ -255,6 +259,14 @@ test("a host that missed a renewal is named in answers to others, with the time 
   v.renew("h1");
   v.pass(100);
   expect(v.renew("h2")?.late).toEqual([]);
+});
+
+test("under a long lease a host is named late in the last ten seconds of its grant, not for a missed renewal", () => {
+  const grantMs = productionRules.grantMs(profiles.wan);
+  const v = new OneVoter(profiles.wan).pass(grantMs + 1);
+  v.renew("h1");
+  expect(v.pass(20_000).renew("h2")?.late).toEqual([]);
+  expect(v.pass(grantMs - 29_000).renew("h2")?.late).toEqual([{ host: "h1", inc: 1, remainingMs: 9_000 }]);
 });
 
 test("a voter that was deaf to most hosts for T_fence calls no host dead for 5 s after it hears again", () => {

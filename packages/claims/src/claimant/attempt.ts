@@ -1,13 +1,12 @@
 /** One ballot and the guests that share it: up to {@link guestsPerMessage}, so that one message holds them. */
-import { type Accept, guestsPerMessage, type Prepare } from "../messages.ts";
+import { type Accept, guestsPerMessage, largeRequestFrom, type Prepare } from "../messages.ts";
 import type { Now } from "../time.ts";
 import type { Ballot, GuestId, VoterId } from "../words.ts";
 import type { MarkId } from "./marks.ts";
 import type { ClaimantParts } from "./parts.ts";
 import type { Intent, SideIntent, Try } from "./try.ts";
 
-/** A request for so many registers is first repeated after so long. */
-const largeFrom = 8;
+/** A large request is first repeated after so long. */
 const largeResendMs = 1_000;
 
 /** One ballot under way. */
@@ -94,7 +93,11 @@ export class Attempt {
 
   /** Repeats to each voter what it has not answered; a large request ever more rarely, since it may be what keeps the voter busy. */
   resend(parts: ClaimantParts, afterMs: number): void {
-    if (this.tries.size >= largeFrom && afterMs < Math.max(largeResendMs, 3 * this.#resentAfterMs)) return;
+    if (
+      this.tries.size >= largeRequestFrom &&
+      afterMs < Math.max(largeResendMs, parts.membership.config.profile.renewMs, 3 * this.#resentAfterMs)
+    )
+      return;
     this.#resentAfterMs = afterMs;
     this.#sendPrepare(parts, () => true);
     this.#sendAccept(parts, () => true);

@@ -31,6 +31,8 @@ const largeStore = 128;
 const floodedMs = 60_000;
 /** A host to which every link stands repeats its word about itself this often: for operators who read it, and for what links do not show. */
 const repeatMs = 30_000;
+/** In a fleet of more hosts than these more seldom, so that each hears no more such words than there. */
+const repeatHosts = 15;
 /** A host that was heard of within this time without a link to it may not hear this one either, except through others. */
 const unlinkedMs = 60_000;
 /** What is due waits this long for something else to wake the host: the renewal of its lease, mostly. */
@@ -168,11 +170,16 @@ export class Gossip {
       }
     }
     if (now.bootMs < this.#nextDigestMs) return;
-    this.#nextDigestMs = now.bootMs + (now.bootMs - this.#newsMs < newsMs ? gossipMs : quietMs);
+    this.#nextDigestMs = now.bootMs + Math.max(this.#restMs, now.bootMs - this.#newsMs < newsMs ? gossipMs : quietMs);
     if (this.#isFlooded(now) && now.bootMs - this.#digestedMs < floodedMs) return;
     this.#digestedMs = now.bootMs;
     const peer = this.#parts.random.pick([...this.#peers]);
     if (peer !== undefined) this.#sendDigest(peer);
+  }
+
+  /** In a large fleet, the least between two repetitions or digests: a host's word is believed for more than twice as long. */
+  get #restMs(): number {
+    return this.store.hosts.size > repeatHosts ? this.#parts.membership.config.profile.fenceMs / 2 : 0;
   }
 
   /** While news is on its way digests always differ, and to compare a large store costs more than the news itself. */
@@ -185,7 +192,9 @@ export class Gossip {
    * itself is repeated where links do not reach: while a member is heard of through others only, which may hear this host no other way.
    */
   #mustRepeat(now: Now): boolean {
-    if (this.#isAwaited || now.bootMs - this.#saidMs >= repeatMs) return true;
+    if (now.bootMs - this.#saidMs < this.#restMs) return false;
+    const pauseMs = repeatMs * Math.max(1, this.store.hosts.size / repeatHosts);
+    if (this.#isAwaited || now.bootMs - this.#saidMs >= pauseMs) return true;
     for (const host of this.store.hosts.keys()) {
       if (host === this.#self || this.#linked.has(host)) continue;
       if (now.bootMs - (this.#heardMs.get(host) ?? Number.NEGATIVE_INFINITY) < unlinkedMs) return true;

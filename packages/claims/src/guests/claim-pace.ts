@@ -10,7 +10,7 @@ import type { Profile } from "../words.ts";
 
 /** The first portion, and what each brisk one adds. */
 const step = 8;
-const least = 4;
+const least = 6;
 
 /** How many claims a host may begin. */
 export class ClaimPace {
@@ -33,15 +33,15 @@ export class ClaimPace {
     this.#begun += 1;
   }
 
-  /** To be told whenever no claim is under way. A rest goes on while guests are starting. */
-  idle(now: Now, { renewMs, fenceMs }: Pick<Profile, "renewMs" | "fenceMs">, isStarting = false): void {
+  /** To be told whenever no claim is under way. A rest goes on while the host is busy: guests are starting, or renewals are late. */
+  idle(now: Now, { renewMs, fenceMs }: Pick<Profile, "renewMs" | "fenceMs">, isBusy = false): void {
     const tookMs = now.bootMs - this.#beganMs;
     if (this.#begun === 0) return;
     if (this.room > 0) this.#open(step);
-    else if (now.bootMs >= this.#restEndsMs && isStarting) this.#restEndsMs = now.bootMs + renewMs / 4;
+    else if (now.bootMs >= this.#restEndsMs && isBusy) this.#restEndsMs = now.bootMs + renewMs / 4;
     else if (now.bootMs >= this.#restEndsMs) this.#open(Math.max(least, Math.floor(this.#size / 2)));
     else if (tookMs <= renewMs / 4) this.#open(Math.min(guestsPerMessage, this.#size + step));
-    else this.#restEndsMs = Math.min(this.#restEndsMs, now.bootMs + Math.min(2 * tookMs, fenceMs));
+    else this.#restEndsMs = Math.min(this.#restEndsMs, now.bootMs + Math.min(tookMs, fenceMs));
   }
 
   #open(size: number): void {

@@ -21,7 +21,7 @@ import { lookAtAll, noteActDone } from "./looks.ts";
 import { News } from "./news.ts";
 import { onOutcome } from "./outcomes.ts";
 import { refreshDueMs, refreshMs } from "./owned.ts";
-import { type GuestParts, stateOf } from "./parts.ts";
+import { deadManAlive, type GuestParts, stateOf } from "./parts.ts";
 import { makePlan } from "./planning.ts";
 import { Promises } from "./promises.ts";
 import { clearOldIncarnation } from "./rebirth.ts";
@@ -38,6 +38,8 @@ export class Guests {
   readonly #news: News;
   readonly #promises: Promises;
   readonly #load: LoadCount;
+  /** Looked at while the dead-man was silent, which on a starved host it seems to be in every other turn. */
+  readonly #unguarded = new Set<GuestId>();
   /** The dead-man's file must be written again. */
   feedDirty = true;
   /** This host's advert may have changed. */
@@ -98,6 +100,11 @@ export class Guests {
 
   touchAll(): void {
     for (const g of this.parts.all.values()) this.parts.touch(g);
+  }
+
+  onDeadManAlive(): void {
+    for (const name of this.#unguarded) this.#turns.touch(name);
+    this.#unguarded.clear();
   }
 
   /** The lease came or went: what waited for one is tried at once. */
@@ -180,19 +187,22 @@ export class Guests {
 
   /** Looks at every guest that is due or was touched. `clearing`: an old incarnation is being taken down, owned guests wait. */
   run(now: Now, clearing: boolean): void {
-    const { all, claimant, here, membership } = this.parts;
+    const { all, claimant, here, holder, membership } = this.parts;
     for (const name of this.#turns.take(all, now)) {
       const g = all.get(name);
       if (g === undefined || (clearing && g.claim.is === "owned")) continue;
       this.#turns.look(name, () => evaluate(this.parts, g, now));
+      if (!deadManAlive(here, now)) this.#unguarded.add(name);
       this.#load.count(g);
       if (!isForgettable(this.parts, g, now)) continue;
       all.delete(name);
+      this.#unguarded.delete(name);
       claimant.abandon(name);
       this.#turns.forget(name);
       this.#news.withdraw(name, now);
     }
-    if (here.claiming === 0) here.claimPace.idle(now, membership.config.profile, here.starting > 0);
+    if (here.claiming === 0)
+      here.claimPace.idle(now, membership.config.profile, here.starting > 0 || holder.isStrained(now));
     makePlan(this.parts, now);
     balanceByItself(this.parts, now);
   }

@@ -52,6 +52,7 @@ export function noteOccupied({ here }: GuestParts, g: GuestState, now: Now): voi
   vacancy.takenMs ??= now.bootMs;
   const owner = g.known?.owner;
   if (typeof owner === "string" && owner === vacancy.planned?.host) here.plans.tookMs.set(owner, now.bootMs);
+  if (vacancy.progress !== undefined) vacancy.progress.tookMs = now.bootMs;
   const isTaken = vacancy.planned === undefined && (g.known?.epoch ?? 0) > vacancy.epoch;
   if (!isTaken || now.bootMs - vacancy.takenMs > togetherMs) g.vacancy = undefined;
 }
@@ -67,7 +68,7 @@ export function isOwnTurn(
   const { self, here, rules } = parts;
   const { planned } = vacancy;
   if (planned?.host === self && rules.fitsOwnBooks(memoryLeftKib(here), promise.memoryKib)) return true;
-  const tookMs = here.plans.tookMs.get(planned?.host ?? "") ?? 0;
+  const tookMs = Math.max(here.plans.tookMs.get(planned?.host ?? "") ?? 0, vacancy.progress?.tookMs ?? 0);
   const untilMs = planned === undefined ? 0 : Math.max(planned.sinceMs, vacancy.dueMs, tookMs) + planned.forMs;
   if (planned !== undefined && (now.bootMs < untilMs || !rules.plansAgain())) {
     if (planned.host === self) makeRoom(parts, g, planned);
@@ -135,6 +136,7 @@ function planBatch(parts: GuestParts, batch: readonly GuestState[], now: Now): v
   const books = booksOf(parts, now, (g) =>
     names.has(g.guest) ? { ...whereItIs(parts, g), avoids: avoided(parts, g, now) } : whereItGoes(parts, g, now),
   );
+  const progress = { tookMs: 0 };
   for (const [guest, place] of plan(
     books,
     books.guests.filter(({ guest }) => names.has(guest)),
@@ -147,6 +149,7 @@ function planBatch(parts: GuestParts, batch: readonly GuestState[], now: Now): v
     const forMs = place.host === null ? nowhereMs - (now.bootMs % nowhereMs) : usualMs + stoppingMs;
     const settledMs = g.vacancy.isFresh ? (gathering.readyMs(place.host ?? "") ?? 0) : 0;
     g.vacancy.planned = { ...place, sinceMs: Math.max(now.bootMs, settledMs), forMs };
+    if (g.vacancy.isFresh && place.host !== null) g.vacancy.progress = progress;
     parts.touch(g);
   }
 }

@@ -9,6 +9,8 @@ import type { GuestState, Portion } from "./state.ts";
 
 /** In so long every guest is looked at once, whether anything asks for it or not. Milliseconds. */
 const sweepMs = 5_000;
+/** Of more guests, so many in that time. */
+const sweptMost = 250;
 
 const portions: readonly Portion[] = ["claiming", "starting"];
 
@@ -75,7 +77,7 @@ export class Turns {
 
   /** Every guest is looked at once in a while, so that nothing hangs on a wake that was not thought of: some with each step. */
   #takeSome(all: ReadonlyMap<GuestId, unknown>, now: Now): void {
-    const count = Math.floor((all.size * (now.bootMs - (this.#sweptMs ?? now.bootMs))) / sweepMs);
+    const count = Math.floor((Math.min(sweptMost, all.size) * (now.bootMs - (this.#sweptMs ?? now.bootMs))) / sweepMs);
     if (this.#sweptMs !== undefined && count < 1 && all.size > 0) return;
     this.#sweptMs = now.bootMs;
     for (let n = Math.min(count, all.size); n > 0; n -= 1) {

@@ -12,6 +12,8 @@ export interface Vacancy {
   readonly isFresh: boolean;
   /** Where the plan sends it, since when, and for how long that stands. */
   planned?: (Place & { readonly sinceMs: number; readonly forMs: number }) | undefined;
+  /** Shared by the fresh guests of one plan: when one of them was last seen taken. None is planned again while that goes on. */
+  progress?: { tookMs: number };
   /** Hosts that did not take it in their time, and until when they are left out. */
   readonly passed: Map<HostId, number>;
   /** When another host was heard to have taken it before this one had made its plan. */

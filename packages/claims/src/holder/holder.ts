@@ -125,6 +125,12 @@ export class Holder {
     return this.isLeased(now) && now.bootMs - this.#heldSinceMs >= this.#parts.membership.config.profile.fenceMs;
   }
 
+  /** A renewal was not granted by the time of the next one: the voters, or this host, have too much to do. */
+  isStrained(now: Now): boolean {
+    const { fenceMs, renewMs } = this.#parts.membership.config.profile;
+    return this.isLeased(now) && this.remainingMs(now) < fenceMs - 2 * renewMs;
+  }
+
   /** What is left of the lease, 0 when none. Milliseconds. */
   remainingMs(now: Now): number {
     return this.isLeased(now) ? Math.max(0, holderRemainingMs(this.validUntil ?? now, now)) : 0;

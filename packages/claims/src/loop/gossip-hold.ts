@@ -29,7 +29,9 @@ const lateMs = 25;
 const patience = 10;
 /** Every publication is work for every host: beyond so many, patience and the longest wait grow with the fleet, by this factor at most. */
 const fewHosts = 10;
-const crowdMost = 5;
+const crowdMost = 8;
+/** After so long without news the wait is that of a calm host again. */
+const forgottenMs = 30_000;
 
 /** What waits to be published. */
 export class GossipHold {
@@ -41,6 +43,7 @@ export class GossipHold {
   #takeBack: (() => void) | undefined;
   #holdMs = gossipHoldMs;
   #dueMs = 0;
+  #firedMs = 0;
 
   constructor(publish: (push: GossipPush) => void, timer: HoldTimer, hosts: () => number = () => fewHosts) {
     this.#hosts = hosts;
@@ -58,6 +61,7 @@ export class GossipHold {
       this.#entries.set(id, entry);
     }
     if (this.#takeBack !== undefined) return;
+    if (this.#timer.nowMs() - this.#firedMs > forgottenMs) this.#holdMs = gossipHoldMs;
     this.#dueMs = this.#timer.nowMs() + this.#holdMs;
     this.#takeBack = this.#timer.after(this.#holdMs, () => this.#fire());
   }
@@ -82,9 +86,12 @@ export class GossipHold {
   }
 
   #fire(): void {
-    const byMs = this.#timer.nowMs() - this.#dueMs;
+    this.#firedMs = this.#timer.nowMs();
+    const byMs = this.#firedMs - this.#dueMs;
     const crowd = Math.min(crowdMost, Math.max(1, this.#hosts() / fewHosts));
-    const wantedMs = byMs > lateMs ? byMs * patience * crowd : this.#holdMs / 2;
+    // In a crowd one timer that is only a little late says nothing of how short time is.
+    const lastingMs = this.#holdMs * Math.min(2, crowd - 1);
+    const wantedMs = byMs > lateMs ? Math.max(lastingMs, byMs * patience * crowd) : this.#holdMs / 2;
     this.#holdMs = Math.min(gossipHoldMostMs * crowd, Math.max(gossipHoldMs, wantedMs));
     this.flush();
   }

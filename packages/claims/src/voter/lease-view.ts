@@ -12,6 +12,8 @@ import type { VoterState } from "./state.ts";
 
 /** Of a hold no more than this is told at a time: it may be ended early, and those that wait ask again only when their time is over. */
 const heldToldMs = 10_000;
+/** A host with more of its grant left is not named yet: to a voter that is short of time all seem late, and each name is work for all. */
+const nearMs = 10_000;
 
 /** The lease of `host` as the rules want to see it. */
 export function leaseView(state: VoterState, rules: Rules, host: HostId, now: Now): LeaseView {
@@ -92,7 +94,9 @@ export class LateHosts {
   #isLate(host: HostId, config: Configuration, now: Now): boolean {
     const lease = this.#state.leases.get(host);
     if (lease === undefined) return true;
-    const sinceRenewed = this.#rules.grantMs(config.profile) - voterRemainingMs(lease.expires, now);
-    return sinceRenewed > config.profile.renewMs * 1.5;
+    const { renewMs } = config.profile;
+    const remainingMs = voterRemainingMs(lease.expires, now);
+    const sinceRenewed = this.#rules.grantMs(config.profile) - remainingMs;
+    return sinceRenewed > renewMs * 1.5 && remainingMs <= Math.max(nearMs, 3 * renewMs);
   }
 }
