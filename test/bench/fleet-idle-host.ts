@@ -8,6 +8,7 @@ import {
   closeSync,
   copyFileSync,
   cpSync,
+  existsSync,
   mkdirSync,
   openSync,
   readFileSync,
@@ -17,7 +18,6 @@ import {
 } from "node:fs";
 import { basename, join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { agentClient } from "@berth/agent/api/client";
 import { type Connection, connect } from "node-libvirt";
 import { DeadManDouble } from "../../packages/agent/test/daemon/dead-man-double.ts";
 import { type PrivateLibvirtd, startTestDriverLibvirtd } from "../support/libvirtd.ts";
@@ -126,13 +126,16 @@ export class IdleHost {
     renameSync(`${this.#policy}.new`, this.#policy);
   }
 
-  /** What the agent says of itself; undefined while it does not answer. */
-  async status() {
-    const { socketPath } = this;
-    const answer = await agentClient({ socketPath, deadlineMs: 10_000 })
-      .status()
-      .catch(() => undefined);
-    return answer?.items[0];
+  get hasBegun(): boolean {
+    return this.#count("POLICY_IN_FORCE") > 0;
+  }
+
+  get isLeased(): boolean {
+    return this.#count("LEASE_HELD") > this.leasesLost;
+  }
+
+  get peersUp(): number {
+    return this.#count("PEER_UP") - this.#count("PEER_DOWN");
   }
 
   /** Counted by the hypervisor, so that it costs the agent nothing. */
@@ -140,9 +143,14 @@ export class IdleHost {
     return (await this.#connection.domains.list({ running: true })).length;
   }
 
-  /** By the agent's journal, since its start. */
   get leasesLost(): number {
-    return readFileSync(join(this.#stateDir, "events.jsonl"), "utf8").split('"LEASE_LOST"').length - 1;
+    return this.#count("LEASE_LOST");
+  }
+
+  /** In the agent's journal, since its start: to read that costs the agent nothing. */
+  #count(code: string): number {
+    const journal = join(this.#stateDir, "events.jsonl");
+    return existsSync(journal) ? readFileSync(journal, "utf8").split(`"${code}"`).length - 1 : 0;
   }
 
   /** Undefined where the host has no such daemon. */

@@ -15,8 +15,11 @@ import { viewTargetsOf } from "./views.ts";
 /** Hosts that are booted at the same time. */
 const hostsAtOnce = 3;
 
-/** With more hosts than these on one machine each waits so long for its turn that leases of 4 s are lost: they get those of 10 s. */
-const hostsInARoom = 20;
+/** The more hosts share one machine, the longer each waits for its turn, and the longer their leases have to be. */
+function profileFor(hosts: number) {
+  if (hosts > 40) return profiles.wan;
+  return hosts > 20 ? profiles.standard : profiles.lan;
+}
 
 /** One size of fleet. */
 export interface IdleCase {
@@ -116,11 +119,12 @@ class IdleFleet {
       return { host, stateDir: join(this.#folder, host), listen: [`/ip4/127.9.0.${index + 1}/tcp/7946`] };
     });
     for (const { stateDir } of plans) mkdirSync(stateDir);
-    await makeFleet(plans, { fleet: "idle", profile: count > hostsInARoom ? profiles.standard : profiles.lan });
+    await makeFleet(plans, { fleet: "idle", profile: profileFor(count) });
     for (const [index, { stateDir }] of plans.entries()) {
       const init = { stateDir, runFolder: this.#runFolder, policy: policyOf(0), deadMan: index === 0 };
       this.#hosts.push(await IdleHost.boot(init));
-      if ((index + 1) % hostsAtOnce === 0) await this.#allLinked();
+      const areUp = async () => this.#hosts.slice(-hostsAtOnce).every((host) => host.hasBegun);
+      if ((index + 1) % hostsAtOnce === 0) await this.#until(`${index + 1} agents begin`, 120_000, areUp);
     }
     await this.#allLinked();
   }
@@ -130,7 +134,7 @@ class IdleFleet {
     const text = policyOf(guests);
     const began = performance.now();
     for (const host of this.#hosts) host.putPolicy(text);
-    await this.#untilAllRun(guests, 300_000);
+    await this.#untilAllRun(guests, 600_000);
     return (performance.now() - began) / 1000;
   }
 
@@ -143,12 +147,11 @@ class IdleFleet {
     return Promise.all(this.#hosts.map((host) => host.runningGuests()));
   }
 
-  /** Every agent that was started hears all others. */
+  /** Every agent hears all others. */
   async #allLinked(): Promise<void> {
     const { length } = this.#hosts;
-    const counts = () => Promise.all(this.#hosts.map(async (host) => (await host.status())?.peers.up ?? -1));
-    const linked = async () => (await counts()).every((up) => up === length - 1);
-    await this.#until(`${length} agents hear each other`, 120_000, linked, () => "", 1_000);
+    const linked = async () => this.#hosts.every((host) => host.isLeased && host.peersUp === length - 1);
+    await this.#until(`${length} agents hear each other`, 600_000, linked, () => "", 1_000);
   }
 
   async #untilAllRun(guests: number, withinMs: number): Promise<void> {

@@ -9,7 +9,7 @@ import { WallTicks } from "./wall-ticks.ts";
  * How often the loop is looked at. A stall is taken for shorter than it was by at most this. @default 100 ms: a fifth of the
  * shortest stall that is told of (a quarter of the fastest profile's T_fence); twice as often cost a sixth of an idle agent's wake-ups
  */
-const periodMs = 100;
+export const lagPeriodMs = 100;
 
 /** Measures until `stop`. Does not keep the process alive. */
 export class LoopLag {
@@ -17,7 +17,7 @@ export class LoopLag {
   #latestMs = 0;
   #maximumMs = 0;
 
-  constructor() {
+  constructor(periodMs = lagPeriodMs) {
     this.#ticks = new WallTicks(periodMs, (lateMs) => {
       this.#latestMs = lateMs;
       this.#maximumMs = Math.max(this.#maximumMs, lateMs);

@@ -1,12 +1,10 @@
 import type { HostId, Now } from "@berth/claims";
 import type { AgentNotice, HostFactsNotice, NoticeChannel } from "../ports/agent-notice.ts";
 
-/** At most this often, and this often when nothing changes. @default 10 s: hosts x hosts small messages */
+/** This often when nothing changes, in a small fleet: they are hosts x hosts messages, and each names all hosts. */
 const periodMs = 10_000;
 /** A word that is older says nothing of now: two of them were missed. */
-const believedMs = 3 * periodMs;
-/** A change of these is told at once; ages and clocks change all the time and wait for the period. */
-type Settled = Omit<HostFactsNotice, "wallClockMs" | "hears">;
+const believedPeriods = 3;
 
 /** What hosts say of themselves beside the protocol: told to all peers, and remembered of them. */
 export class FactsExchange {
@@ -15,6 +13,8 @@ export class FactsExchange {
   readonly #heard = new Map<HostId, { readonly what: HostFactsNotice; readonly bootMs: number }>();
   #toldMs = Number.NEGATIVE_INFINITY;
   #toldText = "";
+  #toldDigest = "";
+  #periodMs = periodMs;
 
   constructor(components: { readonly channel: NoticeChannel; readonly facts: () => HostFactsNotice }) {
     this.#channel = components.channel;
@@ -30,18 +30,25 @@ export class FactsExchange {
   allHave(policyDigest: string, hosts: readonly HostId[], now: Now): boolean {
     return hosts.every((host) => {
       const said = this.#heard.get(host);
-      return said?.what.policyDigest === policyDigest && now.bootMs - said.bootMs < believedMs;
+      return said?.what.policyDigest === policyDigest && now.bootMs - said.bootMs < believedPeriods * this.#periodMs;
     });
   }
 
-  /** To be called about once a second: tells when something changed, or when it is time. */
-  tick(now: Now): void {
+  /**
+   * To be called about once a second: tells when something changed, or when it is time.
+   *
+   * @param slower how many times more seldom than a small fleet this one tells. Another policy is told at once in any
+   */
+  tick(now: Now, slower = 1): void {
+    this.#periodMs = periodMs * slower;
     const facts = this.#facts();
-    const { wallClockMs: _, hears: __, ...rest } = facts;
-    const settled: Settled = rest;
-    const text = JSON.stringify(settled);
-    if (text === this.#toldText && now.bootMs - this.#toldMs < periodMs) return;
+    const sinceMs = now.bootMs - this.#toldMs;
+    if (facts.policyDigest === this.#toldDigest && sinceMs < 1_000 * (slower - 1)) return;
+    // Ages and clocks change all the time, and wait for the period.
+    const text = JSON.stringify({ ...facts, wallClockMs: 0, hears: facts.hears.map(({ up }) => up) });
+    if (text === this.#toldText && sinceMs < this.#periodMs) return;
     this.#toldText = text;
+    this.#toldDigest = facts.policyDigest;
     this.#toldMs = now.bootMs;
     this.#channel.broadcastNotice({ kind: "facts", facts });
   }

@@ -1,5 +1,6 @@
 import type { Now } from "@berth/claims";
-import { LoopLag } from "../clock/loop-lag.ts";
+import { LoopLag, lagPeriodMs } from "../clock/loop-lag.ts";
+import { peerTiming } from "../peers/peer-timing.ts";
 
 /** How long a stall is told after it happened. @default 60 s: long enough to be seen, short enough to be believed */
 const toldMs = 60_000;
@@ -9,9 +10,14 @@ const toldMs = 60_000;
  * that off); an agent that stalls for a good part of its lease is told as degraded, because it may lose it for that alone.
  */
 export class LagWatch {
-  readonly #lag = new LoopLag();
+  readonly #lag: LoopLag;
   #worstMs = 0;
   #worstAtMs = 0;
+
+  /** It looks no more often than the peer network, which wakes the process anyway. */
+  constructor(fenceMs: number) {
+    this.#lag = new LoopLag(Math.max(lagPeriodMs, peerTiming(fenceMs).tickMs));
+  }
 
   /** To be called about once a second. Returns a stall that is worth a line in the journal, ms. */
   tick(now: Now, limitMs: number): number | undefined {

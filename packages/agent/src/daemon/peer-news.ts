@@ -31,9 +31,9 @@ export interface PeerNewsLinks {
   readonly failed: (error: unknown) => void;
 }
 
-/** News for people goes from each host to each other: every second among 12 hosts, every 9 s among 30, every 30 s at least. */
+/** News for people goes from each host to each other: every second among 12 hosts, every 9 s among 30, every minute at least. */
 function ticksBetweenNews(hosts: number): number {
-  return Math.min(30, Math.max(1, Math.round((hosts / 10) ** 2)));
+  return Math.min(60, Math.max(1, Math.round((hosts / 10) ** 2)));
 }
 
 /** The news of one host and of its peers. */
@@ -100,11 +100,11 @@ export class PeerNews {
   /** To be called about once a second. */
   tick(members: ReadonlySet<HostId>): void {
     for (const part of [this.facts, this.#troubles, this.#journals, this.#disks, this.holds]) part.retain(members);
-    this.facts.tick(this.#parts.clock.now());
+    const ticks = ticksBetweenNews(members.size);
+    this.facts.tick(this.#parts.clock.now(), ticks);
     this.holds.tick();
     this.#ticks += 1;
-    if (this.#ticks % ticksBetweenNews(members.size) === 0)
-      for (const part of [this.#outlook, this.#troubles, this.#journals]) part.tick();
+    if (this.#ticks % ticks === 0) for (const part of [this.#outlook, this.#troubles, this.#journals]) part.tick();
     const peers = this.#parts.network.members();
     for (const note of this.#twins.look(peers)) this.#note(note);
     for (const { member, twins } of peers) if (twins !== undefined) this.#disks.clear(member.hostId);

@@ -2,7 +2,7 @@ import { readFileSync } from "node:fs";
 import { totalmem } from "node:os";
 
 /** Steps in which it is told: a host that breathes must not speak to the whole fleet. @default 256 MiB */
-export const memoryStepKib = 256 * 1024;
+const memoryStepKib = 256 * 1024;
 
 /** What the host keeps for itself: its kernel, its page cache, and what each QEMU needs beside its guest's memory. */
 const ownShare = 1 / 16;
@@ -29,4 +29,22 @@ export function memoryFreeKib(): number {
   }
   const kib = Number(/^MemAvailable:\s+(\d+) kB$/m.exec(text)?.[1] ?? totalmem() / 1024);
   return Math.floor(kib / memoryStepKib) * memoryStepKib;
+}
+
+/** A change by less than this share of what is free is told once in so many ms: all hosts hear each, and it matters to none. */
+const slightShare = 1 / 16;
+const slightMs = 60_000;
+
+/** Free memory as it is told. A value that sways about a step is told once. */
+export class SteadyMemory {
+  #toldKib = 0;
+  #toldMs = 0;
+
+  steadied(freeKib: number, nowMs: number): number {
+    const slightKib = nowMs - this.#toldMs < slightMs ? freeKib * slightShare : 0;
+    if (Math.abs(freeKib - this.#toldKib) <= Math.max(memoryStepKib, slightKib)) return this.#toldKib;
+    this.#toldKib = freeKib;
+    this.#toldMs = nowMs;
+    return freeKib;
+  }
 }

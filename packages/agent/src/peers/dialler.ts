@@ -4,7 +4,7 @@ import { reasonOf } from "../agent-error.ts";
 import type { Member } from "../ports/peer-network.ts";
 import type { AwakeClock } from "./awake-clock.ts";
 import type { PeerNode } from "./libp2p-node.ts";
-import { dialMostMs, dialMs } from "./peer-limits.ts";
+import { crowding, dialMostMs, dialMs } from "./peer-limits.ts";
 import type { PeerLinks } from "./peer-links.ts";
 import type { PeerTally } from "./peer-tally.ts";
 import { isWrongKey } from "./wrong-key.ts";
@@ -13,6 +13,9 @@ import { isWrongKey } from "./wrong-key.ts";
 const firstPauseMs = 100;
 /** Longest pause for a host that does not answer: a dial costs a millisecond, and a heal is to be noticed at once. */
 const pauseMaxMs = 400;
+/** With more hosts than these out of reach, they take turns: a dial a millisecond adds up in a fleet that boots or is cut in two. */
+const fewMissing = 4;
+const turnMostMs = 8_000;
 /** Pause for a host that answered and cannot be talked to (another key, another fleet, no common version). */
 const hopelessPauseMs = 30_000;
 
@@ -21,7 +24,11 @@ interface Attempt {
   readonly target: string;
   /** Earliest moment of the next dial, of the awake clock. */
   nextMs: number;
+  /** Of a turn it waits this much, 1 in the mean: so some host is dialled at any time. */
+  place: number;
   failures: number;
+  /** Its link stood in this life, and is gone. */
+  isLost?: boolean;
   /** Dials in a row that were given up, though something answered. */
   timeouts: number;
   /** The dial under way. */
@@ -52,6 +59,8 @@ export interface DiallerParts {
 export class Dialler {
   readonly #parts: DiallerParts;
   readonly #attempts = new Map<HostId, Attempt>();
+  /** When a lost link last came back: the way may be open to the others too, and none waits for its turn. */
+  #healedMs = Number.NEGATIVE_INFINITY;
 
   constructor(parts: DiallerParts) {
     this.#parts = parts;
@@ -60,24 +69,32 @@ export class Dialler {
   /** The link is up: the next failure is a first one. */
   succeeded(member: Member): void {
     const attempt = this.#attempt(member);
+    if (attempt.isLost === true) this.#healedMs = this.#parts.clock.nowMs;
+    attempt.isLost = false;
     attempt.failures = 0;
     attempt.timeouts = 0;
   }
 
   /** The link is gone. Dialled at once, but for a little jitter that keeps a whole fleet from dialling at the same moment. */
   lost(member: Member): void {
-    this.#attempt(member).nextMs = this.#parts.clock.nowMs + firstPauseMs * Math.random();
+    const attempt = this.#attempt(member);
+    attempt.isLost = true;
+    attempt.nextMs = this.#parts.clock.nowMs + firstPauseMs * Math.random();
   }
 
   /** Dials the peers that are due, and gives up what takes too long. */
   tick(members: readonly Member[]): void {
     const now = this.#parts.clock.nowMs;
     for (const { dial } of this.#attempts.values()) if (dial !== undefined && now > dial.untilMs) dial.limit.abort();
-    for (const member of members) {
+    const { links, isDialled } = this.#parts;
+    const missing = members.filter((member) => links.get(member.hostId) === undefined && isDialled(member));
+    const turnMs = Math.min(turnMostMs, pauseMaxMs * Math.max(0, missing.length - fewMissing));
+    for (const member of missing) {
       const attempt = this.#attempt(member);
-      if (attempt.dial !== undefined || now < attempt.nextMs) continue;
-      if (!this.#parts.isDialled(member) || this.#parts.links.get(member.hostId) !== undefined) continue;
-      const waitMs = Math.min(dialMostMs, dialMs * 2 ** attempt.timeouts);
+      const takesTurn = attempt.failures > 1 && attempt.nextMs > this.#healedMs + pauseMaxMs;
+      if (attempt.dial !== undefined || now < attempt.nextMs + (takesTurn ? turnMs * attempt.place : 0)) continue;
+      attempt.place = 2 * Math.random();
+      const waitMs = Math.min(dialMostMs, dialMs * 2 ** attempt.timeouts) * crowding(members.length);
       attempt.dial = { untilMs: now + waitMs, limit: new AbortController() };
       void this.#dial(member, attempt, attempt.dial);
     }
@@ -88,7 +105,7 @@ export class Dialler {
     const target = [peerId, ...addresses].join(" ");
     if (known?.target === target) return known;
     known?.dial?.limit.abort();
-    const made: Attempt = { target, nextMs: 0, failures: 0, timeouts: 0, dial: undefined };
+    const made: Attempt = { target, nextMs: 0, place: 0, failures: 0, timeouts: 0, dial: undefined };
     this.#attempts.set(hostId, made);
     return made;
   }

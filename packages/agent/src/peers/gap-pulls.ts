@@ -7,13 +7,15 @@ import type { GossipHistory } from "./gossip-history.ts";
 import type { Hole } from "./gossip-sequence.ts";
 import type { PeerNode } from "./libp2p-node.ts";
 import type { MemberList } from "./member-list.ts";
-import { pullMs, readBufferBytes } from "./peer-limits.ts";
+import { crowding, pullMs, readBufferBytes } from "./peer-limits.ts";
 import type { PeerTally } from "./peer-tally.ts";
 import type { ProtocolNames } from "./protocol-names.ts";
 import { decodeFrame, encodeFrame, frameBytesMax } from "./wire-codec.ts";
 
 /** Batches of one answer. */
 const answersMax = 64;
+/** At a time: a host that misses batches of many is short of time, and each pull costs a stream. */
+const pullsMost = 4;
 const framing = { maxDataLength: frameBytesMax, maxBufferSize: readBufferBytes };
 
 /** What pulls need. */
@@ -46,8 +48,8 @@ export class GapPulls {
     }
   }
 
-  isPulling(host: HostId): boolean {
-    return this.#pulling.has(host);
+  hasRoomFor(host: HostId): boolean {
+    return !this.#pulling.has(host) && this.#pulling.size < pullsMost;
   }
 
   /** Asks for a hole; what comes is delivered like gossip, and what does not is asked for again by the next look. */
@@ -55,7 +57,7 @@ export class GapPulls {
     if (this.#pulling.has(member.hostId)) return;
     this.#pulling.add(member.hostId);
     const { names, tally } = this.#parts;
-    const signal = AbortSignal.timeout(pullMs);
+    const signal = this.#limit();
     let stream: Stream | undefined;
     try {
       stream = await connection.newStream(names.pulls(major), { signal });
@@ -75,9 +77,13 @@ export class GapPulls {
     }
   }
 
+  #limit(): AbortSignal {
+    return AbortSignal.timeout(pullMs * crowding(this.#parts.members().others.length));
+  }
+
   async #answer(stream: Stream, connection: Connection): Promise<void> {
     const { members, history, tally } = this.#parts;
-    const signal = AbortSignal.timeout(pullMs);
+    const signal = this.#limit();
     try {
       const frames = lpStream(stream, framing);
       const asked = decodeFrame((await frames.read({ signal })).subarray(), pullSchema);

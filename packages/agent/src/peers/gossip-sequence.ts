@@ -82,14 +82,14 @@ export class GossipSequence {
   }
 
   /** The oldest hole that is due to be asked for; each call that returns one counts as a pull. */
-  takeHole(nowMs: number): Hole | undefined {
+  takeHole(nowMs: number, crowding = 1): Hole | undefined {
     if (this.#highest <= this.#upTo) {
       this.#holeSinceMs = undefined;
       this.#pulls = 0;
       return undefined;
     }
     this.#holeSinceMs ??= nowMs;
-    if (nowMs - this.#holeSinceMs < holeMs) return undefined;
+    if (nowMs - this.#holeSinceMs < holeMs * crowding) return undefined;
     this.#holeSinceMs = nowMs;
     const from = this.#upTo + 1;
     let to = from;

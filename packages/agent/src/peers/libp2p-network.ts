@@ -14,7 +14,7 @@ import type {
 import { AwakeClock } from "./awake-clock.ts";
 import { EntryProofs } from "./entry-proofs.ts";
 import { listenForFarewells } from "./farewell-listener.ts";
-import { GossipLane } from "./gossip-lane.ts";
+import { Inbox } from "./inbox.ts";
 import { LanDiscovery } from "./lan-discovery.ts";
 import { createPeerNode, type PeerNode } from "./libp2p-node.ts";
 import { listenFault } from "./listen-fault.ts";
@@ -50,13 +50,12 @@ export class Libp2pNetwork implements PeerNetwork, NoticeChannel {
   readonly #proofs: EntryProofs;
   readonly #timing: PeerTiming;
   readonly #clock: AwakeClock;
-  readonly #messages = new Listeners<[HostId, Message]>();
+  readonly #inbox: Inbox;
   readonly #notices = new Listeners<[HostId, AgentNotice]>();
   readonly #ups = new Listeners<[PeerUp]>();
   readonly #downs = new Listeners<[PeerDown]>();
   #members: MemberList;
   #engine: PeerEngine | undefined;
-  readonly #gossip: GossipLane<{ readonly hostId: HostId; readonly message: Message }>;
   #ticks: WallTicks | undefined;
 
   constructor(init: PeerNetworkInit, internals: PeerInternals = productionInternals) {
@@ -69,10 +68,8 @@ export class Libp2pNetwork implements PeerNetwork, NoticeChannel {
     this.#timing = peerTiming(init.fenceMs);
     this.#clock = new AwakeClock(this.#timing.tickMs);
     this.#members = this.#listOf(init.members);
-    this.#gossip = new GossipLane({
-      // Signatures are looked at here, and not for what was dropped.
-      deliver: ({ hostId, message }) =>
-        this.#messages.emit(hostId, this.#proofs.checked(hostId, message, this.#members)),
+    this.#inbox = new Inbox({
+      checked: (from, message) => this.#proofs.checked(from, message, this.#members),
       onDropped: () => this.#tally.count("expired"),
       isLagging: () => this.#clock.isLagging,
     });
@@ -154,10 +151,9 @@ export class Libp2pNetwork implements PeerNetwork, NoticeChannel {
 
   async stop(): Promise<void> {
     this.#ticks?.stop();
-    this.#gossip.stop();
+    this.#inbox.stop();
     const engine = this.#engine;
     this.#engine = undefined;
-    this.#messages.clear();
     this.#notices.clear();
     this.#ups.clear();
     this.#downs.clear();
@@ -185,7 +181,7 @@ export class Libp2pNetwork implements PeerNetwork, NoticeChannel {
   }
 
   onMessage(listener: (from: HostId, message: Message) => void): () => void {
-    return this.#messages.add(listener);
+    return this.#inbox.listeners.add(listener);
   }
 
   sendNotice(host: HostId, notice: AgentNotice): SendOutcome {
@@ -305,8 +301,7 @@ export class Libp2pNetwork implements PeerNetwork, NoticeChannel {
     } else if (!isAllowed(this.#roleOf(member), message)) {
       this.#tally.warn("role-refused", `${hostId} is an observer and sent a ${message.kind}`, hostId);
     } else {
-      if (message.kind.startsWith("gossip-")) this.#gossip.take({ hostId, message });
-      else this.#messages.emit(hostId, message);
+      this.#inbox.take(hostId, message);
     }
   }
 }

@@ -72,14 +72,14 @@ export function createPeerNode(parts: PeerNodeParts): Promise<PeerNode> {
     // that is busy for five seconds, this one included, for a reason to cut all its links.
     connectionMonitor: {
       protocolPrefix: names.prefix,
-      pingInterval: limits.pingEveryMs,
+      pingInterval: limits.pingEveryMs(memberCount),
       pingTimeout: { minTimeout: limits.pingMs },
     },
     metrics: () => upgradeFailures(tally),
     services: {
       identify: identify({
         protocolPrefix: names.prefix,
-        timeout: limits.negotiationMs,
+        timeout: limits.negotiationMs * limits.crowding(memberCount),
         maxMessageSize: 8 * 1024,
         maxInboundStreams: 2,
         maxObservedAddresses: 1,
@@ -93,18 +93,20 @@ export function createPeerNode(parts: PeerNodeParts): Promise<PeerNode> {
 }
 
 function connectionLimits(memberCount: number, guards: PeerGuards) {
+  const crowding = limits.crowding(memberCount);
+  const meetingMs = limits.dialMs * crowding;
   return {
     maxConnections: limits.connectionsMax(memberCount),
     inboundConnectionThreshold: limits.connectionsPerSecond(memberCount),
     // The rules above know better whom to refuse.
     maxIncomingPendingConnections: Number.POSITIVE_INFINITY,
     maxParallelDials: 16,
-    inboundUpgradeTimeout: limits.upgradeMs,
-    outboundStreamProtocolNegotiationTimeout: guards.negotiationMs,
-    inboundStreamProtocolNegotiationTimeout: limits.patienceMs,
+    inboundUpgradeTimeout: Math.max(limits.upgradeMs, meetingMs),
+    outboundStreamProtocolNegotiationTimeout: guards.negotiationMs * crowding,
+    inboundStreamProtocolNegotiationTimeout: Math.max(limits.patienceMs, meetingMs),
     // Our own loop gives up sooner, by a clock that stands still while this process does.
-    dialTimeout: limits.dialMostMs,
-    addressDialTimeout: limits.dialMostMs,
+    dialTimeout: limits.dialMostMs * crowding,
+    addressDialTimeout: limits.dialMostMs * crowding,
     // Dialling again is our own loop's: libp2p's stops for good after a minute.
     reconnectRetries: 0,
   };

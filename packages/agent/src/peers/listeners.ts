@@ -21,6 +21,11 @@ export class Listeners<A extends readonly unknown[]> {
     }
   }
 
+  /** For a caller that has a turn of its own, and measures how long the listeners take. */
+  emitNow(...args: A): void {
+    for (const listener of this.#listeners) listener(...args);
+  }
+
   clear(): void {
     this.#listeners.clear();
   }

@@ -15,7 +15,7 @@ import type { PeerNode } from "./libp2p-node.ts";
 import type { MemberList } from "./member-list.ts";
 import { NameLookup } from "./name-lookup.ts";
 import type { PeerInternals } from "./peer-internals.ts";
-import { negotiationMs, patienceMs } from "./peer-limits.ts";
+import { crowding, dialMs, negotiationMs, patienceMs } from "./peer-limits.ts";
 import type { PeerLink } from "./peer-link.ts";
 import { PeerLinks } from "./peer-links.ts";
 import { PeerRecord } from "./peer-record.ts";
@@ -177,7 +177,7 @@ export class PeerEngine {
     this.#parts.lan?.look(now, { heard: others.length - silent.length, all: others.length });
     this.#names.look(now, silent);
     this.#dialler.tick(others);
-    if (now - this.#guardedMs < guardMs) return;
+    if (now - this.#guardedMs < guardMs * crowding(others.length)) return;
     this.#guardedMs = now;
     this.topic.mesh.look([...this.#records.values()].some((record) => this.#isLinkBroken(record, now)));
     if (guards.cutSilent) this.#guard.look(others, now);
@@ -187,7 +187,7 @@ export class PeerEngine {
     return new PeerLinks(
       {
         ...this.#parts,
-        greetMs: patienceMs,
+        greetMs: Math.max(patienceMs, dialMs * crowding(this.#parts.members().others.length)),
         beatPeersMax: this.#parts.internals.beatPeersMax,
         hello: () => this.#hello(),
       },
@@ -274,8 +274,8 @@ export class PeerEngine {
   #lookAtHoles(record: PeerRecord, now: number): void {
     const { member, sequence } = record;
     const link = this.links.get(member.hostId);
-    if (link?.hello?.features.includes("gap-pull") !== true || this.#pulls.isPulling(member.hostId)) return;
-    const hole = sequence.takeHole(now);
+    if (link?.hello?.features.includes("gap-pull") !== true || !this.#pulls.hasRoomFor(member.hostId)) return;
+    const hole = sequence.takeHole(now, crowding(this.#records.size));
     if (hole !== undefined) void this.#pulls.pull(member, link.connection, link.major, hole);
     const lost = sequence.takeLost();
     if (lost > 0) this.#parts.tally.count("gap-lost", lost);

@@ -14,9 +14,7 @@ export const upgradeMs = 8_000;
 export const patienceMs = 8_000;
 /** Choosing a stream's protocol. libp2p allows 10 s, and opens gossip's streams one after another: one frozen peer holds up all. */
 export const negotiationMs = 2_000;
-/** Between two pings of libp2p's own on one connection. */
-export const pingEveryMs = 60_000;
-/** What such a ping may take. */
+/** What a ping of libp2p's own may take. */
 export const pingMs = 30_000;
 /** Handshakes under way at once, each for `upgradeMs` at most. Who gives way when there are more: `handshake-places.ts`. */
 export const pendingConnectionsMax = 32;
@@ -52,4 +50,17 @@ export function connectionsMax(members: number): number {
 /** New connections of one address in a second. libp2p allows 5, which a fleet behind one NAT, or on loopback, needs for itself. */
 export function connectionsPerSecond(members: number): number {
   return connectionsMax(members);
+}
+
+/** Between two pings of libp2p's own on one connection: each costs as much as ten heartbeats. */
+export function pingEveryMs(members: number): number {
+  return Math.max(60_000, 10_000 * members);
+}
+
+/**
+ * By how much the times for a dial, a handshake, a stream and a pull are longer in a fleet of so many. A host that boots meets all others at
+ * once, and each meeting that is given up is paid for again.
+ */
+export function crowding(members: number): number {
+  return Math.min(16, Math.max(1, (members - 4) / 4));
 }

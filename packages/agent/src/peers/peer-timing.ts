@@ -36,7 +36,7 @@ export interface PeerTiming {
 /** Times for a fleet with this T_fence. */
 export function peerTiming(fenceMs: number): PeerTiming {
   return {
-    tickMs: Math.min(100, Math.max(20, fenceMs / 40)),
+    tickMs: Math.min(500, Math.max(20, fenceMs / 40)),
     beatMs: fenceMs / 4,
     turnMs: Math.min(1_000, Math.max(50, fenceMs / 10)),
     suspectMs: fenceMs * 0.3125,

@@ -2,6 +2,7 @@ import type { HostId } from "@berth/claims";
 import type { Connection } from "@libp2p/interface";
 import { AgentError } from "../agent-error.ts";
 import type { Member } from "../ports/peer-network.ts";
+import { crowding } from "./peer-limits.ts";
 import type { PeerTally } from "./peer-tally.ts";
 
 /** Between two looks. Milliseconds. */
@@ -65,7 +66,7 @@ export class StreamGuard {
         continue;
       }
       const limitMs = known.wasWhole ? lackMs : (lackMs + this.#parts.negotiationMs) * 2 ** known.cuts;
-      if (nowMs - known.sinceMs <= Math.min(limitMs, lackMostMs)) continue;
+      if (nowMs - known.sinceMs <= Math.min(limitMs, lackMostMs) * crowding(members.length)) continue;
       if (!known.wasWhole && known.isReopened !== true && this.#parts.reopen(member, lack)) {
         known.isReopened = true;
         known.sinceMs = nowMs;

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { memoryForGuestsKib } from "../../src/guests/memory-free.ts";
+import { memoryForGuestsKib, SteadyMemory } from "../../src/guests/memory-free.ts";
 
 test.each([
   [1, 0.75],
@@ -7,4 +7,10 @@ test.each([
   [64, 60],
 ])("a host of %d GiB has %d GiB for guests", (total, forGuests) => {
   expect(memoryForGuestsKib(1, total * 2 ** 20)).toBe(forGuests * 2 ** 20);
+});
+
+test("a slight change of much free memory is told within a minute, the same change of little memory at once", () => {
+  const memory = new SteadyMemory();
+  const told = (gib: number, second: number) => memory.steadied(gib * 2 ** 20, second * 1000) / 2 ** 20;
+  expect([told(100, 0), told(98, 1), told(98, 60), told(10, 61), told(8, 62)]).toEqual([100, 100, 98, 10, 8]);
 });

@@ -17,7 +17,13 @@ const member: Member = {
 const tickMs = 100;
 
 /** A host whose dials are answered by no host, or by one `else` with another key; and its clock. */
-function diallingHost({ answers }: { readonly answers?: "else" } = {}) {
+function diallingHost({
+  answers,
+  others = [],
+}: {
+  readonly answers?: "else" | "refusal";
+  readonly others?: readonly Member[];
+} = {}) {
   let readMs = 0;
   const clock = new AwakeClock(tickMs, () => readMs);
   const dials: { readonly atMs: number; readonly addresses: number; endedMs?: number }[] = [];
@@ -26,6 +32,7 @@ function diallingHost({ answers }: { readonly answers?: "else" } = {}) {
       const made: (typeof dials)[number] = { atMs: readMs, addresses: addresses.length };
       dials.push(made);
       if (answers === "else") reject(new Error("Payload identity key does not match expected remote identity key"));
+      if (answers === "refusal") reject(new Error("ECONNREFUSED"));
       signal.addEventListener("abort", () => {
         made.endedMs = readMs;
         reject(signal.reason);
@@ -46,7 +53,7 @@ function diallingHost({ answers }: { readonly answers?: "else" } = {}) {
     for (const endMs = readMs + ms; readMs < endMs; ) {
       readMs += everyMs;
       clock.tick();
-      dialler.tick([listed]);
+      dialler.tick([listed, ...others]);
       await Promise.resolve();
       await new Promise((resolve) => setImmediate(resolve));
     }
@@ -90,6 +97,26 @@ describe("a host at whose address a machine with another key answers", () => {
     expect(dials).toHaveLength(1);
     await pass(tickMs, tickMs, { ...member, peerId: "12D3KooWQpbE1CGu7MfGZ9C25YBQhEarr9KRaWihb9SQpQVMtbG1" });
     expect(dials).toHaveLength(2);
+  });
+});
+
+describe("a host of a fleet of 37", () => {
+  const others = Array.from({ length: 35 }, (_, index) => ({ ...member, hostId: `o${index}` }));
+
+  it("gives each dial eight times as long, for it meets all at once", async () => {
+    const { dials, pass } = diallingHost({ others });
+    await pass(17_000);
+    expect(dials[0]).toMatchObject({ atMs: 100, endedMs: 16_200 });
+  });
+
+  it("dials those that are out of reach in turns, and all of them as soon as one is back", async () => {
+    const { dialler, dials, pass } = diallingHost({ answers: "refusal", others });
+    dialler.lost(member);
+    await pass(60_000);
+    expect(dials.splice(0).length / 60).toSatisfy((perSecond) => perSecond > 2 && perSecond < 10);
+    dialler.succeeded(member);
+    await pass(500);
+    expect(dials.length).toBeGreaterThanOrEqual(36);
   });
 });
 

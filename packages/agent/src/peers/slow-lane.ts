@@ -1,12 +1,9 @@
 /**
- * Gossip that came waits behind everything else.
- *
- * A vote or a renewal that is handled late costs a lease; gossip that is handled late costs nothing, and what is lost of it the digests
- * repair. When much changes at once, gossip is the most of what comes in. So it is taken in slices, after whatever else came
- * in the same turn; while this host is late with its work it gets one slice now and then, and the oldest makes room.
+ * Messages that wait behind everything else. They are taken in slices, after whatever else came in the same turn; while this host is
+ * late with its work they get one slice now and then, and the oldest makes room.
  */
 
-/** Work on gossip in one turn of the event loop. Milliseconds. */
+/** Work on them in one turn of the event loop. Milliseconds. */
 const sliceMs = 5;
 /** Between two slices while this host is late with its work. Milliseconds. */
 const pauseMs = 250;
@@ -14,21 +11,21 @@ const pauseMs = 250;
 const waitingMax = 512;
 
 /** What the lane needs. */
-export interface GossipLaneParts<T> {
+export interface SlowLaneParts<T> {
   readonly deliver: (item: T) => void;
   readonly onDropped: () => void;
   /** Whether this host is late with its work. */
   readonly isLagging: () => boolean;
 }
 
-/** One host's inbound gossip. */
-export class GossipLane<T> {
-  readonly #parts: GossipLaneParts<T>;
+/** One kind of inbound messages. */
+export class SlowLane<T> {
+  readonly #parts: SlowLaneParts<T>;
   #waiting: T[] = [];
   #immediate: NodeJS.Immediate | undefined;
   #timer: NodeJS.Timeout | undefined;
 
-  constructor(parts: GossipLaneParts<T>) {
+  constructor(parts: SlowLaneParts<T>) {
     this.#parts = parts;
   }
 
@@ -39,6 +36,10 @@ export class GossipLane<T> {
     }
     this.#waiting.push(item);
     this.#schedule();
+  }
+
+  has(isMeant: (item: T) => boolean): boolean {
+    return this.#waiting.some(isMeant);
   }
 
   stop(): void {

@@ -1,6 +1,6 @@
 import { expect, it } from "vitest";
 import { AwakeClock } from "../../src/peers/awake-clock.ts";
-import { GossipLane } from "../../src/peers/gossip-lane.ts";
+import { SlowLane } from "../../src/peers/slow-lane.ts";
 
 /** Turns of the event loop. */
 async function turns(count: number): Promise<void> {
@@ -10,7 +10,7 @@ async function turns(count: number): Promise<void> {
 function lane(isLagging: () => boolean, workMs = 0) {
   const delivered: number[] = [];
   let dropped = 0;
-  const made = new GossipLane<number>({
+  const made = new SlowLane<number>({
     deliver: (item) => {
       for (const endMs = performance.now() + workMs; performance.now() < endMs; );
       delivered.push(item);

@@ -1,0 +1,24 @@
+import { afterEach, beforeEach, expect, test, vi } from "vitest";
+import { withDeadline } from "../../src/guests/deadline.ts";
+
+beforeEach(() => void vi.useFakeTimers({ toFake: ["setInterval", "clearInterval"] }));
+afterEach(() => {
+  vi.useRealTimers();
+  vi.restoreAllMocks();
+});
+
+test.each([
+  ["a process that listens", 250, 5_000, 5_000],
+  ["one whose turns take a second", 1_000, 5_000, 20_000],
+  ["one that hardly runs", 10_000, 5_000, 30_000],
+  ["a start, however long the turns take", 5_000, 55_000, 55_000],
+])("how long a silent hypervisor is waited for by %s", async (_who, turnMs, deadlineMs, expectedMs) => {
+  let nowMs = 0;
+  vi.spyOn(performance, "now").mockImplementation(() => nowMs);
+  const ended = withDeadline(new Promise(() => {}), deadlineMs, "no answer").catch(({ code }) => code);
+  while (vi.getTimerCount() > 0) {
+    nowMs += turnMs;
+    await vi.advanceTimersToNextTimerAsync();
+  }
+  expect([await ended, nowMs]).toEqual(["HYPERVISOR_LOST", expectedMs]);
+});
