@@ -114,10 +114,12 @@ export class PeerNews {
   /** Whether every host with guests has this host's policy in force. */
   allHavePolicy(): boolean {
     const { digest, bad } = this.#links.works.policy.inForce;
-    const { home, clock } = this.#parts;
+    const { home, clock, network } = this.#parts;
     const others = fleetHosts(this.#links.members()).filter(({ host, hypervisor }) => hypervisor && host !== home.self);
     const hosts = others.map(({ host }) => host);
-    return digest !== "" && !bad && this.facts.allHave(digest, hosts, clock.now());
+    if (digest === "" || bad || !this.facts.allHave(digest, hosts, clock.now())) return false;
+    // In a large fleet a word is believed for minutes, and a host that is cut off may have another policy by now.
+    return network.members().every(({ member, state }) => state === "up" || !hosts.includes(member.hostId));
   }
 
   ownFacts(): HostFactsNotice {
