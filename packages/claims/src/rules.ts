@@ -208,6 +208,8 @@ export const productionRules = Object.freeze({
   shunsLateHost: (isLate: boolean): boolean => isLate,
   /** What no host has taken is planned again. */
   plansAgain: (): boolean => true,
+  /** Claims that a host has just begun are not held against it when those guests are planned. */
+  countsClaimsOnce: (): boolean => true,
   /** New guests wait for the hosts that their policy has yet to reach. */
   awaitsPolicy: (isSpreading: boolean): boolean => isSpreading,
   /** Until this time after its own boot a host leaves guests to an owner that it has not heard since. */

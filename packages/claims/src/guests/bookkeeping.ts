@@ -39,6 +39,25 @@ export function booksOf(parts: GuestParts, now: Now, whereOf = (g: GuestState) =
   return { guests, hosts: members.map(([host, advert]) => bookedHost(parts, host, advert, promised.get(host) ?? 0)) };
 }
 
+/** A host's word on what it carries is ahead of its word on those guests for so long at most. */
+const aheadMs = 2_000;
+
+/**
+ * A host that has just begun to claim says that it has less memory free before it says for which guests. A plan of those same guests would count them
+ * twice, and differ from the one that the host itself goes by.
+ */
+export function withoutClaimsUnderWay({ self, gossip }: GuestParts, { hosts, guests }: Books, now: Now): Books {
+  const carried = new Map<HostId | null, BookedGuest[]>(hosts.map(({ host }) => [host, []]));
+  for (const guest of guests) if (guest.isExpected !== true) carried.get(guest.host)?.push(guest);
+  const settled = (of: BookedHost): BookedHost => {
+    const known = carried.get(of.host) ?? [];
+    const isNews = of.host !== self && now.bootMs - (gossip.arrivedMs(of.host, "host") ?? 0) < aheadMs;
+    if (!isNews || (gossip.store.hosts.get(of.host)?.load ?? 0) <= known.length) return of;
+    return { ...of, freeKib: known.reduce((leftKib, { memoryKib }) => leftKib - memoryKib, of.capacityKib) };
+  };
+  return { guests, hosts: hosts.map(settled) };
+}
+
 /** With its owner, or where it runs without one. */
 export function whereItIs({ self, gossip }: GuestParts, g: GuestState): Whereabouts {
   if (g.counted.load > 0 && g.arrival === undefined) return { host: self };

@@ -1,21 +1,21 @@
 /**
  * Every host makes the same plan, alone, and at once claims its own part of it.
  *
- * Looks note which guests wait; then all of them are planned together. A plan stands for longer than news takes, and while its host goes on taking its part. What no host has taken by then is
- * planned again, without the host that let it pass.
+ * Looks note which guests wait; then all of them are planned together. A plan stands for longer than news takes, and while its guests go on being taken. What no host has taken by then is
+ * planned again together, without a host that took nothing.
  */
 import { hostMarks } from "../placement/host-marks.ts";
 import { type Place, plan } from "../placement/plan.ts";
 import type { Now } from "../time.ts";
 import type { HostId, PromisedGuest } from "../words.ts";
 import { shutdownMsOf } from "./acts.ts";
-import { booksOf, type Whereabouts, whereItIs } from "./bookkeeping.ts";
+import { booksOf, type Whereabouts, whereItIs, withoutClaimsUnderWay } from "./bookkeeping.ts";
 import { avoidsUntilMs } from "./candidates.ts";
 import { isFresh } from "./copies.ts";
 import { awaitsOthers } from "./fresh.ts";
 import { type GuestParts, memoryLeftKib } from "./parts.ts";
 import { type GuestState, say } from "./state.ts";
-import type { Vacancy } from "./vacancy.ts";
+import type { PlansWanted, Vacancy } from "./vacancy.ts";
 
 /** A plan stands this long, and longer for each guest in it: many claims take their time, and asking beside them only makes them slower. */
 const standsMs = 1_000;
@@ -51,10 +51,27 @@ export function noteOccupied({ here }: GuestParts, g: GuestState, now: Now): voi
   if (vacancy === undefined) return;
   vacancy.takenMs ??= now.bootMs;
   const owner = g.known?.owner;
-  if (typeof owner === "string" && owner === vacancy.planned?.host) here.plans.tookMs.set(owner, now.bootMs);
-  if (vacancy.progress !== undefined) vacancy.progress.tookMs = now.bootMs;
+  if (typeof owner === "string") noteProgress(here.plans, vacancy, owner, now);
   const isTaken = vacancy.planned === undefined && (g.known?.epoch ?? 0) > vacancy.epoch;
   if (!isTaken || now.bootMs - vacancy.takenMs > togetherMs) g.vacancy = undefined;
+}
+
+function noteProgress(plans: PlansWanted, vacancy: Vacancy, owner: HostId, now: Now): void {
+  const { host, progress, forMs = 0 } = vacancy.planned ?? {};
+  if (owner === host) plans.tookMs.set(owner, now.bootMs);
+  if (progress === undefined) return;
+  // So shortly before the end it was taken by the next plan, to which that host came a moment sooner.
+  if (standsUntilMs(plans, vacancy) - now.bootMs < forMs / 10) vacancy.planned = undefined;
+  else {
+    progress.tookMs = now.bootMs;
+    progress.takers.add(owner);
+  }
+}
+
+function standsUntilMs(plans: PlansWanted, { planned, dueMs }: Vacancy): number {
+  if (planned === undefined) return 0;
+  const tookMs = planned.progress?.tookMs ?? plans.tookMs.get(planned.host ?? "") ?? 0;
+  return Math.max(planned.sinceMs, dueMs, tookMs) + planned.forMs;
 }
 
 /** Whether this host claims the guest now. Where not, the guest says why, and is looked at again in time. */
@@ -68,15 +85,15 @@ export function isOwnTurn(
   const { self, here, rules } = parts;
   const { planned } = vacancy;
   if (planned?.host === self && rules.fitsOwnBooks(memoryLeftKib(here), promise.memoryKib)) return true;
-  const tookMs = Math.max(here.plans.tookMs.get(planned?.host ?? "") ?? 0, vacancy.progress?.tookMs ?? 0);
-  const untilMs = planned === undefined ? 0 : Math.max(planned.sinceMs, vacancy.dueMs, tookMs) + planned.forMs;
+  const untilMs = standsUntilMs(here.plans, vacancy);
   if (planned !== undefined && (now.bootMs < untilMs || !rules.plansAgain())) {
     if (planned.host === self) makeRoom(parts, g, planned);
     say(g, "idle", waitText(self, planned));
     parts.wakeGuest(g, planned.host === self || untilMs <= now.bootMs ? now.bootMs + 250 : untilMs);
     return false;
   }
-  if (typeof planned?.host === "string" && planned.host !== self)
+  // One that took others had another plan. Were it left out, each host would leave out another, and no two plans would agree again.
+  if (typeof planned?.host === "string" && planned.host !== self && planned.progress?.takers.has(planned.host) !== true)
     vacancy.passed.set(planned.host, now.bootMs + passedMs);
   vacancy.planned = undefined;
   say(g, "idle", "no host runs it; the other hosts are waited for a moment");
@@ -133,10 +150,11 @@ function planBatch(parts: GuestParts, batch: readonly GuestState[], now: Now): v
   const { all, rules, gathering } = parts;
   const usualMs = Math.min(standsMostMs, standsMs + standsEachMs * batch.length);
   const names = new Set(batch.filter((g) => !goesHome(parts, g, usualMs, now)).map(({ guest }) => guest));
-  const books = booksOf(parts, now, (g) =>
+  const heard = booksOf(parts, now, (g) =>
     names.has(g.guest) ? { ...whereItIs(parts, g), avoids: avoided(parts, g, now) } : whereItGoes(parts, g, now),
   );
-  const progress = { tookMs: 0 };
+  const books = rules.countsClaimsOnce() ? withoutClaimsUnderWay(parts, heard, now) : heard;
+  const progress = { tookMs: 0, takers: new Set<HostId>() };
   for (const [guest, place] of plan(
     books,
     books.guests.filter(({ guest }) => names.has(guest)),
@@ -148,8 +166,12 @@ function planBatch(parts: GuestParts, batch: readonly GuestState[], now: Now): v
     // All that have no host are planned again at one moment, so that priority decides who gets room that has come free.
     const forMs = place.host === null ? nowhereMs - (now.bootMs % nowhereMs) : usualMs + stoppingMs;
     const settledMs = g.vacancy.isFresh ? (gathering.readyMs(place.host ?? "") ?? 0) : 0;
-    g.vacancy.planned = { ...place, sinceMs: Math.max(now.bootMs, settledMs), forMs };
-    if (g.vacancy.isFresh && place.host !== null) g.vacancy.progress = progress;
+    g.vacancy.planned = {
+      ...place,
+      sinceMs: Math.max(now.bootMs, settledMs),
+      forMs,
+      ...(place.host !== null && { progress }),
+    };
     parts.touch(g);
   }
 }

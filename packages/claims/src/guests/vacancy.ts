@@ -10,19 +10,24 @@ export interface Vacancy {
   dueMs: number;
   /** No host has had it, so it is not missed. */
   readonly isFresh: boolean;
-  /** Where the plan sends it, since when, and for how long that stands. */
-  planned?: (Place & { readonly sinceMs: number; readonly forMs: number }) | undefined;
-  /** Shared by the fresh guests of one plan: when one of them was last seen taken. None is planned again while that goes on. */
-  progress?: { tookMs: number };
+  planned?: Planned | undefined;
   /** Hosts that did not take it in their time, and until when they are left out. */
   readonly passed: Map<HostId, number>;
   /** When another host was heard to have taken it before this one had made its plan. */
   takenMs?: number | undefined;
 }
 
+/** Where the plan sends a guest, since when, and for how long that stands. */
+export interface Planned extends Place {
+  readonly sinceMs: number;
+  readonly forMs: number;
+  /** Shared by all guests that one plan has placed: when the last of them was seen taken, and by which hosts any were. */
+  readonly progress?: { tookMs: number; readonly takers: Set<HostId> };
+}
+
 /** The plans that looks have asked for. */
 export interface PlansWanted {
-  /** When each host was last seen to take a guest that was planned for it (boot-time). */
+  /** When each host was last seen to take a guest that was left to it (boot-time). */
   readonly tookMs: Map<HostId, number>;
   /** For a guest that is missed. */
   isUrgent: boolean;

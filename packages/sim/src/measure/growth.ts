@@ -2,6 +2,7 @@ import type { Message } from "@berth/claims";
 import { Prng } from "../time/prng.ts";
 import type { FleetSpec } from "../world/fleet-spec.ts";
 import { World } from "../world/world.ts";
+import type { WorldOptions } from "../world/world-options.ts";
 import { measuredFleet } from "./measured-fleet.ts";
 import { inSeconds, table } from "./statistics.ts";
 
@@ -36,7 +37,7 @@ function largeFleet(hosts: number, count: number): FleetSpec {
 }
 
 /** All guests are promised in one step, which reaches the hosts within 3 s. Then a tenth of the hosts lose their power together. */
-export function grow(hosts: number, count: number) {
+export function grow(hosts: number, count: number, options: WorldOptions = {}) {
   const counts = { running: 0, asked: 0, paused: 0 };
   const counted = (message: Message): boolean => {
     if (message.kind === "prepare") counts.asked += message.guests.filter(isVacant).length / voters.length;
@@ -44,7 +45,7 @@ export function grow(hosts: number, count: number) {
   };
   const isVacant = (name: string): boolean =>
     !name.includes("/") && world.oracle.executions.copiesOf(name).length === 0;
-  const world = new World(largeFleet(hosts, count), { steadyHypervisors: true, dropped: counted });
+  const world = new World(largeFleet(hosts, count), { ...options, steadyHypervisors: true, dropped: counted });
   world.oracle.onExecution = (_guest, node, executing) => {
     counts.running += executing ? 1 : -1;
     if (!executing && world.machineAt(node).powered) counts.paused += 1;
