@@ -3,7 +3,7 @@ import { HostLoop } from "../src/loop/host-loop.ts";
 import type { Ready } from "../src/ready.ts";
 
 /** A voter whose disk has not ended the writes of twenty promises. */
-function busyVoter() {
+function busyVoter(fenceMs = 4_000) {
   const sent: string[] = [];
   const writes: (() => void)[] = [];
   let ready = {};
@@ -12,6 +12,7 @@ function busyVoter() {
     machine: { step: () => {}, takeReady: () => ready as Ready },
     ports: {
       now: () => now,
+      fenceMs: () => fenceMs,
       persist: (_, done) => writes.push(done),
       stored: () => {},
       wakeAt: () => {},
@@ -41,11 +42,16 @@ test("renewals and their answers pass the writes of claims, once, and nothing el
   expect(sent).toEqual(["renew-reply", "renew", ...Array(20).fill("prepare-reply"), "accept-reply"]);
 });
 
-test("a host whose disk is stuck stops renewing", () => {
-  const { now, sent, answer } = busyVoter();
-  now.bootMs = 8_001;
+test.each([
+  [4_000, 8_000],
+  [30_000, 30_000],
+])("under a lease of %i ms, a host whose disk is stuck stops renewing after %i ms", (fenceMs, stuckMs) => {
+  const { now, sent, answer } = busyVoter(fenceMs);
+  now.bootMs = stuckMs;
   answer("renew");
-  expect(sent).toEqual([]);
+  now.bootMs += 1;
+  answer("renew");
+  expect(sent).toEqual(["renew"]);
 });
 
 test.each(["voter-host", "voter-holds", "voter-active", "config", "identity"])(

@@ -1,6 +1,7 @@
 import type { Now } from "@berth/claims";
 import { LoopLag, lagPeriodMs } from "../clock/loop-lag.ts";
 import { peerTiming } from "../peers/peer-timing.ts";
+import { MemorySaver } from "../process/memory-saver.ts";
 
 /** How long a stall is told after it happened. @default 60 s: long enough to be seen, short enough to be believed */
 const toldMs = 60_000;
@@ -11,6 +12,7 @@ const toldMs = 60_000;
  */
 export class LagWatch {
   readonly #lag: LoopLag;
+  readonly #saver = new MemorySaver();
   #worstMs = 0;
   #worstAtMs = 0;
 
@@ -21,6 +23,7 @@ export class LagWatch {
 
   /** To be called about once a second. Returns a stall that is worth a line in the journal, ms. */
   tick(now: Now, limitMs: number): number | undefined {
+    this.#saver.look();
     const maximumMs = this.#lag.takeMaximumMs();
     if (now.bootMs - this.#worstAtMs > toldMs) this.#worstMs = 0;
     if (maximumMs < limitMs || maximumMs <= this.#worstMs) return undefined;

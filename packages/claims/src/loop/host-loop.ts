@@ -13,6 +13,8 @@ import type { Now } from "../time.ts";
 /** What a loop needs of the machine that it runs on. Whatever answers does so by a call back, never by waiting. */
 export interface LoopPorts {
   now(): Now;
+  /** How long a lease lasts. A fleet that has chosen a long one is as patient with its disks. */
+  fenceMs?(): number;
   /** Hand in a `wake` when boot-time shows this moment; replaces the one asked for before. */
   wakeAt(bootMs: number, now: Now): void;
   /** Calls `done` once all of it is on the disk. Several may be under way; they end in order. */
@@ -100,7 +102,7 @@ export class HostLoop {
 
   /** On a busy host renewals and their answers do not wait for the writes of claims: they say nothing of them. */
   #letLeasesPass(batch: Batch): void {
-    if (batch.takenMs - (this.#batches[0]?.takenMs ?? 0) > stuckMs) return;
+    if (batch.takenMs - (this.#batches[0]?.takenMs ?? 0) > Math.max(stuckMs, this.#ports.fenceMs?.() ?? 0)) return;
     const { send } = batch.ready;
     const passing = send.filter(({ message }) => message.kind === "renew" || message.kind === "renew-reply");
     if (passing.length === 0 || !this.#batches.every(({ ready }) => ready.persist.every(isOfClaim))) return;
