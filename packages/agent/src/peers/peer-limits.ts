@@ -52,7 +52,7 @@ export function connectionsPerSecond(members: number): number {
   return connectionsMax(members);
 }
 
-/** Between two pings of libp2p's own on one connection: each costs as much as ten heartbeats. */
+/** Between two pings of libp2p's own on one connection: each opens a stream. */
 export function pingEveryMs(members: number): number {
   return Math.max(60_000, 10_000 * members);
 }

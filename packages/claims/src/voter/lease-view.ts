@@ -1,8 +1,8 @@
 /**
  * What this voter can say of a host's lease, and the list of late hosts that it adds to its answers.
  *
- * The list is what makes failover quick without polling: a host that missed a renewal is named in every answer with the
- * time that is left, so each candidate knows to the moment when the first FENCE can succeed. In quiet times it is empty.
+ * The list is what makes failover quick without polling: a host that missed a renewal, and whose grant ends soon, is named in every answer
+ * with the time that is left, so each candidate knows to the moment when the first FENCE can succeed. In quiet times it is empty.
  */
 import { guestsPerMessage, type LateHost } from "../messages.ts";
 import type { LeaseView, Rules } from "../rules.ts";
