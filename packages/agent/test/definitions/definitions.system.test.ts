@@ -191,7 +191,9 @@ describe("a guest of sizes alone", () => {
     writeFileSync(libvirtd.outsidePath(`${images}/modern.seed.iso`), "seed");
     // This process does not see the private host's files, but libvirt tells of those in its pools.
     await libvirtd.virsh("pool-refresh", "images");
-    const lines = [{ name: "modern", type: "kvm", state: "create", resources: { env_baseline: image } }];
+    // Suspended from its start: whether this machine's KVM can execute the firmware says nothing of the definition.
+    const resources = { env_baseline: image, env_memory: "262144" };
+    const lines = [{ name: "modern", type: "kvm", state: "suspended", resources }];
     expect((await converge(lines)).promises[0]).toMatchObject({ outcome: "repaired" });
     const xml = await libvirtd.virsh("dumpxml", "modern");
     expect(xml).toMatch(/<os firmware='efi'>|<loader [^>]*type='pflash'/);
