@@ -11,7 +11,7 @@ const containers = process.env.BERTH_CONTAINERS === "yes" ? [] : ["**/container*
 /** What can go wrong in a live move takes ten minutes: `npm run moves`. */
 const moves = process.env.BERTH_MOVES === "yes" ? [] : ["test/move/long/**"];
 /** Holds and pauses on real hosts take minutes: `npm run placement`. */
-const placement = process.env.BERTH_PLACEMENT === "yes" ? [] : ["test/placement/real-hosts.system.test.ts"];
+const placement = process.env.BERTH_PLACEMENT === "yes" ? [] : ["test/placement/{real-hosts,halted}.system.test.ts"];
 const nodeModules = "**/node_modules/**";
 /** A condition that comes true is waited for as long as a busy machine may need. */
 const poll = { timeout: 20_000 };

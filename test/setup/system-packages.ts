@@ -24,6 +24,7 @@ const needed: Readonly<Record<string, string>> = {
     gcc: "/usr/bin/gcc",
     socat: "/usr/bin/socat",
   }),
+  ...(process.env.BERTH_PLACEMENT === "yes" && { gcc: "/usr/bin/gcc" }),
   ...(process.env.BERTH_MONITORING === "yes" && { chromium: "/usr/bin/chromium" }),
   ...(process.env.BERTH_ANSIBLE === "yes" && {
     "ansible-core": "/usr/bin/ansible-playbook",

@@ -187,7 +187,7 @@ export interface GuestObservation {
   readonly agentUp?: boolean;
   /**
    * Why it is paused or off, where the hypervisor says so and it matters. Paused: `io-error`, `crashed` (and kept), `watchdog` (the guest's own), `job` (a save,
-   * snapshot or migration is under way). Off: `crashed`, `destroyed`, or `saved`, its memory being in a file.
+   * snapshot or migration is under way), `halted` (for good, by KVM). Off: `crashed`, `destroyed`, or `saved`, its memory being in a file.
    */
-  readonly cause?: "io-error" | "crashed" | "watchdog" | "job" | "destroyed" | "saved";
+  readonly cause?: "io-error" | "crashed" | "watchdog" | "job" | "halted" | "destroyed" | "saved";
 }

@@ -101,6 +101,24 @@ test("a guest that libvirt pauses for a save, a snapshot or a migration is left 
   expect(fleet.machine(owner).acts).toEqual([]);
 });
 
+test("a guest that KVM has halted starts anew like one that crashed: at once the first time, then after a pause", () => {
+  const { fleet, owner, notes } = steady();
+  fleet.pass(60_000);
+  // QEMU's answer may come late, when the pause has been taken for an operator's.
+  turn(fleet, owner, "paused");
+  fleet.pass(5_000);
+  turn(fleet, owner, "paused", "halted");
+  fleet.passUntil(() => fleet.running("g").length === 1, 3_000);
+  expect(fleet.machine(owner).acts).toEqual(["destroy g", "start-paused g", "resume g"]);
+  fleet.pass(1_000);
+  turn(fleet, owner, "paused", "halted");
+  fleet.pass(8_000);
+  expect(fleet.running("g")).toEqual([]);
+  fleet.passUntil(() => fleet.running("g").length === 1, 5_000);
+  const halted = { text: expect.stringContaining("g was halted by an error of KVM") };
+  expect(notes("GUEST_CRASHED")).toMatchObject([halted, halted]);
+});
+
 test("memory that was saved on the owner is used by its next start, and only by that", () => {
   const { fleet, owner } = steady();
   end(fleet, owner, "saved");

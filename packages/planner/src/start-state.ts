@@ -35,7 +35,7 @@ function powerOf(domain: ObservedDomain): PowerState {
     case "no-state":
       return "running";
     case "paused":
-      return "paused";
+      return domain.cause === "halted" ? "crashed" : "paused";
     case "shutting-down":
       return "shutting-down";
     case "shutoff":

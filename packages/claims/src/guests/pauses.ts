@@ -4,6 +4,7 @@
  */
 import type { Now } from "../time.ts";
 import type { GuestObservation } from "../words.ts";
+import { force } from "./acts.ts";
 import { ownedClaim } from "./claim.ts";
 import { become } from "./claim-change.ts";
 import type { GuestParts } from "./parts.ts";
@@ -42,7 +43,22 @@ export function staysPaused(parts: GuestParts, g: GuestState, now: Now): boolean
     return true;
   }
   if (cause === "io-error") return waitsForDisk(parts, g, now);
-  return isPausedByHand(parts, g, now);
+  if (cause !== "halted") return isPausedByHand(parts, g, now);
+  endHalted(parts, g, now);
+  return true;
+}
+
+/** It can never go on, so it counts as a crash. In a hold it is left for the operator to look at. */
+function endHalted(parts: GuestParts, g: GuestState, now: Now): void {
+  const why = "halted by an error of KVM, which its log in /var/log/libvirt/qemu names";
+  if (parts.holds.ofGuest(g.guest) !== undefined) {
+    say(g, "suspended", `${why}; it starts anew when the hold ends`);
+    parts.wakeGuest(g, now.bootMs + lookMs);
+    return;
+  }
+  g.runs.isHalted = true;
+  say(g, "starting", why);
+  force(parts, g, "destroy", `it was ${why}`, now);
 }
 
 /** The resume that is begun now counts as a try. */

@@ -16,6 +16,8 @@ export interface Runs {
   hasTriedElsewhere: boolean;
   /** An operator ended the last one, which says nothing against the host. */
   isByHand: boolean;
+  /** KVM gave up on this run, and that is why Berth ends it. */
+  isHalted: boolean;
   /** This run is up, as its promise means that. */
   isUp: boolean;
   endedMs: number;
@@ -31,7 +33,7 @@ export interface Runs {
 export function noRuns(): Runs {
   return {
     ...{ sinceMs: undefined, runningMs: undefined, pausedMs: 0, suspendedMs: Number.NEGATIVE_INFINITY },
-    ...{ hasTriedElsewhere: false, isByHand: false, isUp: false },
+    ...{ hasTriedElsewhere: false, isByHand: false, isHalted: false, isUp: false },
     ...{ short: 0, endedMs: 0, ended: "", diskTries: 0, diskAgainMs: 0 },
   };
 }

@@ -18,7 +18,11 @@ const shortMs = 600_000;
 /** In the release of a guest that goes because it crashes: the next host keeps it. */
 export const crashWord = "crashing";
 
-const endings: Readonly<Record<string, string>> = { crashed: "crashed", destroyed: "was destroyed by hand" };
+const endings: Readonly<Record<string, string>> = {
+  crashed: "crashed",
+  halted: "was halted by an error of KVM",
+  destroyed: "was destroyed by hand",
+};
 
 /** Takes note of a look at the guest, before anything else learns of it. */
 export function noteRun(parts: GuestParts, g: GuestState, seen: GuestObservation | undefined, now: Now): void {
@@ -32,7 +36,8 @@ export function noteRun(parts: GuestParts, g: GuestState, seen: GuestObservation
     forgetMarks(parts, g, seen.state);
     return;
   }
-  const { sinceMs } = runs;
+  const { sinceMs, isHalted } = runs;
+  runs.isHalted = false;
   runs.sinceMs = undefined;
   runs.runningMs = undefined;
   runs.isUp = false;
@@ -41,16 +46,18 @@ export function noteRun(parts: GuestParts, g: GuestState, seen: GuestObservation
     noteSaved(parts, g);
     return;
   }
-  if (!endedByItself(parts, g, now)) return;
+  if (!isHalted && !endedByItself(parts, g, now)) return;
+  const cause = isHalted ? "halted" : seen?.cause;
+  const hasCrashed = isHalted || cause === "crashed";
   const forMs = now.bootMs - sinceMs;
   runs.short = forMs < shortMs ? runs.short + 1 : 0;
   runs.endedMs = now.bootMs;
-  runs.isByHand = seen?.cause === "destroyed";
-  runs.ended = endings[seen?.cause ?? ""] ?? "ended by itself";
+  runs.isByHand = cause === "destroyed";
+  runs.ended = endings[cause ?? ""] ?? "ended by itself";
   const again = runs.short > 1 ? `; it is started again in ${seconds(parts.rules.crashPauseMs(runs.short))}` : "";
   parts.outbox.note({
-    level: runs.short > 1 || seen?.cause === "crashed" ? "warning" : "info",
-    code: seen?.cause === "crashed" ? "GUEST_CRASHED" : "GUEST_ENDED",
+    level: runs.short > 1 || hasCrashed ? "warning" : "info",
+    code: hasCrashed ? "GUEST_CRASHED" : "GUEST_ENDED",
     guest: g.guest,
     text: `${g.guest} ${runs.ended} ${seconds(forMs)} after its start${again}`,
   });

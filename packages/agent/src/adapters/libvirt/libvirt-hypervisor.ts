@@ -16,6 +16,7 @@ import type {
 import { DefinitionTexts } from "./definition-texts.ts";
 import { DomainStops } from "./domain-stops.ts";
 import { failedDisks } from "./failed-disks.ts";
+import { HaltedGuests } from "./halted-guests.ts";
 import { needsEfi } from "./image-firmware.ts";
 import { LibvirtChanges } from "./libvirt-changes.ts";
 import { isLibvirtCode, libvirtFailure, unreachable } from "./libvirt-failure.ts";
@@ -69,6 +70,7 @@ class LibvirtHypervisor implements Hypervisor {
   readonly #cache = new XmlCache(passesUntilRefresh);
   readonly #stops = new DomainStops();
   readonly #changes: LibvirtChanges;
+  readonly #halts: HaltedGuests;
   readonly #texts: DefinitionTexts;
   readonly #listeners = new Set<(event: LifecycleEvent) => void>();
   #alive = true;
@@ -84,6 +86,7 @@ class LibvirtHypervisor implements Hypervisor {
     this.uri = components.uri;
     this.#reads = components.reads;
     this.#changes = new LibvirtChanges({ stops: this.#stops }, { uri: this.uri });
+    this.#halts = new HaltedGuests(this.uri);
     this.#texts = new DefinitionTexts({
       reads: this.#reads,
       changes: this.#changes,
@@ -122,7 +125,7 @@ class LibvirtHypervisor implements Hypervisor {
       const brief = options.brief === true ? await this.#observeBriefly() : undefined;
       if (brief !== undefined) return brief;
       this.#cache.beginPass();
-      const found = await observeConnection(this.#reads);
+      const found = await observeConnection(this.#reads, this.#halts);
       this.#observed = new Map(found.domains.map((domain) => [domain.name, domain]));
       this.#domainHandles = found.domainHandles;
       this.#networkHandles = found.networkHandles;
@@ -136,7 +139,7 @@ class LibvirtHypervisor implements Hypervisor {
   /** Only after a whole look, and only while no domain came that it has not seen. */
   async #observeBriefly(): Promise<Observation | undefined> {
     if (this.#networks === undefined) return undefined;
-    const found = await observeStates(this.#reads, this.#observed);
+    const found = await observeStates(this.#reads, this.#observed, this.#halts);
     if (found === undefined) return undefined;
     this.#observed = new Map(found.domains.map((domain) => [domain.name, domain]));
     this.#domainHandles = found.handles;
@@ -211,6 +214,7 @@ class LibvirtHypervisor implements Hypervisor {
   #heard({ domain, event }: DomainLifecycleEvent): void {
     this.#cache.invalidate(domain.uuid);
     if (event === "stopped") this.#stops.stopped(domain.uuid);
+    if (event === "stopped" || event === "resumed") this.#halts.forget(domain.uuid);
     if (event === "unknown") return;
     for (const listener of this.#listeners) listener({ domain: domain.name, uuid: domain.uuid, change: event });
   }

@@ -1,6 +1,7 @@
 import type { DomainCause, ObservedDomain, ObservedNetwork } from "@berth/model";
-import type { Connection, Domain, DomainStats, Network } from "node-libvirt";
+import type { Connection, Domain, Network } from "node-libvirt";
 import { type DomainWithState, readDomainStates } from "./domain-states.ts";
+import type { HaltedGuests } from "./halted-guests.ts";
 import { isAnswer } from "./libvirt-failure.ts";
 
 /** Everything that one observation found, with the handles that later calls need. */
@@ -19,7 +20,7 @@ const unknownSize = { current: 0, maximum: 0 };
  * Observes in a number of calls that does not grow with the guests: their states, and lists filtered by each flag that the
  * states do not carry.
  */
-export async function observeConnection(connection: Connection): Promise<LibvirtObservation> {
+export async function observeConnection(connection: Connection, halts: HaltedGuests): Promise<LibvirtObservation> {
   const { domains, networks } = connection;
   const [stats, persistent, autostart, managedSave, allNetworks, activeNetworks, persistentNetworks, autoNetworks] =
     await Promise.all([
@@ -32,7 +33,12 @@ export async function observeConnection(connection: Connection): Promise<Libvirt
       networks.list({ persistent: true }),
       networks.list({ autostart: true }),
     ]);
-  const flags = { persistent: uuids(persistent), autostart: uuids(autostart), managedSave: uuids(managedSave) };
+  const flags = {
+    persistent: uuids(persistent),
+    autostart: uuids(autostart),
+    managedSave: uuids(managedSave),
+    halted: await halts.among(stats),
+  };
   const networkFlags = {
     active: uuids(activeNetworks),
     persistent: uuids(persistentNetworks),
@@ -60,14 +66,21 @@ export async function observeConnection(connection: Connection): Promise<Libvirt
 export async function observeStates(
   connection: Connection,
   earlier: ReadonlyMap<string, ObservedDomain>,
+  halts: HaltedGuests,
 ): Promise<{ readonly domains: readonly ObservedDomain[]; readonly handles: ReadonlyMap<string, Domain> } | undefined> {
   const stats = await readDomainStates(connection);
+  const halted = await halts.among(stats);
   const observed: ObservedDomain[] = [];
   for (const { domain, state } of stats) {
     const before = earlier.get(domain.name);
     if (before?.uuid !== domain.uuid) return undefined;
     const { run: _run, cause: _cause, ...rest } = before;
-    observed.push({ ...rest, state: state?.state ?? "no-state", ...causeOf(state), ...runOf(domain) });
+    observed.push({
+      ...rest,
+      state: state?.state ?? "no-state",
+      ...causeOf(state, halted.has(domain.uuid)),
+      ...runOf(domain),
+    });
   }
   return { domains: observed, handles: new Map(stats.map(({ domain }) => [domain.name, domain])) };
 }
@@ -82,7 +95,8 @@ const causes: Readonly<Partial<Record<string, Readonly<Partial<Record<string, Do
   crashed: { unknown: "crashed", panicked: "crashed" },
 };
 
-function causeOf(state: DomainStats["state"]): { readonly cause?: DomainCause } {
+function causeOf(state: DomainWithState["state"], isHalted: boolean): { readonly cause?: DomainCause } {
+  if (isHalted) return { cause: "halted" };
   const cause = state === undefined ? undefined : causes[state.state]?.[state.reason];
   return cause === undefined ? {} : { cause };
 }
@@ -120,7 +134,7 @@ export async function withSizes(
 /** Sizes are unknown until each domain is asked. */
 function observedDomain(
   { domain, state }: DomainWithState,
-  flags: Readonly<Record<"persistent" | "autostart" | "managedSave", ReadonlySet<string>>>,
+  flags: Readonly<Record<"persistent" | "autostart" | "managedSave" | "halted", ReadonlySet<string>>>,
 ): ObservedDomain {
   return {
     name: domain.name,
@@ -131,7 +145,7 @@ function observedDomain(
     managedSave: flags.managedSave.has(domain.uuid),
     vcpus: unknownSize,
     memoryKib: unknownSize,
-    ...causeOf(state),
+    ...causeOf(state, flags.halted.has(domain.uuid)),
     ...runOf(domain),
   };
 }
