@@ -12,6 +12,8 @@ const containers = process.env.BERTH_CONTAINERS === "yes" ? [] : ["**/container*
 const moves = process.env.BERTH_MOVES === "yes" ? [] : ["test/move/long/**"];
 /** Holds and pauses on real hosts take minutes: `npm run placement`. */
 const placement = process.env.BERTH_PLACEMENT === "yes" ? [] : ["test/placement/{real-hosts,halted}.system.test.ts"];
+/** Engine, base and image of the fleet in containers take minutes to make: `npm run compose`. */
+const compose = process.env.BERTH_COMPOSE === "build" ? [] : ["test/compose/compose.system.test.ts"];
 const nodeModules = "**/node_modules/**";
 /** A condition that comes true is waited for as long as a busy machine may need. */
 const poll = { timeout: 20_000 };
@@ -41,7 +43,7 @@ export default defineConfig({
         test: {
           name: "system",
           include: ["packages/*/test/**/*.system.test.ts", "test/**/*.system.test.ts"],
-          exclude: [nodeModules, ...alone, ...containers, ...placement, ...moves],
+          exclude: [nodeModules, ...alone, ...containers, ...placement, ...moves, ...compose],
           globalSetup: ["test/setup/system-packages.ts"],
           sequence: { groupOrder: 1 },
           maxWorkers: lanes,

@@ -1,4 +1,4 @@
-/** docker-compose.yml as a user meets it: one command up, and what the README claims of a fleet. Needs a container engine. */
+/** docker-compose.yml as a user meets it: one command up, and what the README claims of a fleet. Needs a container engine: `npm run compose`. */
 import { execFile } from "node:child_process";
 import { existsSync, mkdtempDisposableSync } from "node:fs";
 import { join, relative } from "node:path";
@@ -7,7 +7,7 @@ import { promisify } from "node:util";
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from "vitest";
 import { buildDebianPackage, otherRelease } from "../support/debian-package.ts";
 import { ComposeFleet } from "./compose-fleet.ts";
-import { type EngineStart, mayBuild, notBuilt, startEngine } from "./engine.ts";
+import { type EngineStart, startEngine } from "./engine.ts";
 import { addNpm } from "./npm-layer.ts";
 
 const checkout = fileURLToPath(new URL("../..", import.meta.url));
@@ -34,11 +34,6 @@ beforeAll(async () => {
     BERTH_PROFILE: "lan",
   };
   const hasBase = (await run("docker", "images", "-q", base)) !== "";
-  if (!hasBase && !mayBuild) {
-    await started.engine.stop();
-    started = { kind: "none", why: notBuilt };
-    return;
-  }
   if (!hasBase) {
     await run(script, "base");
     await addNpm(base, environment);

@@ -5,18 +5,11 @@
  */
 import { execFile, spawnSync } from "node:child_process";
 import { existsSync, rmSync, writeFileSync } from "node:fs";
-import { join } from "node:path";
 import { promisify } from "node:util";
 import { EngineRoom } from "./engine-room.ts";
 
 const run = promisify(execFile);
 const images = "/var/cache/berth-compose/engine";
-
-/** Whether this run may make what no run before it has left. CI does. */
-export const mayBuild = process.env.BERTH_COMPOSE === "build";
-/** Why not, where it may not and would have to. */
-export const notBuilt =
-  "no image was made here yet; BERTH_COMPOSE=build npx vitest run test/compose makes it, in minutes";
 
 /** A file that proves each Debian package is there. */
 const packages: Readonly<Record<string, string>> = {
@@ -43,8 +36,6 @@ export interface Engine {
 export async function startEngine(): Promise<EngineStart> {
   if (answers()) return { kind: "engine", engine: { environment: {}, seclude: async () => {}, stop: async () => {} } };
   if (process.getuid?.() !== 0) return none("no container engine runs here, and starting one needs root");
-  // Packages, a base and an image from nothing take minutes: too much for every run, so once is asked for.
-  if (!mayBuild && !existsSync(join(images, "overlay2"))) return none(notBuilt);
   const missing = await installPackages();
   if (missing !== undefined) return none(missing);
   let room: EngineRoom | undefined;
