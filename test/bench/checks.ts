@@ -1,9 +1,9 @@
 /** `berth check` beside `cf-promises`: 1,000 promises, and CFEngine's own policy framework as Debian ships it. */
 import { cpSync } from "node:fs";
 import { join } from "node:path";
-import { defaultConfig } from "../../packages/agent/src/config/berth-config.ts";
 import { loadPolicy } from "../../packages/agent/src/policy/policy-load.ts";
 import { PolicyMemo } from "../../packages/agent/src/policy/policy-memo.ts";
+import { defaultConfig } from "../../packages/runtime/src/config/berth-config.ts";
 import type { Figure, Target } from "./figures.ts";
 import { writeIteratedPolicy, writePolicy } from "./fleet.ts";
 import { measureInTurns } from "./process.ts";

@@ -8,16 +8,16 @@
 import { randomBytes } from "node:crypto";
 import { renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { readBootId } from "@berth/agent/clock/boot-id";
-import { openHostClock } from "@berth/agent/clock/host-clock";
 import { ProtocolLoop } from "@berth/agent/daemon/protocol-loop";
 import { openDeadManLink } from "@berth/agent/dead-man/file-link";
 import { openFleetHome } from "@berth/agent/fleet/fleet-home";
 import { peersOf } from "@berth/agent/fleet/member-readings";
-import { loadHostKey } from "@berth/agent/peers/host-key";
-import { createPeerNetwork } from "@berth/agent/peers/libp2p-network";
 import { openRecordStore } from "@berth/agent/store/open-record-store";
 import { type Act, createHost, type DurableRecord, type GuestObservation, type PromisedGuest } from "@berth/claims";
+import { loadHostKey } from "@berth/p2p/identity/host-key";
+import { createPeerNetwork } from "@berth/p2p/libp2p-network";
+import { readBootId } from "@berth/runtime/clock/boot-id";
+import { openHostClock } from "@berth/runtime/clock/host-clock";
 import type { ClaimRun, ClaimTimes } from "./fleet-claim.ts";
 import { until } from "./fleet-peer-hosts.ts";
 

@@ -1,6 +1,6 @@
 /** What a pass costs inside a process that stays: the agent's case, without starting Node and opening connections. */
 import { BerthHost } from "@berth/agent";
-import { defaultConfig } from "@berth/agent/config/berth-config";
+import { defaultConfig } from "@berth/runtime/config/berth-config";
 import type { Fleet } from "./fleet.ts";
 import { median } from "./process.ts";
 

@@ -7,9 +7,9 @@ import { mkdirSync, mkdtempSync, openSync, rmSync, writeFileSync } from "node:fs
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { monotonicMs, readExecutions } from "@berth/agent/adapters/embedded/execution-journal";
-import { executionIntervals, executionOverlaps } from "@berth/agent/adapters/embedded/execution-overlap";
 import { agentClient } from "@berth/agent/api/client";
+import { monotonicMs, readExecutions } from "@berth/drivers/embedded/execution-journal";
+import { executionIntervals, executionOverlaps } from "@berth/drivers/embedded/execution-overlap";
 import { afterAll, beforeAll, beforeEach, expect, it } from "vitest";
 import { fleetPolicy } from "../../packages/agent/test/fleet-policy.ts";
 import { ownLoopback } from "../support/loopback.ts";

@@ -3,7 +3,7 @@ import { readFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { metricDescriptions } from "@berth/agent/api/agent-metrics";
 import { findingRules } from "@berth/agent/api/findings/findings";
-import { fileSchema } from "@berth/agent/config/config-file";
+import { fileSchema } from "@berth/runtime/config/config-file";
 import { expect, it } from "vitest";
 import { commandReference } from "./command-reference.ts";
 

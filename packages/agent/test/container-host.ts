@@ -1,5 +1,5 @@
+import { ContainerHypervisor } from "@berth/drivers/lxc/container-hypervisor";
 import { startContainerLibvirtd } from "../../../test/support/libvirtd.ts";
-import { ContainerHypervisor } from "../src/adapters/lxc/container-hypervisor.ts";
 import { libvirtContractHost } from "./libvirt-contract-host.ts";
 import type { MatrixHost } from "./state-matrix.ts";
 

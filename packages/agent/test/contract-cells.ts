@@ -1,5 +1,5 @@
 /** What each kind of step leads to from each start state, on every hypervisor. */
-import type { NetworkState, StartState, StepInit } from "./contract-host.ts";
+import type { NetworkState, StartState, StepInit } from "../../../test/support/drivers/contract-host.ts";
 
 /** For each start state the state after the step, or the code of the refusal. */
 type Expectations = Readonly<Record<StartState, string>>;

@@ -1,8 +1,9 @@
 /** The part of the contract of hypervisors that is about definitions: names, XML, disks, and who sees them. */
+
+import type { AgentError } from "@berth/runtime/agent-error";
 import { describe, expect, test } from "vitest";
-import type { AgentError } from "../src/agent-error.ts";
-import type { ContractGround, ContractTraits } from "./contract-host.ts";
-import { inWords } from "./domain-words.ts";
+import type { ContractGround, ContractTraits } from "../../../test/support/drivers/contract-host.ts";
+import { inWords } from "../../../test/support/drivers/domain-words.ts";
 
 /** Declares its tests. */
 export function testDefinitions(ground: ContractGround, traits: ContractTraits): void {

@@ -1,8 +1,9 @@
 /** The part of the contract of hypervisors that is about lives: how guests end, what is told of them, and brief looks. */
+
+import type { LifecycleEvent } from "@berth/drivers/hypervisor";
 import { describe, expect, test } from "vitest";
-import type { LifecycleEvent } from "../src/ports/hypervisor.ts";
-import { type ContractGround, type ContractTraits, stepOf } from "./contract-host.ts";
-import { inWords } from "./domain-words.ts";
+import { type ContractGround, type ContractTraits, stepOf } from "../../../test/support/drivers/contract-host.ts";
+import { inWords } from "../../../test/support/drivers/domain-words.ts";
 
 /** Declares its tests. */
 export function testLives(ground: ContractGround, traits: ContractTraits): void {

@@ -4,8 +4,8 @@
  */
 import { argv } from "node:process";
 import { after } from "@berth/claims";
-import { readBootId } from "../src/clock/boot-id.ts";
-import { openHostClock } from "../src/clock/host-clock.ts";
+import { readBootId } from "@berth/runtime/clock/boot-id";
+import { openHostClock } from "@berth/runtime/clock/host-clock";
 import { openDeadManLink } from "../src/dead-man/file-link.ts";
 
 const [runDir = "", fenceMs = "", guests = "[]"] = argv.slice(2);

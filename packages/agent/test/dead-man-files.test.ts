@@ -3,14 +3,14 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Writable } from "node:stream";
 import type { DeadManFeed, Now } from "@berth/claims";
+import { pollGuests } from "@berth/drivers/libvirt/guest-poll";
+import { guestProcess, isAlive, killProcess, processAt } from "@berth/drivers/libvirt/guest-process";
 import { afterAll, describe, expect, it } from "vitest";
-import { lookAtGuests } from "../src/adapters/libvirt/guest-look.ts";
-import { guestProcess, isAlive, killProcess, processAt } from "../src/adapters/libvirt/guest-process.ts";
 import { boundedLog } from "../src/dead-man/bounded-log.ts";
+import type { DeadManHeartbeat } from "../src/dead-man/dead-man-link.ts";
 import { deadManPaths, openDeadManLink } from "../src/dead-man/file-link.ts";
 import { replaceTmpfsFile } from "../src/dead-man/tmpfs-file.ts";
 import { WatchdogDevice, watchdogTimeoutMs } from "../src/dead-man/watchdog-device.ts";
-import type { DeadManHeartbeat } from "../src/ports/dead-man-link.ts";
 
 const folder = mkdtempSync(join(tmpdir(), "berth-dead-man-"));
 afterAll(() => rmSync(folder, { recursive: true, force: true }));
@@ -117,9 +117,7 @@ describe("a process", () => {
     openDeadManLink(pidDirectory, "boot1");
     writeFileSync(join(pidDirectory, "web1.pid"), `${process.pid}\n`);
     expect(guestProcess({ guest: "web1", uuid: "" }, { pidDirectory })).toBeUndefined();
-    expect(lookAtGuests([{ guest: "web1", uuid: "" }], [], { pidDirectory })).toEqual([
-      { guest: "web1", state: "off" },
-    ]);
+    expect(pollGuests([{ guest: "web1", uuid: "" }], [], { pidDirectory })).toEqual([{ guest: "web1", state: "off" }]);
   });
 
   it("is looked for on the whole machine when libvirt does not answer, and only then is a guest without one off", () => {
@@ -129,14 +127,14 @@ describe("a process", () => {
       { guest: "web1", uuid: "", process: own },
       { guest: "no-such-guest", uuid: "" },
     ];
-    const [web1, missing] = lookAtGuests(guests, undefined);
+    const [web1, missing] = pollGuests(guests, undefined);
     expect(web1).toEqual({ guest: "web1", state: "unknown", process: own });
     expect(missing).toEqual({ guest: "no-such-guest", state: "off" });
   });
 
   it("that libvirt calls paused is paused, by UUID where it is known", () => {
     const domains = [{ name: "web1", uuid: "u1", state: "paused" }] as const;
-    const look = (uuid: string) => lookAtGuests([{ guest: "web1", uuid }], domains)[0]?.state;
+    const look = (uuid: string) => pollGuests([{ guest: "web1", uuid }], domains)[0]?.state;
     expect([look(""), look("u1"), look("u2")]).toEqual(["paused", "paused", "off"]);
   });
 });

@@ -3,13 +3,13 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
+import { defaultAgentConfig } from "@berth/runtime/config/agent-config";
+import { defaultConfig } from "@berth/runtime/config/berth-config";
+import { parseMounts } from "@berth/storage/mounts";
 import { expect, onTestFinished, test } from "vitest";
-import { defaultAgentConfig } from "../src/config/agent-config.ts";
-import { defaultConfig } from "../src/config/berth-config.ts";
 import { examine } from "../src/doctor/examine.ts";
 import type { CheckedHost } from "../src/doctor/host-check.ts";
 import { storageOf } from "../src/doctor/protection.ts";
-import { parseMounts } from "../src/host-facts/mounts.ts";
 import { fleetPolicy } from "./fleet-policy.ts";
 import { guestPromise } from "./guest-promise.ts";
 

@@ -2,11 +2,11 @@
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { type BerthConfig, defaultConfig } from "@berth/runtime/config/berth-config";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { type PrivateLibvirtd, startLibvirtd } from "../../../test/support/libvirtd.ts";
 import { type RecordingProxy, startRecordingProxy } from "../../../test/support/recording-proxy.ts";
 import { tinyGuestXml } from "../../../test/support/tiny-guest.ts";
-import { type BerthConfig, defaultConfig } from "../src/config/berth-config.ts";
 import { BerthHost } from "../src/pass/converge.ts";
 import { fleetPolicy } from "./fleet-policy.ts";
 

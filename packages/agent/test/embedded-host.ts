@@ -1,9 +1,9 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { EmbeddedHypervisor } from "../src/adapters/embedded/embedded-hypervisor.ts";
-import { StateStore } from "../src/adapters/embedded/state-store.ts";
-import { stepOf } from "./contract-host.ts";
+import { EmbeddedHypervisor } from "@berth/drivers/embedded/embedded-hypervisor";
+import { StateStore } from "@berth/drivers/embedded/state-store";
+import { stepOf } from "../../../test/support/drivers/contract-host.ts";
 import type { MatrixHost } from "./state-matrix.ts";
 
 /** The embedded hypervisor on a state file of its own. */

@@ -3,17 +3,17 @@
  * after it or the code of the refusal. A suite calls {@link describeHypervisorContract} with its own host.
  */
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { guestCells, networkCells, same } from "./contract-cells.ts";
-import { testDefinitions } from "./contract-definitions.ts";
 import {
   ContractGround,
   type ContractHost,
   type ContractTraits,
   networkStates,
   type StartState,
-} from "./contract-host.ts";
+} from "../../../test/support/drivers/contract-host.ts";
+import { inWords } from "../../../test/support/drivers/domain-words.ts";
+import { guestCells, networkCells, same } from "./contract-cells.ts";
+import { testDefinitions } from "./contract-definitions.ts";
 import { testLives } from "./contract-lives.ts";
-import { inWords } from "./domain-words.ts";
 
 /** Declares the suite for one kind of host. */
 export function describeHypervisorContract(

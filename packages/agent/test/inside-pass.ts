@@ -1,7 +1,7 @@
 import { spawn } from "node:child_process";
 import { text } from "node:stream/consumers";
+import type { BerthConfig } from "@berth/runtime/config/berth-config";
 import type { PrivateLibvirtd } from "../../../test/support/libvirtd.ts";
-import type { BerthConfig } from "../src/config/berth-config.ts";
 import type { ConvergeOptions } from "../src/pass/converge.ts";
 import type { PassReport } from "../src/pass/pass-report.ts";
 

@@ -1,10 +1,10 @@
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { openLibvirtHypervisor } from "@berth/drivers/libvirt/libvirt-hypervisor";
 import { connect } from "node-libvirt";
+import type { ContractHost } from "../../../test/support/drivers/contract-host.ts";
 import type { PrivateLibvirtd } from "../../../test/support/libvirtd.ts";
-import { openLibvirtHypervisor } from "../src/adapters/libvirt/libvirt-hypervisor.ts";
-import type { ContractHost } from "./contract-host.ts";
 
 /** What differs between the drivers of one libvirtd. */
 export interface LibvirtContractInit {

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { ContractGround } from "./contract-host.ts";
+import { ContractGround } from "../../../test/support/drivers/contract-host.ts";
 import { qemuHost } from "./qemu-host.ts";
 
 test("a guest that ends at the moment at which it is asked to shut down is off, and its stop no failure", async () => {

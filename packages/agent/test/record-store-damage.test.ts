@@ -1,9 +1,9 @@
 /** What a damaged store does: it is refused or whole, and never an older state or an empty one. */
 import { cpSync, readdirSync, readFileSync, rmSync, truncateSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { AgentError } from "@berth/runtime/agent-error";
 import { Level } from "level";
 import { describe, expect, it } from "vitest";
-import { AgentError } from "../src/agent-error.ts";
 import { openRecordStore } from "../src/store/open-record-store.ts";
 import { forgotten, identity, newPath, owned, sorted } from "./store-ground.ts";
 

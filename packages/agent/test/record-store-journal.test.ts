@@ -1,9 +1,9 @@
 /** What the journal before level is for: every acknowledged commit is in two files, until level has it. */
 import { cpSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { acquireFileLock } from "@berth/runtime/state/file-lock";
 import { Level } from "level";
 import { describe, expect, it } from "vitest";
-import { acquireFileLock } from "../src/state/file-lock.ts";
 import { halfPages, Journal } from "../src/store/journal.ts";
 import { encodeEntry, pageBytes, readEntries } from "../src/store/journal-entry.ts";
 import { LevelKeeper } from "../src/store/level-keeper.ts";

@@ -5,11 +5,11 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import type { DurableRecord } from "@berth/claims";
+import { AgentError } from "@berth/runtime/agent-error";
+import { fillReserve } from "@berth/runtime/state/space-reserve";
 import { afterAll, describe, expect, it } from "vitest";
-import { AgentError } from "../src/agent-error.ts";
-import type { RecordStore } from "../src/ports/record-store.ts";
-import { fillReserve } from "../src/state/room-reserve.ts";
 import { openRecordStore } from "../src/store/open-record-store.ts";
+import type { RecordStore } from "../src/store/record-store.ts";
 
 const writer = fileURLToPath(new URL("./record-store-writer.ts", import.meta.url));
 const folder = mkdtempSync(join(tmpdir(), "berth-store-kill-"));

@@ -2,10 +2,10 @@
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { defaultConfig } from "@berth/runtime/config/berth-config";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { type PrivateLibvirtd, startLibvirtd } from "../../../test/support/libvirtd.ts";
 import { tinyGuestXml } from "../../../test/support/tiny-guest.ts";
-import { defaultConfig } from "../src/config/berth-config.ts";
 import type { PassReport } from "../src/pass/pass-report.ts";
 import { passInside } from "./inside-pass.ts";
 import { expectQuiet } from "./state-matrix.ts";

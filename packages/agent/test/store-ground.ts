@@ -3,8 +3,8 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { DurableRecord } from "@berth/claims";
+import { AgentError } from "@berth/runtime/agent-error";
 import { afterAll } from "vitest";
-import { AgentError } from "../src/agent-error.ts";
 
 /** Holds all stores of a suite, and goes with it. */
 export const storesFolder = mkdtempSync(join(tmpdir(), "berth-store-"));

@@ -1,13 +1,13 @@
 import { join } from "node:path";
 import { textOf } from "@berth/domain-xml";
+import type { HypervisorOpener } from "@berth/drivers/driver-table";
+import { EmbeddedHypervisor } from "@berth/drivers/embedded/embedded-hypervisor";
+import { StateStore } from "@berth/drivers/embedded/state-store";
+import { openVsphere } from "@berth/drivers/esx/vsphere-hypervisor";
+import { VsphereSession } from "@berth/drivers/esx/vsphere-session";
+import { readTarget } from "@berth/drivers/esx/vsphere-target";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { type SimulatedVsphere, startVsphere } from "../../../test/support/vsphere/start.ts";
-import type { HypervisorOpener } from "../src/adapters/adapter-table.ts";
-import { EmbeddedHypervisor } from "../src/adapters/embedded/embedded-hypervisor.ts";
-import { StateStore } from "../src/adapters/embedded/state-store.ts";
-import { openVsphere } from "../src/adapters/esx/vsphere-hypervisor.ts";
-import { VsphereSession } from "../src/adapters/esx/vsphere-session.ts";
-import { readTarget } from "../src/adapters/esx/vsphere-target.ts";
 import { DaemonFleet } from "./daemon/daemon-fleet.ts";
 import { fleetPolicy, type GuestLine } from "./fleet-policy.ts";
 

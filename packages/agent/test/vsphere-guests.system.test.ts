@@ -3,13 +3,13 @@
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { openVsphere } from "@berth/drivers/esx/vsphere-hypervisor";
+import type { Hypervisor } from "@berth/drivers/hypervisor";
+import { defaultConfig } from "@berth/runtime/config/berth-config";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { type SimulatedVsphere, startVsphere } from "../../../test/support/vsphere/start.ts";
-import { openVsphere } from "../src/adapters/esx/vsphere-hypervisor.ts";
-import { defaultConfig } from "../src/config/berth-config.ts";
 import { BerthHost } from "../src/pass/converge.ts";
 import type { PassReport } from "../src/pass/pass-report.ts";
-import type { Hypervisor } from "../src/ports/hypervisor.ts";
 import { fleetPolicy, type GuestLine } from "./fleet-policy.ts";
 import { expectQuiet } from "./state-matrix.ts";
 

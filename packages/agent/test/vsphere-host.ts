@@ -1,5 +1,5 @@
+import { openVsphere } from "@berth/drivers/esx/vsphere-hypervisor";
 import { startVsphere } from "../../../test/support/vsphere/start.ts";
-import { openVsphere } from "../src/adapters/esx/vsphere-hypervisor.ts";
 import type { MatrixHost } from "./state-matrix.ts";
 
 /** A simulated ESX host. */

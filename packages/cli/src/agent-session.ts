@@ -1,7 +1,7 @@
 /** How a command finds this host's agent, and what it does where there is none. */
 import { accessSync, constants } from "node:fs";
 import type { AgentClient } from "@berth/agent/api/client";
-import { observerSocket } from "@berth/agent/config/agent-config";
+import { observerSocket } from "@berth/runtime/config/agent-config";
 import type { Command } from "commander";
 import { CliError } from "./cli-error.ts";
 import { exitCodes } from "./exit-code.ts";

@@ -1,6 +1,6 @@
-import type { AgentConfig } from "@berth/agent/config/agent-config";
-import type { BerthConfig } from "@berth/agent/config/berth-config";
-import type { ConfigInit } from "@berth/agent/config/config-reader";
+import type { AgentConfig } from "@berth/runtime/config/agent-config";
+import type { BerthConfig } from "@berth/runtime/config/berth-config";
+import type { ConfigInit } from "@berth/runtime/config/config-reader";
 import { CliError } from "./cli-error.ts";
 import type { HostOptions } from "./options.ts";
 import type { Session } from "./session.ts";
@@ -11,7 +11,7 @@ import type { Session } from "./session.ts";
  * @throws CliError USAGE for a `--uri` that is not `type=URI`
  */
 export async function readHostConfig(options: HostOptions, session: Session): Promise<BerthConfig> {
-  const { readConfig } = await import("@berth/agent/config/config-reader");
+  const { readConfig } = await import("@berth/runtime/config/config-reader");
   const { withFollowedPolicy } = await import("@berth/agent/rollout/followed-policy");
   return withFollowedPolicy(await readConfig(await configInit(options, session)));
 }
@@ -21,7 +21,7 @@ export async function readDaemonConfig(
   options: HostOptions,
   session: Session,
 ): Promise<{ readonly config: BerthConfig; readonly agent: AgentConfig }> {
-  const { readAgentConfig } = await import("@berth/agent/config/config-reader");
+  const { readAgentConfig } = await import("@berth/runtime/config/config-reader");
   const init = await configInit(options, session);
   // A pass takes them from its own options; the daemon has no other place for them.
   const flags = { ...init.flags, ...(options.define === undefined ? {} : { classes: options.define }) };
@@ -33,7 +33,7 @@ export async function readAgentPlaces(
   options: HostOptions,
   session: Session,
 ): Promise<{ readonly socketPath: string; readonly stateDir: string }> {
-  const reader = await import("@berth/agent/config/config-reader");
+  const reader = await import("@berth/runtime/config/config-reader");
   return await reader.readAgentPlaces(await configInit(options, session));
 }
 
@@ -51,7 +51,7 @@ async function configInit(options: HostOptions, session: Session): Promise<Confi
 
 async function parseUris(texts: readonly string[]): Promise<BerthConfig["uris"]> {
   if (texts.length === 0) return {};
-  const { parseUriSetting } = await import("@berth/agent/config/config-sources");
+  const { parseUriSetting } = await import("@berth/runtime/config/config-sources");
   try {
     return Object.fromEntries(texts.map(parseUriSetting).map(({ type, uri }) => [type, uri]));
   } catch (error) {

@@ -67,7 +67,7 @@ async function explain(error: unknown, session: Session, invoked: Command | unde
 
 async function suggestion(unknown: UnknownWord | undefined): Promise<string | undefined> {
   if (unknown === undefined) return undefined;
-  const { closestWord } = await import("@berth/agent/policy/policy-text");
+  const { closestWord } = await import("@berth/policy");
   const near = closestWord(unknown.word, unknown.known);
   return near === undefined ? undefined : `Did you mean ${near}?`;
 }

@@ -1,6 +1,6 @@
 /** A command for this host or for another one: typed the same, carried out by the agent that it is for. */
 import type { AgentClient } from "@berth/agent/api/client";
-import type { OrderCommand } from "@berth/agent/ports/agent-notice";
+import type { OrderCommand } from "@berth/p2p/agent-notice";
 import type { Command } from "commander";
 import type { FleetHosts } from "./operator-guards.ts";
 import type { Session } from "./session.ts";

@@ -3,8 +3,8 @@ import { chmodSync, existsSync, mkdirSync, readFileSync, rmSync, writeFileSync }
 import { join } from "node:path";
 import { openFleetHome } from "@berth/agent/fleet/fleet-home";
 import { loadFleetKey } from "@berth/agent/fleet/fleet-key";
-import { loadHostKey } from "@berth/agent/peers/host-key";
 import { openRecordStore } from "@berth/agent/store/open-record-store";
+import { loadHostKey } from "@berth/p2p/identity/host-key";
 import { describe, expect, it } from "vitest";
 import { useFleetFiles } from "./support/fleet-files.ts";
 import type { ShownAgent } from "./support/shown-agent.ts";

@@ -1,6 +1,6 @@
 /** What travels with a guest, and what the check beforehand finds, on real libvirtds. `npm run moves` */
 import { readFileSync, rmSync, writeFileSync } from "node:fs";
-import { openLibvirtMover } from "@berth/agent/adapters/libvirt/migration/libvirt-mover";
+import { openLibvirtMover } from "@berth/drivers/libvirt/migration/libvirt-mover";
 import { afterAll, beforeAll, expect, it, vi } from "vitest";
 import type { Fleet } from "../../support/fleet/fleet.ts";
 import type { FleetHost } from "../../support/fleet/fleet-host.ts";

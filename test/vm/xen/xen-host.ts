@@ -1,8 +1,9 @@
 /** A host of Xen for the contract. The adapter runs out here, where it is fast: libvirt's socket is led out, and `xl` is run inside. */
-import { openLibvirtHypervisor } from "../../../packages/agent/src/adapters/libvirt/libvirt-hypervisor.ts";
-import { XenHypervisor } from "../../../packages/agent/src/adapters/xen/xen-hypervisor.ts";
-import { Xl } from "../../../packages/agent/src/adapters/xen/xl.ts";
+
 import type { MatrixHost } from "../../../packages/agent/test/state-matrix.ts";
+import { openLibvirtHypervisor } from "../../../packages/drivers/src/libvirt/libvirt-hypervisor.ts";
+import { XenHypervisor } from "../../../packages/drivers/src/xen/xen-hypervisor.ts";
+import { Xl } from "../../../packages/drivers/src/xen/xl.ts";
 import type { Shells } from "./shells.ts";
 import { guestKernel } from "./xen-lab.ts";
 

@@ -3,14 +3,14 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { openContainerHand } from "../../../packages/agent/src/adapters/lxc/container-hand.ts";
-import { XenHand } from "../../../packages/agent/src/adapters/xen/xen-hand.ts";
-import { defaultConfig } from "../../../packages/agent/src/config/berth-config.ts";
 import { BerthHost } from "../../../packages/agent/src/pass/converge.ts";
-import { ContractGround, stepOf } from "../../../packages/agent/test/contract-host.ts";
-import { inWords } from "../../../packages/agent/test/domain-words.ts";
 import { fleetPolicy, type GuestLine } from "../../../packages/agent/test/fleet-policy.ts";
 import { expectQuiet } from "../../../packages/agent/test/state-matrix.ts";
+import { openContainerFenceDriver } from "../../../packages/drivers/src/lxc/container-fence-driver.ts";
+import { XenFenceDriver } from "../../../packages/drivers/src/xen/xen-fence-driver.ts";
+import { defaultConfig } from "../../../packages/runtime/src/config/berth-config.ts";
+import { ContractGround, stepOf } from "../../support/drivers/contract-host.ts";
+import { inWords } from "../../support/drivers/domain-words.ts";
 import type { Shells } from "./shells.ts";
 import { xenGuestXml, xenHost, xlOf } from "./xen-host.ts";
 import { guestKernel, hostMemory } from "./xen-lab.ts";
@@ -63,7 +63,7 @@ export function describeXenWays(booted: () => { readonly shells: Shells; readonl
     });
 
     test("the dead-man pauses and ends a guest while libvirtd hangs, and only a lease lets it go on", async () => {
-      const hand = new XenHand({ rest: openContainerHand(folder), xl: xlOf(booted().shells) });
+      const hand = new XenFenceDriver({ rest: openContainerFenceDriver(folder), xl: xlOf(booted().shells) });
       // xl would take this name for the host itself.
       const named = { guest: "0", uuid: "" };
       const seen = async () => (await hand.look([named]))[0]?.state;

@@ -1,4 +1,4 @@
-import { AgentError, type AgentErrorCode, reasonOf } from "../agent-error.ts";
+import { AgentError, type AgentErrorCode, reasonOf } from "@berth/runtime/agent-error";
 
 /** What the body of an answer other than 2xx says. */
 export interface ApiFailure {

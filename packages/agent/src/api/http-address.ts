@@ -5,7 +5,7 @@
  * reach. A web page in an operator's browser could still ask there under a name of its own that leads to this address; such names are refused.
  */
 import { isIP } from "node:net";
-import { AgentError } from "../agent-error.ts";
+import { AgentError } from "@berth/runtime/agent-error";
 
 /** An address to listen on. */
 export interface HttpAddress {

@@ -3,9 +3,9 @@
  * a command of another release, or a script, may send anything.
  */
 import type { OperatorCommand } from "@berth/claims";
+import type { OrderCommand } from "@berth/p2p/agent-notice";
+import { holdSubject } from "@berth/p2p/schemas/common-schema";
 import * as z from "zod";
-import { holdSubject } from "../peers/word-schema.ts";
-import type { OrderCommand } from "../ports/agent-notice.ts";
 import type { HoldRequest } from "./holds/hold-answers.ts";
 
 /** Characters of a definition that the hook hands over; a real one has some thousand. */

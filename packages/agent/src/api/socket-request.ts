@@ -1,7 +1,7 @@
 /** One HTTP request over the agent's socket, and what each way of failing means for the person who asked. */
 import { type ClientRequest, type IncomingMessage, request } from "node:http";
 import { connect } from "node:net";
-import { AgentError, type AgentErrorCode } from "../agent-error.ts";
+import { AgentError, type AgentErrorCode } from "@berth/runtime/agent-error";
 
 /** Whom to ask, and for how long. */
 export interface SocketTarget {

@@ -6,7 +6,7 @@ import { spawnSync } from "node:child_process";
 import { chmodSync, chownSync, lstatSync, readFileSync, unlinkSync } from "node:fs";
 import type { Server } from "node:http";
 import { connect } from "node:net";
-import { AgentError } from "../agent-error.ts";
+import { AgentError } from "@berth/runtime/agent-error";
 
 /** Bytes that the kernel's `sun_path` holds, its last zero left out (unix(7)). */
 const pathBytesMost = 107;

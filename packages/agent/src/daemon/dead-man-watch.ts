@@ -1,5 +1,5 @@
 import type { HostEvent, Now } from "@berth/claims";
-import type { DeadManHeartbeat, DeadManLink, DeadManSign } from "../ports/dead-man-link.ts";
+import type { DeadManHeartbeat, DeadManLink, DeadManSign } from "../dead-man/dead-man-link.ts";
 
 /** What the agent knows of its dead-man: signs become events for the protocol, and words for status. */
 export class DeadManWatch {

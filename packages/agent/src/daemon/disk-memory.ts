@@ -1,5 +1,5 @@
 import type { HostId, Note } from "@berth/claims";
-import type { DiskMark } from "../ports/agent-notice.ts";
+import type { DiskMark } from "@berth/p2p/agent-notice";
 
 /**
  * What other hosts' disks were last known to hold. A host cannot see from inside that its disk was set back to an older copy, such as a

@@ -1,5 +1,5 @@
 import type { HostId, Now } from "@berth/claims";
-import type { AgentNotice, HostFactsNotice, NoticeChannel } from "../ports/agent-notice.ts";
+import type { AgentNotice, HostFactsNotice, NoticeChannel } from "@berth/p2p/agent-notice";
 
 /** This often when nothing changes, in a small fleet: they are hosts x hosts messages, and each names all hosts. */
 const periodMs = 10_000;

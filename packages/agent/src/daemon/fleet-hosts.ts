@@ -1,6 +1,6 @@
 import type { FleetHost } from "@berth/claims";
+import type { MemberDocument } from "@berth/p2p/member-document";
 import { canonify } from "@berth/policy";
-import type { MemberDocument } from "../ports/member-document.ts";
 
 /**
  * The list of members in the protocol's words. A host's own classes are the names that CFEngine makes of its name, the qualified

@@ -1,7 +1,7 @@
 /** What only their owner knows of guests: which of them ail, and which would find no room without it. Each host plans its own loss, so no status has to plan all. */
 import { type Books, type GuestView, type HostId, planLoss } from "@berth/claims";
+import type { HealthCondition, HostTroubles } from "@berth/p2p/agent-notice";
 import type { HostGuests } from "../guests/host-guests.ts";
-import type { Ailment, HostTroubles } from "../ports/agent-notice.ts";
 import type { AgentComponents } from "./agent-components.ts";
 
 type Outlook = Pick<HostTroubles, "ailing" | "roomless" | "overbooked">;
@@ -45,7 +45,7 @@ export class GuestOutlook {
     this.#restUntilMs = beganMs + Math.min(calmMs, restFactor * (performance.now() - beganMs));
   }
 
-  #ailmentOf({ guest, phase, reason, crashes, trouble = reason }: GuestView): Ailment | undefined {
+  #ailmentOf({ guest, phase, reason, crashes, trouble = reason }: GuestView): HealthCondition | undefined {
     const domain = this.#guests.domains.get(guest);
     if (domain?.cause === "io-error") {
       const disks = this.#guests.details.of(domain)?.failedDisks?.join(", ") || "a disk";

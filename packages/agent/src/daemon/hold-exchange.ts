@@ -1,5 +1,5 @@
 import type { HostId, HostStanding } from "@berth/claims";
-import type { AgentNotice, HoldWord, NoticeChannel } from "../ports/agent-notice.ts";
+import type { AgentNotice, HoldReport, NoticeChannel } from "@berth/p2p/agent-notice";
 
 /** What it needs. */
 export interface HoldExchangeParts {
@@ -10,7 +10,7 @@ export interface HoldExchangeParts {
 /** Hosts tell each other which holds they have: `berth hold` returns on their word. The orders themselves spread through the voters. */
 export class HoldExchange {
   readonly #parts: HoldExchangeParts;
-  readonly #heard = new Map<HostId, HoldWord>();
+  readonly #heard = new Map<HostId, HoldReport>();
   #told: string | undefined;
 
   constructor(parts: HoldExchangeParts) {
@@ -18,7 +18,7 @@ export class HoldExchange {
   }
 
   /** By host, this one included. One that has never known a hold says nothing. */
-  get words(): ReadonlyMap<HostId, HoldWord> {
+  get words(): ReadonlyMap<HostId, HoldReport> {
     const own = this.#own();
     const words = new Map(this.#heard);
     return own === undefined ? words : words.set(this.#parts.channel.self, own);
@@ -45,7 +45,7 @@ export class HoldExchange {
     for (const host of this.#heard.keys()) if (!members.has(host)) this.#heard.delete(host);
   }
 
-  #own(): HoldWord | undefined {
+  #own(): HoldReport | undefined {
     const { holds } = this.#parts.standing();
     return holds && { ...holds, orders: holds.orders.map(({ subject, serial }) => ({ subject, serial })) };
   }

@@ -5,7 +5,7 @@
 
 import type { GossipEntry, GuestId, HostId, PromisedGuest } from "@berth/claims";
 import { childNamed, guestDisks, normalUuid, parseXml, textOf } from "@berth/domain-xml";
-import { type DiskHost, diskIdentity } from "../policy/disk-identity.ts";
+import { type DiskHost, diskIdentity } from "@berth/storage/disk-identity";
 
 /** What a start would use. */
 export interface StartIdentity {

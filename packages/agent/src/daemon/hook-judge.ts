@@ -1,8 +1,8 @@
 import type { GuestId } from "@berth/claims";
-import { reasonOf } from "../agent-error.ts";
+import { reasonOf } from "@berth/runtime/agent-error";
+import { diskHost } from "@berth/storage/disk-identity";
+import { readMounts } from "@berth/storage/mounts";
 import type { HookVerdict } from "../api/running-agent.ts";
-import { readMounts } from "../host-facts/mounts.ts";
-import { diskHost } from "../policy/disk-identity.ts";
 import type { AgentComponents } from "./agent-components.ts";
 import { identityConflict, startIdentity } from "./hook-identity.ts";
 import { hookVerdict } from "./hook-verdict.ts";

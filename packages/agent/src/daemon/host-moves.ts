@@ -1,6 +1,6 @@
+import { movesLive, openGuestMover } from "@berth/drivers/open-guest-mover";
 import { type GuestPromise, isManagedType } from "@berth/model";
-import { movesLive, openGuestMover } from "../adapters/open-guest-mover.ts";
-import { type BerthConfig, uriOf } from "../config/berth-config.ts";
+import { type BerthConfig, uriOf } from "@berth/runtime/config/berth-config";
 import type { HostGuests } from "../guests/host-guests.ts";
 import type { OwnStarts } from "../guests/own-starts.ts";
 import { Moves } from "../move/moves.ts";

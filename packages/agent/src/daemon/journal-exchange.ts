@@ -1,6 +1,6 @@
 import type { HostId } from "@berth/claims";
+import type { AgentNotice, NoticeChannel, ReportedEvent } from "@berth/p2p/agent-notice";
 import type { AgentEvent } from "../api/running-agent.ts";
-import type { AgentNotice, NoticeChannel, ToldEvent } from "../ports/agent-notice.ts";
 
 /** Entries that are kept of each other host, and that a host gets that comes up. @default 100: an outage with a takeover of dozens of guests */
 const keptMost = 100;
@@ -24,16 +24,16 @@ export interface JournalExchangeParts {
  */
 export class JournalExchange {
   readonly #parts: JournalExchangeParts;
-  readonly #heard = new Map<HostId, readonly ToldEvent[]>();
-  #own: readonly ToldEvent[] = [];
-  #waiting: ToldEvent[] = [];
+  readonly #heard = new Map<HostId, readonly ReportedEvent[]>();
+  #own: readonly ReportedEvent[] = [];
+  #waiting: ReportedEvent[] = [];
 
   constructor(parts: JournalExchangeParts) {
     this.#parts = parts;
   }
 
   /** Of other hosts, each with the oldest entry first. */
-  get heard(): ReadonlyMap<HostId, readonly ToldEvent[]> {
+  get heard(): ReadonlyMap<HostId, readonly ReportedEvent[]> {
     return this.#heard;
   }
 
@@ -75,7 +75,7 @@ export class JournalExchange {
     for (const host of this.#heard.keys()) if (!members.has(host)) this.#heard.delete(host);
   }
 
-  #notice(events: readonly ToldEvent[]): AgentNotice {
+  #notice(events: readonly ReportedEvent[]): AgentNotice {
     return { kind: "journal", wallClockMs: this.#parts.wallMs(), events };
   }
 }

@@ -1,7 +1,7 @@
 import type { Now } from "@berth/claims";
-import { LoopLag, lagPeriodMs } from "../clock/loop-lag.ts";
-import { peerTiming } from "../peers/peer-timing.ts";
-import { MemorySaver } from "../process/memory-saver.ts";
+import { peerTiming } from "@berth/p2p/peer-timing";
+import { LoopLag, lagPeriodMs } from "@berth/runtime/clock/loop-lag";
+import { MemorySaver } from "@berth/runtime/process/memory-saver";
 
 /** How long a stall is told after it happened. @default 60 s: long enough to be seen, short enough to be believed */
 const toldMs = 60_000;

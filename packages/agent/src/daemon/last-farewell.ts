@@ -3,8 +3,8 @@
  * told to look after none of them, and the agent ends before the lease does.
  */
 import type { Configuration, GuestId, HostId } from "@berth/claims";
-import type { DeadManLink } from "../ports/dead-man-link.ts";
-import type { MemberDocument } from "../ports/member-document.ts";
+import type { MemberDocument } from "@berth/p2p/member-document";
+import type { DeadManLink } from "../dead-man/dead-man-link.ts";
 
 /** What decides whether a host may leave so. */
 export interface LastHost {

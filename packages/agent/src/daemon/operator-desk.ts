@@ -1,12 +1,12 @@
 /** What people ask of this host, here or by way of another one: written down, told to the protocol, or passed on. */
 import type { GuestId, HostId, OperatorCommand } from "@berth/claims";
-import { reasonOf } from "../agent-error.ts";
+import type { OrderCommand } from "@berth/p2p/agent-notice";
+import type { MemberDocument } from "@berth/p2p/member-document";
+import { reasonOf } from "@berth/runtime/agent-error";
 import type { AuditEntry } from "../fleet/audit-trail.ts";
 import { auditEntryOf, recordActLater } from "../fleet/audit-trail.ts";
 import { heldText, holdAgainst, refuseHeld } from "../fleet/held-still.ts";
 import { OrderExchange } from "../fleet/order-exchange.ts";
-import type { OrderCommand } from "../ports/agent-notice.ts";
-import type { MemberDocument } from "../ports/member-document.ts";
 import type { AgentComponents } from "./agent-components.ts";
 import { operatorNote } from "./happenings.ts";
 import { orderRefusal } from "./order-refusal.ts";

@@ -1,5 +1,5 @@
 import type { GuestView, HostId } from "@berth/claims";
-import type { OrderCommand } from "../ports/agent-notice.ts";
+import type { OrderCommand } from "@berth/p2p/agent-notice";
 
 /** The host that was ordered. */
 export interface OrderedHost {

@@ -1,7 +1,7 @@
 import { availableParallelism, totalmem } from "node:os";
 import type { Configuration } from "@berth/claims";
-import type { HostFactsNotice } from "../ports/agent-notice.ts";
-import type { MemberStatus } from "../ports/peer-network.ts";
+import type { HostFactsNotice } from "@berth/p2p/agent-notice";
+import type { MemberStatus } from "@berth/p2p/peer-network";
 import { release } from "./release.ts";
 
 /** What goes into a host's word about itself. */

@@ -1,8 +1,8 @@
 import type { GuestId, HostId, Note } from "@berth/claims";
+import type { HostTroubles } from "@berth/p2p/agent-notice";
+import type { MemberStatus } from "@berth/p2p/peer-network";
 import { canonify } from "@berth/policy";
 import type { PolicyInForce } from "../policy/policy-in-force.ts";
-import type { HostTroubles } from "../ports/agent-notice.ts";
-import type { MemberStatus } from "../ports/peer-network.ts";
 
 /** What this host's troubles are made of. */
 export interface TroubleSources {

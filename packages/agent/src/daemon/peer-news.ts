@@ -3,10 +3,10 @@
  * host has to complain of, of itself and of others.
  */
 import type { HostId, Note } from "@berth/claims";
+import type { AgentNotice, DiskMark, HostFactsNotice, HostTroubles, ReportedEvent } from "@berth/p2p/agent-notice";
+import type { MemberDocument } from "@berth/p2p/member-document";
 import { fleetPaths } from "../fleet/fleet-files.ts";
 import { KeyCopyWatch } from "../fleet/key-copies.ts";
-import type { AgentNotice, DiskMark, HostFactsNotice, HostTroubles, ToldEvent } from "../ports/agent-notice.ts";
-import type { MemberDocument } from "../ports/member-document.ts";
 import { condemnStore } from "../store/old-copy-guard.ts";
 import type { AgentComponents } from "./agent-components.ts";
 import { DiskMemory } from "./disk-memory.ts";
@@ -79,7 +79,7 @@ export class PeerNews {
   }
 
   /** Of other hosts. */
-  get journals(): ReadonlyMap<HostId, readonly ToldEvent[]> {
+  get journals(): ReadonlyMap<HostId, readonly ReportedEvent[]> {
     return new Map(this.#journals.heard);
   }
 

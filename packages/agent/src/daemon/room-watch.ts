@@ -1,6 +1,12 @@
 import type { Note } from "@berth/claims";
-import { type DiskRoom, type RoomVerdict, readDiskRoom, roomProblem, verdictOf } from "../state/disk-room.ts";
-import { fillReserve, reserveBytes } from "../state/room-reserve.ts";
+import {
+  type DiskSpace,
+  readDiskSpace,
+  type SpaceVerdict,
+  spaceProblem,
+  verdictOf,
+} from "@berth/runtime/state/disk-space";
+import { fillReserve, reserveBytes } from "@berth/runtime/state/space-reserve";
 
 /** Between two looks, ms. @default 5 s: a log that fills a disk takes minutes for it */
 const lookMs = 5_000;
@@ -8,7 +14,7 @@ const lookMs = 5_000;
 const plentyBytes = 4 * reserveBytes;
 
 /** What is said when the disk changes from one verdict to another. */
-const codes: Readonly<Record<RoomVerdict, Pick<Note, "level" | "code">>> = {
+const codes: Readonly<Record<SpaceVerdict, Pick<Note, "level" | "code">>> = {
   enough: { level: "info", code: "STATE_DISK_ROOM" },
   low: { level: "warning", code: "STATE_DISK_LOW" },
   full: { level: "alarm", code: "STATE_DISK_FULL" },
@@ -20,7 +26,7 @@ export interface RoomWatchParts {
   readonly note: (note: Note) => void;
   readonly nowMs: () => number;
   /** @default the file system's */
-  readonly read?: (folder: string) => Promise<DiskRoom>;
+  readonly read?: (folder: string) => Promise<DiskSpace>;
   /** @default that of `room-reserve.ts` */
   readonly fill?: (folder: string) => Promise<void>;
 }
@@ -28,8 +34,8 @@ export interface RoomWatchParts {
 /** Watches the disk under Berth's own state: keeps the reserve full while there is room, and tells when there is not. */
 export class RoomWatch {
   readonly #parts: RoomWatchParts;
-  #room: DiskRoom | undefined;
-  #verdict: RoomVerdict = "enough";
+  #room: DiskSpace | undefined;
+  #verdict: SpaceVerdict = "enough";
   #lookedMs = Number.NEGATIVE_INFINITY;
 
   constructor(parts: RoomWatchParts) {
@@ -37,16 +43,16 @@ export class RoomWatch {
   }
 
   /** The last look. */
-  get room(): (DiskRoom & { readonly problem?: string }) | undefined {
+  get room(): (DiskSpace & { readonly problem?: string }) | undefined {
     const room = this.#room;
     if (room === undefined) return undefined;
-    const problem = roomProblem(this.#parts.folder, room);
+    const problem = spaceProblem(this.#parts.folder, room);
     return problem === undefined ? room : { ...room, problem };
   }
 
   /** To be called often; looks when it is time. A disk that cannot be asked says nothing. */
   async tick(): Promise<void> {
-    const { folder, nowMs, read = readDiskRoom, fill = fillReserve } = this.#parts;
+    const { folder, nowMs, read = readDiskSpace, fill = fillReserve } = this.#parts;
     if (nowMs() - this.#lookedMs < lookMs) return;
     this.#lookedMs = nowMs();
     try {
@@ -58,12 +64,12 @@ export class RoomWatch {
     }
   }
 
-  #take(room: DiskRoom): void {
+  #take(room: DiskSpace): void {
     this.#room = room;
     const verdict = verdictOf(room);
     if (verdict === this.#verdict) return;
     this.#verdict = verdict;
-    const text = roomProblem(this.#parts.folder, room) ?? "there is room again on the disk with Berth's state";
+    const text = spaceProblem(this.#parts.folder, room) ?? "there is room again on the disk with Berth's state";
     this.#parts.note({ ...codes[verdict], text });
   }
 }

@@ -1,5 +1,5 @@
 import type { HostId } from "@berth/claims";
-import type { AgentNotice, DiskMark, HostTroubles, NoticeChannel } from "../ports/agent-notice.ts";
+import type { AgentNotice, DiskMark, HostTroubles, NoticeChannel } from "@berth/p2p/agent-notice";
 
 /** Lines about the host, guests, characters of a line, changes that wait and their characters. Together they fit into one notice. */
 const most = { host: 64, guests: 300, text: 1_000, pending: 200, change: 200 };

@@ -1,5 +1,5 @@
-import type { AgentConfig } from "../config/agent-config.ts";
-import { type BerthConfig, uriOf } from "../config/berth-config.ts";
+import type { AgentConfig } from "@berth/runtime/config/agent-config";
+import { type BerthConfig, uriOf } from "@berth/runtime/config/berth-config";
 import { type DeadManSettings, defaultDeadManSettings } from "./run-dead-man.ts";
 
 /** Where the configuration comes from. */

@@ -1,8 +1,8 @@
 import { mkdirSync } from "node:fs";
 import { join } from "node:path";
 import type { DeadManFeed, Now } from "@berth/claims";
-import { AgentError, reasonOf } from "../agent-error.ts";
-import type { DeadManHeartbeat, DeadManLink, DeadManSign } from "../ports/dead-man-link.ts";
+import { AgentError, reasonOf } from "@berth/runtime/agent-error";
+import type { DeadManHeartbeat, DeadManLink, DeadManSign } from "./dead-man-link.ts";
 import { readTmpfsFile, replaceTmpfsFile } from "./tmpfs-file.ts";
 
 /** The two files in the run directory: the agent replaces `feed`, the dead-man `heartbeat`. */

@@ -3,7 +3,7 @@
  * the reader sees the old one or the new one. Not synced: a tmpfs ends with the boot in any case, which is what is wanted.
  */
 import { readFileSync, renameSync, writeFileSync } from "node:fs";
-import { checkedLine, readCheckedLine } from "../store/checked-line.ts";
+import { checksummedLine, readChecksummedLine } from "@berth/runtime/state/checksummed-line";
 
 /** Number of the layout of both files; another one is not read. */
 const layout = 1;
@@ -11,7 +11,7 @@ const layout = 1;
 /** Replaces the file. Throws what the file system throws. */
 export function replaceTmpfsFile(path: string, value: unknown): void {
   const draft = `${path}.new`;
-  writeFileSync(draft, `${checkedLine(JSON.stringify({ layout, value }))}\n`, { mode: 0o600 });
+  writeFileSync(draft, `${checksummedLine(JSON.stringify({ layout, value }))}\n`, { mode: 0o600 });
   renameSync(draft, path);
 }
 
@@ -23,7 +23,7 @@ export function readTmpfsFile(path: string): unknown {
   } catch {
     return undefined;
   }
-  const text = readCheckedLine(line);
+  const text = readChecksummedLine(line);
   if (text === undefined) return undefined;
   const content = JSON.parse(text) as { layout?: unknown; value?: unknown };
   return content.layout === layout ? content.value : undefined;

@@ -1,8 +1,8 @@
 import { mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { AppliedDefinition } from "@berth/planner";
-import { AgentError, reasonOf } from "../agent-error.ts";
-import { checkedLine, readCheckedLine } from "../store/checked-line.ts";
+import { AgentError, reasonOf } from "@berth/runtime/agent-error";
+import { checksummedLine, readChecksummedLine } from "@berth/runtime/state/checksummed-line";
 
 /** What one guest or network was when it was last looked at: texts that are kept elsewhere too, so they cost nothing here. */
 interface QuietDefinition {
@@ -42,7 +42,7 @@ export class AppliedDefinitions {
 
   get(uuid: string): AppliedDefinition | undefined {
     try {
-      const text = readCheckedLine(readFileSync(this.#fileOf(uuid), "utf8").trimEnd());
+      const text = readChecksummedLine(readFileSync(this.#fileOf(uuid), "utf8").trimEnd());
       return text === undefined ? undefined : (JSON.parse(text) as AppliedDefinition);
     } catch {
       return undefined;
@@ -55,7 +55,7 @@ export class AppliedDefinitions {
     this.#quiet.delete(uuid);
     try {
       mkdirSync(this.#folder, { recursive: true, mode: 0o700 });
-      writeFileSync(`${file}.new`, `${checkedLine(JSON.stringify(applied))}\n`, { mode: 0o600 });
+      writeFileSync(`${file}.new`, `${checksummedLine(JSON.stringify(applied))}\n`, { mode: 0o600 });
       renameSync(`${file}.new`, file);
     } catch (cause) {
       throw new AgentError("STATE_FILE_UNAVAILABLE", `${file} cannot be written: ${reasonOf(cause)}`, { cause });

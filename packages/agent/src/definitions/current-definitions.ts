@@ -2,9 +2,10 @@
  * Definitions for the next start. A hypervisor may keep their texts between two looks, and others may have changed one without a sign: that is
  * found out later. But where something is to be changed the text is read anew, or what others did meanwhile would be written over.
  */
+
+import type { Hypervisor, XmlAnswers } from "@berth/drivers/hypervisor";
 import type { EnvironmentPromise, Observation } from "@berth/model";
 import { statedText } from "@berth/planner";
-import type { Hypervisor, XmlAnswers } from "../ports/hypervisor.ts";
 import type { AppliedDefinitions } from "./applied-definitions.ts";
 
 /** Where to look. */

@@ -8,11 +8,11 @@
 import { setTimeout as delay } from "node:timers/promises";
 import type { GuestId, GuestView, HostId } from "@berth/claims";
 import { descend, normalUuid, parseXml, textOf } from "@berth/domain-xml";
+import type { Hypervisor, XmlAnswers } from "@berth/drivers/hypervisor";
 import { type GuestPromise, isManagedType } from "@berth/model";
+import type { AgentNotice, NoticeChannel } from "@berth/p2p/agent-notice";
 import { canBeBuilt } from "@berth/planner";
-import { AgentError, reasonOf } from "../agent-error.ts";
-import type { AgentNotice, NoticeChannel } from "../ports/agent-notice.ts";
-import type { Hypervisor, XmlAnswers } from "../ports/hypervisor.ts";
+import { AgentError, reasonOf } from "@berth/runtime/agent-error";
 import type { DefinitionStore, KeptDefinition } from "./definition-store.ts";
 
 /** What it works with. */

@@ -3,6 +3,7 @@
  * policy that are new to it. Only what is new is asked for; in a quiet pass that is nothing.
  */
 import { parseXml, withChosenParts, withGuestIdentity, withPatientDisks, writeXml } from "@berth/domain-xml";
+import type { Hypervisor } from "@berth/drivers/hypervisor";
 import type { EnvironmentPromise, Observation } from "@berth/model";
 import {
   type AppliedDefinition,
@@ -11,7 +12,6 @@ import {
   specRoot,
   statedText,
 } from "@berth/planner";
-import type { Hypervisor } from "../ports/hypervisor.ts";
 import type { AppliedDefinitions } from "./applied-definitions.ts";
 
 /** Where to look. */

@@ -2,8 +2,8 @@ import { mkdirSync, readdirSync, readFileSync } from "node:fs";
 import { type FileHandle, open, rename, rm } from "node:fs/promises";
 import { join } from "node:path";
 import type { GuestId } from "@berth/claims";
-import { AgentError, reasonOf } from "../agent-error.ts";
-import { checkedLine, readCheckedLine } from "../store/checked-line.ts";
+import { AgentError, reasonOf } from "@berth/runtime/agent-error";
+import { checksummedLine, readChecksummedLine } from "@berth/runtime/state/checksummed-line";
 
 /** A definition that stands on hosts only, not in policy, as this host knows it. */
 export interface KeptDefinition {
@@ -88,7 +88,7 @@ export class DefinitionStore {
     const draft = `${file}.new`;
     try {
       await withFile(await open(draft, "w", 0o600), async (handle) => {
-        await handle.writeFile(`${checkedLine(JSON.stringify(definition))}\n`);
+        await handle.writeFile(`${checksummedLine(JSON.stringify(definition))}\n`);
         await handle.sync();
       });
       await rename(draft, file);
@@ -107,7 +107,7 @@ export class DefinitionStore {
       for (const name of readdirSync(this.#folder)) {
         if (!name.endsWith(".definition")) continue;
         const file = join(this.#folder, name);
-        const text = readCheckedLine(readFileSync(file, "utf8").replace(/\n$/, ""));
+        const text = readChecksummedLine(readFileSync(file, "utf8").replace(/\n$/, ""));
         if (text === undefined) damaged.push({ file, why: "its checksum does not fit" });
         else this.#take(JSON.parse(text) as KeptDefinition);
       }

@@ -2,12 +2,12 @@
 import { existsSync } from "node:fs";
 import { createServer } from "node:net";
 import { join } from "node:path";
-import { AgentError } from "../agent-error.ts";
+import { defaultListen } from "@berth/p2p/discovery/addresses";
+import { AgentError } from "@berth/runtime/agent-error";
+import { readDiskSpace, spaceProblem } from "@berth/runtime/state/disk-space";
+import { readTextOrUndefined } from "@berth/runtime/state/read-text";
+import { isShared, placeOfPath, readMounts } from "@berth/storage/mounts";
 import { agentClient } from "../api/client.ts";
-import { isShared, placeOfPath, readMounts } from "../host-facts/mounts.ts";
-import { readTextOrUndefined } from "../host-facts/read-text.ts";
-import { defaultListen } from "../peers/addresses.ts";
-import { readDiskRoom, roomProblem } from "../state/disk-room.ts";
 import { type CheckedHost, type CheckResult, failure, type HostCheck, ok, warning } from "./host-check.ts";
 
 const volatile: ReadonlySet<string> = new Set(["tmpfs", "ramfs"]);
@@ -26,7 +26,7 @@ async function state({ config, root }: CheckedHost): Promise<readonly CheckResul
       `${config.stateDir} lies on storage that other hosts reach (${mount.source}): what stops this host may stop its vote`,
       "move it to a disk of this host: `state_dir` in the configuration",
     );
-  const problem = roomProblem(config.stateDir, await readDiskRoom(folder));
+  const problem = spaceProblem(config.stateDir, await readDiskSpace(folder));
   return problem === undefined ? ok(config.stateDir) : warning(problem, "make room there");
 }
 

@@ -1,8 +1,8 @@
 /** Everything that is looked at before a host joins a fleet, and after. */
 import { join } from "node:path";
-import { AgentError } from "../agent-error.ts";
+import type { FleetHome } from "@berth/p2p/member-document";
+import { AgentError } from "@berth/runtime/agent-error";
 import { openFleetHome } from "../fleet/fleet-home.ts";
-import type { FleetHome } from "../ports/member-document.ts";
 import { berthChecks } from "./berth-checks.ts";
 import { guestChecks } from "./guest-checks.ts";
 import type { CheckedHost, CheckResult, HostCheck } from "./host-check.ts";

@@ -1,8 +1,8 @@
 /** What guests need here: a hypervisor that answers, a policy without errors, and disks that a takeover cannot harm. */
 import { existsSync } from "node:fs";
 import { type Diagnostic, hypervisorOf } from "@berth/model";
-import { typesToAsk } from "../config/berth-config.ts";
-import { readMounts } from "../host-facts/mounts.ts";
+import { typesToAsk } from "@berth/runtime/config/berth-config";
+import { readMounts } from "@berth/storage/mounts";
 import { BerthHost } from "../pass/converge.ts";
 import { identityFindings } from "../policy/identity-findings.ts";
 import { loadPolicy } from "../policy/policy-load.ts";

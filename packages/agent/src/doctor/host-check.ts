@@ -1,6 +1,6 @@
 /** What one look at a part of this host comes to. */
-import type { AgentConfig } from "../config/agent-config.ts";
-import type { BerthConfig } from "../config/berth-config.ts";
+import type { AgentConfig } from "@berth/runtime/config/agent-config";
+import type { BerthConfig } from "@berth/runtime/config/berth-config";
 
 /** `error`: Berth, or its promise, does not work like this. `warning`: it works, and something is weaker or slower than it could be. */
 export type Health = "ok" | "warning" | "error";

@@ -1,8 +1,8 @@
 /** The machine under Berth: what leases, tokens and guests rest on. */
 import { existsSync } from "node:fs";
 import { join } from "node:path";
-import { uriOf } from "../config/berth-config.ts";
-import { readTextOrUndefined } from "../host-facts/read-text.ts";
+import { uriOf } from "@berth/runtime/config/berth-config";
+import { readTextOrUndefined } from "@berth/runtime/state/read-text";
 import { type CheckedHost, type CheckResult, failure, type HostCheck, ok, warning } from "./host-check.ts";
 
 /** Any of these is there while its program keeps the wall clock right. */

@@ -1,8 +1,8 @@
 /** What keeps each promised guest from running twice, and whether its storage helps with that. */
 import { existsSync } from "node:fs";
 import { type GuestPromise, isManagedType } from "@berth/model";
+import { isShared, type Mount, placeOfPath } from "@berth/storage/mounts";
 import { listed } from "../api/findings/finding.ts";
-import { isShared, type Mount, placeOfPath } from "../host-facts/mounts.ts";
 import { promisedDefinition } from "../policy/promised-definition.ts";
 import { guestRule } from "../policy/promised-guests.ts";
 import { type CheckedHost, type CheckResult, ok, warning } from "./host-check.ts";

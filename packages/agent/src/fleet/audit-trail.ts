@@ -2,7 +2,7 @@ import { appendFileSync, readFileSync } from "node:fs";
 import { appendFile } from "node:fs/promises";
 import { join } from "node:path";
 import type { HostId, OperatorCommand } from "@berth/claims";
-import { AgentError, reasonOf } from "../agent-error.ts";
+import { AgentError, reasonOf } from "@berth/runtime/agent-error";
 
 /** One act of an operator: on the guests, on who belongs to the fleet, on its keys and its policy. */
 export interface AuditEntry {

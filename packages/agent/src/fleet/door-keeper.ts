@@ -1,4 +1,4 @@
-import { reasonOf } from "../agent-error.ts";
+import { reasonOf } from "@berth/runtime/agent-error";
 import { FileWatch } from "./file-watch.ts";
 import { fleetPaths } from "./fleet-files.ts";
 import { JoinListener, type JoinListenerParts } from "./join-listener.ts";

@@ -5,7 +5,7 @@
 import { matchesMost } from "@berth/claims";
 import { type Diagnostic, type EnvironmentPromise, hypervisorOf } from "@berth/model";
 import { dependenciesOf } from "@berth/policy";
-import type { BerthConfig } from "../config/berth-config.ts";
+import type { BerthConfig } from "@berth/runtime/config/berth-config";
 
 /** Codes of {@link fleetFindings}. */
 export const fleetFindingCodes: ReadonlySet<string> = new Set([

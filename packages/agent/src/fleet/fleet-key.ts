@@ -1,8 +1,14 @@
 import { createHash, type KeyObject, sign, verify } from "node:crypto";
 import { join } from "node:path";
-import { AgentError } from "../agent-error.ts";
-import { createRawKey, privateKeyOf, publicKeyOf } from "../peers/ed25519.ts";
-import { createKeyFile, type KeyFileKind, readKeyFile, removeKeyFile, replaceKeyFile } from "../peers/key-file.ts";
+import { createRawKey, privateKeyOf, publicKeyOf } from "@berth/p2p/identity/ed25519";
+import {
+  createKeyFile,
+  type KeyFileKind,
+  readKeyFile,
+  removeKeyFile,
+  replaceKeyFile,
+} from "@berth/p2p/identity/key-file";
+import { AgentError } from "@berth/runtime/agent-error";
 
 /** The key that signs the member list. Its holder decides who belongs to the fleet. */
 export interface FleetKey {

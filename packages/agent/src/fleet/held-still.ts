@@ -1,6 +1,6 @@
 /** What is held, and what an operator may therefore not ask for. Safety does not rest on this: it keeps a hold's word that nothing moves. */
 import type { GuestId, HoldOrder, HoldSubject, HostId, HostStanding, OperatorCommand } from "@berth/claims";
-import { AgentError } from "../agent-error.ts";
+import { AgentError } from "@berth/runtime/agent-error";
 
 type Standing = Pick<HostStanding, "holds">;
 

@@ -6,9 +6,9 @@
  */
 import { existsSync, mkdirSync, readdirSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
+import { hostKeyFile } from "@berth/p2p/identity/host-key";
+import { AgentError, reasonOf } from "@berth/runtime/agent-error";
 import { z } from "zod";
-import { AgentError, reasonOf } from "../agent-error.ts";
-import { hostKeyFile } from "../peers/host-key.ts";
 import { auditFile } from "./audit-trail.ts";
 import { fleetPaths, lockFleetFiles, readJson } from "./fleet-files.ts";
 import { openFleetHome, recordVoter, refuseSecondFleet } from "./fleet-home.ts";

@@ -1,6 +1,6 @@
-import { AgentError } from "../agent-error.ts";
-import { loadHostKey } from "../peers/host-key.ts";
-import type { MemberRole } from "../ports/peer-network.ts";
+import { loadHostKey } from "@berth/p2p/identity/host-key";
+import type { MemberRole } from "@berth/p2p/peer-network";
+import { AgentError } from "@berth/runtime/agent-error";
 import { openFleetHome } from "./fleet-home.ts";
 import { fleetKeyHash } from "./fleet-key.ts";
 import { fleetKeyOf } from "./fleet-ledger.ts";

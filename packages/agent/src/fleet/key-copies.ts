@@ -1,8 +1,8 @@
 /** Whether the fleet key is anywhere but on this disk: with the last copy the membership would be frozen for good. */
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
+import type { MemberDocument } from "@berth/p2p/member-document";
 import { z } from "zod";
-import type { MemberDocument } from "../ports/member-document.ts";
 import { FileWatch } from "./file-watch.ts";
 import { writeJson } from "./fleet-files.ts";
 import { fleetKeyFile } from "./fleet-key.ts";

@@ -2,8 +2,8 @@
  * The fleet key in a file that can be carried away: protected by a passphrase, or by its mode alone.
  */
 import { existsSync, readFileSync, statSync, writeFileSync } from "node:fs";
+import { AgentError, reasonOf } from "@berth/runtime/agent-error";
 import { z } from "zod";
-import { AgentError, reasonOf } from "../agent-error.ts";
 import { lockFleetFiles, readJson } from "./fleet-files.ts";
 import { openFleetHome } from "./fleet-home.ts";
 import {

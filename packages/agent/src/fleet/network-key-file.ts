@@ -1,7 +1,7 @@
 import { createHash } from "node:crypto";
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
-import { AgentError } from "../agent-error.ts";
-import { createNetworkKey, loadNetworkKey } from "../peers/network-key.ts";
+import { createNetworkKey, loadNetworkKey } from "@berth/p2p/identity/network-key";
+import { AgentError } from "@berth/runtime/agent-error";
 import { fleetPaths } from "./fleet-files.ts";
 
 function readNetworkKeyText(stateDir: string): string | undefined {

@@ -3,8 +3,8 @@
  * is bound to it, so that a file cannot pass for that of another fleet.
  */
 import { createCipheriv, createDecipheriv, randomBytes, scrypt } from "node:crypto";
+import { AgentError } from "@berth/runtime/agent-error";
 import { z } from "zod";
-import { AgentError } from "../agent-error.ts";
 
 const base64 = z.string();
 

@@ -1,5 +1,5 @@
 import type { Configuration, HostId, OperatorCommand, Voter } from "@berth/claims";
-import type { MemberDocument } from "../ports/member-document.ts";
+import type { MemberDocument } from "@berth/p2p/member-document";
 import { chooseVoters } from "./voter-choice.ts";
 
 /** A choice must stay the same this long: hosts that start together are heard one after the other. Milliseconds. */

@@ -1,4 +1,4 @@
-import { AgentError } from "../agent-error.ts";
+import { AgentError } from "@berth/runtime/agent-error";
 
 /** A deadline passes in steps, and what a step comes late is not counted: the answer may have waited for this process. */
 const stepMs = 250;

@@ -1,7 +1,7 @@
 import { readFileSync } from "node:fs";
 import { uptime } from "node:os";
+import { guestProcess, isAlive, type ProcessPlaces } from "@berth/drivers/libvirt/guest-process";
 import type { ObservedDomain } from "@berth/model";
-import { guestProcess, isAlive, type ProcessPlaces } from "../adapters/libvirt/guest-process.ts";
 import type { GuestRun } from "./guest-observations.ts";
 
 /** Ticks of `/proc/PID/stat` in a second: 100 on every Linux architecture (sysconf(_SC_CLK_TCK)). */

@@ -6,8 +6,8 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { type GuestType, guestTypes, isGuestType } from "@berth/model";
-import { AgentError, reasonOf } from "../agent-error.ts";
-import { writeFileAtomically } from "../state/atomic-file.ts";
+import { AgentError, reasonOf } from "@berth/runtime/agent-error";
+import { writeFileAtomically } from "@berth/runtime/state/atomic-file";
 
 /** Where they stand, one per line. An operator who takes a hypervisor off a host for good removes its line. */
 export function knownTypesPath(stateDir: string): string {

@@ -5,10 +5,11 @@
  * host does. It costs nothing, ends with the agent, and stopping it stops no instance: a cloud guest goes on without its manager. What the manager
  * does for the guest is the pass's.
  */
+
+import type { Hypervisor, LifecycleEvent, XmlAnswers } from "@berth/drivers/hypervisor";
 import type { Observation, ObservedDomain } from "@berth/model";
 import type { Step } from "@berth/planner";
-import { AgentError } from "../agent-error.ts";
-import type { Hypervisor, LifecycleEvent, XmlAnswers } from "../ports/hypervisor.ts";
+import { AgentError } from "@berth/runtime/agent-error";
 
 /** Stands for all clouds. */
 export const managedUri = "managed:";

@@ -5,7 +5,7 @@
  * the agent's or the hypervisor's time.
  */
 import { LookOrder } from "@berth/claims";
-import { reasonOf } from "../agent-error.ts";
+import { reasonOf } from "@berth/runtime/agent-error";
 import type { HostLook } from "./host-hypervisors.ts";
 
 /** Whom the observer asks and tells. */

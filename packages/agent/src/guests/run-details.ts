@@ -1,8 +1,8 @@
 /** What a look at all domains does not tell, asked of the few where it matters. No look waits for an answer. */
 import type { GuestId } from "@berth/claims";
 import { childNamed, childrenNamed, domainSize, parseXml, type XmlElement } from "@berth/domain-xml";
+import type { Hypervisor } from "@berth/drivers/hypervisor";
 import { isActive, type ObservedDomain } from "@berth/model";
-import type { Hypervisor } from "../ports/hypervisor.ts";
 
 /** Whom it asks and tells. */
 export interface RunDetailsParts {

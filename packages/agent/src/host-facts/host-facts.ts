@@ -1,10 +1,10 @@
 import { availableParallelism, hostname, type as kernelName, machine, release, userInfo, version } from "node:os";
 import type { GuestType } from "@berth/model";
 import type { HostFacts, UserFacts } from "@berth/policy";
+import { readTextOrUndefined } from "@berth/runtime/state/read-text";
 import { ownNames, parseHostsFile, qualifiedName } from "./hosts-file.ts";
 import { defaultGateway, interfaceFacts } from "./network-facts.ts";
 import { parseOsRelease } from "./os-release.ts";
-import { readTextOrUndefined } from "./read-text.ts";
 
 /** What only the hypervisors can tell; empty where they were not asked. */
 export interface HypervisorFacts {

@@ -1,7 +1,7 @@
+import { adapters, type HypervisorDriver } from "@berth/drivers/driver-table";
 import { type GuestType, guestTypes, isCloudType } from "@berth/model";
-import { adapters, type HypervisorAdapter } from "../adapters/adapter-table.ts";
-import { AgentError } from "../agent-error.ts";
-import { type BerthConfig, uriOf } from "../config/berth-config.ts";
+import { AgentError } from "@berth/runtime/agent-error";
+import { type BerthConfig, uriOf } from "@berth/runtime/config/berth-config";
 import type { HypervisorFacts } from "./host-facts.ts";
 
 /**
@@ -23,7 +23,7 @@ async function probe(
   type: GuestType,
   uri: string | undefined,
 ): Promise<{ type: GuestType; libvirtVersion: string } | undefined> {
-  const adapter: HypervisorAdapter = adapters[type];
+  const adapter: HypervisorDriver = adapters[type];
   if (adapter.probe === undefined || uri === undefined || /^[a-z+]+:\/\/[^/]/.test(uri)) return undefined;
   try {
     return { type, libvirtVersion: await adapter.probe(uri) };

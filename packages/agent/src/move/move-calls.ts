@@ -1,6 +1,7 @@
 /** What agents ask each other about moves, each with its answer. Keys that a later release adds are passed over. */
+
+import { guestId as guest, hostId as host } from "@berth/p2p/schemas/common-schema";
 import { z } from "zod";
-import { guestId as guest, hostId as host } from "../peers/word-schema.ts";
 
 const id = z.string().regex(/^[0-9a-f]{32}$/);
 const text = z.string();

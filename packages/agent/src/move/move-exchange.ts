@@ -1,8 +1,8 @@
 import { randomBytes } from "node:crypto";
 import type { HostId } from "@berth/claims";
+import type { AgentNotice, NoticeChannel } from "@berth/p2p/agent-notice";
+import { AgentError, reasonOf } from "@berth/runtime/agent-error";
 import type { z } from "zod";
-import { AgentError, reasonOf } from "../agent-error.ts";
-import type { AgentNotice, NoticeChannel } from "../ports/agent-notice.ts";
 import { type Answer, type Call, moveCalls, type Question } from "./move-calls.ts";
 
 /** Who answers each call. What one throws, the asking host throws. */

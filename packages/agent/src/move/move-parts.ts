@@ -1,8 +1,8 @@
 import type { GuestId, Host, HostEvent, HostId, Note } from "@berth/claims";
+import type { GuestMover } from "@berth/drivers/guest-mover";
 import type { GuestPromise, ObservedDomain } from "@berth/model";
-import type { AgentConfig } from "../config/agent-config.ts";
-import type { GuestMover } from "../ports/guest-mover.ts";
-import type { HostClock } from "../ports/host-clock.ts";
+import type { HostClock } from "@berth/runtime/clock/clock";
+import type { AgentConfig } from "@berth/runtime/config/agent-config";
 import type { DiskLedger } from "./disks/disk-ledger.ts";
 import type { FleetLinks } from "./link/fleet-links.ts";
 import type { MoveBoard } from "./move-board.ts";

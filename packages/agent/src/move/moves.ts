@@ -1,9 +1,9 @@
 /** Live moves, as the rest of the agent sees them. The protocol says when a guest moves and when its copy may execute; this room gets it there. */
 import { type Act, eitherPassed, type GuestId, type Note } from "@berth/claims";
-import { reasonOf } from "../agent-error.ts";
+import type { NoticeChannel } from "@berth/p2p/agent-notice";
+import type { PeerNetwork } from "@berth/p2p/peer-network";
+import { reasonOf } from "@berth/runtime/agent-error";
 import type { ActEnd } from "../guests/act-performer.ts";
-import type { NoticeChannel } from "../ports/agent-notice.ts";
-import type { PeerNetwork } from "../ports/peer-network.ts";
 import { Arrivals } from "./destination/arrivals.ts";
 import { examine } from "./destination/examine.ts";
 import { type DiskEntry, DiskLedger } from "./disks/disk-ledger.ts";

@@ -1,8 +1,9 @@
 /** After a pass: reads back what was defined, and remembers it with the text of policy that it was made of. */
+
+import type { Hypervisor } from "@berth/drivers/hypervisor";
 import { isActive, type Observation, type ObservedDomain, type ObservedNetwork } from "@berth/model";
 import { type AppliedDefinition, appliedAfter, type DefinitionKnowledge, type PromisePlan } from "@berth/planner";
 import type { AppliedDefinitions } from "../definitions/applied-definitions.ts";
-import type { Hypervisor } from "../ports/hypervisor.ts";
 import type { ItemResult } from "./plan-execution.ts";
 
 /** What a pass found, planned and did. */

@@ -6,12 +6,12 @@
  * reported by the pass after it.
  */
 import type { GuestId } from "@berth/claims";
+import type { HypervisorOpener } from "@berth/drivers/driver-table";
+import { HypervisorConnections } from "@berth/drivers/hypervisor-connections";
 import { type EnvironmentPromise, type GuestType, isManagedType, type Outcome, type Ownership } from "@berth/model";
-import type { HypervisorOpener } from "../adapters/adapter-table.ts";
-import { HypervisorConnections } from "../adapters/hypervisor-connections.ts";
-import { AgentError } from "../agent-error.ts";
-import type { BerthConfig } from "../config/berth-config.ts";
-import { settledWithin } from "../process/settled-within.ts";
+import { AgentError } from "@berth/runtime/agent-error";
+import type { BerthConfig } from "@berth/runtime/config/berth-config";
+import { settledWithin } from "@berth/runtime/process/settled-within";
 import { ConnectionCaches } from "./connection-caches.ts";
 import { Pass } from "./pass.ts";
 import type { PromiseReport } from "./pass-report.ts";

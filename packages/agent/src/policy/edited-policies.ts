@@ -14,7 +14,7 @@ import {
   type Suggestion,
   suggestionsAt,
 } from "@berth/policy";
-import type { BerthConfig } from "../config/berth-config.ts";
+import type { BerthConfig } from "@berth/runtime/config/berth-config";
 import { loadPolicy } from "./policy-load.ts";
 import type { PolicyLoad } from "./policy-load-types.ts";
 

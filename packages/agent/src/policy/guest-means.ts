@@ -5,7 +5,7 @@
 import { domainSize, guestDisks, guestUuid, parseXml } from "@berth/domain-xml";
 import { type GuestPromise, isActive, isManagedType, type ObservedDomain } from "@berth/model";
 import { canBeBuilt } from "@berth/planner";
-import { type DiskHost, diskIdentity } from "./disk-identity.ts";
+import { type DiskHost, diskIdentity } from "@berth/storage/disk-identity";
 import { promisedDefinition } from "./promised-definition.ts";
 import type { GuestMeans } from "./promised-guests.ts";
 

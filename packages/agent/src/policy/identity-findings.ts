@@ -17,8 +17,8 @@ import {
   type GuestPromise,
   type SourcePosition,
 } from "@berth/model";
-import { readMounts } from "../host-facts/mounts.ts";
-import { type DiskHost, diskHost, diskIdentity } from "./disk-identity.ts";
+import { type DiskHost, diskHost, diskIdentity } from "@berth/storage/disk-identity";
+import { readMounts } from "@berth/storage/mounts";
 import { promisedDefinition } from "./promised-definition.ts";
 
 /** Codes of {@link identityFindings}. */

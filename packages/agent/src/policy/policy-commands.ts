@@ -1,6 +1,6 @@
 import { spawnSync } from "node:child_process";
 import type { CommandResult, CommandStream, PolicyWorld } from "@berth/policy";
-import { decodeText } from "../process/decoded-text.ts";
+import { decodeText } from "@berth/runtime/process/decoded-text";
 
 /** Longest run and largest output of a command that policy runs. @default 10 s and 1 MiB: CFEngine's are unbounded */
 const commandTimeoutMs = 10_000;

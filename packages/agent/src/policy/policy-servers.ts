@@ -1,7 +1,7 @@
 /** What policy asks of other hosts. An evaluation cannot wait for a socket, so it waits for a process that does. */
 import { spawnSync } from "node:child_process";
 import type { PolicyWorld, ServerQuestion } from "@berth/policy";
-import { readTextOrUndefined } from "../host-facts/read-text.ts";
+import { readTextOrUndefined } from "@berth/runtime/state/read-text";
 
 /** Asks all hosts at once, and prints a line for each that answers. */
 const asker = `

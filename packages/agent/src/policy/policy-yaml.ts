@@ -1,5 +1,5 @@
 import { type JsonParse, type JsonValue, jsonDepthMax } from "@berth/policy";
-import { withPlainLineEnds } from "../process/decoded-text.ts";
+import { withPlainLineEnds } from "@berth/runtime/process/decoded-text";
 
 /**
  * YAML for policy. The library is large and few policies need it, so it is loaded when the first one asks; an evaluation cannot

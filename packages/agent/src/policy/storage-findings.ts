@@ -4,10 +4,10 @@
  */
 import { type GuestDisk, guestDisks, parseXmlWithPlaces, placeInSpec } from "@berth/domain-xml";
 import type { Diagnostic, EnvironmentPromise, GuestPromise } from "@berth/model";
-import type { AgentConfig } from "../config/agent-config.ts";
-import { diskFenceFault } from "../config/disk-fence.ts";
-import { readMounts } from "../host-facts/mounts.ts";
-import { type DiskHost, diskHost, diskIdentity, type StorageKind } from "./disk-identity.ts";
+import type { AgentConfig } from "@berth/runtime/config/agent-config";
+import { diskFenceFault } from "@berth/runtime/config/disk-fence";
+import { type DiskHost, diskHost, diskIdentity, type StorageKind } from "@berth/storage/disk-identity";
+import { readMounts } from "@berth/storage/mounts";
 import { promisedDefinition } from "./promised-definition.ts";
 import { guestRule } from "./promised-guests.ts";
 

@@ -1,9 +1,9 @@
 /** Which policy a host follows: its own files, or what was pushed to the fleet. Loads nothing, for every command asks. */
 import { readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
-import type { BerthConfig } from "../config/berth-config.ts";
+import type { BerthConfig } from "@berth/runtime/config/berth-config";
+import { writeFileAtomically } from "@berth/runtime/state/atomic-file";
 import { pushedPolicyPath } from "../fleet/pushed-policy-path.ts";
-import { writeFileAtomically } from "../state/atomic-file.ts";
 
 /** The pushed policy that this host follows. */
 export interface FollowedPolicy {

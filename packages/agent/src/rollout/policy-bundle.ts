@@ -3,9 +3,9 @@ import { createHash } from "node:crypto";
 import { mkdirSync, readdirSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { dirname, isAbsolute, join, relative, sep } from "node:path";
 import { gunzipSync, gzipSync } from "node:zlib";
-import { AgentError, reasonOf } from "../agent-error.ts";
-import { bundleCharsMax } from "../peers/policy-schema.ts";
-import type { PolicyDocument } from "../ports/pushed-policy.ts";
+import type { PolicyDocument } from "@berth/p2p/pushed-policy";
+import { bundleCharsMax } from "@berth/p2p/schemas/policy-schema";
+import { AgentError, reasonOf } from "@berth/runtime/agent-error";
 
 /** The part of a document that says what the policy is. */
 export type PolicyContent = Pick<PolicyDocument, "entry" | "bundle" | "digest">;

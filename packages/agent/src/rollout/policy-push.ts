@@ -1,12 +1,12 @@
 /** Signing a policy for the whole fleet, on a host with the fleet key, and what makes another host believe it. */
 import type { HostId } from "@berth/claims";
-import { AgentError } from "../agent-error.ts";
+import { canonicalJson } from "@berth/p2p/identity/canonical-json";
+import type { PolicyDocument, PolicyDocumentBody, PolicyStanding } from "@berth/p2p/pushed-policy";
+import { AgentError } from "@berth/runtime/agent-error";
 import { lockFleetFiles } from "../fleet/fleet-files.ts";
 import { openFleetHome } from "../fleet/fleet-home.ts";
 import { type FleetKey, isSignedBy, signText } from "../fleet/fleet-key.ts";
 import { fleetKeyOf } from "../fleet/fleet-ledger.ts";
-import { canonicalText } from "../peers/canonical-text.ts";
-import type { PolicyDocument, PolicyDocumentBody, PolicyStanding } from "../ports/pushed-policy.ts";
 import { ownFiles, type PolicyContent } from "./policy-bundle.ts";
 import { keepDocument, keptNumbers, newestDocument, readDocument } from "./policy-shelf.ts";
 
@@ -104,5 +104,5 @@ export function compareStandings(a: ReturnType<typeof placeOf>, b: ReturnType<ty
 }
 
 function policyText(body: PolicyDocumentBody): string {
-  return canonicalText(["berth-policy-1", body]);
+  return canonicalJson(["berth-policy-1", body]);
 }

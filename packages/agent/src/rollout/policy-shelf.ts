@@ -1,10 +1,10 @@
 /** The pushed policies that a host keeps: the newest one to pass on, and some older ones to go back to. */
 import { readdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
+import type { PolicyDocument } from "@berth/p2p/pushed-policy";
+import { policyDocumentSchema } from "@berth/p2p/schemas/policy-schema";
 import { readJson, writeJson } from "../fleet/fleet-files.ts";
 import { pushedPolicyPath } from "../fleet/pushed-policy-path.ts";
-import { policyDocumentSchema } from "../peers/policy-schema.ts";
-import type { PolicyDocument } from "../ports/pushed-policy.ts";
 import { readFollowed } from "./followed-policy.ts";
 import { type PolicyContent, unpackPolicy } from "./policy-bundle.ts";
 

@@ -7,18 +7,18 @@
  */
 import type { HostId } from "@berth/claims";
 import { formatPosition } from "@berth/model";
-import { reasonOf } from "../agent-error.ts";
-import type { AgentConfig } from "../config/agent-config.ts";
-import type { BerthConfig } from "../config/berth-config.ts";
+import type { AgentNotice, NoticeChannel } from "@berth/p2p/agent-notice";
+import type { MemberDocument } from "@berth/p2p/member-document";
+import type { PeerNetwork } from "@berth/p2p/peer-network";
+import type { PolicyDocument, PolicyStanding, RolloutView } from "@berth/p2p/pushed-policy";
+import { reasonOf } from "@berth/runtime/agent-error";
+import type { AgentConfig } from "@berth/runtime/config/agent-config";
+import type { BerthConfig } from "@berth/runtime/config/berth-config";
 import { FileWatch } from "../fleet/file-watch.ts";
 import { lockFleetFiles } from "../fleet/fleet-files.ts";
 import { identityFindings } from "../policy/identity-findings.ts";
 import { loadPolicy } from "../policy/policy-load.ts";
 import { storageFindings } from "../policy/storage-findings.ts";
-import type { AgentNotice, NoticeChannel } from "../ports/agent-notice.ts";
-import type { MemberDocument } from "../ports/member-document.ts";
-import type { PeerNetwork } from "../ports/peer-network.ts";
-import type { PolicyDocument, PolicyStanding, RolloutView } from "../ports/pushed-policy.ts";
 import { type FollowedPolicy, follow, readFollowed } from "./followed-policy.ts";
 import { compareStandings, isPolicyOf, placeOf } from "./policy-push.ts";
 import { documentsPath, keepDocument, layOut, newestDocument, tidyTrees } from "./policy-shelf.ts";

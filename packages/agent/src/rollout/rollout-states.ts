@@ -1,8 +1,8 @@
 /** How far a pushed policy has come, host by host: a pure reading of what is known. */
 import type { HostId } from "@berth/claims";
-import type { FleetMember } from "../ports/member-document.ts";
-import type { MemberStatus } from "../ports/peer-network.ts";
-import type { RolloutView } from "../ports/pushed-policy.ts";
+import type { FleetMember } from "@berth/p2p/member-document";
+import type { MemberStatus } from "@berth/p2p/peer-network";
+import type { RolloutView } from "@berth/p2p/pushed-policy";
 
 /** `current`: it follows the newest that is for it. `keeps`: it follows none, and passes it on. */
 export type RolloutState = "current" | "behind" | "refused" | "waits" | "unheard" | "too-old" | "own" | "keeps";

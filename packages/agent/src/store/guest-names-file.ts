@@ -3,9 +3,9 @@
  */
 import { readFileSync } from "node:fs";
 import type { GuestId } from "@berth/claims";
-import { reasonOf } from "../agent-error.ts";
-import { writeFileAtomically } from "../state/atomic-file.ts";
-import { checkedLine, readCheckedLine } from "./checked-line.ts";
+import { reasonOf } from "@berth/runtime/agent-error";
+import { writeFileAtomically } from "@berth/runtime/state/atomic-file";
+import { checksummedLine, readChecksummedLine } from "@berth/runtime/state/checksummed-line";
 
 /** What is found where the names should be. `absent` before they were ever written. */
 export type GuestNamesReading =
@@ -22,12 +22,12 @@ export function readGuestNames(path: string): GuestNamesReading {
     if ((error as NodeJS.ErrnoException).code === "ENOENT") return { kind: "absent" };
     return { kind: "damaged", why: reasonOf(error) };
   }
-  const text = readCheckedLine(line);
+  const text = readChecksummedLine(line);
   if (text === undefined) return { kind: "damaged", why: "its checksum does not fit" };
   return { kind: "known", guests: JSON.parse(text) as readonly GuestId[] };
 }
 
 /** Replaces the names. Throws what the file system throws. */
 export function writeGuestNames(path: string, guests: readonly GuestId[]): void {
-  writeFileAtomically(path, `${checkedLine(JSON.stringify(guests))}\n`);
+  writeFileAtomically(path, `${checksummedLine(JSON.stringify(guests))}\n`);
 }

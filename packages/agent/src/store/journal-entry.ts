@@ -2,7 +2,7 @@
  * One commit as it stands in the journal: a checked line that begins at a page of the file. The rest of its last page keeps
  * whatever was there; a line tells its own end, and its sum whether it is one.
  */
-import { checkedLine, readCheckedLine } from "./checked-line.ts";
+import { checksummedLine, readChecksummedLine } from "@berth/runtime/state/checksummed-line";
 import type { EntryChange } from "./store-contents.ts";
 
 /** What one write may tear. Every entry begins at a multiple of it, so that no write touches an entry that was acknowledged. */
@@ -17,7 +17,7 @@ export interface JournalEntry {
 
 /** The entry's bytes. `diskId` is covered by the sum: entries of another store are none here. */
 export function encodeEntry(entry: JournalEntry, diskId: string): Buffer {
-  return Buffer.from(`${checkedLine(JSON.stringify(entry), diskId)}\n`);
+  return Buffer.from(`${checksummedLine(JSON.stringify(entry), diskId)}\n`);
 }
 
 /** Pages that an entry of this size takes. */
@@ -33,7 +33,7 @@ export function readEntries(
   const found: { readonly page: number; readonly entry: JournalEntry }[] = [];
   for (let page = 0; page * pageBytes < file.length; ) {
     const end = file.indexOf("\n", page * pageBytes);
-    const text = end < 0 ? undefined : readCheckedLine(file.toString("utf8", page * pageBytes, end), diskId);
+    const text = end < 0 ? undefined : readChecksummedLine(file.toString("utf8", page * pageBytes, end), diskId);
     if (text === undefined) {
       page += 1;
       continue;

@@ -3,8 +3,8 @@
  * claim, no vote and no lease.
  */
 import { rm, statfs } from "node:fs/promises";
+import { isNoSpace } from "@berth/runtime/state/no-space";
 import { Level } from "level";
-import { isNoRoom } from "../state/no-room.ts";
 import type { SpareFiles } from "./spare-files.ts";
 import { type EntryChange, encodeHead, headKey, type StoreContents } from "./store-contents.ts";
 
@@ -49,7 +49,7 @@ export class LevelKeeper {
     try {
       await this.#level.batch([...changes, headOf(contents)], { sync: true });
     } catch (error) {
-      if (!isNoRoom(error)) throw error;
+      if (!isNoSpace(error)) throw error;
       // What a failed write left in level's log is not known: it is not written to again.
       const level = this.#level;
       this.#level = undefined;
@@ -88,7 +88,7 @@ export class LevelKeeper {
       await level.batch([...all, headOf(contents)], { sync: true });
     } catch (error) {
       await level.close().catch(() => {});
-      if (!isNoRoom(error)) throw error;
+      if (!isNoSpace(error)) throw error;
       return false;
     }
     await this.#spare.clear();

@@ -1,9 +1,9 @@
 import type { DurableRecord } from "@berth/claims";
-import { AgentError, reasonOf } from "../agent-error.ts";
-import type { RecordStore } from "../ports/record-store.ts";
-import type { FileLock } from "../state/file-lock.ts";
+import { AgentError, reasonOf } from "@berth/runtime/agent-error";
+import type { FileLock } from "@berth/runtime/state/file-lock";
 import { Journal } from "./journal.ts";
 import type { LevelKeeper } from "./level-keeper.ts";
+import type { RecordStore } from "./record-store.ts";
 import type { EntryChange, StoreContents } from "./store-contents.ts";
 
 interface Waiting {

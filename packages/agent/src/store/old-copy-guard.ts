@@ -4,9 +4,9 @@
  */
 import { readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { AgentError } from "../agent-error.ts";
-import type { RecordStore } from "../ports/record-store.ts";
-import { writeFileAtomically } from "../state/atomic-file.ts";
+import { AgentError } from "@berth/runtime/agent-error";
+import { writeFileAtomically } from "@berth/runtime/state/atomic-file";
+import type { RecordStore } from "./record-store.ts";
 import { storePaths } from "./store-founding.ts";
 
 const birthFile = "born";

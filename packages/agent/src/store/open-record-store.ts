@@ -1,12 +1,12 @@
 import { existsSync } from "node:fs";
 import { mkdir } from "node:fs/promises";
 import { dirname } from "node:path";
-import { AgentError } from "../agent-error.ts";
-import type { RecordStore } from "../ports/record-store.ts";
-import { acquireFileLock, type FileLock } from "../state/file-lock.ts";
+import { AgentError } from "@berth/runtime/agent-error";
+import { acquireFileLock, type FileLock } from "@berth/runtime/state/file-lock";
 import { Journal, type JournalReading } from "./journal.ts";
 import { LevelKeeper } from "./level-keeper.ts";
 import { LevelRecordStore } from "./level-record-store.ts";
+import type { RecordStore } from "./record-store.ts";
 import { SpareFiles } from "./spare-files.ts";
 import { type EntryChange, type StoreContents, storeSchema } from "./store-contents.ts";
 import { corrupt, locked, unavailable } from "./store-failures.ts";

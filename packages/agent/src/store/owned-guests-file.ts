@@ -5,9 +5,9 @@
  */
 import { join } from "node:path";
 import type { DurableRecord, GuestId } from "@berth/claims";
-import { AgentError, reasonOf } from "../agent-error.ts";
-import type { RecordStore } from "../ports/record-store.ts";
+import { AgentError, reasonOf } from "@berth/runtime/agent-error";
 import { type GuestNamesReading, readGuestNames, writeGuestNames } from "./guest-names-file.ts";
+import type { RecordStore } from "./record-store.ts";
 
 /** Where the list lives. */
 export function ownedGuestsPath(stateDir: string): string {

@@ -6,9 +6,9 @@
  */
 import { constants } from "node:fs";
 import { type FileHandle, open } from "node:fs/promises";
-import { AgentError } from "../agent-error.ts";
-import { isNoRoom } from "../state/no-room.ts";
-import { checkedLine, readCheckedLine } from "./checked-line.ts";
+import { AgentError } from "@berth/runtime/agent-error";
+import { checksummedLine, readChecksummedLine } from "@berth/runtime/state/checksummed-line";
+import { isNoSpace } from "@berth/runtime/state/no-space";
 
 /** Bytes of one file at least. @default 512 KiB: some thousand records */
 const bytesLeast = 524_288;
@@ -67,7 +67,7 @@ export class SpareFiles {
         await writeAll(file, Buffer.alloc(wanted - size), size);
         await file.sync();
       } catch (error) {
-        if (!isNoRoom(error)) throw error;
+        if (!isNoSpace(error)) throw error;
         await file.truncate(size);
       }
     }
@@ -76,7 +76,7 @@ export class SpareFiles {
   /** On return it is on the disk. @throws AgentError STORE_WRITE_FAILED; what the file system throws */
   async save(saved: SavedRecords): Promise<void> {
     const file = this.#files[this.#turn];
-    const bytes = Buffer.from(`${checkedLine(JSON.stringify(saved), this.#diskId)}\n`);
+    const bytes = Buffer.from(`${checksummedLine(JSON.stringify(saved), this.#diskId)}\n`);
     if (file === undefined) throw new AgentError("STORE_WRITE_FAILED", "the store has no spare files");
     await writeAll(file, bytes, 0);
     await file.sync();
@@ -101,7 +101,7 @@ export class SpareFiles {
     const bytes = Buffer.alloc(size);
     await file.read(bytes, 0, size, 0);
     const end = bytes[0] === 0 ? -1 : bytes.indexOf("\n");
-    const text = end < 0 ? undefined : readCheckedLine(bytes.toString("utf8", 0, end), this.#diskId);
+    const text = end < 0 ? undefined : readChecksummedLine(bytes.toString("utf8", 0, end), this.#diskId);
     return text === undefined ? undefined : (JSON.parse(text) as SavedRecords);
   }
 }

@@ -9,7 +9,7 @@
  */
 import { createHash } from "node:crypto";
 import { type DurableRecord, recordKey } from "@berth/claims";
-import { checkedLine, readCheckedLine } from "./checked-line.ts";
+import { checksummedLine, readChecksummedLine } from "@berth/runtime/state/checksummed-line";
 
 /** Number of the layout of store, head and journal. A release that changes it reads the older one, or refuses. */
 export const storeSchema = 2;
@@ -107,7 +107,7 @@ export class StoreContents {
 
   /** Takes an entry that was read from the disk. Returns what is wrong with it, or undefined. */
   restore(key: string, value: string): string | undefined {
-    const text = readCheckedLine(value, key);
+    const text = readChecksummedLine(value, key);
     if (text === undefined) return `the record ${JSON.stringify(key)} is damaged: its checksum does not fit`;
     const space = text.indexOf(" ");
     const record = JSON.parse(text.slice(space + 1)) as DurableRecord;
@@ -134,17 +134,17 @@ export class StoreContents {
 }
 
 function textOf(key: string, commit: number, record: DurableRecord): string {
-  return checkedLine(`${commit} ${JSON.stringify(record)}`, key);
+  return checksummedLine(`${commit} ${JSON.stringify(record)}`, key);
 }
 
 /** The head as it is written. */
 export function encodeHead(head: StoreHead): string {
-  return checkedLine(JSON.stringify(head), headKey);
+  return checksummedLine(JSON.stringify(head), headKey);
 }
 
 /** A head as it was read, or undefined when it is damaged. */
 export function decodeHead(value: string): StoreHead | undefined {
-  const text = readCheckedLine(value, headKey);
+  const text = readChecksummedLine(value, headKey);
   return text === undefined ? undefined : (JSON.parse(text) as StoreHead);
 }
 

@@ -1,5 +1,5 @@
 /** Why a store is not opened, and what to do. */
-import { AgentError, reasonOf } from "../agent-error.ts";
+import { AgentError, reasonOf } from "@berth/runtime/agent-error";
 
 /** The kernel's words (strerror(3)) for a disk that cannot be used now; whatever else level says is about its files. */
 const unusableWords =

@@ -3,7 +3,7 @@
  * this file exists, records were lost; where neither exists, this disk never had a store.
  */
 import { readFile, writeFile } from "node:fs/promises";
-import { checkedLine, readCheckedLine } from "./checked-line.ts";
+import { checksummedLine, readChecksummedLine } from "@berth/runtime/state/checksummed-line";
 
 /** What the marker says. */
 export interface StoreMarker {
@@ -16,11 +16,11 @@ export type MarkerReading = { readonly kind: "marker"; readonly marker: StoreMar
 
 /** Writes the marker of a store that is being founded. The caller syncs. Throws what the file system throws. */
 export async function writeMarker(path: string, marker: StoreMarker): Promise<void> {
-  await writeFile(path, `${checkedLine(JSON.stringify(marker))}\n`, { mode: 0o600, flag: "wx", flush: true });
+  await writeFile(path, `${checksummedLine(JSON.stringify(marker))}\n`, { mode: 0o600, flag: "wx", flush: true });
 }
 
 /** Reads the marker. Throws what the file system throws, ENOENT included. */
 export async function readMarker(path: string): Promise<MarkerReading> {
-  const text = readCheckedLine((await readFile(path, "latin1")).replace(/\n$/, ""));
+  const text = readChecksummedLine((await readFile(path, "latin1")).replace(/\n$/, ""));
   return text === undefined ? { kind: "damaged" } : { kind: "marker", marker: JSON.parse(text) as StoreMarker };
 }

@@ -1,8 +1,8 @@
 /** What an existing store holds but for its journal: read from level, or from the spare files where the disk was full. Checked whole. */
 import { cp, mkdtemp, rm } from "node:fs/promises";
 import { join } from "node:path";
+import { isNoSpace } from "@berth/runtime/state/no-space";
 import { Level } from "level";
-import { isNoRoom } from "../state/no-room.ts";
 import { levelMemory } from "./level-keeper.ts";
 import type { SavedRecords } from "./spare-files.ts";
 import { decodeHead, headKey, StoreContents, type StoreHead } from "./store-contents.ts";
@@ -38,7 +38,7 @@ export async function levelContents(path: string, marker: StoreMarker, scratch: 
   try {
     level = await openLevel(path, folder);
   } catch (error) {
-    if (!isNoRoom(error)) throw error;
+    if (!isNoSpace(error)) throw error;
     return { contents: await copiedContents(path, marker, scratch), level: undefined };
   }
   try {

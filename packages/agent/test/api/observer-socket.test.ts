@@ -1,7 +1,7 @@
 import { existsSync } from "node:fs";
+import { observerSocket } from "@berth/runtime/config/agent-config";
 import { expect, it } from "vitest";
 import { agentClient } from "../../src/api/client.ts";
-import { observerSocket } from "../../src/config/agent-config.ts";
 import { ApiGround } from "./api-ground.ts";
 
 it("an observer sees the fleet, gives no order, and gets no definition of a guest", async () => {

@@ -1,6 +1,8 @@
 /** A guest that can start nowhere: every host says why, of itself and of the others, and nothing calls its promise kept. */
 import type { HostAdvert } from "@berth/claims";
 import type { GuestPromise, Outcome } from "@berth/model";
+import type { HostTroubles } from "@berth/p2p/agent-notice";
+import type { MemberStatus } from "@berth/p2p/peer-network";
 import { describe, expect, it } from "vitest";
 import { createAgentMetrics } from "../../src/api/agent-metrics.ts";
 import type { AgentSnapshot } from "../../src/api/running-agent.ts";
@@ -8,8 +10,6 @@ import { explainGuest } from "../../src/api/views/explain-guest.ts";
 import { promiseItems } from "../../src/api/views/promise-items.ts";
 import { statusItem } from "../../src/api/views/status-item.ts";
 import type { PassReport } from "../../src/pass/pass-report.ts";
-import type { HostTroubles } from "../../src/ports/agent-notice.ts";
-import type { MemberStatus } from "../../src/ports/peer-network.ts";
 import { guestPromise } from "../guest-promise.ts";
 import { oneHost, shownAgent } from "./shown-agent.ts";
 

@@ -1,7 +1,7 @@
 import { profiles } from "@berth/claims";
+import type { BerthConfig } from "@berth/runtime/config/berth-config";
 import { afterEach, beforeAll, beforeEach, expect, test } from "vitest";
 import { copyText, guestItems } from "../../src/api/views/fleet-guests.ts";
-import type { BerthConfig } from "../../src/config/berth-config.ts";
 import { DaemonFleet } from "../daemon/daemon-fleet.ts";
 import { fleetPolicy, type GuestLine } from "../fleet-policy.ts";
 import { type CloudStandin, startCloud } from "./cloud-standin.ts";

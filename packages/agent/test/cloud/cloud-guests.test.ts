@@ -1,10 +1,10 @@
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { CloudHypervisor } from "@berth/drivers/ec2/cloud-hypervisor";
+import { openCloudClient } from "@berth/drivers/ec2/open-cloud";
+import { type BerthConfig, defaultConfig } from "@berth/runtime/config/berth-config";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
-import { CloudHypervisor } from "../../src/adapters/ec2/cloud-hypervisor.ts";
-import { openCloudClient } from "../../src/adapters/ec2/open-cloud.ts";
-import { type BerthConfig, defaultConfig } from "../../src/config/berth-config.ts";
 import { BerthHost } from "../../src/pass/converge.ts";
 import type { PassReport } from "../../src/pass/pass-report.ts";
 import { fleetPolicy, type GuestLine } from "../fleet-policy.ts";

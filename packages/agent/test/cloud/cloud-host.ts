@@ -1,6 +1,6 @@
+import { CloudHypervisor } from "@berth/drivers/ec2/cloud-hypervisor";
+import { openCloudClient } from "@berth/drivers/ec2/open-cloud";
 import type { InstanceRequest } from "@berth/planner";
-import { CloudHypervisor } from "../../src/adapters/ec2/cloud-hypervisor.ts";
-import { openCloudClient } from "../../src/adapters/ec2/open-cloud.ts";
 import type { MatrixHost } from "../state-matrix.ts";
 import { startCloud } from "./cloud-standin.ts";
 

@@ -1,8 +1,8 @@
 /** An agent as a process of its own, in a fleet of one host whose state and run folder are given: what `berth agent` runs. */
 import { writeSync } from "node:fs";
 import { join } from "node:path";
-import { defaultAgentConfig } from "../../src/config/agent-config.ts";
-import { defaultConfig } from "../../src/config/berth-config.ts";
+import { defaultAgentConfig } from "@berth/runtime/config/agent-config";
+import { defaultConfig } from "@berth/runtime/config/berth-config";
 import { runDaemon } from "../../src/daemon/run-daemon.ts";
 
 const folder = process.argv[2] ?? "";

@@ -1,8 +1,8 @@
 import { uptime } from "node:os";
-import { readBootId } from "../../src/clock/boot-id.ts";
+import { readBootId } from "@berth/runtime/clock/boot-id";
+import type { DeadManHeartbeat } from "../../src/dead-man/dead-man-link.ts";
 import { deadManPaths } from "../../src/dead-man/file-link.ts";
 import { replaceTmpfsFile } from "../../src/dead-man/tmpfs-file.ts";
-import type { DeadManHeartbeat } from "../../src/ports/dead-man-link.ts";
 
 /**
  * A dead-man's heartbeat without the dead-man: guests of the embedded hypervisor have no process that could be killed. It

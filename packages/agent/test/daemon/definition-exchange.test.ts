@@ -2,12 +2,12 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { ClaimValue, GuestView } from "@berth/claims";
+import type { Hypervisor, XmlAnswers } from "@berth/drivers/hypervisor";
 import type { GuestPromise } from "@berth/model";
+import type { AgentNotice } from "@berth/p2p/agent-notice";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { DefinitionExchange, type ExchangeComponents } from "../../src/definitions/definition-exchange.ts";
 import { DefinitionStore } from "../../src/definitions/definition-store.ts";
-import type { AgentNotice } from "../../src/ports/agent-notice.ts";
-import type { Hypervisor, XmlAnswers } from "../../src/ports/hypervisor.ts";
 import { guestPromise } from "../guest-promise.ts";
 
 let stateDir = "";

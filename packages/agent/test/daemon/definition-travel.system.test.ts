@@ -4,10 +4,10 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { GuestPromise } from "@berth/model";
 import { expect, onTestFinished, test } from "vitest";
+import { type FleetHost, startFleet } from "../../../../test/support/peer-fleet.ts";
 import { DefinitionExchange } from "../../src/definitions/definition-exchange.ts";
 import { DefinitionStore } from "../../src/definitions/definition-store.ts";
 import { guestPromise } from "../guest-promise.ts";
-import { type FleetHost, startFleet } from "../peers/peer-fleet.ts";
 
 const guests = Array.from({ length: 300 }, (_, index) => `db${index}`);
 const promises: ReadonlyMap<string, GuestPromise> = new Map(

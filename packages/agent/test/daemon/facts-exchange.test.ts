@@ -1,6 +1,6 @@
+import type { HostFactsNotice, NoticeChannel } from "@berth/p2p/agent-notice";
 import { expect, test } from "vitest";
 import { FactsExchange } from "../../src/daemon/facts-exchange.ts";
-import type { HostFactsNotice, NoticeChannel } from "../../src/ports/agent-notice.ts";
 
 /** The seconds of the first 200 at which a host tells its facts, which change at second 3. */
 function toldAt(slower: number, change: Partial<HostFactsNotice>): number[] {

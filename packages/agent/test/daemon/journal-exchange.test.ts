@@ -1,10 +1,11 @@
 /** What happens on one host is known on the others, also when that host is gone. */
+
+import type { AgentNotice } from "@berth/p2p/agent-notice";
+import { noticeSchema } from "@berth/p2p/schemas/notice-schema";
+import { featureOfNotice } from "@berth/p2p/transport/notice-parts";
 import { describe, expect, it } from "vitest";
 import type { AgentEvent } from "../../src/api/running-agent.ts";
 import { JournalExchange } from "../../src/daemon/journal-exchange.ts";
-import { featureOfNotice } from "../../src/peers/notice-parts.ts";
-import { noticeSchema } from "../../src/peers/notice-schema.ts";
-import type { AgentNotice } from "../../src/ports/agent-notice.ts";
 
 const atMs = Date.UTC(2026, 4, 17, 12);
 const event = (id: number, change: Partial<AgentEvent> = {}): AgentEvent => ({

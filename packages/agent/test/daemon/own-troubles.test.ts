@@ -1,7 +1,8 @@
 /** What a host tells the others of itself, and of two machines that call themselves the same. */
+
+import type { MemberStatus } from "@berth/p2p/peer-network";
 import { describe, expect, it } from "vitest";
 import { lostNameProblem, ownTroubles, TwinNotes } from "../../src/daemon/own-troubles.ts";
-import type { MemberStatus } from "../../src/ports/peer-network.ts";
 import { oneHost } from "../api/shown-agent.ts";
 import { guestPromise } from "../guest-promise.ts";
 

@@ -2,17 +2,17 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { HostView } from "@berth/claims";
+import { EmbeddedHypervisor } from "@berth/drivers/embedded/embedded-hypervisor";
+import { StateStore } from "@berth/drivers/embedded/state-store";
+import type { XmlAnswers, XmlView } from "@berth/drivers/hypervisor";
+import { HypervisorConnections } from "@berth/drivers/hypervisor-connections";
 import type { Observation } from "@berth/model";
-import { EmbeddedHypervisor } from "../../src/adapters/embedded/embedded-hypervisor.ts";
-import { StateStore } from "../../src/adapters/embedded/state-store.ts";
-import { HypervisorConnections } from "../../src/adapters/hypervisor-connections.ts";
-import { defaultConfig } from "../../src/config/berth-config.ts";
+import { defaultConfig } from "@berth/runtime/config/berth-config";
+import { type StepInit, stepOf } from "../../../../test/support/drivers/contract-host.ts";
 import { FleetPass } from "../../src/pass/fleet-pass.ts";
 import type { PromiseReport } from "../../src/pass/pass-report.ts";
 import type { PolicyInForce } from "../../src/policy/policy-in-force.ts";
 import { loadPolicy } from "../../src/policy/policy-load.ts";
-import type { XmlAnswers, XmlView } from "../../src/ports/hypervisor.ts";
-import { type StepInit, stepOf } from "../contract-host.ts";
 import { fleetPolicy, type GuestLine } from "../fleet-policy.ts";
 
 /** The embedded hypervisor counts no interfaces on its networks, as libvirt does; so the test says how many there are. */

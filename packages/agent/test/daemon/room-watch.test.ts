@@ -3,17 +3,17 @@ import { mkdtempSync, readFileSync, rmSync, statSync, truncateSync, writeFileSyn
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { Note } from "@berth/claims";
+import type { DiskSpace } from "@berth/runtime/state/disk-space";
+import { verdictOf } from "@berth/runtime/state/disk-space";
+import { fillReserve, reserveBytes, reservePath, withReserve } from "@berth/runtime/state/space-reserve";
 import { afterAll, describe, expect, it } from "vitest";
 import { RoomWatch } from "../../src/daemon/room-watch.ts";
-import type { DiskRoom } from "../../src/state/disk-room.ts";
-import { verdictOf } from "../../src/state/disk-room.ts";
-import { fillReserve, reserveBytes, reservePath, withReserve } from "../../src/state/room-reserve.ts";
 
 const mebibyte = 1_048_576;
 const folder = mkdtempSync(join(tmpdir(), "berth-room-"));
 afterAll(() => rmSync(folder, { recursive: true, force: true }));
 
-const room = (freeMebibytes: number, totalMebibytes = 10_000, freeFiles?: number): DiskRoom => ({
+const room = (freeMebibytes: number, totalMebibytes = 10_000, freeFiles?: number): DiskSpace => ({
   freeBytes: freeMebibytes * mebibyte,
   totalBytes: totalMebibytes * mebibyte,
   freeFiles,
@@ -48,7 +48,7 @@ describe("the room under Berth's state", () => {
         fills += 1;
       },
     });
-    const look = async (next: DiskRoom) => {
+    const look = async (next: DiskSpace) => {
       left = next;
       nowMs += 5_000;
       await watch.tick();

@@ -1,11 +1,11 @@
 /** What one host has to complain of is known on every host that hears it, and what is over is not. */
 import type { Act } from "@berth/claims";
+import { type AgentNotice, type HostTroubles, noticeTextMax } from "@berth/p2p/agent-notice";
+import { noticeSchema } from "@berth/p2p/schemas/notice-schema";
+import { featureOfNotice } from "@berth/p2p/transport/notice-parts";
 import { describe, expect, it } from "vitest";
 import { StartFaults } from "../../src/daemon/start-faults.ts";
 import { TroubleExchange } from "../../src/daemon/trouble-exchange.ts";
-import { featureOfNotice } from "../../src/peers/notice-parts.ts";
-import { noticeSchema } from "../../src/peers/notice-schema.ts";
-import { type AgentNotice, type HostTroubles, noticeTextMax } from "../../src/ports/agent-notice.ts";
 
 const none: HostTroubles = { host: [], guests: [] };
 

@@ -1,22 +1,22 @@
 /** What the dead-man does to containers while libvirtd is gone, and what the hypervisor then says of them. */
 import { setImmediate as nextTurn } from "node:timers/promises";
+import type { FenceDriver } from "@berth/drivers/fence-driver";
+import { openLibvirtHypervisor } from "@berth/drivers/libvirt/libvirt-hypervisor";
+import { openContainerFenceDriver } from "@berth/drivers/lxc/container-fence-driver";
+import { ContainerHypervisor } from "@berth/drivers/lxc/container-hypervisor";
+import { AgentError } from "@berth/runtime/agent-error";
 import { afterAll, beforeAll, describe, expect, it, vi } from "vitest";
+import { stepOf } from "../../../../test/support/drivers/contract-host.ts";
 import { type PrivateLibvirtd, startContainerLibvirtd } from "../../../../test/support/libvirtd.ts";
-import { openLibvirtHypervisor } from "../../src/adapters/libvirt/libvirt-hypervisor.ts";
-import { openContainerHand } from "../../src/adapters/lxc/container-hand.ts";
-import { ContainerHypervisor } from "../../src/adapters/lxc/container-hypervisor.ts";
-import { AgentError } from "../../src/agent-error.ts";
-import type { GuestHand } from "../../src/ports/guest-hand.ts";
 import { containerXml } from "../container-host.ts";
-import { stepOf } from "../contract-host.ts";
 
 let libvirtd: PrivateLibvirtd;
-let hand: GuestHand;
+let hand: FenceDriver;
 const named = (guest: string) => ({ guest, uuid: "" });
 
 beforeAll(async () => {
   libvirtd = await startContainerLibvirtd();
-  hand = openContainerHand(libvirtd.outsidePath("/sys/fs/cgroup"));
+  hand = openContainerFenceDriver(libvirtd.outsidePath("/sys/fs/cgroup"));
 });
 afterAll(() => libvirtd?.stop());
 

@@ -2,8 +2,8 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { defaultConfig } from "@berth/runtime/config/berth-config";
 import { type PrivateLibvirtd, startLibvirtd } from "../../../../test/support/libvirtd.ts";
-import { defaultConfig } from "../../src/config/berth-config.ts";
 import { BerthHost } from "../../src/pass/converge.ts";
 
 export interface DefinitionGround {

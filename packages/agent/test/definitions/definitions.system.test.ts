@@ -2,6 +2,7 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { diskStart } from "../../../../test/support/drivers/disk-start.ts";
 import type { PrivateLibvirtd } from "../../../../test/support/libvirtd.ts";
 import { tinyGuestType, tinyRomFile } from "../../../../test/support/tiny-guest.ts";
 import type { BerthHost } from "../../src/pass/converge.ts";
@@ -9,7 +10,6 @@ import type { PassReport } from "../../src/pass/pass-report.ts";
 import { fleetPolicy, type GuestLine } from "../fleet-policy.ts";
 import { deviceCorpus, networkCorpus, osCorpus, topCorpus } from "./definition-corpus.ts";
 import { type DefinitionGround, openGround } from "./definition-ground.ts";
-import { diskStart } from "./disk-start.ts";
 
 let ground: DefinitionGround;
 let libvirtd: PrivateLibvirtd;

@@ -1,6 +1,7 @@
 /** Who belongs to the fleet, as running agents keep it: news spread, forgeries do not, removed hosts are out. */
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
+import { createRawKey, privateKeyOf } from "@berth/p2p/identity/ed25519";
 import { multiaddr } from "@multiformats/multiaddr";
 import { describe, expect, it } from "vitest";
 import { moveHost, openFleetHome } from "../../src/fleet/fleet-home.ts";
@@ -8,7 +9,6 @@ import { fleetKeyHash, loadFleetKey } from "../../src/fleet/fleet-key.ts";
 import { changeMembers, rotateFleetKey } from "../../src/fleet/fleet-ledger.ts";
 import { withoutMember, withRole, withSelfReport } from "../../src/fleet/member-changes.ts";
 import { signMembers } from "../../src/fleet/member-signing.ts";
-import { createRawKey, privateKeyOf } from "../../src/peers/ed25519.ts";
 import { FleetGround, freeAddress, type RunningHost, soon, upOf } from "./running-fleet.ts";
 
 type Three = readonly [RunningHost, RunningHost, RunningHost];

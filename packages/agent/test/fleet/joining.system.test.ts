@@ -2,17 +2,17 @@
 import { readFileSync, rmSync, writeFileSync } from "node:fs";
 import { connect, type Socket } from "node:net";
 import { join } from "node:path";
+import { createHostKey, loadHostKey } from "@berth/p2p/identity/host-key";
 import { lpStream } from "@libp2p/utils";
 import { multiaddr } from "@multiformats/multiaddr";
 import { describe, expect, it } from "vitest";
+import { startBare } from "../../../../test/support/hostile-host.ts";
 import { openFleetHome } from "../../src/fleet/fleet-home.ts";
 import { joinFleet, rekeyHost } from "../../src/fleet/join-fleet.ts";
 import { JoinListener } from "../../src/fleet/join-listener.ts";
 import { readTokens, revokeTokens } from "../../src/fleet/token-book.ts";
 import { formatToken, parseToken } from "../../src/fleet/token-text.ts";
-import { createHostKey, loadHostKey } from "../../src/peers/host-key.ts";
 import { openRecordStore } from "../../src/store/open-record-store.ts";
-import { startBare } from "../peers/hostile-host.ts";
 import { FleetGround, type RunningHost, soon, upOf } from "./running-fleet.ts";
 
 const refused = (why: RegExp) => ({ code: "TOKEN_REFUSED", message: expect.stringMatching(why) });

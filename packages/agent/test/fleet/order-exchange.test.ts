@@ -1,8 +1,9 @@
 /** Orders between two hosts, without a network: who is asked, who is believed, and what is written down first. */
+
+import type { AgentNotice, OrderCommand } from "@berth/p2p/agent-notice";
+import type { MemberRole, MemberStatus, SendOutcome } from "@berth/p2p/peer-network";
 import { describe, expect, it } from "vitest";
 import { OrderExchange, type OrderParts } from "../../src/fleet/order-exchange.ts";
-import type { AgentNotice, OrderCommand } from "../../src/ports/agent-notice.ts";
-import type { MemberRole, MemberStatus, SendOutcome } from "../../src/ports/peer-network.ts";
 
 type Told = { readonly to: string; readonly notice: AgentNotice };
 const queued: SendOutcome = { kind: "queued" };

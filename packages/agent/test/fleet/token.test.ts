@@ -1,6 +1,7 @@
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { createHostKey } from "@berth/p2p/identity/host-key";
 import fc from "fast-check";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
 import {
@@ -15,7 +16,6 @@ import {
   writeTokens,
 } from "../../src/fleet/token-book.ts";
 import { formatToken, type JoinToken, parseToken } from "../../src/fleet/token-text.ts";
-import { createHostKey } from "../../src/peers/host-key.ts";
 
 const { peerId } = await createHostKey();
 const token: JoinToken = {

@@ -1,6 +1,6 @@
 import type { GuestPromise } from "@berth/model";
+import { parseMounts } from "@berth/storage/mounts";
 import { describe, expect, test } from "vitest";
-import { parseMounts } from "../../src/host-facts/mounts.ts";
 import { identityFindings } from "../../src/policy/identity-findings.ts";
 import { guestPromise } from "../guest-promise.ts";
 

@@ -2,8 +2,8 @@
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { defaultConfig } from "@berth/runtime/config/berth-config";
 import { afterEach, beforeEach, expect, onTestFinished, test, vi } from "vitest";
-import { defaultConfig } from "../../src/config/berth-config.ts";
 import { loadPolicy } from "../../src/policy/policy-load.ts";
 import { PolicyMemo } from "../../src/policy/policy-memo.ts";
 

@@ -3,8 +3,8 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { type AddressInfo, createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { defaultConfig } from "@berth/runtime/config/berth-config";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { defaultConfig } from "../../src/config/berth-config.ts";
 import { loadPolicy } from "../../src/policy/policy-load.ts";
 import { createServerAsker } from "../../src/policy/policy-servers.ts";
 

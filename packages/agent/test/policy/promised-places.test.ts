@@ -1,7 +1,7 @@
 /** From the text of a policy to what the plan and the start order are told. */
 import { meaningAt, placeAt, suggestionsAt } from "@berth/policy";
+import { defaultConfig } from "@berth/runtime/config/berth-config";
 import { expect, it } from "vitest";
-import { defaultConfig } from "../../src/config/berth-config.ts";
 import { loadPolicy } from "../../src/policy/policy-load.ts";
 import { promisedPlaces } from "../../src/policy/promised-places.ts";
 

@@ -1,6 +1,6 @@
+import { defaultAgentConfig } from "@berth/runtime/config/agent-config";
+import { parseMounts } from "@berth/storage/mounts";
 import { describe, expect, test } from "vitest";
-import { defaultAgentConfig } from "../../src/config/agent-config.ts";
-import { parseMounts } from "../../src/host-facts/mounts.ts";
 import { storageFindings } from "../../src/policy/storage-findings.ts";
 import { guestPromise } from "../guest-promise.ts";
 

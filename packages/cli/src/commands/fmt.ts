@@ -9,7 +9,7 @@ import {
   writeFileSync,
 } from "node:fs";
 import { join } from "node:path";
-import { decodeText } from "@berth/agent/process/decoded-text";
+import { decodeText } from "@berth/runtime/process/decoded-text";
 import type { Command } from "commander";
 import { type ActOptions, addActOption, wantsData } from "../act-answer.ts";
 import { CliError } from "../cli-error.ts";
@@ -68,7 +68,7 @@ function countOf(outcomes: readonly FormattedFile[], wanted: FormattedFile["outc
 }
 
 async function formatFile(file: string, isCheck: boolean, session: Session): Promise<FormattedFile["outcome"]> {
-  const { formatPolicy } = await import("@berth/agent/policy/policy-format");
+  const { formatPolicy } = await import("@berth/policy");
   const decoded = decodeText(readBytes(file));
   if (!decoded.ok || decoded.encoding !== "UTF-8") {
     const why = decoded.ok ? `it is in ${decoded.encoding}; save it as UTF-8` : decoded.error;

@@ -59,7 +59,7 @@ async function settings(options: Options, session: Session): ReturnType<typeof r
   try {
     return await readDaemonConfig(options, session);
   } catch {
-    const { configWithoutFiles } = await import("@berth/agent/config/config-reader");
+    const { configWithoutFiles } = await import("@berth/runtime/config/config-reader");
     return configWithoutFiles({ env: session.terminal.environment });
   }
 }

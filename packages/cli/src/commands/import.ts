@@ -27,7 +27,7 @@ async function writePolicy(names: readonly string[], options: ImportOptions, ses
   if (all && names.length > 0) throw new CliError("USAGE", "give either names of guests or --all, not both");
   const config = await readHostConfig(options, session);
   const { BerthHost } = await import("@berth/agent/pass/converge");
-  const { typesToAsk } = await import("@berth/agent/config/berth-config");
+  const { typesToAsk } = await import("@berth/runtime/config/berth-config");
   const { importGuests } = await import("@berth/agent/pass/import-guests");
   await using host = new BerthHost({ config });
   const answers = await host.observations(typesToAsk(config).filter((type) => !isCloudType(type)));

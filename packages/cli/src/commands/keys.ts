@@ -67,7 +67,7 @@ async function show(options: FleetOptions & OutputChoice, session: Session): Pro
   const { openFleetHome } = await import("@berth/agent/fleet/fleet-home");
   const { fleetKeyHash, loadFleetKey } = await import("@berth/agent/fleet/fleet-key");
   const { networkKeyHash } = await import("@berth/agent/fleet/network-key-file");
-  const { loadHostKey } = await import("@berth/agent/peers/host-key");
+  const { loadHostKey } = await import("@berth/p2p/identity/host-key");
   const { fleet, self, members } = openFleetHome(stateDir);
   const network = networkKeyHash(stateDir);
   const rows: KeyRow[] = [

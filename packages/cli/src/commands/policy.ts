@@ -1,8 +1,8 @@
 /** `berth policy`: one policy for the whole fleet, signed and numbered. */
 import { statSync } from "node:fs";
 import { basename, join, resolve } from "node:path";
-import type { PolicyDocument } from "@berth/agent/ports/pushed-policy";
 import type { HostRollout } from "@berth/agent/rollout/rollout-states";
+import type { PolicyDocument } from "@berth/p2p/pushed-policy";
 import { type Command, Option } from "commander";
 import { type ActOptions, addActOption, tellActs } from "../act-answer.ts";
 import { connect } from "../agent-session.ts";

@@ -1,5 +1,5 @@
 /** The options of every command that moves guests. */
-import type { MoveTuning } from "@berth/agent/config/move-settings";
+import type { MoveTuning } from "@berth/runtime/config/move-settings";
 import type { Command } from "commander";
 import { CliError } from "../cli-error.ts";
 import { choiceOption } from "../options.ts";

@@ -1,6 +1,6 @@
-import { AgentError } from "@berth/agent/agent-error";
 import type { AgentClient } from "@berth/agent/api/client";
 import type { MoveItem, MovePlan } from "@berth/agent/move/move-calls";
+import { AgentError } from "@berth/runtime/agent-error";
 import { printable } from "../output/printable.ts";
 import type { Session } from "../session.ts";
 import type { MoveOptions } from "./move-options.ts";

@@ -1,8 +1,9 @@
 /** Asks the owners how guests would go, shows it, and has them go so. */
-import { AgentError } from "@berth/agent/agent-error";
+
 import type { AgentClient } from "@berth/agent/api/client";
 import type { MovePlan, Question } from "@berth/agent/move/move-calls";
-import { Semaphore } from "@berth/agent/process/semaphore";
+import { AgentError } from "@berth/runtime/agent-error";
+import { Semaphore } from "@berth/runtime/process/semaphore";
 import type { ActOptions } from "../act-answer.ts";
 import { painter } from "../output/colour.ts";
 import { renderTable } from "../output/table.ts";

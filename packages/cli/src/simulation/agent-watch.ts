@@ -1,8 +1,8 @@
 /** Asks one agent again and again what it knows. An agent that does not answer is what the simulation is about: no error. */
 
-import { monotonicMs } from "@berth/agent/adapters/embedded/execution-journal";
-import { AgentError } from "@berth/agent/agent-error";
 import type { AgentClient } from "@berth/agent/api/client";
+import { monotonicMs } from "@berth/drivers/embedded/execution-journal";
+import { AgentError } from "@berth/runtime/agent-error";
 import type { AgentWord } from "./simulation-status.ts";
 
 /** What an agent told of an event. */

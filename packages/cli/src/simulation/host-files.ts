@@ -1,8 +1,8 @@
 /** The files that each simulated host has before its first boot: those that a real host would get from its set-up. */
 import { mkdirSync, writeFileSync } from "node:fs";
-import { embeddedOptionsPath } from "@berth/agent/adapters/embedded/embedded-options";
 import { makeFleet } from "@berth/agent/fleet/make-fleet";
-import { profiles } from "@berth/agent/fleet/profiles";
+import { profiles } from "@berth/claims";
+import { embeddedOptionsPath } from "@berth/drivers/embedded/embedded-options";
 import { CliError } from "../cli-error.ts";
 import type { SimulatedNetwork } from "./simulated-network.ts";
 import { placesOf, type SimulationPlan } from "./simulation-plan.ts";

@@ -1,6 +1,6 @@
 /** A fleet of real agents on this machine: founds it, starts it, does to it what it is told, and shows what comes of it. */
 import { setTimeout as delay } from "node:timers/promises";
-import { reasonOf } from "@berth/agent/agent-error";
+import { reasonOf } from "@berth/runtime/agent-error";
 import { CliError } from "../cli-error.ts";
 import { type ControlAnswer, type ControlRequest, ControlServer } from "./control.ts";
 import { Guardian } from "./guardian.ts";

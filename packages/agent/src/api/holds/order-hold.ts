@@ -1,6 +1,6 @@
 /** `POST /v1/holds`. A hold that could not keep its word is refused before anything is asked of the voters. An end is never refused. */
 import { type HostId, holdMostMs, holdsMost } from "@berth/claims";
-import { AgentError } from "../../agent-error.ts";
+import { AgentError } from "@berth/runtime/agent-error";
 import type { AgentSnapshot, RunningAgent } from "../running-agent.ts";
 import { knownGuests } from "../views/fleet-guests.ts";
 import { type Hearing, hearings } from "../views/hearing.ts";

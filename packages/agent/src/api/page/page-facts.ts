@@ -1,5 +1,5 @@
 /** What the page is made of, and what several of its parts need, worked out once. */
-import type { WaitingChange } from "../../ports/agent-notice.ts";
+import type { WaitingChange } from "@berth/p2p/agent-notice";
 import type { ExplanationItem, FindingItem, GuestItem, PeerItem } from "../answers.ts";
 import type { JudgedStatus } from "../views/status-item.ts";
 import type { StoryEntry } from "./outages.ts";

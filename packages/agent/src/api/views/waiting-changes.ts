@@ -1,6 +1,6 @@
 /** Changes that wait for a guest's next start are known to the host that runs it, which tells the others. */
 import type { GuestId, HostId } from "@berth/claims";
-import type { WaitingChange } from "../../ports/agent-notice.ts";
+import type { WaitingChange } from "@berth/p2p/agent-notice";
 import type { AgentSnapshot } from "../running-agent.ts";
 import { hearings } from "./hearing.ts";
 

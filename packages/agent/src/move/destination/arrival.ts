@@ -1,7 +1,7 @@
 import type { GuestId, HostId } from "@berth/claims";
-import { AgentError, reasonOf } from "../../agent-error.ts";
-import type { GuestMover, Receiving } from "../../ports/guest-mover.ts";
-import { settledWithin } from "../../process/settled-within.ts";
+import type { GuestMover, Receiving } from "@berth/drivers/guest-mover";
+import { AgentError, reasonOf } from "@berth/runtime/agent-error";
+import { settledWithin } from "@berth/runtime/process/settled-within";
 import { imageAt } from "../disks/disk-images.ts";
 import { removeCopies, syncFolderOf } from "../disks/disk-ledger.ts";
 import type { Answer, OfferedDisk, Question } from "../move-calls.ts";

@@ -1,5 +1,5 @@
 import type { GuestId, HostId } from "@berth/claims";
-import { AgentError } from "../../agent-error.ts";
+import { AgentError } from "@berth/runtime/agent-error";
 import type { Answer, Question } from "../move-calls.ts";
 import { newId } from "../move-exchange.ts";
 import type { MoveParts } from "../move-parts.ts";

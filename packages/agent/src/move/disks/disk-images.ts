@@ -1,10 +1,10 @@
 /** What this host's file system says of a guest's images. */
 import { access, constants, lstat, stat, statfs } from "node:fs/promises";
 import { dirname } from "node:path";
-import { AgentError } from "../../agent-error.ts";
-import { readMounts } from "../../host-facts/mounts.ts";
-import { diskHost, diskIdentity } from "../../policy/disk-identity.ts";
-import type { Obstacle, RunningDisk } from "../../ports/guest-mover.ts";
+import type { Obstacle, RunningDisk } from "@berth/drivers/guest-mover";
+import { AgentError } from "@berth/runtime/agent-error";
+import { diskHost, diskIdentity } from "@berth/storage/disk-identity";
+import { readMounts } from "@berth/storage/mounts";
 import type { Image, OfferedDisk } from "../move-calls.ts";
 
 /** Undefined where nothing is there. Throws what else the file system throws. */

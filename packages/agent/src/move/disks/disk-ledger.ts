@@ -5,8 +5,8 @@
 import { existsSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { mkdir, open, rename, rm, writeFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
+import { AgentError, reasonOf } from "@berth/runtime/agent-error";
 import { z } from "zod";
-import { AgentError, reasonOf } from "../../agent-error.ts";
 
 const entrySchema = z.object({
   ...{ id: z.string(), guest: z.string(), peer: z.string(), at: z.iso.datetime() },

@@ -1,6 +1,6 @@
 /** Ends what the ledger has open, after a move as after a crash. */
 import { existsSync } from "node:fs";
-import { AgentError } from "../../agent-error.ts";
+import { AgentError } from "@berth/runtime/agent-error";
 import { type MoveParts, withMover } from "../move-parts.ts";
 import { type DiskEntry, isDecided, setAside } from "./disk-ledger.ts";
 

@@ -1,5 +1,5 @@
 /** How one disk gets to the destination. A file that lies there is never written over: it may be the very disk, under a name that does not tell. */
-import type { Obstacle } from "../../ports/guest-mover.ts";
+import type { Obstacle } from "@berth/drivers/guest-mover";
 import type { Image, OfferedDisk } from "../move-calls.ts";
 
 /** @param here what the destination has at a path */

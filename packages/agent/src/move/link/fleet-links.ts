@@ -1,11 +1,11 @@
 import type { KeyObject } from "node:crypto";
 import type { HostId } from "@berth/claims";
+import type { Obstacle } from "@berth/drivers/guest-mover";
+import { publicKeyOf } from "@berth/p2p/identity/ed25519";
+import type { MemberStatus, PeerNetwork } from "@berth/p2p/peer-network";
+import { AgentError, reasonOf } from "@berth/runtime/agent-error";
+import type { MoveSettings } from "@berth/runtime/config/move-settings";
 import { peerIdFromString } from "@libp2p/peer-id";
-import { AgentError, reasonOf } from "../../agent-error.ts";
-import type { MoveSettings } from "../../config/move-settings.ts";
-import { publicKeyOf } from "../../peers/ed25519.ts";
-import type { Obstacle } from "../../ports/guest-mover.ts";
-import type { MemberStatus, PeerNetwork } from "../../ports/peer-network.ts";
 import type { Door } from "../move-calls.ts";
 import { type MoveExchange, newId } from "../move-exchange.ts";
 import type { Passage } from "./link-ends.ts";

@@ -7,7 +7,7 @@ import { once } from "node:events";
 import { chmodSync, lchownSync, lstatSync, rmSync } from "node:fs";
 import { type AddressInfo, connect, createServer, type Server, type Socket } from "node:net";
 import tls from "node:tls";
-import { AgentError, reasonOf } from "../../agent-error.ts";
+import { AgentError, reasonOf } from "@berth/runtime/agent-error";
 import { holdsKey, hostCertificate } from "./host-certificate.ts";
 
 /** One move at one end. */

@@ -1,8 +1,8 @@
 /** The thread that carries memory and disks. */
 import type { KeyObject } from "node:crypto";
 import { parentPort, workerData } from "node:worker_threads";
-import { reasonOf } from "../../agent-error.ts";
-import { Semaphore } from "../../process/semaphore.ts";
+import { reasonOf } from "@berth/runtime/agent-error";
+import { Semaphore } from "@berth/runtime/process/semaphore";
 import { LinkEnds, type LinkPlace, type Passage } from "./link-ends.ts";
 
 /** A method of {@link LinkEnds}, as a message. */

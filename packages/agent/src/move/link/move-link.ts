@@ -1,6 +1,6 @@
 import type { KeyObject } from "node:crypto";
 import { Worker } from "node:worker_threads";
-import { AgentError, reasonOf } from "../../agent-error.ts";
+import { AgentError, reasonOf } from "@berth/runtime/agent-error";
 import type { LinkPlace, Passage } from "./link-ends.ts";
 import type { LinkOrder, LinkReply } from "./link-thread.ts";
 

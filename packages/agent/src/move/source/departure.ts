@@ -1,8 +1,8 @@
 import { setTimeout as delay } from "node:timers/promises";
 import type { GuestId, HostId } from "@berth/claims";
-import { AgentError, reasonOf } from "../../agent-error.ts";
+import type { GuestMover } from "@berth/drivers/guest-mover";
+import { AgentError, reasonOf } from "@berth/runtime/agent-error";
 import type { ActEnd } from "../../guests/act-performer.ts";
-import type { GuestMover } from "../../ports/guest-mover.ts";
 import { asidePath, type DiskEntry, isDecided, setAside } from "../disks/disk-ledger.ts";
 import { settleDisks } from "../disks/disk-settling.ts";
 import type { MoveItem, OfferedDisk } from "../move-calls.ts";

@@ -1,6 +1,6 @@
 import { setTimeout as delay } from "node:timers/promises";
 import type { Act, GuestId, HostId } from "@berth/claims";
-import { AgentError } from "../../agent-error.ts";
+import { AgentError } from "@berth/runtime/agent-error";
 import type { ActEnd } from "../../guests/act-performer.ts";
 import { isDecided } from "../disks/disk-ledger.ts";
 import type { Answer, Question } from "../move-calls.ts";

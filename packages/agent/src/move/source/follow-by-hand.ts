@@ -1,7 +1,7 @@
 /** A migration that an operator began with `virsh` or virt-manager: libvirt carries it, and the claim follows. */
 import { setTimeout as delay } from "node:timers/promises";
-import { AgentError } from "../../agent-error.ts";
-import type { GuestMover } from "../../ports/guest-mover.ts";
+import type { GuestMover } from "@berth/drivers/guest-mover";
+import { AgentError } from "@berth/runtime/agent-error";
 import { offeredDisks } from "../disks/disk-images.ts";
 import type { Departure } from "./departure.ts";
 import { Pace } from "./pace.ts";

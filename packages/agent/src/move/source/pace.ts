@@ -1,5 +1,5 @@
 /** What follows from a migration's figures over time: speed, time left, and when to change course. */
-import type { MigrationProgress } from "../../ports/guest-mover.ts";
+import type { MigrationProgress } from "@berth/drivers/guest-mover";
 import type { MoveItem } from "../move-calls.ts";
 
 /** A link that carries nothing for this long is cut, whatever TCP thinks. */

@@ -1,7 +1,7 @@
 /** How a guest would go, and where: what an operator is shown before anything is done. */
 import { type GuestId, type HostId, planLeaving } from "@berth/claims";
 import { isActive } from "@berth/model";
-import { reasonOf } from "../../agent-error.ts";
+import { reasonOf } from "@berth/runtime/agent-error";
 import { copyBytes } from "../disks/disk-images.ts";
 import type { MovePlan, Question } from "../move-calls.ts";
 import { type MoveParts, withMover } from "../move-parts.ts";

@@ -1,8 +1,8 @@
 /** A live move from its source, step by step. */
 import { setTimeout as delay } from "node:timers/promises";
-import { AgentError } from "../../agent-error.ts";
-import type { MoveTuning } from "../../config/move-settings.ts";
-import type { GuestMover, Sending } from "../../ports/guest-mover.ts";
+import type { GuestMover, Sending } from "@berth/drivers/guest-mover";
+import { AgentError } from "@berth/runtime/agent-error";
+import type { MoveTuning } from "@berth/runtime/config/move-settings";
 import type { Question } from "../move-calls.ts";
 import { type Departure, MustBoot, watchMs } from "./departure.ts";
 import { Pace } from "./pace.ts";

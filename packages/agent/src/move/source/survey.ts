@@ -1,7 +1,7 @@
 /** The check before a move: live, or why not. It changes nothing, and is the same for a plan and for the move itself. */
 import type { GuestId, HostId } from "@berth/claims";
-import { AgentError } from "../../agent-error.ts";
-import type { GuestMover, Obstacle, RunningGuest } from "../../ports/guest-mover.ts";
+import type { GuestMover, Obstacle, RunningGuest } from "@berth/drivers/guest-mover";
+import { AgentError } from "@berth/runtime/agent-error";
 import { folderObstacle, offeredDisks } from "../disks/disk-images.ts";
 import type { OfferedDisk } from "../move-calls.ts";
 import type { MoveParts } from "../move-parts.ts";

@@ -1,6 +1,6 @@
 import type { GuestId, HostId, OperatorCommand } from "@berth/claims";
-import { AgentError } from "../../agent-error.ts";
-import type { MoveTuning } from "../../config/move-settings.ts";
+import { AgentError } from "@berth/runtime/agent-error";
+import type { MoveTuning } from "@berth/runtime/config/move-settings";
 import { recordActLater } from "../../fleet/audit-trail.ts";
 import type { Question } from "../move-calls.ts";
 import type { MoveParts } from "../move-parts.ts";

@@ -1,2 +1,0 @@
-/** Formatting policy, for a user interface. */
-export { type FormatResult, formatPolicy } from "@berth/policy";

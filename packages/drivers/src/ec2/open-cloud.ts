@@ -1,0 +1,83 @@
+import type { CloudType } from "@berth/model";
+import { AgentError } from "@berth/runtime/agent-error";
+import type { BerthConfig, CloudSettings } from "@berth/runtime/config/berth-config";
+import { CloudClient, type CloudSdk } from "./cloud-client.ts";
+import { CloudHypervisor } from "./cloud-hypervisor.ts";
+
+/**
+ * A region of a cloud as a hypervisor. Credentials are found by the SDK when the first call is made; the region has to be known before.
+ *
+ * @param uri the address of the cloud's API, or `ec2` or `ec2:REGION` for the one that the SDK knows
+ * @throws AgentError CONFIG_INVALID without a region, HYPERVISOR_UNREACHABLE without the SDK
+ */
+export async function openCloud(type: CloudType, uri: string, config: BerthConfig): Promise<CloudHypervisor> {
+  const settings = config.clouds[type] ?? {};
+  return new CloudHypervisor(
+    { client: await openCloudClient(type, uri, settings) },
+    { uri, seed: config.identitySeed, settings },
+  );
+}
+
+/** The client alone. Nothing is called yet. */
+export async function openCloudClient(type: CloudType, uri: string, settings: CloudSettings): Promise<CloudClient> {
+  const endpoint = endpointOf(type, uri);
+  const sdk = await loadSdk(type);
+  const config = {
+    ...(endpoint === undefined ? {} : { endpoint }),
+    ...(settings.profile === undefined ? {} : { profile: settings.profile }),
+    region: await regionOf(
+      type,
+      settings.region ?? (type === "eucalyptus" ? "eucalyptus" : undefined),
+      settings.profile,
+      sdk,
+    ),
+  };
+  return new CloudClient({ sdk, config, place: `${type}:${config.region}` });
+}
+
+function endpointOf(type: CloudType, uri: string): string | undefined {
+  if (/^ec2(?::|$)/.test(uri)) return undefined;
+  if (URL.canParse(uri) && /^https?:$/.test(new URL(uri).protocol)) return uri;
+  throw new AgentError("CONFIG_INVALID", `uris.${type} is no address of a cloud's API: ${uri}`, {
+    remedy: `write it like ${type}: https://ec2.cloud.example.com:8773/`,
+  });
+}
+
+/** The SDK would only find out at the first call. */
+async function regionOf(
+  type: CloudType,
+  stated: string | undefined,
+  profile: string | undefined,
+  sdk: CloudSdk,
+): Promise<string> {
+  if (stated !== undefined) return stated;
+  const probe = new sdk.EC2Client(profile === undefined ? {} : { profile });
+  try {
+    return await probe.config.region();
+  } catch (cause) {
+    throw new AgentError("CONFIG_INVALID", `it is not known in which region guests of type ${type} are`, {
+      cause,
+      remedy: `set clouds.${type}.region in the configuration, AWS_REGION, or region in the SDK's profile`,
+    });
+  } finally {
+    probe.destroy();
+  }
+}
+
+/** Half a second and 80 MiB, which only hosts with guests in a cloud should spend. */
+async function loadSdk(type: CloudType): Promise<CloudSdk> {
+  try {
+    return await import("@aws-sdk/client-ec2");
+  } catch (cause) {
+    if (!/^(?:ERR_)?MODULE_NOT_FOUND$/.test((cause as NodeJS.ErrnoException).code ?? "")) throw cause;
+    // Beside Berth and not in it: an upgrade replaces what is in it.
+    const place = import.meta.dirname.replace(/(?:\/node_modules)?\/[^/]+\/packages\/.*$/, "");
+    throw new AgentError(
+      "HYPERVISOR_UNREACHABLE",
+      `guests of type ${type} need the package @aws-sdk/client-ec2, which is not installed`,
+      {
+        remedy: `run \`npm install --no-save --prefix ${place} @aws-sdk/client-ec2\``,
+      },
+    );
+  }
+}

@@ -1,0 +1,51 @@
+/** User and password for vSphere, from a file that no one else can read. */
+import { closeSync, fstatSync, openSync, readFileSync } from "node:fs";
+import { AgentError, reasonOf } from "@berth/runtime/agent-error";
+import { parse } from "yaml";
+import { z } from "zod";
+
+/** Who logs in. */
+export interface VsphereLogin {
+  readonly user: string;
+  readonly password: string;
+}
+
+const shape = z.strictObject({ user: z.string().min(1), password: z.string() });
+
+/** Reads it anew for each login, so that a changed password needs no restart. @throws AgentError HYPERVISOR_UNREACHABLE */
+export function readLogin(path: string): VsphereLogin {
+  const text = readPrivately(path);
+  let content: unknown;
+  try {
+    content = parse(text);
+  } catch {
+    // A parser quotes the line with its mistake, which may be the password.
+  }
+  const login = shape.safeParse(content);
+  if (login.success) return login.data;
+  throw refused(path, "it does not hold a user and a password", "write two lines: `user: NAME` and `password: 'WORD'`");
+}
+
+/** Looked at and read through one descriptor: no other process can put another file in between. */
+function readPrivately(path: string): string {
+  let file: number | undefined;
+  try {
+    file = openSync(path, "r");
+    const { uid, mode } = fstatSync(file);
+    if ((mode & 0o077) !== 0) throw refused(path, "others than its owner can read it", `chmod 600 ${path}`);
+    if (uid !== 0 && uid !== process.getuid?.())
+      throw refused(path, "it belongs to another user", `chown root ${path}`);
+    return readFileSync(file, "utf8");
+  } catch (cause) {
+    if (cause instanceof AgentError) throw cause;
+    throw refused(path, reasonOf(cause), "write user and password for vSphere into it, with mode 600");
+  } finally {
+    if (file !== undefined) closeSync(file);
+  }
+}
+
+function refused(path: string, why: string, remedy: string): AgentError {
+  return new AgentError("HYPERVISOR_UNREACHABLE", `the login for vSphere in ${path} cannot be used: ${why}`, {
+    remedy,
+  });
+}

@@ -1,0 +1,212 @@
+/**
+ * From what a guest is to what it should be, as vSphere's API wants it: `VirtualMachineConfigSpec`, whose parts have a fixed order. Files are
+ * never made and never deleted here: a disk that goes from the guest stays in its datastore.
+ */
+import {
+  childNamed,
+  type DriveBus,
+  driveName,
+  type Machine,
+  type MachineCard,
+  type MachineDrive,
+  newElement,
+  type XmlElement,
+} from "@berth/domain-xml";
+import { AgentError } from "@berth/runtime/agent-error";
+import { cardTypes, encodeName, type InventoryMachine, scsiTypes } from "./inventory-machine.ts";
+
+/** How a card is plugged into the port group of a name: its `<backing>`. */
+export type CardBacking = (network: string) => XmlElement;
+
+/**
+ * The parts of the specification; none where nothing is to be changed.
+ *
+ * @param now undefined for a guest that is to be made
+ * @throws AgentError CHANGE_WAITS for what vSphere does not change in a guest that is there
+ */
+export function machineChanges(wanted: Machine, now: InventoryMachine | undefined, backing: CardBacking): XmlElement[] {
+  const before = now?.machine;
+  const when = (isNew: boolean, name: string, value: string | number) =>
+    isNew ? [newElement(name, {}, [String(value)])] : [];
+  return [
+    ...when(before === undefined, "name", encodeName(wanted.name)),
+    ...when(before === undefined && wanted.uuid !== undefined, "uuid", wanted.uuid ?? ""),
+    ...when(before?.is64Bit !== wanted.is64Bit, "guestId", wanted.is64Bit ? "otherGuest64" : "otherGuest"),
+    ...when((before?.notes ?? "") !== wanted.notes, "annotation", wanted.notes),
+    ...when(before?.vcpus !== wanted.vcpus, "numCPUs", wanted.vcpus),
+    ...when(before?.memoryMib !== wanted.memoryMib, "memoryMB", wanted.memoryMib),
+    ...new DeviceChanges(wanted, now, backing).all(),
+    ...ownAddresses(wanted, before),
+    ...when((before?.firmware ?? "bios") !== wanted.firmware, "firmware", wanted.firmware),
+  ];
+}
+
+/** An ESX host starts no guest with an address beyond VMware's range, unless it is told not to look. Source: libvirt.org/drvesx.html */
+function ownAddresses({ cards }: Machine, before: Machine | undefined): readonly XmlElement[] {
+  const known = new Set(before?.cards.map(({ mac }) => mac));
+  return cards.flatMap(({ mac }, index) => {
+    if (mac === undefined || known.has(mac) || mac.startsWith("00:50:56:")) return [];
+    return newElement("extraConfig", { "xsi:type": "OptionValue" }, [
+      newElement("key", {}, [`ethernet${index}.checkMACAddress`]),
+      newElement("value", { "xsi:type": "xsd:string" }, ["false"]),
+    ]);
+  });
+}
+
+/** Devices that come, go and change. */
+class DeviceChanges {
+  readonly #wanted: Machine;
+  readonly #now: InventoryMachine | undefined;
+  readonly #backing: CardBacking;
+  /** Keys of new devices are negative until the server has given them others. */
+  #key = -100;
+  readonly #controllers = new Map<string, number>();
+
+  constructor(wanted: Machine, now: InventoryMachine | undefined, backing: CardBacking) {
+    this.#wanted = wanted;
+    this.#now = now;
+    this.#backing = backing;
+    for (const { bus, index, key } of now?.controllers ?? idePair) this.#controllers.set(`${bus}${index}`, key);
+  }
+
+  all(): readonly XmlElement[] {
+    return [...this.#newControllers(), ...this.#drives(), ...this.#cards()];
+  }
+
+  #newControllers(): readonly XmlElement[] {
+    const { scsi, drives } = this.#wanted;
+    for (const [index, model] of scsi) {
+      const there = this.#now?.machine.scsi.get(index);
+      if (there !== undefined && there !== model)
+        throw new AgentError("CHANGE_WAITS", `SCSI controller ${index} is ${there}, not ${model}: ${inVsphere}`);
+    }
+    const needed = new Map<string, { bus: DriveBus; index: number }>();
+    for (const index of scsi.keys()) needed.set(`scsi${index}`, { bus: "scsi", index });
+    for (const { bus, controller } of drives) needed.set(`${bus}${controller}`, { bus, index: controller });
+    return [...needed].flatMap(([name, { bus, index }]) => {
+      if (this.#controllers.has(name)) return [];
+      const key = this.#nextKey();
+      this.#controllers.set(name, key);
+      const type = bus === "scsi" ? scsiTypes[scsi.get(index) ?? "lsilogic"] : "VirtualAHCIController";
+      const parts = [value("key", key), value("busNumber", index)];
+      return [
+        change("add", newElement("device", { "xsi:type": type }, bus === "scsi" ? [...parts, notShared] : parts)),
+      ];
+    });
+  }
+
+  #drives(): readonly XmlElement[] {
+    const there = new Map(
+      [...(this.#now?.drives ?? [])].map(([drive, device]) => [driveName(drive), { drive, device }]),
+    );
+    const wanted = new Map(this.#wanted.drives.map((drive) => [driveName(drive), drive]));
+    const isSame = (one: MachineDrive, other: MachineDrive | undefined) =>
+      other !== undefined && one.kind === other.kind && one.file === other.file;
+    const gone = [...there].filter(([name, { drive }]) => !isSame(drive, wanted.get(name)));
+    const fresh = [...wanted].filter(([name, drive]) => !isSame(drive, there.get(name)?.drive));
+    return [
+      ...gone.map(([, { device }]) => change("remove", asDevice(device))),
+      ...fresh.map(([, drive]) => change("add", this.#driveDevice(drive))),
+    ];
+  }
+
+  #driveDevice({ bus, controller, unit, kind, file }: MachineDrive): XmlElement {
+    const place = [
+      value("controllerKey", this.#controllers.get(`${bus}${controller}`) ?? 0),
+      value("unitNumber", unit),
+    ];
+    const key = value("key", this.#nextKey());
+    if (kind === "disk") {
+      const mode = newElement("diskMode", {}, ["persistent"]);
+      const backing = newElement("backing", { "xsi:type": "VirtualDiskFlatVer2BackingInfo" }, [fileName(file), mode]);
+      // Of a disk that is there already the server knows the size.
+      return newElement("device", { "xsi:type": "VirtualDisk" }, [key, backing, ...place, value("capacityInKB", 0)]);
+    }
+    const backing =
+      file === undefined
+        ? newElement("backing", { "xsi:type": "VirtualCdromRemotePassthroughBackingInfo" }, [
+            newElement("deviceName"),
+            newElement("exclusive", {}, ["false"]),
+          ])
+        : newElement("backing", { "xsi:type": "VirtualCdromIsoBackingInfo" }, [fileName(file)]);
+    const parts = [key, backing, connectable(file !== undefined), ...place];
+    return newElement("device", { "xsi:type": "VirtualCdrom" }, parts);
+  }
+
+  /** A card is known by its address, and one without by its place among the others. */
+  #cards(): readonly XmlElement[] {
+    const left = new Map(this.#now?.cards ?? []);
+    const take = (fits: (card: MachineCard) => boolean) => {
+      const found = [...left].find(([card]) => fits(card));
+      if (found !== undefined) left.delete(found[0]);
+      return found;
+    };
+    const pairs = this.#wanted.cards.map((card) => {
+      return { card, found: card.mac === undefined ? undefined : take(({ mac }) => mac === card.mac) };
+    });
+    const changes = pairs.flatMap(({ card, found = card.mac === undefined ? take(() => true) : undefined }) => {
+      const [before, device] = found ?? [];
+      if (before === undefined || device === undefined) return [change("add", this.#cardDevice(card))];
+      if (before.model !== card.model)
+        return [change("remove", asDevice(device)), change("add", this.#cardDevice(card))];
+      if (before.network === card.network) return [];
+      return [change("edit", withPart(asDevice(device), this.#backing(card.network)))];
+    });
+    return [...[...left.values()].map((device) => change("remove", asDevice(device))), ...changes];
+  }
+
+  #cardDevice({ model, network, mac }: MachineCard): XmlElement {
+    return newElement("device", { "xsi:type": cardTypes[model] }, [
+      value("key", this.#nextKey()),
+      this.#backing(network),
+      connectable(true),
+      newElement("addressType", {}, [mac === undefined ? "generated" : "manual"]),
+      mac === undefined ? undefined : newElement("macAddress", {}, [mac]),
+    ]);
+  }
+
+  #nextKey(): number {
+    this.#key -= 1;
+    return this.#key;
+  }
+}
+
+/** Said of what Berth does not change in a guest that is there. */
+const inVsphere = "change it in vSphere, or delete the guest and create it anew";
+
+/** Every guest has these from the start. */
+const idePair = [
+  { bus: "ide", index: 0, key: 200 },
+  { bus: "ide", index: 1, key: 201 },
+] as const;
+
+const notShared = newElement("sharedBus", {}, ["noSharing"]);
+const fileName = (file: string | undefined) => newElement("fileName", {}, [file ?? ""]);
+const value = (name: string, number: number) => newElement(name, {}, [String(number)]);
+
+function connectable(isConnected: boolean): XmlElement {
+  return newElement("connectable", {}, [
+    newElement("startConnected", {}, [String(isConnected)]),
+    newElement("allowGuestControl", {}, ["true"]),
+    newElement("connected", {}, [String(isConnected)]),
+  ]);
+}
+
+function change(operation: "add" | "edit" | "remove", device: XmlElement): XmlElement {
+  const type = { "xsi:type": "VirtualDeviceConfigSpec" };
+  return newElement("deviceChange", type, [newElement("operation", {}, [operation]), device]);
+}
+
+/** What the server told of a device, to be sent back. */
+const asDevice = (told: XmlElement): XmlElement => ({ ...told, name: "device" });
+
+/** A part in the place of the one that is there: their order counts. */
+function withPart(device: XmlElement, part: XmlElement): XmlElement {
+  const at = childNamed(device, part.name);
+  return { ...device, children: device.children.map((node) => (node === at ? part : node)) };
+}
+
+/** The datastore in `[datastore1] web1/web1.vmdk`. */
+export function datastoreOf(file: string): string {
+  return /^\[([^\]]+)\]/.exec(file)?.[1] ?? "";
+}

@@ -1,0 +1,69 @@
+/** Guests that an ESX host starts by itself when it boots. */
+import { childNamed, elementsOf, newElement, textOf, type XmlElement } from "@berth/domain-xml";
+import { AgentError } from "@berth/runtime/agent-error";
+import { type ManagedObject, objectIn, reference, type VsphereSession } from "./vsphere-session.ts";
+
+/** The lists of all hosts of one connection. */
+export class StartWithHost {
+  readonly #session: VsphereSession;
+
+  constructor(session: VsphereSession) {
+    this.#session = session;
+  }
+
+  /** Identifiers of the guests that are on a list. */
+  async list(): Promise<ReadonlySet<string>> {
+    const managers = await this.#managers();
+    const found = await this.#session.retrieve([...managers.values()], "HostAutoStartManager", ["config"]);
+    const entries = found.flatMap(({ properties }) => {
+      const config = properties.get("config") ?? newElement("none");
+      const isOn = textIn(childNamed(config, "defaults") ?? config, "enabled") === "true";
+      return isOn ? elementsOf(config).filter(({ name }) => name === "powerInfo") : [];
+    });
+    const starting = entries.filter((entry) => textIn(entry, "startAction").toLowerCase() === "poweron");
+    return new Set(starting.map((entry) => textIn(entry, "key")));
+  }
+
+  /** @throws AgentError OPERATION_FAILED where the guest's host has no such list */
+  async set(guest: ManagedObject, starts: boolean): Promise<void> {
+    const [found] = await this.#session.retrieve([guest], "VirtualMachine", ["runtime.host"]);
+    const host = textOf(found?.properties.get("runtime.host") ?? newElement("none"));
+    const manager = (await this.#managers()).get(host);
+    if (manager === undefined)
+      throw new AgentError(
+        "OPERATION_FAILED",
+        "the guest's host starts no guests by itself; in a cluster vSphere HA does",
+      );
+    const entry = newElement("powerInfo", {}, [
+      reference("key", guest),
+      ...Object.entries({ ...asTheHostHasIt, startAction: starts ? "powerOn" : "none" }).map(([name, value]) =>
+        newElement(name, {}, [value]),
+      ),
+      newElement("stopDelay", {}, ["-1"]),
+      newElement("stopAction", {}, ["systemDefault"]),
+    ]);
+    // The list counts only where the host is told to heed it.
+    const heed = newElement("defaults", {}, [newElement("enabled", {}, ["true"])]);
+    await this.#session.call("ReconfigureAutostart", manager, [
+      newElement("spec", {}, starts ? [heed, entry] : [entry]),
+    ]);
+  }
+
+  async #managers(): Promise<ReadonlyMap<string, ManagedObject>> {
+    const hosts = await this.#session.retrieveAll("HostSystem", ["configManager.autoStartManager"]);
+    return new Map(
+      hosts.flatMap(({ object, properties }) => {
+        const manager = properties.get("configManager.autoStartManager");
+        return manager === undefined ? [] : [[object.id, objectIn(manager)] as const];
+      }),
+    );
+  }
+}
+
+/** Order and delays are the operator's: -1 leaves them to the host. */
+const asTheHostHasIt = { startOrder: "-1", startDelay: "-1", waitForHeartbeat: "systemDefault" };
+
+function textIn(element: XmlElement, name: string): string {
+  const child = childNamed(element, name);
+  return child === undefined ? "" : textOf(child);
+}

@@ -1,0 +1,137 @@
+/** Virtual switches of one ESX host. A vCenter with several hosts has none of its own. */
+import {
+  childNamed,
+  childrenNamed,
+  elementsOf,
+  guestUuid,
+  newElement,
+  textOf,
+  type VirtualSwitch,
+  type XmlElement,
+} from "@berth/domain-xml";
+import type { ObservedNetwork } from "@berth/model";
+import { AgentError } from "@berth/runtime/agent-error";
+import { type ManagedObject, objectIn, type VsphereSession } from "./vsphere-session.ts";
+
+/** Ports that a switch has at least; the host gives it more as guests need them. */
+const portsLeast = 128;
+
+/** The switches of one connection. */
+export class VirtualSwitches {
+  readonly #session: VsphereSession;
+  #system: Promise<ManagedObject | undefined> | undefined;
+
+  constructor(session: VsphereSession) {
+    this.#session = session;
+  }
+
+  async list(): Promise<readonly VirtualSwitch[]> {
+    const system = await this.#networkSystem();
+    if (system === undefined) return [];
+    const [found] = await this.#session.retrieve([system], system.type, [
+      "networkInfo.vswitch",
+      "networkInfo.portgroup",
+    ]);
+    const [switches, groups] = ["vswitch", "portgroup"].map((name) => {
+      return elementsOf(found?.properties.get(`networkInfo.${name}`) ?? newElement(name));
+    });
+    const portGroups = (groups ?? []).map((group) => childNamed(group, "spec") ?? group);
+    return (switches ?? []).map((each) => {
+      const name = textIn(each, "name");
+      const bridge = childNamed(childNamed(each, "spec") ?? each, "bridge");
+      const own = portGroups.filter((group) => textIn(group, "vswitchName") === name);
+      return {
+        name,
+        uplinks: bridge === undefined ? [] : childrenNamed(bridge, "nicDevice").map(textOf),
+        portGroups: own.map((group) => ({ name: textIn(group, "name"), vlan: Number(textIn(group, "vlanId")) })),
+      };
+    });
+  }
+
+  /** vSphere gives a switch no UUID: it is made of the host's name and its own. */
+  uuidOf(name: string): string {
+    return guestUuid(name, `switch of ${this.#session.target.host}`);
+  }
+
+  observed({ name }: VirtualSwitch): ObservedNetwork {
+    return { name, uuid: this.uuidOf(name), active: true, persistent: true, autostart: true, alwaysActive: true };
+  }
+
+  /** Makes the switch, or its port groups. @throws AgentError CHANGE_WAITS for what guests on it would notice */
+  async define(wanted: VirtualSwitch): Promise<void> {
+    const system = await this.#networkSystem();
+    if (system === undefined) {
+      throw new AgentError("OPERATION_FAILED", "a vCenter with several hosts has no virtual switches of its own", {
+        remedy: "name one ESX host for type esx, or make a distributed switch in vSphere",
+      });
+    }
+    const now = (await this.list()).find(({ name }) => name === wanted.name);
+    const named = newElement("vswitchName", {}, [wanted.name]);
+    if (now === undefined) await this.#session.call("AddVirtualSwitch", system, [named, switchSpec(wanted)]);
+    else refuseChange(now, wanted);
+    const there = new Set(now?.portGroups.map(({ name }) => name));
+    for (const { name, vlan } of wanted.portGroups.filter((group) => !there.has(group.name))) {
+      const spec = newElement("portgrp", {}, [
+        newElement("name", {}, [name]),
+        newElement("vlanId", {}, [String(vlan)]),
+        named,
+        newElement("policy"),
+      ]);
+      await this.#session.call("AddPortGroup", system, [spec]);
+    }
+    const kept = new Set(wanted.portGroups.map(({ name }) => name));
+    for (const { name } of now?.portGroups.filter((group) => !kept.has(group.name)) ?? [])
+      await this.#removeGroup(name);
+  }
+
+  /** vSphere refuses while a guest is on it. */
+  async remove(name: string): Promise<void> {
+    const [system, now] = [await this.#networkSystem(), (await this.list()).find((each) => each.name === name)];
+    if (system === undefined || now === undefined) return;
+    for (const group of now.portGroups) await this.#removeGroup(group.name);
+    await this.#session.call("RemoveVirtualSwitch", system, [newElement("vswitchName", {}, [name])]);
+  }
+
+  async #removeGroup(name: string): Promise<void> {
+    const system = await this.#networkSystem();
+    if (system !== undefined) await this.#session.call("RemovePortGroup", system, [newElement("pgName", {}, [name])]);
+  }
+
+  #networkSystem(): Promise<ManagedObject | undefined> {
+    const find = async () => {
+      const hosts = await this.#session.retrieveAll("HostSystem", ["configManager.networkSystem"]);
+      const [system] = hosts.flatMap(({ properties }) => properties.get("configManager.networkSystem") ?? []);
+      return hosts.length === 1 && system !== undefined ? objectIn(system) : undefined;
+    };
+    this.#system ??= find().catch((error: unknown) => {
+      this.#system = undefined;
+      throw error;
+    });
+    return this.#system;
+  }
+}
+
+/** Cards and VLANs of a switch that carries guests are changed by a person who sees what is on it. */
+function refuseChange(now: VirtualSwitch, wanted: VirtualSwitch): void {
+  const vlans = new Map(now.portGroups.map(({ name, vlan }) => [name, vlan]));
+  const moved = wanted.portGroups.find(({ name, vlan }) => vlans.has(name) && vlans.get(name) !== vlan);
+  const what =
+    now.uplinks.join() === wanted.uplinks.join()
+      ? moved && `the VLAN of port group ${moved.name}`
+      : "the cards of a switch";
+  if (what !== undefined)
+    throw new AgentError("CHANGE_WAITS", `${what} would cut off guests: change it in vSphere, or delete and create`);
+}
+
+function switchSpec({ uplinks }: VirtualSwitch): XmlElement {
+  const cards = uplinks.map((name) => newElement("nicDevice", {}, [name]));
+  return newElement("spec", {}, [
+    newElement("numPorts", {}, [String(portsLeast)]),
+    cards.length === 0 ? undefined : newElement("bridge", { "xsi:type": "HostVirtualSwitchBondBridge" }, cards),
+  ]);
+}
+
+function textIn(element: XmlElement, name: string): string {
+  const child = childNamed(element, name);
+  return child === undefined ? "" : textOf(child);
+}

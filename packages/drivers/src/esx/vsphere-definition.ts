@@ -1,0 +1,31 @@
+/** Definitions in libvirt's words, read for vSphere. */
+import { parseXml, readMachine, readSwitch, type XmlElement } from "@berth/domain-xml";
+import { AgentError } from "@berth/runtime/agent-error";
+
+/** What a guest can be built for; vSphere does not say it in this form. */
+export const capabilities = `<capabilities><host><cpu><arch>x86_64</arch></cpu></host>
+<guest><os_type>hvm</os_type><arch name='x86_64'><domain type='vmware'/></arch></guest></capabilities>`;
+
+/** @throws AgentError XML_INVALID */
+export function readRoot(xml: string): XmlElement {
+  const parse = parseXml(xml);
+  if (parse.ok) return parse.root;
+  throw new AgentError("XML_INVALID", `the XML cannot be read: ${parse.problem.message}`);
+}
+
+/** The guest in a definition. @throws AgentError XML_INVALID with everything that vSphere has no place for */
+export function machineIn(root: XmlElement, name?: string) {
+  const { machine, mistakes } = readMachine(root);
+  const wrong = mistakes.map(({ message }) => message);
+  if (machine.name === "" || machine.name.includes("/")) wrong.push(`a guest cannot be called '${machine.name}'`);
+  if (name !== undefined && machine.name !== name) wrong.push(`the XML is of '${machine.name}', not of '${name}'`);
+  if (wrong.length === 0) return machine;
+  throw new AgentError("XML_INVALID", wrong.join(" "));
+}
+
+/** The virtual switch in a definition of a network. @throws AgentError XML_INVALID */
+export function switchIn(root: XmlElement) {
+  const read = readSwitch(root);
+  if (read.mistakes.length === 0) return read;
+  throw new AgentError("XML_INVALID", read.mistakes.map(({ message }) => message).join(" "));
+}

@@ -1,0 +1,56 @@
+/** vSphere's faults in the agent's words. VMware's own text stays the message. */
+import { childNamed, elementsOf, textOf, type XmlElement } from "@berth/domain-xml";
+import { AgentError, type AgentErrorCode } from "@berth/runtime/agent-error";
+
+/** A call or task that the server refused. */
+export class VsphereFault extends AgentError {
+  /** VMware's name of it, such as `InvalidPowerState`. */
+  readonly fault: string;
+
+  constructor(fault: string, text: string) {
+    super(codes[fault] ?? "OPERATION_FAILED", text === "" || text === fault ? explain(fault) : `${text} (${fault})`);
+    this.name = "VsphereFault";
+    this.fault = fault;
+  }
+}
+
+const codes: Readonly<Record<string, AgentErrorCode>> = {
+  NotFound: "NOT_FOUND",
+  ManagedObjectNotFound: "NOT_FOUND",
+  InvalidPowerState: "OPERATION_INVALID",
+  InvalidState: "OPERATION_INVALID",
+  InvalidLogin: "HYPERVISOR_UNREACHABLE",
+  NoPermission: "OPERATION_FAILED",
+};
+
+/** For faults that come without a text. */
+const texts: Readonly<Record<string, string>> = {
+  DuplicateName: "vSphere has something else of that name",
+  FileNotFound: "a file that it names is not there; make the disk in vSphere first",
+  InvalidPowerState: "vSphere cannot do that in the guest's present state",
+  RestrictedVersion: "the license of this host only lets others look (RestrictedVersion)",
+};
+
+function explain(fault: string): string {
+  const text = texts[fault];
+  return text === undefined ? `vSphere refused: ${fault}` : text.includes(fault) ? text : `${text} (${fault})`;
+}
+
+/** The fault in the body of an answer. */
+export function faultOfAnswer(fault: XmlElement): VsphereFault {
+  const detail = childNamed(fault, "detail");
+  const [kind] = detail === undefined ? [] : elementsOf(detail);
+  return new VsphereFault(typeOf(kind, "unknown fault"), textOf(childNamed(fault, "faultstring") ?? fault));
+}
+
+/** The fault that ended a task. */
+export function faultOfTask(error: XmlElement): VsphereFault {
+  const text = childNamed(error, "localizedMessage");
+  return new VsphereFault(typeOf(childNamed(error, "fault"), "unknown fault"), text === undefined ? "" : textOf(text));
+}
+
+/** What `xsi:type` says, whatever prefixes the server chose. */
+export function typeOf(element: XmlElement | undefined, otherwise: string): string {
+  const type = [...(element?.attributes ?? [])].find(([name]) => name.endsWith(":type"))?.[1];
+  return type?.slice(type.indexOf(":") + 1) ?? element?.name.replace(/Fault$/, "") ?? otherwise;
+}

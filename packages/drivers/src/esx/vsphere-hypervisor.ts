@@ -1,0 +1,287 @@
+/** The hypervisor of type `esx`: one ESX host or a vCenter, by VMware's own API. Its guests run there, and not on this host. */
+import { setTimeout as delay } from "node:timers/promises";
+import {
+  machineElement,
+  newElement,
+  switchElement,
+  textOf,
+  uuidElement,
+  writeXml,
+  type XmlElement,
+} from "@berth/domain-xml";
+import type { Observation } from "@berth/model";
+import type { DomainStep, Step } from "@berth/planner";
+import { AgentError } from "@berth/runtime/agent-error";
+import type { Hypervisor, PollOptions, ReadDefinition, XmlAnswers, XmlView } from "../hypervisor.ts";
+import { StartWithHost } from "./start-with-host.ts";
+import { VirtualSwitches } from "./virtual-switches.ts";
+import { capabilities, machineIn, readRoot, switchIn } from "./vsphere-definition.ts";
+import { VsphereDisks } from "./vsphere-disks.ts";
+import { VsphereFault } from "./vsphere-faults.ts";
+import { type ListedGuest, VsphereGuests } from "./vsphere-guests.ts";
+import { VspherePlaces } from "./vsphere-places.ts";
+import { VsphereSession } from "./vsphere-session.ts";
+import { readTarget } from "./vsphere-target.ts";
+
+type StepOf<Kind extends Step["kind"]> = Extract<Step, { readonly kind: Kind }>;
+
+/** Looks at a guest that was asked to shut down. @default 1 s: an operating system takes several to stop */
+const stopLookMs = 1000;
+
+/** Logs in. @throws AgentError HYPERVISOR_UNREACHABLE */
+export async function openVsphere(uri: string): Promise<Hypervisor> {
+  return new VsphereHypervisor(await VsphereSession.open(readTarget(uri)));
+}
+
+class VsphereHypervisor implements Hypervisor {
+  readonly #session: VsphereSession;
+  readonly #guests: VsphereGuests;
+  readonly #switches: VirtualSwitches;
+  readonly #startWithHost: StartWithHost;
+  readonly #disks: VsphereDisks;
+  /** Few: a vCenter puts more in a queue of its own, where their deadlines run on. */
+  readonly concurrency = { changes: 4, stops: 32 };
+  #seen: Observation | undefined;
+
+  constructor(session: VsphereSession) {
+    const places = new VspherePlaces(session);
+    this.#session = session;
+    this.#guests = new VsphereGuests(session, places);
+    this.#switches = new VirtualSwitches(session);
+    this.#startWithHost = new StartWithHost(session);
+    this.#disks = new VsphereDisks(session, places);
+  }
+
+  get uri(): string {
+    return this.#session.target.uri;
+  }
+
+  get alive(): boolean {
+    return this.#session.alive;
+  }
+
+  async observe({ brief = false }: PollOptions = {}): Promise<Observation> {
+    const earlier = brief ? this.#seen : undefined;
+    const [guests, switches, starting] = await Promise.all([
+      this.#guests.list(),
+      earlier === undefined ? this.#switches.list() : [],
+      earlier === undefined ? this.#startWithHost.list() : new Set<string>(),
+    ]);
+    const before = new Map(earlier?.domains.map((domain) => [domain.uuid, domain]));
+    const domains = guests.map(({ name, uuid, state, vcpus, memoryKib, object }) => ({
+      ...{ name, uuid, state, persistent: true, managedSave: false },
+      autostart: before.get(uuid)?.autostart ?? starting.has(object.id),
+      vcpus: { current: vcpus, maximum: vcpus },
+      memoryKib: { current: memoryKib, maximum: memoryKib },
+    }));
+    const networks = earlier?.networks ?? switches.map((each) => this.#switches.observed(each));
+    this.#seen = { domains, networks };
+    return this.#seen;
+  }
+
+  /** vSphere has one definition of a guest, which a running one has already. So there is none of what runs beside it. */
+  async domainXml(names: readonly string[], view: XmlView): Promise<XmlAnswers> {
+    const found = view === "active" ? [] : await this.#guests.machines(names);
+    const texts = found.map(({ machine }) => [machine.name, writeXml(machineElement(machine))] as const);
+    return { texts: new Map(texts), refused: new Map() };
+  }
+
+  async networkXml(names: readonly string[], view: XmlView): Promise<XmlAnswers> {
+    const found = view === "active" || names.length === 0 ? [] : await this.#switches.list();
+    const wanted = found.filter(({ name }) => names.includes(name));
+    const texts = wanted.map(
+      (each) => [each.name, writeXml(switchElement(each, this.#switches.uuidOf(each.name)))] as const,
+    );
+    return { texts: new Map(texts), refused: new Map() };
+  }
+
+  /** In the words that {@link domainXml} would have for it. */
+  async readDefinition(xml: string): Promise<ReadDefinition> {
+    try {
+      const root = readRoot(xml);
+      if (root.name === "domain") return { xml: writeXml(machineElement(machineIn(root))) };
+      const { virtualSwitch } = switchIn(root);
+      const uuid = uuidElement(root);
+      return { xml: writeXml(switchElement(virtualSwitch, uuid === undefined ? "" : textOf(uuid))) };
+    } catch (error) {
+      if (error instanceof AgentError) return { refused: error.message };
+      throw error;
+    }
+  }
+
+  existingVolumes: Hypervisor["existingVolumes"] = (paths) => this.#disks.existing(paths);
+
+  /** A disk is made larger in vSphere, which keeps the snapshots on it in mind. */
+  async volumeBytes(): Promise<ReadonlyMap<string, number>> {
+    return new Map();
+  }
+
+  /** Firmware is chosen in the definition: a datastore's files are not read here. */
+  async efiImages(): Promise<ReadonlySet<string>> {
+    return new Set();
+  }
+
+  async capabilitiesXml(): Promise<string> {
+    return capabilities;
+  }
+
+  async perform(step: Step, signal?: AbortSignal, mayBegin: () => void = () => {}): Promise<void> {
+    // What was changed beside a state needs a whole look to be seen.
+    this.#seen = undefined;
+    switch (step.kind) {
+      case "define-domain":
+        return this.#guests.define(machineIn(readRoot(step.xml), step.domain), step.xml, mayBegin);
+      case "create-volume":
+        mayBegin();
+        return this.#disks.create(step);
+      case "define-network":
+        return this.#switches.define(switchIn(readRoot(step.xml)).virtualSwitch);
+      case "undefine-network":
+        return this.#switches.remove(step.network);
+      case "start-network":
+      case "stop-network":
+      case "set-network-autostart":
+        return this.#leaveSwitch(step);
+      case "grow-volume":
+      case "update-network":
+        throw notHere(step.reason);
+      default:
+        return this.#performOn(await this.#guests.find(step.domain), step, signal, mayBegin);
+    }
+  }
+
+  /** The server tells of nothing by itself in a way that every guest's state could rest on: it is looked at in each pass. */
+  async onLifecycle(): Promise<() => void> {
+    return () => {};
+  }
+
+  close(): Promise<void> {
+    return this.#session.close();
+  }
+
+  async #performOn(
+    guest: ListedGuest | undefined,
+    step: Exclude<DomainStep, { kind: "define-domain" }>,
+    signal: AbortSignal | undefined,
+    mayBegin: () => void,
+  ): Promise<void> {
+    if (guest === undefined) {
+      if (goneIsFine.has(step.kind)) return;
+      throw new AgentError("NOT_FOUND", `vSphere has no guest called '${step.domain}'`);
+    }
+    const { state } = guest;
+    if (!looksFirst.has(step.kind)) mayBegin();
+    switch (step.kind) {
+      case "start-domain":
+        return this.#start(guest, step);
+      case "resume-domain":
+      case "wake-domain":
+        if (state === "running") return;
+        if (state !== "paused") throw notNow(guest, "is off and cannot go on");
+        mayBegin();
+        return this.#power("PowerOnVM_Task", guest);
+      case "suspend-domain":
+        if (state === "paused") return;
+        if (state !== "running") throw notNow(guest, "is off and cannot be suspended");
+        return this.#power("SuspendVM_Task", guest);
+      case "shutdown-domain":
+        return this.#shutDown(guest, step, mayBegin, signal);
+      case "destroy-domain":
+        return this.#powerOff(guest);
+      case "undefine-domain":
+        // Its files stay, its disks among them.
+        return void (await this.#session.call("UnregisterVM", guest.object));
+      case "set-domain-autostart":
+        return this.#startWithHost.set(guest.object, step.autostart);
+      case "set-vcpus":
+        return this.#resize(guest, newElement("numCPUs", {}, [String(step.count)]));
+      case "set-memory":
+        return this.#resize(guest, newElement("memoryMB", {}, [String(Math.ceil(step.kib / 4096) * 4)]));
+      case "remove-managed-save":
+        return;
+      default:
+        throw notHere(step.reason);
+    }
+  }
+
+  /** vSphere starts nothing paused: the guest runs for a moment until it is suspended. */
+  async #start(guest: ListedGuest, { paused }: StepOf<"start-domain">): Promise<void> {
+    const { state } = guest;
+    if (state !== "shutoff" && (state === "paused") !== paused) throw notNow(guest, "is on already");
+    if (state !== "shutoff") return;
+    await this.#power("PowerOnVM_Task", guest);
+    if (paused) await this.#power("SuspendVM_Task", guest);
+  }
+
+  async #shutDown(
+    guest: ListedGuest,
+    step: StepOf<"shutdown-domain">,
+    mayBegin: () => void,
+    signal: AbortSignal | undefined,
+  ): Promise<void> {
+    if (guest.state === "shutoff") return;
+    const isAsked = guest.state === "running" && (await this.#ask(guest));
+    const until = performance.now() + (isAsked ? step.timeoutMs : 0);
+    while (performance.now() < until) {
+      const now = await this.#guests.find(guest.name);
+      if (now === undefined || now.state === "shutoff") return;
+      await delay(Math.min(stopLookMs, Math.max(0, until - performance.now())), undefined, {
+        ...(signal === undefined ? {} : { signal }),
+      }).catch(() => {
+        throw new AgentError("ABORTED", `gave up waiting for '${guest.name}' to shut down`);
+      });
+    }
+    if (step.askOnly === true) throw new AgentError("ABORTED", `'${guest.name}' has not shut down yet`);
+    mayBegin();
+    await this.#powerOff(guest);
+  }
+
+  /** False where nothing in the guest could hear: VMware Tools are not there. */
+  async #ask({ object }: ListedGuest): Promise<boolean> {
+    try {
+      await this.#session.call("ShutdownGuest", object);
+      return true;
+    } catch (error) {
+      if (error instanceof VsphereFault && ["ToolsUnavailable", "InvalidPowerState"].includes(error.fault))
+        return false;
+      throw error;
+    }
+  }
+
+  /** A suspended guest cannot be turned off: it goes on for a moment. */
+  async #powerOff(guest: ListedGuest): Promise<void> {
+    const now = await this.#guests.find(guest.name);
+    if (now === undefined || now.state === "shutoff") return;
+    if (now.state === "paused") await this.#power("PowerOnVM_Task", guest);
+    await this.#power("PowerOffVM_Task", guest);
+  }
+
+  async #power(method: string, { object }: ListedGuest): Promise<void> {
+    await this.#session.task(method, object);
+  }
+
+  async #resize({ object }: ListedGuest, size: XmlElement): Promise<void> {
+    await this.#session.task("ReconfigVM_Task", object, [newElement("spec", {}, [size])]);
+  }
+
+  async #leaveSwitch(step: StepOf<"start-network" | "stop-network" | "set-network-autostart">): Promise<void> {
+    const isThere = (await this.#switches.list()).some(({ name }) => name === step.network);
+    if (!isThere && step.kind === "stop-network") return;
+    if (!isThere) throw new AgentError("NOT_FOUND", `vSphere has no virtual switch called '${step.network}'`);
+    if (step.kind === "start-network" || (step.kind === "set-network-autostart" && step.autostart)) return;
+    throw new AgentError("OPERATION_INVALID", `'${step.network}' is active for as long as it is there`);
+  }
+}
+
+/** They begin nothing where the guest is as it should be. */
+const looksFirst: ReadonlySet<Step["kind"]> = new Set(["resume-domain", "wake-domain"]);
+
+const goneIsFine: ReadonlySet<Step["kind"]> = new Set([
+  "shutdown-domain",
+  "destroy-domain",
+  "undefine-domain",
+  "remove-managed-save",
+]);
+
+const notNow = ({ name }: ListedGuest, why: string) => new AgentError("OPERATION_INVALID", `'${name}' ${why}`);
+const notHere = (what: string) => new AgentError("OPERATION_FAILED", `${what}: change it in vSphere`);

@@ -1,0 +1,66 @@
+import { type GuestType, isCloudType } from "@berth/model";
+import { AgentError } from "@berth/runtime/agent-error";
+import { type BerthConfig, uriOf } from "@berth/runtime/config/berth-config";
+import { type HypervisorOpener, openHypervisor } from "./driver-table.ts";
+import type { Hypervisor } from "./hypervisor.ts";
+
+/**
+ * The connections of this host, opened when first needed and kept. Types that share a URI share its connection; one
+ * that was lost is opened anew the next time it is asked for.
+ */
+export class HypervisorConnections {
+  readonly #config: BerthConfig;
+  readonly #open: HypervisorOpener;
+  readonly #byUri = new Map<string, Promise<Hypervisor>>();
+
+  constructor(components: { readonly config: BerthConfig; readonly open?: HypervisorOpener }) {
+    this.#config = components.config;
+    this.#open = components.open ?? openHypervisor;
+  }
+
+  /** The URI that serves a type. @throws AgentError HYPERVISOR_UNREACHABLE where the configuration names none */
+  uriOf(type: GuestType): string {
+    const uri = uriOf(type, this.#config);
+    if (uri !== undefined) return uri;
+    throw new AgentError("HYPERVISOR_UNREACHABLE", `no host is configured for type ${type}`, {
+      remedy: `set uris.${type} in the configuration, or give --uri ${type}=${isCloudType(type) ? "https://HOST/" : `${type}://HOST/?no_verify=1`}`,
+    });
+  }
+
+  /** @throws AgentError HYPERVISOR_UNREACHABLE with the hypervisor's own reason */
+  async get(uri: string): Promise<Hypervisor> {
+    const known = this.#byUri.get(uri);
+    if (known !== undefined) {
+      const hypervisor = await known.catch(() => undefined);
+      if (hypervisor?.alive === true) return hypervisor;
+      if (this.#byUri.get(uri) === known) this.#byUri.delete(uri);
+      await hypervisor?.close();
+    }
+    const opening = this.#byUri.get(uri) ?? this.#open(uri, this.#config);
+    this.#byUri.set(uri, opening);
+    return opening;
+  }
+
+  /** Gives a connection up without waiting for its farewell: the next one who asks gets a fresh one. */
+  retire(uri: string): void {
+    const known = this.#byUri.get(uri);
+    this.#byUri.delete(uri);
+    known?.then(
+      (hypervisor) => hypervisor.close(),
+      () => undefined,
+    );
+  }
+
+  async close(): Promise<void> {
+    const opened = [...this.#byUri.values()];
+    this.#byUri.clear();
+    await Promise.all(
+      opened.map((opening) =>
+        opening.then(
+          (hypervisor) => hypervisor.close(),
+          () => undefined,
+        ),
+      ),
+    );
+  }
+}

@@ -1,0 +1,150 @@
+import { mayHaveSecrets } from "@berth/domain-xml";
+import type { ObservedDomain } from "@berth/model";
+import type { Connection, Domain, Network } from "node-libvirt";
+import type { XmlAnswers, XmlOptions, XmlView } from "../hypervisor.ts";
+import type { LibvirtChanges } from "./libvirt-changes.ts";
+import { isAnswer, isLibvirtCode, isUnknownFlag } from "./libvirt-failure.ts";
+import { fingerprintOf } from "./libvirt-observation.ts";
+import type { XmlCache } from "./xml-cache.ts";
+
+/** What the last look found, by name. */
+export interface LastPoll {
+  readonly domains: ReadonlyMap<string, ObservedDomain>;
+  readonly domainHandles: ReadonlyMap<string, Domain>;
+  readonly networkHandles: ReadonlyMap<string, Network>;
+}
+
+/** What definitions are read with. */
+export interface DefinitionTextsParts {
+  readonly reads: Connection;
+  readonly changes: LibvirtChanges;
+  readonly cache: XmlCache;
+  readonly last: () => LastPoll;
+  /** Whether events tell when a text has changed: without them none is kept. */
+  readonly hearsEvents: () => boolean;
+}
+
+/** Where the XML of one kind of thing comes from. */
+interface XmlSource<Handle> {
+  readonly find: (name: string) => Handle | Promise<Handle>;
+  readonly fingerprint: (name: string) => string;
+  readonly read: (handle: Handle) => Promise<string>;
+  /** Whether secrets were left out when it was last read. */
+  readonly isUntold: (handle: Handle) => boolean;
+}
+
+/** Where what was read goes. */
+interface ReadTexts {
+  readonly texts: Map<string, string>;
+  readonly refused: Map<string, string>;
+  readonly untold: Set<string>;
+}
+
+/** The definitions of one hypervisor's domains and networks, kept while nothing changes them. Throws libvirt's own errors. */
+export class DefinitionTexts {
+  readonly #parts: DefinitionTextsParts;
+  /** Definitions, by UUID and view, whose secrets could not be read. */
+  readonly #untold = new Set<string>();
+  #activeReads = 0;
+
+  constructor(parts: DefinitionTextsParts) {
+    this.#parts = parts;
+  }
+
+  ofDomains(names: readonly string[], view: XmlView, options: XmlOptions = {}): Promise<XmlAnswers> {
+    const { last, reads } = this.#parts;
+    const { domains, domainHandles } = last();
+    return this.#collect(names, view, options, {
+      find: (name) => domainHandles.get(name) ?? reads.domains.lookupByName(name),
+      fingerprint: (name) => fingerprintOf(domains.get(name)),
+      read: (domain) => this.#readDomain(domain, view),
+      isUntold: ({ uuid }) => this.#untold.has(`${uuid} ${view}`),
+    });
+  }
+
+  ofNetworks(names: readonly string[], view: XmlView, options: XmlOptions = {}): Promise<XmlAnswers> {
+    const { last, reads } = this.#parts;
+    const { networkHandles } = last();
+    return this.#collect(names, view, options, {
+      find: (name) => networkHandles.get(name) ?? reads.networks.lookupByName(name),
+      // What runs counts the interfaces on it, and no event tells when one comes or goes: never the same twice.
+      fingerprint: () => (view === "active" ? String(++this.#activeReads) : ""),
+      read: (network) => this.#readNetwork(network, view),
+      isUntold: () => false,
+    });
+  }
+
+  /**
+   * With the passwords of its displays and the cookies of its disks, so that they survive when a changed definition is made from
+   * this one. libvirt tells them only to a connection that may change things; without such a one the rest has to do, is not
+   * kept, and is told as what it is.
+   */
+  async #readDomain(domain: Domain, view: XmlView): Promise<string> {
+    const { reads, changes, cache } = this.#parts;
+    const inactive = view === "inactive";
+    const name = `${domain.uuid} ${view}`;
+    this.#untold.delete(name);
+    const xml = await reads.domains.xml(domain, { inactive });
+    if (!mayHaveSecrets(xml)) return xml;
+    const performers = await changes.open().catch(() => undefined);
+    if (performers !== undefined) return performers.connection.domains.xml(domain, { inactive, secure: true });
+    this.#untold.add(name);
+    cache.invalidate(domain.uuid);
+    return xml;
+  }
+
+  /** The test driver has one definition for both views, and refuses to be asked for a certain one. */
+  async #readNetwork(network: Network, view: XmlView): Promise<string> {
+    const { networks } = this.#parts.reads;
+    try {
+      return await networks.xml(network, { inactive: view === "inactive" });
+    } catch (error) {
+      if (view === "active" || !isUnknownFlag(error)) throw error;
+      return networks.xml(network);
+    }
+  }
+
+  /**
+   * One text for each name: from the cache, or read side by side. What libvirt refuses for one name does not concern
+   * the others; a name that libvirt does not know any more is left out.
+   */
+  async #collect<Handle extends { readonly uuid: string }>(
+    names: readonly string[],
+    view: XmlView,
+    { fresh }: XmlOptions,
+    source: XmlSource<Handle>,
+  ): Promise<XmlAnswers> {
+    const [texts, refused, untold] = [new Map<string, string>(), new Map<string, string>(), new Set<string>()];
+    const reading: Promise<void>[] = [];
+    for (const name of names) {
+      const handle = source.find(name);
+      const fingerprint = source.fingerprint(name);
+      const isFresh = fresh?.has(name) === true;
+      const known = "uuid" in handle ? this.#parts.cache.get(handle.uuid, view, fingerprint, isFresh) : undefined;
+      const found = { ...source, find: () => handle, fingerprint: () => fingerprint };
+      if (known !== undefined) texts.set(name, known);
+      else reading.push(this.#readInto({ texts, refused, untold }, name, view, found));
+    }
+    await Promise.all(reading);
+    return { texts, refused, untold };
+  }
+
+  async #readInto<Handle extends { readonly uuid: string }>(
+    { texts, refused, untold }: ReadTexts,
+    name: string,
+    view: XmlView,
+    source: XmlSource<Handle>,
+  ): Promise<void> {
+    const { cache, hearsEvents } = this.#parts;
+    try {
+      const handle = await source.find(name);
+      const read = () => source.read(handle);
+      const xml = hearsEvents() ? await cache.read(handle.uuid, view, source.fingerprint(name), read) : await read();
+      texts.set(name, xml);
+      if (source.isUntold(handle)) untold.add(name);
+    } catch (error) {
+      if (!isAnswer(error)) throw error;
+      if (!isLibvirtCode(error, "VIR_ERR_NO_DOMAIN", "VIR_ERR_NO_NETWORK")) refused.set(name, error.message);
+    }
+  }
+}

@@ -1,0 +1,92 @@
+import type { Step } from "@berth/planner";
+import { AgentError } from "@berth/runtime/agent-error";
+import { type Connection, connect } from "node-libvirt";
+import { DefinitionReader } from "./definition-reader.ts";
+import { DomainPerformer } from "./domain-performer.ts";
+import type { DomainStops } from "./domain-stops.ts";
+import { isAnswer, isLibvirtCode, unreachable } from "./libvirt-failure.ts";
+import { isLiveStep, type LiveStep } from "./live-changes.ts";
+import { performNetworkStep } from "./network-performer.ts";
+import { VolumePerformer } from "./volume-performer.ts";
+
+/** A connection that may change things, and what works over it. */
+export interface Performers {
+  readonly connection: Connection;
+  readonly domains: DomainPerformer;
+  readonly volumes: VolumePerformer;
+  readonly reader: DefinitionReader;
+}
+
+/** The connections of one URI that may change things, each opened when it is first needed and again after it was lost. */
+export class LibvirtChanges {
+  readonly #uri: string;
+  readonly #stops: DomainStops;
+  #performers: Promise<Performers> | undefined;
+  #asking: Promise<Connection> | undefined;
+
+  constructor(components: { readonly stops: DomainStops }, init: { readonly uri: string }) {
+    this.#stops = components.stops;
+    this.#uri = init.uri;
+  }
+
+  /** @throws AgentError HYPERVISOR_UNREACHABLE */
+  async open(): Promise<Performers> {
+    const opening = this.#performers ?? this.#connect();
+    this.#performers = opening;
+    try {
+      return await opening;
+    } catch (error) {
+      if (this.#performers === opening) this.#performers = undefined;
+      throw error;
+    }
+  }
+
+  /** As `Hypervisor.perform`, with libvirt's own errors. */
+  async perform(step: Step, signal?: AbortSignal, mayBegin?: () => void): Promise<void> {
+    const { connection, volumes, domains } = await this.open();
+    if (isLiveStep(step)) await this.#askGuest(step);
+    else if ("network" in step) await performNetworkStep(connection, step);
+    else if (step.kind === "create-volume" || step.kind === "grow-volume") await volumes.perform(step);
+    else await domains.perform(step, signal, mayBegin);
+  }
+
+  async close(): Promise<void> {
+    const performers = await this.#performers?.catch(() => undefined);
+    const asking = await this.#asking?.catch(() => undefined);
+    await Promise.all([performers?.connection.close(), asking?.close()]);
+  }
+
+  /**
+   * A guest whose process hangs keeps the connection busy on which it was asked, and every other call on it waits. So guests are asked on
+   * one of their own, which is given up with the first that does not answer.
+   */
+  async #askGuest(step: LiveStep): Promise<void> {
+    const opening = this.#asking ?? connect(this.#uri);
+    this.#asking = opening;
+    try {
+      const connection = await opening;
+      await new DomainPerformer({ connection, stops: this.#stops }).perform(step);
+    } catch (error) {
+      if (isAnswer(error) || error instanceof AgentError) throw error;
+      if (this.#asking === opening) this.#asking = undefined;
+      void opening.then((connection) => connection.close()).catch(() => {});
+      if (!isLibvirtCode(error, "DEADLINE")) throw error;
+      throw new AgentError("OPERATION_FAILED", `the guest's own process does not answer`, { cause: error });
+    }
+  }
+
+  async #connect(): Promise<Performers> {
+    const connection = await connect(this.#uri).catch((error: unknown) => {
+      throw unreachable(this.#uri, error);
+    });
+    void connection.closed.then(() => {
+      this.#performers = undefined;
+    });
+    return {
+      connection,
+      domains: new DomainPerformer({ connection, stops: this.#stops }),
+      volumes: new VolumePerformer({ connection }),
+      reader: new DefinitionReader({ connection, uri: this.#uri }),
+    };
+  }
+}

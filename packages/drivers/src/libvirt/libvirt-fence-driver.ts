@@ -1,0 +1,123 @@
+/** The hand for libvirt's guests: suspends and looks through libvirt, knows and kills processes without it. */
+import type { CallOutcome, DeadManObservation, GuestId, ProcessIdentity } from "@berth/claims";
+import { settledWithin } from "@berth/runtime/process/settled-within";
+import { GuestStorage } from "@berth/storage/guest-storage";
+import { whyNotDestroyed } from "@berth/storage/storage-connections";
+import type { FenceDriver, LookedFor, NamedGuest } from "../fence-driver.ts";
+import { pollGuests } from "./guest-poll.ts";
+import {
+  type CommandLines,
+  findGuestProcesses,
+  guestProcess,
+  killProcess,
+  type ProcessPlaces,
+  programOf,
+  readCommandLines,
+} from "./guest-process.ts";
+import { type LibvirtPower, openLibvirtPower } from "./libvirt-power.ts";
+
+/** A look waits this long for suspends under way, so that it sees what they did. A suspend takes 3 ms. */
+const suspendPatienceMs = 60;
+
+/** Opens the hand on one connection URI. */
+export function openLibvirtFenceDriver(uri: string, places: ProcessPlaces): FenceDriver {
+  const hand = new LibvirtFenceDriver({ libvirt: openLibvirtPower(uri) }, { places });
+  void hand.tryOut();
+  return hand;
+}
+
+class LibvirtFenceDriver implements FenceDriver {
+  readonly #libvirt: LibvirtPower;
+  readonly #places: ProcessPlaces;
+  readonly #storage = new GuestStorage();
+  readonly #suspending = new Map<GuestId, Promise<CallOutcome>>();
+  #degraded: readonly string[] = [];
+  /** Of this turn of the event loop: a host's guests are killed in one, and each may have to be looked for. */
+  #commandLines: CommandLines | undefined;
+
+  constructor(components: { readonly libvirt: LibvirtPower }, init: { readonly places: ProcessPlaces }) {
+    this.#libvirt = components.libvirt;
+    this.#places = init.places;
+  }
+
+  get up(): boolean {
+    return this.#libvirt.up;
+  }
+
+  get degraded(): readonly string[] {
+    return this.#degraded;
+  }
+
+  /** Finds out, and has said in the status, what this machine cannot do. */
+  async tryOut(): Promise<void> {
+    const reason = await whyNotDestroyed();
+    if (reason === undefined) return;
+    const effect = "a guest whose network storage hangs is killed, and its last writes may come late";
+    this.#degraded = [`connections to storage cannot be cut (${reason}): ${effect}`];
+  }
+
+  async look(guests: readonly LookedFor[]): Promise<readonly DeadManObservation[]> {
+    await settledWithin(suspendPatienceMs, ...this.#suspending.values());
+    const observed = pollGuests(guests, await this.#libvirt.activeDomains(), this.#places);
+    return observed.map((o) => (this.#storage.isKernels(o.guest) ? { ...o, kernelStorage: true } : o));
+  }
+
+  suspend(named: NamedGuest): Promise<CallOutcome> {
+    const underWay = this.#suspending.get(named.guest);
+    if (underWay !== undefined) return underWay;
+    const done = this.#libvirt.suspend(named).finally(() => this.#suspending.delete(named.guest));
+    this.#suspending.set(named.guest, done);
+    return done;
+  }
+
+  letGo(named: NamedGuest): Promise<CallOutcome> {
+    return this.#libvirt.letGo(named, this.#programOf(named));
+  }
+
+  takeDisks(named: NamedGuest, staysPaused: boolean): Promise<CallOutcome> {
+    return this.#libvirt.takeDisks(named, this.#programOf(named), staysPaused);
+  }
+
+  note(guests: readonly LookedFor[]): void {
+    this.#storage.keep(new Set(guests.map(({ guest }) => guest)));
+    const living = guests.flatMap((named) => {
+      const process = guestProcess(named, this.#places);
+      return process === undefined ? [] : ([[named.guest, process]] as const);
+    });
+    this.#storage.note(new Map(living));
+  }
+
+  sever(named: NamedGuest): void {
+    this.#storage.sever(named.guest, guestProcess(named, this.#places));
+  }
+
+  kill(named: NamedGuest, recorded: ProcessIdentity | undefined): "done" | "failed" {
+    const outcome = recorded === undefined ? "gone" : killProcess(recorded, this.#places);
+    // The recorded process may be an earlier run of the guest: the one that runs now is killed as well.
+    const present = outcome === "gone" ? this.#presentProcess(named) : undefined;
+    const outcomes = present === undefined ? [outcome] : [outcome, killProcess(present, this.#places)];
+    return outcomes.includes("failed") ? "failed" : "done";
+  }
+
+  async close(): Promise<void> {
+    await this.#libvirt.close();
+  }
+
+  #programOf(named: NamedGuest): string {
+    const process = guestProcess(named, this.#places);
+    return process === undefined ? named.guest : programOf(process.pid);
+  }
+
+  #presentProcess(named: NamedGuest): ProcessIdentity | undefined {
+    return guestProcess(named, this.#places) ?? findGuestProcesses([named], this.#readCommandLines()).get(named.guest);
+  }
+
+  #readCommandLines(): CommandLines {
+    if (this.#commandLines !== undefined) return this.#commandLines;
+    setImmediate(() => {
+      this.#commandLines = undefined;
+    });
+    this.#commandLines = readCommandLines();
+    return this.#commandLines;
+  }
+}

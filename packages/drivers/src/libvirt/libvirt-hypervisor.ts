@@ -1,0 +1,238 @@
+import { existsSync } from "node:fs";
+import { availableParallelism } from "node:os";
+import type { Observation, ObservedDomain, ObservedNetwork } from "@berth/model";
+import type { Step } from "@berth/planner";
+import { type Connection, connect, type Domain, type DomainLifecycleEvent, type Network } from "node-libvirt";
+import type {
+  Hypervisor,
+  LifecycleEvent,
+  PollOptions,
+  ReadDefinition,
+  StepConcurrency,
+  XmlAnswers,
+  XmlOptions,
+  XmlView,
+} from "../hypervisor.ts";
+import { DefinitionTexts } from "./definition-texts.ts";
+import { DomainStops } from "./domain-stops.ts";
+import { failedDisks } from "./failed-disks.ts";
+import { HaltedGuests } from "./halted-guests.ts";
+import { needsEfi } from "./image-firmware.ts";
+import { LibvirtChanges } from "./libvirt-changes.ts";
+import { isLibvirtCode, libvirtFailure, unreachable } from "./libvirt-failure.ts";
+import { observeConnection, observeStates, withSizes } from "./libvirt-observation.ts";
+import { volumeCapacity, volumeExists } from "./volume-performer.ts";
+import { XmlCache } from "./xml-cache.ts";
+
+/** Whole looks after which all XML is read anew. @default 12: every six minutes at a pass every 30 s, for what sent no event */
+const passesUntilRefresh = 12;
+
+/**
+ * Guests that may be stopped at the same moment. Nearly all of that time is waiting for guests that take their time, up to
+ * the whole `shutdown_timeout` each; calls to libvirt are held to a few by the connection itself.
+ * @default 64: sixty guests that ignore the request take one such timeout, not eight
+ */
+const stopsMax = 64;
+
+/** Opens a URI for reading. Nothing is changed before the first step. @throws AgentError HYPERVISOR_UNREACHABLE */
+export async function openLibvirtHypervisor(uri: string): Promise<Hypervisor> {
+  const reads = await connect(uri, { readOnly: true }).catch((error: unknown) => {
+    throw unreachable(uri, error);
+  });
+  const hypervisor = new LibvirtHypervisor({ uri, reads });
+  try {
+    await hypervisor.listen();
+  } catch (error) {
+    await reads.close();
+    throw unreachable(uri, error);
+  }
+  return hypervisor;
+}
+
+/** Steps after which a brief look tells the truth. */
+const statesOnly: ReadonlySet<Step["kind"]> = new Set([
+  "resume-domain",
+  "wake-domain",
+  "suspend-domain",
+  "set-vcpus",
+  "set-memory",
+]);
+
+/**
+ * A hypervisor behind libvirtd. Observing goes over a connection that libvirtd itself holds to reading; a second one
+ * that may change things is opened by the first step, so that a long change never delays a look. A dry run opens it only
+ * to read the definition of a guest with a display, whose password libvirt tells to no other.
+ */
+class LibvirtHypervisor implements Hypervisor {
+  readonly uri: string;
+  readonly concurrency: StepConcurrency = { changes: 2 * availableParallelism(), stops: stopsMax };
+  readonly #reads: Connection;
+  readonly #cache = new XmlCache(passesUntilRefresh);
+  readonly #stops = new DomainStops();
+  readonly #changes: LibvirtChanges;
+  readonly #halts: HaltedGuests;
+  readonly #texts: DefinitionTexts;
+  readonly #listeners = new Set<(event: LifecycleEvent) => void>();
+  #alive = true;
+  #hearsEvents = false;
+  #observed = new Map<string, ObservedDomain>();
+  /** As the last whole look found them; undefined before it. */
+  #networks: readonly ObservedNetwork[] | undefined;
+  #domainHandles: ReadonlyMap<string, Domain> = new Map();
+  #networkHandles: ReadonlyMap<string, Network> = new Map();
+  #capabilities: Promise<string> | undefined;
+
+  constructor(components: { readonly uri: string; readonly reads: Connection }) {
+    this.uri = components.uri;
+    this.#reads = components.reads;
+    this.#changes = new LibvirtChanges({ stops: this.#stops }, { uri: this.uri });
+    this.#halts = new HaltedGuests(this.uri);
+    this.#texts = new DefinitionTexts({
+      reads: this.#reads,
+      changes: this.#changes,
+      cache: this.#cache,
+      last: () => ({
+        domains: this.#observed,
+        domainHandles: this.#domainHandles,
+        networkHandles: this.#networkHandles,
+      }),
+      hearsEvents: () => this.#hearsEvents,
+    });
+    void this.#reads.closed.then(() => {
+      this.#alive = false;
+      this.#stops.lost();
+    });
+  }
+
+  get alive(): boolean {
+    return this.#alive;
+  }
+
+  /** Subscribes to events; a driver that has none is read without a cache. */
+  async listen(): Promise<void> {
+    try {
+      await this.#reads.domains.onLifecycle((event) => this.#heard(event));
+      await this.#reads.networks.onLifecycle(({ network }) => this.#cache.invalidate(network.uuid));
+      this.#hearsEvents = true;
+    } catch (error) {
+      if (!isLibvirtCode(error, "VIR_ERR_NO_SUPPORT", "VIR_ERR_OPERATION_UNSUPPORTED")) throw error;
+    }
+  }
+
+  observe(options: PollOptions = {}): Promise<Observation> {
+    return this.#translated(async () => {
+      this.#cache.beginLook();
+      const brief = options.brief === true ? await this.#observeBriefly() : undefined;
+      if (brief !== undefined) return brief;
+      this.#cache.beginPass();
+      const found = await observeConnection(this.#reads, this.#halts);
+      this.#observed = new Map(found.domains.map((domain) => [domain.name, domain]));
+      this.#domainHandles = found.domainHandles;
+      this.#networkHandles = found.networkHandles;
+      this.#cache.retain((uuid) => found.uuids.has(uuid));
+      const domains = options.sizes === true ? await withSizes(this.#reads, found) : found.domains;
+      this.#networks = found.networks;
+      return { domains, networks: found.networks };
+    });
+  }
+
+  /** Only after a whole look, and only while no domain came that it has not seen. */
+  async #observeBriefly(): Promise<Observation | undefined> {
+    if (this.#networks === undefined) return undefined;
+    const found = await observeStates(this.#reads, this.#observed, this.#halts);
+    if (found === undefined) return undefined;
+    this.#observed = new Map(found.domains.map((domain) => [domain.name, domain]));
+    this.#domainHandles = found.handles;
+    return { domains: found.domains, networks: this.#networks };
+  }
+
+  domainXml(names: readonly string[], view: XmlView, options?: XmlOptions): Promise<XmlAnswers> {
+    return this.#translated(() => this.#texts.ofDomains(names, view, options));
+  }
+
+  networkXml(names: readonly string[], view: XmlView, options?: XmlOptions): Promise<XmlAnswers> {
+    return this.#translated(() => this.#texts.ofNetworks(names, view, options));
+  }
+
+  readDefinition(xml: string): Promise<ReadDefinition> {
+    return this.#translated(async () => (await this.#changes.open()).reader.read(xml));
+  }
+
+  /** A file that this process sees needs no call; libvirtd may see others, such as those on another kind of pool. */
+  existingVolumes(paths: readonly string[]): Promise<ReadonlySet<string>> {
+    return this.#translated(async () => {
+      const found = await Promise.all(
+        paths.map(async (path) => existsSync(path) || (await volumeExists(this.#reads, path))),
+      );
+      return new Set(paths.filter((_, index) => found[index]));
+    });
+  }
+
+  volumeBytes(paths: readonly string[]): Promise<ReadonlyMap<string, number>> {
+    return this.#translated(async () => {
+      const sizes = await Promise.all(paths.map((path) => volumeCapacity(this.#reads, path)));
+      return new Map(
+        paths.flatMap((path, index) => (sizes[index] === undefined ? [] : [[path, sizes[index]] as const])),
+      );
+    });
+  }
+
+  async efiImages(paths: readonly string[]): Promise<ReadonlySet<string>> {
+    const needs = await Promise.all(paths.map(needsEfi));
+    return new Set(paths.filter((_, index) => needs[index]));
+  }
+
+  failedDisks(name: string): Promise<readonly string[]> {
+    return failedDisks(this.uri, name);
+  }
+
+  capabilitiesXml(): Promise<string> {
+    this.#capabilities ??= this.#translated(() => this.#reads.host.capabilities());
+    return this.#capabilities;
+  }
+
+  perform(step: Step, signal?: AbortSignal, mayBegin?: () => void): Promise<void> {
+    return this.#translated(async () => {
+      try {
+        await this.#changes.perform(step, signal, mayBegin);
+      } finally {
+        this.#forget(step);
+      }
+    });
+  }
+
+  async onLifecycle(listener: (event: LifecycleEvent) => void): Promise<() => void> {
+    this.#listeners.add(listener);
+    return () => this.#listeners.delete(listener);
+  }
+
+  async close(): Promise<void> {
+    this.#listeners.clear();
+    await Promise.all([this.#reads.close(), this.#changes.close()]);
+  }
+
+  #heard({ domain, event }: DomainLifecycleEvent): void {
+    this.#cache.invalidate(domain.uuid);
+    if (event === "stopped") this.#stops.stopped(domain.uuid);
+    if (event === "stopped" || event === "resumed") this.#halts.forget(domain.uuid);
+    if (event === "unknown") return;
+    for (const listener of this.#listeners) listener({ domain: domain.name, uuid: domain.uuid, change: event });
+  }
+
+  /** Our own changes do not wait for their event; what they changed beside a state needs a whole look to be seen. */
+  #forget(step: Step): void {
+    if (!statesOnly.has(step.kind)) this.#networks = undefined;
+    const handle = "network" in step ? this.#networkHandles.get(step.network) : this.#domainHandles.get(step.domain);
+    if (handle !== undefined) this.#cache.invalidate(handle.uuid);
+  }
+
+  async #translated<Result>(act: () => Promise<Result>): Promise<Result> {
+    try {
+      return await act();
+    } catch (error) {
+      // The socket's own end may be told later: the next look must not take this connection for a living one.
+      if (isLibvirtCode(error, "CONNECTION_LOST", "CONNECTION_CLOSED")) this.#alive = false;
+      throw libvirtFailure(error);
+    }
+  }
+}

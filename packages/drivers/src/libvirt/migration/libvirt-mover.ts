@@ -1,0 +1,170 @@
+/** Migration of QEMU's guests. Each agent calls the phases at its own libvirtd, so no host gets at the libvirtd of another. */
+import { domainSize, writeXml } from "@berth/domain-xml";
+import { type Connection, connect, type Domain, type MigrationFlags, type MigrationParameters } from "node-libvirt";
+import type {
+  GuestMover,
+  MigrationOffer,
+  MigrationProgress,
+  MigrationSockets,
+  MigrationTerms,
+  Obstacle,
+  Receiving,
+  RunningDisk,
+  RunningGuest,
+  Sending,
+} from "../../guest-mover.ts";
+import { isLibvirtCode, unreachable } from "../libvirt-failure.ts";
+import { hostObstacle, refusal, withRealProcessor } from "./host-fit.ts";
+import { makeEmptyDisk, migrationSockets } from "./migration-places.ts";
+import { rootOf, runningDisks, withoutBacking } from "./running-disks.ts";
+
+const endless = { deadlineMs: Number.POSITIVE_INFINITY };
+/** VIR_DOMAIN_JOB_OPERATION_MIGRATION_OUT */
+const migrationOut = 5;
+
+/** Over a connection of its own: libvirt clears a migration away when that ends. @throws AgentError HYPERVISOR_UNREACHABLE */
+export async function openLibvirtMover(uri: string, guest: string): Promise<GuestMover> {
+  const connection = await connect(uri).catch((error: unknown) => {
+    throw unreachable(uri, error);
+  });
+  return new LibvirtMover(connection, guest);
+}
+
+class LibvirtMover implements GuestMover {
+  readonly #libvirt: Connection;
+  readonly #guest: string;
+  #handle: Domain | undefined;
+  #sockets: Promise<MigrationSockets> | undefined;
+
+  constructor(connection: Connection, guest: string) {
+    this.#libvirt = connection;
+    this.#guest = guest;
+  }
+
+  async describe(): Promise<RunningGuest> {
+    const { domains } = this.#libvirt;
+    const domain = await this.#domain();
+    const root = rootOf(await domains.xml(domain));
+    const isDefined = await domains.isPersistent(domain);
+    return {
+      xml: writeXml(await withRealProcessor(this.#libvirt, root)),
+      definition: isDefined ? await domains.xml(domain, { inactive: true, secure: true }) : undefined,
+      memoryBytes: 1024 * (domainSize(root).memoryKib ?? 0),
+      disks: await runningDisks(this.#libvirt, domain, root),
+    };
+  }
+
+  /** Without `changeProtection` the first phase only checks. Disks are judged with the destination. */
+  async obstacleToLeave(): Promise<Obstacle | undefined> {
+    const checked = this.#libvirt.migration.begin(await this.#domain(), [], { live: true, unsafe: true });
+    return refusal(checked, "take that from the guest first");
+  }
+
+  obstacleToCome(xml: string): Promise<Obstacle | undefined> {
+    return hostObstacle(this.#libvirt, rootOf(xml));
+  }
+
+  sockets(): Promise<MigrationSockets> {
+    this.#sockets ??= migrationSockets(this.#libvirt, this.#guest);
+    return this.#sockets;
+  }
+
+  makeDisk(disk: RunningDisk): Promise<void> {
+    return makeEmptyDisk(this.#libvirt, disk);
+  }
+
+  async begin(terms: MigrationTerms): Promise<Sending> {
+    const { migration, domains } = this.#libvirt;
+    const domain = await this.#domain();
+    const parameters = parametersOf(terms, await this.sockets());
+    const flags = { ...flagsOf(terms), changeProtection: true };
+    await migration.setMaxDowntimeMs(domain, terms.maxPauseMs);
+    return {
+      ...(await migration.begin(domain, parameters, flags)),
+      send: async (answer) => {
+        const cookie = await migration.perform(domain, null, parameters, answer, flags, endless);
+        return { cookie, postCopy: terms.postCopy && (await domains.state(domain)).reason === "postcopy" };
+      },
+      startPostCopy: () => migration.startPostCopy(domain),
+      isCut: async () => (await domains.state(domain)).reason === "postcopy-failed",
+      confirm: (cookie) => migration.confirm(domain, parameters, cookie, flags, false),
+      takeBack: () => migration.confirm(domain, parameters, "", flags, true),
+    };
+  }
+
+  async prepare(terms: MigrationTerms, offer: MigrationOffer): Promise<Receiving> {
+    const { migration, domains } = this.#libvirt;
+    // libvirt could do it in the last phase, but the guest stands still then.
+    if (offer.definition !== undefined) {
+      const domain = await domains.define(withoutBacking(offer.definition, terms.copied));
+      if (await domains.hasManagedSave(domain)) await domains.removeManagedSave(domain);
+    }
+    const flags = flagsOf(terms);
+    const parameters = parametersOf(terms, await this.sockets());
+    const xml = ["destination_xml", withoutBacking(offer.xml, terms.copied)] as const;
+    const { cookie } = await migration.prepare([...parameters, xml], offer.cookie, flags, endless);
+    const named: MigrationParameters = [...parameters, ["destination_name", this.#guest]];
+    const finish = async (last: string, run: boolean) =>
+      (await migration.finish(named, last, { ...flags, paused: !run }, false, endless)).cookie;
+    return { cookie, finish };
+  }
+
+  async progress(): Promise<MigrationProgress | undefined> {
+    const job = await unlessOff(async () => this.#libvirt.domains.jobStats(await this.#domain()));
+    if (job?.params.get("operation") !== migrationOut) return undefined;
+    const of = (name: string) => Number(job.params.get(name) ?? 0);
+    const amount = (kind: string) => ({
+      total: of(`${kind}_total`),
+      left: of(`${kind}_remaining`),
+      sent: of(`${kind}_processed`),
+    });
+    return { memory: amount("memory"), disks: amount("disk"), throttlePercent: of("auto_converge_throttle") };
+  }
+
+  async hasLeft(): Promise<boolean> {
+    const found = await unlessOff(async () => this.#libvirt.domains.state(await this.#domain()));
+    return found === undefined || (found.state === "shutoff" && found.reason === "migrated");
+  }
+
+  abort(): Promise<void> {
+    return unlessOff(async () => this.#libvirt.domains.abortJob(await this.#domain()));
+  }
+
+  destroy(): Promise<void> {
+    return unlessOff(async () => this.#libvirt.domains.destroy(await this.#domain()));
+  }
+
+  close(): Promise<void> {
+    return this.#libvirt.close();
+  }
+
+  async #domain(): Promise<Domain> {
+    this.#handle ??= await this.#libvirt.domains.lookupByName(this.#guest);
+    return this.#handle;
+  }
+}
+
+async function unlessOff<Result>(call: () => Promise<Result>): Promise<Result | undefined> {
+  try {
+    return await call();
+  } catch (error) {
+    if (isLibvirtCode(error, "VIR_ERR_NO_DOMAIN", "VIR_ERR_OPERATION_INVALID")) return undefined;
+    throw error;
+  }
+}
+
+function flagsOf({ copied, vouched, autoConverge, postCopy }: MigrationTerms): MigrationFlags {
+  const copyDisks = copied.length > 0;
+  // Without synchronous writes a guest that writes faster than the link would never arrive.
+  const disks = { copyDisks, synchronousWrites: copyDisks && autoConverge, unsafe: vouched };
+  return { live: true, abortOnError: true, autoConverge, postCopy, ...disks };
+}
+
+function parametersOf({ copied, bandwidth }: MigrationTerms, sockets: MigrationSockets): MigrationParameters {
+  return [
+    ["migrate_uri", `unix://${sockets.memory}`],
+    ...(bandwidth > 0 ? [["bandwidth", bandwidth] as const] : []),
+    ...(copied.length > 0 ? [["disks_uri", `unix://${sockets.disks}`] as const] : []),
+    ...copied.map((target) => ["migrate_disks", target] as const),
+  ];
+}

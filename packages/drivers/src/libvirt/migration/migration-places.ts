@@ -1,0 +1,68 @@
+/** What a migration needs on this host's file system: a folder for its sockets, and empty disks. */
+import { hash, randomUUID } from "node:crypto";
+import { chmod, chown, mkdir } from "node:fs/promises";
+import { basename, dirname, join } from "node:path";
+import { descend, newElement, textOf, writeXml } from "@berth/domain-xml";
+import { Semaphore } from "@berth/runtime/process/semaphore";
+import type { Connection, StoragePool } from "node-libvirt";
+import type { MigrationSockets, RunningDisk } from "../../guest-mover.ts";
+import { rootOf } from "./running-disks.ts";
+
+/** libvirt's AppArmor profile lets a guest's QEMU, and no other, use `*.tunnelmigrate.dest.NAME` in folders below /run/libvirt. */
+const folder = "/run/libvirt/berth";
+
+/** The folder is open to QEMU's group. */
+export async function migrationSockets({ host }: Connection, guest: string): Promise<MigrationSockets> {
+  const group = /<baselabel type='\w+'>\+\d+:\+(\d+)</.exec(await host.capabilities())?.[1];
+  await mkdir(folder, { recursive: true });
+  if (group !== undefined) await chown(folder, -1, Number(group));
+  await chmod(folder, 0o770);
+  // A socket's path has 107 bytes at most, and stands in a URI.
+  const name = /^[\w.-]{1,64}$/.test(guest) ? guest : hash("sha1", guest);
+  return { memory: join(folder, `m.tunnelmigrate.dest.${name}`), disks: join(folder, `d.tunnelmigrate.dest.${name}`) };
+}
+
+/** libvirt refuses to look into a pool while it makes a volume there. */
+const turn = new Semaphore(1);
+
+/** Through the pool of its folder, or through one that lasts for this call. */
+export function makeEmptyDisk(connection: Connection, disk: RunningDisk): Promise<void> {
+  const { pools, volumes } = connection;
+  return turn.run(async () => {
+    const known = await poolOf(connection, dirname(disk.path));
+    const pool = known ?? (await pools.createXml(poolXml(dirname(disk.path))));
+    if (!(await pools.isActive(pool))) await pools.create(pool);
+    try {
+      await pools.refresh(pool);
+      await volumes.create(pool, volumeXml(disk));
+    } finally {
+      if (known === undefined) await pools.destroy(pool);
+    }
+  });
+}
+
+async function poolOf({ pools }: Connection, path: string): Promise<StoragePool | undefined> {
+  for (const pool of await pools.list()) {
+    const target = descend(rootOf(await pools.xml(pool)), "target", "path");
+    if (target !== undefined && join(textOf(target), ".") === path) return pool;
+  }
+  return undefined;
+}
+
+function poolXml(path: string): string {
+  const target = newElement("target", {}, [newElement("path", {}, [path])]);
+  return writeXml(newElement("pool", { type: "dir" }, [newElement("name", {}, [`berth-${randomUUID()}`]), target]));
+}
+
+function volumeXml({ path, format, capacityBytes }: RunningDisk): string {
+  // The older qcow2, libvirt's default, would store every zero.
+  const compat = format === "qcow2" ? newElement("compat", {}, ["1.1"]) : undefined;
+  return writeXml(
+    newElement("volume", {}, [
+      newElement("name", {}, [basename(path)]),
+      newElement("capacity", { unit: "bytes" }, [String(capacityBytes)]),
+      newElement("allocation", {}, ["0"]),
+      newElement("target", {}, [newElement("format", { type: format }), compat]),
+    ]),
+  );
+}

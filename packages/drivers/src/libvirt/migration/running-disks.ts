@@ -1,0 +1,78 @@
+/** The disks in the XML of a running domain, as a migration sees them. */
+import {
+  childNamed,
+  childrenNamed,
+  descend,
+  parseXml,
+  withChild,
+  withoutChildren,
+  writeXml,
+  type XmlElement,
+} from "@berth/domain-xml";
+import { AgentError } from "@berth/runtime/agent-error";
+import type { Connection, Domain } from "node-libvirt";
+import type { RunningDisk } from "../../guest-mover.ts";
+
+/** @throws AgentError XML_INVALID */
+export function rootOf(xml: string): XmlElement {
+  const parse = parseXml(xml);
+  if (parse.ok) return parse.root;
+  throw new AgentError("XML_INVALID", `libvirt's XML cannot be read: ${parse.problem.message}`);
+}
+
+/** A domain's devices of one kind. */
+export function devicesOf(root: XmlElement, kind: string): readonly XmlElement[] {
+  return childrenNamed(childNamed(root, "devices") ?? root, kind);
+}
+
+/** An attribute of a child. */
+export function stated(element: XmlElement, child: string, attribute: string): string | undefined {
+  return childNamed(element, child)?.attributes.get(attribute);
+}
+
+/** Those that are files or devices of this host. */
+export async function runningDisks(connection: Connection, domain: Domain, root: XmlElement): Promise<RunningDisk[]> {
+  const disks: RunningDisk[] = [];
+  for (const disk of devicesOf(root, "disk")) {
+    const path = pathOf(disk) ?? (await volumePath(connection, disk));
+    if (path === undefined) continue;
+    const target = stated(disk, "target", "dev") ?? "";
+    const { capacityBytes } = await connection.domains.blockInfo(domain, target);
+    disks.push({
+      ...{ target, path, capacityBytes, backing: backingOf(disk) },
+      format: stated(disk, "driver", "type") ?? "raw",
+      access: childNamed(disk, "readonly") ? "read" : childNamed(disk, "shareable") ? "shared" : "write",
+      encrypted: (descend(disk, "source", "encryption") ?? childNamed(disk, "encryption")) !== undefined,
+    });
+  }
+  return disks;
+}
+
+function pathOf(image: XmlElement): string | undefined {
+  return stated(image, "source", "file") ?? stated(image, "source", "dev");
+}
+
+async function volumePath({ pools, volumes }: Connection, disk: XmlElement): Promise<string | undefined> {
+  const [pool, volume] = [stated(disk, "source", "pool"), stated(disk, "source", "volume")];
+  if (pool === undefined || volume === undefined) return undefined;
+  const path = await volumes.path(await volumes.lookupByName(await pools.lookupByName(pool), volume));
+  return path.startsWith("/") ? path : undefined;
+}
+
+function backingOf(image: XmlElement): readonly string[] {
+  const below = childNamed(image, "backingStore");
+  const path = below && pathOf(below);
+  return below === undefined || path === undefined ? [] : [path, ...backingOf(below)];
+}
+
+/** A copied disk arrives as one image: a file of the backing image's name at the destination may hold something else. */
+export function withoutBacking(xml: string, targets: readonly string[]): string {
+  const root = rootOf(xml);
+  const devices = childNamed(root, "devices");
+  if (devices === undefined || targets.length === 0) return xml;
+  const children = devices.children.map((node) => {
+    const isCopied = typeof node !== "string" && targets.includes(stated(node, "target", "dev") ?? "");
+    return isCopied ? withoutChildren(node, "backingStore") : node;
+  });
+  return writeXml(withChild(root, { ...devices, children }));
+}

@@ -1,0 +1,118 @@
+import { basename, dirname } from "node:path";
+import { descend, newElement, parseXml, textOf, writeXml } from "@berth/domain-xml";
+import type { GrowthStep, VolumeStep } from "@berth/planner";
+import { AgentError } from "@berth/runtime/agent-error";
+import { Semaphore } from "@berth/runtime/process/semaphore";
+import type { Connection, StoragePool } from "node-libvirt";
+import { isAnswer, isLibvirtCode } from "./libvirt-failure.ts";
+
+/** How long making a volume may take. @default 5 min: qcow2 needs milliseconds, a busy disk more */
+const createDeadlineMs = 300_000;
+
+/** How long a guest's own process may take to make its disk larger. @default 10 s: it takes milliseconds */
+const guestDeadlineMs = 10_000;
+
+/**
+ * Makes disks through libvirt's storage pools, so that the file belongs to whom libvirt wants and is known to it. One
+ * at a time: libvirt refuses to look into a pool while it makes a volume there.
+ */
+export class VolumePerformer {
+  readonly #connection: Connection;
+  readonly #turn = new Semaphore(1);
+
+  constructor(components: { readonly connection: Connection }) {
+    this.#connection = components.connection;
+  }
+
+  perform(step: VolumeStep | GrowthStep): Promise<void> {
+    return this.#turn.run(() => (step.kind === "create-volume" ? this.#createVolume(step) : this.#grow(step)));
+  }
+
+  async #grow({ domain, path, capacityBytes, live }: GrowthStep): Promise<void> {
+    const { domains, volumes } = this.#connection;
+    if (!live) return volumes.resize(await volumes.lookupByPath(path), capacityBytes);
+    const deadline = { deadlineMs: guestDeadlineMs };
+    return domains.blockResize(await domains.lookupByName(domain), path, capacityBytes, { bytes: true }, deadline);
+  }
+
+  async #createVolume(step: VolumeStep): Promise<void> {
+    if (await volumeExists(this.#connection, step.path)) return;
+    const { pools, volumes } = this.#connection;
+    const pool = await this.#poolFor(dirname(step.path));
+    // A file that came into the folder otherwise is not known to the pool yet.
+    await pools.refresh(pool);
+    if (await volumeExists(this.#connection, step.path)) return;
+    await volumes.create(pool, volumeXml(step), {}, { deadlineMs: createDeadlineMs });
+  }
+
+  /** The active dir pool of a folder: the one there is, or a new one that lasts. */
+  async #poolFor(folder: string): Promise<StoragePool> {
+    const { pools } = this.#connection;
+    const known = await pools.list();
+    for (const pool of known) {
+      if ((await this.#folderOf(pool)) === folder) return this.#activated(pool);
+    }
+    const taken = new Set(known.map(({ name }) => name));
+    const name = [basename(folder), folder.slice(1).replaceAll("/", "-")].find((wanted) => !taken.has(wanted));
+    if (name === undefined || name === "") {
+      throw new AgentError("OPERATION_FAILED", `no name is free for a storage pool of ${folder}`, {
+        remedy: `define a dir pool with the target ${folder}`,
+      });
+    }
+    const target = newElement("target", {}, [newElement("path", {}, [folder])]);
+    const xml = writeXml(newElement("pool", { type: "dir" }, [newElement("name", {}, [name]), target]));
+    return this.#activated(await pools.define(xml));
+  }
+
+  async #activated(pool: StoragePool): Promise<StoragePool> {
+    const { pools } = this.#connection;
+    if (await pools.isActive(pool)) return pool;
+    await pools.build(pool);
+    await pools.create(pool);
+    if (!(await pools.autostart(pool))) await pools.setAutostart(pool, true);
+    return pool;
+  }
+
+  async #folderOf(pool: StoragePool): Promise<string | undefined> {
+    const parsed = parseXml(await this.#connection.pools.xml(pool));
+    const path = parsed.ok ? descend(parsed.root, "target", "path") : undefined;
+    return path && textOf(path).replace(/(.)\/+$/, "$1");
+  }
+}
+
+/** Whether a pool of libvirt knows a volume with this path. */
+export async function volumeExists(connection: Connection, path: string): Promise<boolean> {
+  try {
+    await connection.volumes.lookupByPath(path);
+    return true;
+  } catch (error) {
+    if (isLibvirtCode(error, "VIR_ERR_NO_STORAGE_VOL", "VIR_ERR_NO_STORAGE_POOL", "VIR_ERR_NO_SUPPORT")) return false;
+    throw error;
+  }
+}
+
+/** How large a volume looks to a guest, in bytes; `undefined` where no pool knows it. */
+export async function volumeCapacity({ volumes }: Connection, path: string): Promise<number | undefined> {
+  try {
+    return (await volumes.info(await volumes.lookupByPath(path))).capacityBytes;
+  } catch (error) {
+    if (isAnswer(error)) return undefined;
+    throw error;
+  }
+}
+
+/** Source: libvirt.org/formatstorage.html. Without a capacity the volume is as large as its backing image. */
+function volumeXml({ path, capacityBytes, backing }: VolumeStep): string {
+  return writeXml(
+    newElement("volume", {}, [
+      newElement("name", {}, [basename(path)]),
+      capacityBytes === undefined ? undefined : newElement("capacity", { unit: "bytes" }, [String(capacityBytes)]),
+      newElement("target", {}, [newElement("format", { type: "qcow2" })]),
+      backing &&
+        newElement("backingStore", {}, [
+          newElement("path", {}, [backing.path]),
+          newElement("format", { type: backing.format ?? "qcow2" }),
+        ]),
+    ]),
+  );
+}

@@ -1,0 +1,127 @@
+/** The dead-man's hand on a host of Xen. Its guests are no processes: Xen itself pauses and ends them, also without libvirtd. */
+import type { CallOutcome, DeadManObservation, GuestId, ProcessIdentity } from "@berth/claims";
+import { reasonOf } from "@berth/runtime/agent-error";
+import { settledWithin } from "@berth/runtime/process/settled-within";
+import type { FenceDriver, LookedFor, NamedGuest } from "../fence-driver.ts";
+import { domainOf, type XenDomain, Xl } from "./xl.ts";
+
+/** A look waits so long for pauses under way, so that it sees what they did. None of them waits for a disk. */
+const pausePatienceMs = 1_000;
+
+/** Which guests Xen has cannot be told at once, so this hand is asked about all, and passes on those that Xen has not. */
+export class XenFenceDriver implements FenceDriver {
+  readonly #xl: Xl;
+  readonly #rest: FenceDriver;
+  readonly #pausing = new Set<Promise<unknown>>();
+  readonly #killing = new Set<GuestId>();
+  readonly #survivors = new Set<GuestId>();
+  /** As Xen last told them. */
+  #domains: readonly XenDomain[] = [];
+  #problem: string | undefined;
+
+  constructor(components: { readonly rest: FenceDriver; readonly xl?: Xl }) {
+    this.#rest = components.rest;
+    this.#xl = components.xl ?? new Xl();
+    void this.#list();
+  }
+
+  get up(): boolean {
+    return this.#problem === undefined;
+  }
+
+  get degraded(): readonly string[] {
+    const own = this.up ? [] : [`guests of Xen can be neither paused nor ended (${this.#problem})`];
+    return [...own, ...this.#rest.degraded];
+  }
+
+  async look(guests: readonly LookedFor[]): Promise<readonly DeadManObservation[]> {
+    await settledWithin(pausePatienceMs, ...this.#pausing);
+    const domains = await this.#list();
+    const own: DeadManObservation[] = [];
+    const others: LookedFor[] = [];
+    for (const named of guests) {
+      const domain = domainOf(domains ?? [], named.guest, named.uuid);
+      // One that has stopped to be saved may go on, so it counts as running.
+      if (domain !== undefined)
+        own.push({ guest: named.guest, state: domain.state === "paused" ? "paused" : "running" });
+      else others.push(named);
+    }
+    const seen = others.length === 0 ? [] : await this.#rest.look(others);
+    if (domains !== undefined) return [...own, ...seen];
+    return seen.map((one) => (one.state === "off" ? { ...one, state: "unknown" } : one));
+  }
+
+  async suspend(named: NamedGuest): Promise<CallOutcome> {
+    const pausing = this.#order("pause", named);
+    this.#pausing.add(pausing);
+    const outcome = await pausing;
+    this.#pausing.delete(pausing);
+    return outcome ?? this.#rest.suspend(named);
+  }
+
+  /** Xen locks no disk against other hosts. */
+  async letGo(named: NamedGuest): Promise<CallOutcome> {
+    return this.#known(named) === undefined ? this.#rest.letGo(named) : "done";
+  }
+
+  async takeDisks(named: NamedGuest, staysPaused: boolean): Promise<CallOutcome> {
+    return this.#known(named) === undefined ? this.#rest.takeDisks(named, staysPaused) : "done";
+  }
+
+  /** Also tries `xl`, so that the status tells of a broken one before it is needed. */
+  note(guests: readonly LookedFor[]): void {
+    void this.#list();
+    this.#rest.note(guests);
+  }
+
+  sever(named: NamedGuest): void {
+    this.#rest.sever(named);
+  }
+
+  /** Only begins it, for no poll may wait: a look tells when the guest is gone, and the next kill whether this one failed. */
+  kill(named: NamedGuest, recorded: ProcessIdentity | undefined): CallOutcome {
+    const { guest } = named;
+    if (!this.#killing.has(guest)) {
+      this.#killing.add(guest);
+      void this.#order("destroy", named).then((outcome) => {
+        this.#killing.delete(guest);
+        if (outcome === "failed") this.#survivors.add(guest);
+      });
+    }
+    const outcome = this.#known(named) === undefined ? this.#rest.kill(named, recorded) : "done";
+    return this.#survivors.delete(guest) ? "failed" : outcome;
+  }
+
+  close(): Promise<void> {
+    return this.#rest.close();
+  }
+
+  /** Undefined for a guest that is not Xen's. */
+  async #order(what: "pause" | "destroy", named: NamedGuest): Promise<CallOutcome | undefined> {
+    const isFresh = (await this.#list()) !== undefined;
+    const domain = this.#known(named);
+    if (domain === undefined) return undefined;
+    // A second pause would outlast the `virsh resume` of the operator who made the first.
+    if (what === "pause" && isFresh && domain.state === "paused") return "done";
+    return this.#xl.order(what, domain).then(
+      () => "done",
+      () => "failed",
+    );
+  }
+
+  #known({ guest, uuid }: NamedGuest): XenDomain | undefined {
+    return domainOf(this.#domains, guest, uuid);
+  }
+
+  /** Undefined where Xen does not tell. */
+  async #list(): Promise<readonly XenDomain[] | undefined> {
+    try {
+      this.#domains = await this.#xl.domains();
+      this.#problem = undefined;
+      return this.#domains;
+    } catch (error) {
+      this.#problem = reasonOf(error);
+      return undefined;
+    }
+  }
+}

@@ -1,0 +1,86 @@
+/** Guests of libvirt's libxl driver. libvirt defines and starts them and has their networks; whether one runs is asked of Xen. */
+import type { GuestMemory, Observation, ObservedDomain } from "@berth/model";
+import type { Step } from "@berth/planner";
+import type { Hypervisor, PollOptions } from "../hypervisor.ts";
+import { BehindLibvirt } from "../libvirt/behind-libvirt.ts";
+import { guestMemory } from "./xen-memory.ts";
+import { XenSteps } from "./xen-steps.ts";
+import { domainOf, type XenDomain, Xl } from "./xl.ts";
+
+/** While the same guests run, what Xen said of its memory is believed so long. */
+const memoryBelievedMs = 30_000;
+
+/** The hypervisor of type `xen`. */
+export class XenHypervisor extends BehindLibvirt {
+  readonly #xl: Xl;
+  readonly #steps: XenSteps;
+  /** Guests of which libvirt knew nothing at the last look. */
+  #strays: readonly string[] = [];
+  #info = { text: "", runs: "", untilMs: 0 };
+
+  constructor({ libvirt, xl = new Xl() }: { readonly libvirt: Hypervisor; readonly xl?: Xl }) {
+    super(libvirt);
+    this.#xl = xl;
+    this.#steps = new XenSteps({ libvirt, xl });
+  }
+
+  /** libvirt counts the host itself among the guests, and knows nothing of what was paused or started with `xl`. */
+  async observe(options?: PollOptions): Promise<Observation> {
+    const { domains, networks } = await this.libvirt.observe(options);
+    const living = await this.#xl.domains();
+    const unknown = new Set(living);
+    const known = domains.flatMap((domain): ObservedDomain[] => {
+      if (domain.run === 0) return [];
+      const own = domainOf(living, domain.name, domain.uuid);
+      if (own !== undefined) unknown.delete(own);
+      return [own === undefined || own.state === "ended" ? domain : { ...domain, state: own.state, run: own.id }];
+    });
+    this.#strays = [...unknown].map(({ name }) => name);
+    return { domains: [...known, ...[...unknown].map(asTransient)], networks, memory: await this.#memory(living) };
+  }
+
+  override domainXml: Hypervisor["domainXml"] = async (names, view, options) => {
+    const answers = await this.libvirt.domainXml(names, view, options);
+    const why = "it was made with xl, and libvirt has no definition of it: `virsh define` it, or shut it down once";
+    const strays = this.#strays.filter((name) => names.includes(name) && !answers.texts.has(name));
+    return { ...answers, refused: new Map([...answers.refused, ...strays.map((name) => [name, why] as const)]) };
+  };
+
+  async perform(step: Step, signal?: AbortSignal, mayBegin?: () => void): Promise<void> {
+    switch (step.kind) {
+      case "start-domain":
+        return this.#steps.start(step);
+      case "suspend-domain":
+        return this.#steps.suspend(step);
+      case "resume-domain":
+        return this.#steps.resume(step, mayBegin);
+      case "shutdown-domain":
+        return this.#steps.shutDown(step, signal);
+      case "destroy-domain":
+        return this.#steps.destroy(step);
+      default:
+        return this.libvirt.perform(step, signal, mayBegin);
+    }
+  }
+
+  override close(): Promise<void> {
+    this.#steps.close();
+    return super.close();
+  }
+
+  async #memory(living: readonly XenDomain[]): Promise<GuestMemory> {
+    const runs = living.map(({ id }) => id).join();
+    if (runs !== this.#info.runs || performance.now() > this.#info.untilMs)
+      this.#info = { text: await this.#xl.info(), runs, untilMs: performance.now() + memoryBelievedMs };
+    return guestMemory(this.#info.text, living);
+  }
+}
+
+function asTransient({ id, name, uuid, state, memoryKib }: XenDomain): ObservedDomain {
+  return {
+    ...{ name, uuid, run: id, persistent: false, autostart: false, managedSave: false },
+    state: state === "ended" ? "shutting-down" : state,
+    vcpus: { current: 0, maximum: 0 },
+    memoryKib: { current: memoryKib, maximum: memoryKib },
+  };
+}

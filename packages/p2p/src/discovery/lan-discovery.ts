@@ -1,0 +1,151 @@
+import { createHash } from "node:crypto";
+import type { HostId } from "@berth/claims";
+import type { PeerId } from "@libp2p/interface";
+import type { Multiaddr } from "@multiformats/multiaddr";
+import type { MemberList } from "../identity/member-list.ts";
+import type { PeerTally } from "../peer-tally.ts";
+import { faultOfAddress } from "./addresses.ts";
+import { LanQuestions } from "./lan-questions.ts";
+
+/** mDNS's own port. */
+const defaultPort = 5353;
+/** Members of a fleet in which all answer while one is missing. In a larger one so many answers would be a flood. */
+const answeringMost = 32;
+/** Before it begins, and before it ends, when nothing else is set. Milliseconds: an ordinary restart is over by then, and others still look. */
+const beginsAfterMs = 5_000;
+const endsAfterMs = 60_000;
+/** Addresses that are kept of one member; a member that answers with more than that is not moving but lying. */
+const addressesMax = 8;
+
+/** What discovery needs. */
+export interface LanDiscoveryInit {
+  readonly fleet: string;
+  readonly members: () => MemberList;
+  readonly tally: PeerTally;
+  /** UDP port. @default 5353, mDNS's own; tests take another */
+  readonly port?: number | undefined;
+  /** Also while all members are heard. */
+  readonly always: boolean;
+}
+
+/** What it takes of libp2p. */
+export interface LanComponents {
+  readonly peerId: PeerId;
+  readonly addressManager: { getAddresses(): readonly Multiaddr[] };
+}
+
+/** `asks`: asks and answers. */
+export type LanMode = "off" | "answers" | "asks";
+
+/** What a host does that hears so many of its peers: one that hears no other looks for them, and the others let themselves be found. */
+export function wantedMode({ heard, all }: { readonly heard: number; readonly all: number }): LanMode {
+  if (heard === all) return "off";
+  if (heard === 0) return "asks";
+  return all < answeringMost ? "answers" : "off";
+}
+
+/**
+ * Addresses of members that multicast DNS finds on the local network, beside those of the signed list. A host that is not on the list is
+ * forgotten at once, so no stranger can fill this host's memory with names; and an address that is a lie leads to a host that cannot
+ * prove the member's key. libp2p dials no host by itself: the dialler takes these.
+ */
+export class LanDiscovery {
+  readonly #init: LanDiscoveryInit;
+  readonly #found = new Map<string, readonly string[]>();
+  readonly #switch: LanSwitch;
+  #components: LanComponents | undefined;
+  #running: LanQuestions | undefined;
+
+  constructor(init: LanDiscoveryInit) {
+    this.#init = init;
+    this.#switch = new LanSwitch(init.always ? "asks" : "off");
+  }
+
+  /** Newest first. */
+  addressesOf({ peerId }: { readonly hostId: HostId; readonly peerId: string }): readonly string[] {
+    return this.#found.get(peerId) ?? [];
+  }
+
+  /** libp2p starts and stops it with the node. Not as its discovery: that would keep every machine that ever answered. */
+  service(components: LanComponents): { start(): Promise<void>; stop(): Promise<void> } {
+    return {
+      start: async () => {
+        this.#components = components;
+        await this.#run(this.#switch.mode);
+      },
+      stop: async () => {
+        this.#components = undefined;
+        await this.#run("off");
+      },
+    };
+  }
+
+  /** To be called at every tick, with how many peers are heard. */
+  look(nowMs: number, peers: { readonly heard: number; readonly all: number }): void {
+    if (this.#init.always || this.#components === undefined) return;
+    const mode = this.#switch.look(nowMs, wantedMode(peers));
+    if (mode !== undefined) void this.#run(mode);
+  }
+
+  async #run(mode: LanMode): Promise<void> {
+    const { fleet, port } = this.#init;
+    const before = this.#running;
+    this.#running = undefined;
+    await before?.stop();
+    if (mode === "off" || this.#components === undefined) return;
+    // The fleet's name does not belong on the wire; its hash keeps two fleets apart as well.
+    const label = createHash("sha256").update(`berth-lan ${fleet}`).digest("hex").slice(0, 16);
+    const { peerId, addressManager } = this.#components;
+    this.#running = new LanQuestions({
+      service: `_berth-${label}._udp.local`,
+      port: port ?? defaultPort,
+      asks: mode === "asks",
+      peerId: peerId.toString(),
+      addresses: () => addressManager.getAddresses().map((address) => address.toString().replace(/\/p2p\/[^/]+$/, "")),
+      onAnswer: (peer, addresses) => this.#heard(peer, addresses),
+    });
+    this.#running.start();
+  }
+
+  #heard(peerId: string, addresses: readonly string[]): void {
+    const { members, tally } = this.#init;
+    const member = members().peer(peerId);
+    if (member === undefined) return;
+    const known = this.#found.get(member.peerId) ?? [];
+    const told = addresses.filter((address) => faultOfAddress(address) === undefined);
+    const news = told.filter((address) => !known.includes(address) && !member.addresses.includes(address));
+    if (news.length === 0) return;
+    this.#found.set(member.peerId, [...new Set([...news, ...known])].slice(0, addressesMax));
+    tally.count("discovered", news.length);
+    tally.info("discovered", `${member.hostId} answers at ${news.join(", ")} on the local network`, member.hostId);
+  }
+}
+
+/** Lets a wish become the mode: soon where more is wanted, and late where less is. */
+export class LanSwitch {
+  #mode: LanMode;
+  #wish: LanMode;
+  #sinceMs = 0;
+
+  constructor(mode: LanMode) {
+    this.#mode = mode;
+    this.#wish = mode;
+  }
+
+  get mode(): LanMode {
+    return this.#mode;
+  }
+
+  /** The new mode when it changes. */
+  look(nowMs: number, wish: LanMode): LanMode | undefined {
+    if (wish !== this.#wish) {
+      this.#wish = wish;
+      this.#sinceMs = nowMs;
+    }
+    const rank = ["off", "answers", "asks"];
+    const patienceMs = rank.indexOf(wish) > rank.indexOf(this.#mode) ? beginsAfterMs : endsAfterMs;
+    if (wish === this.#mode || nowMs - this.#sinceMs < patienceMs) return undefined;
+    this.#mode = wish;
+    return wish;
+  }
+}

@@ -1,0 +1,81 @@
+/**
+ * Where the names of silent members lead now. A host gets a new address more often than a new name, and DNS or `/etc/hosts` follows; the member list
+ * cannot, while its signer is not heard. What answers there must prove the member's key like any other.
+ */
+import type { HostId } from "@berth/claims";
+import type { Member } from "../peer-network.ts";
+import { defaultPort, hostNetworks } from "./addresses.ts";
+
+/** A member is silent for so long before its name is looked up. Milliseconds: an ordinary restart is over by then. */
+const patienceMs = 5_000;
+/** Between two look-ups of one name. Milliseconds. */
+const againMs = 30_000;
+
+/** Addresses of a name; throws where it has none. */
+export type Resolve = (name: string) => Promise<readonly { readonly address: string; readonly family: number }[]>;
+
+interface Known {
+  readonly silentSinceMs: number;
+  askedMs: number;
+  addresses: readonly string[];
+}
+
+/** Looks up one name at a time: a name server that does not answer keeps one thread of this process waiting. */
+export class NameLookup {
+  readonly #resolve: Resolve;
+  readonly #silent = new Map<HostId, Known>();
+  #asking = false;
+
+  constructor(components: { readonly resolve: Resolve }) {
+    this.#resolve = components.resolve;
+  }
+
+  /** Those that the member list does not have. */
+  addressesOf({ hostId, addresses }: Member): readonly string[] {
+    return this.#silent.get(hostId)?.addresses.filter((address) => !addresses.includes(address)) ?? [];
+  }
+
+  /** To be called at every tick, with the members that are not heard. */
+  look(nowMs: number, silent: readonly Member[]): void {
+    if (silent.length === 0 && this.#silent.size === 0) return;
+    const hosts = new Set(silent.map(({ hostId }) => hostId));
+    for (const host of this.#silent.keys()) if (!hosts.has(host)) this.#silent.delete(host);
+    for (const { hostId } of silent) {
+      if (this.#silent.has(hostId)) continue;
+      this.#silent.set(hostId, { silentSinceMs: nowMs, askedMs: Number.NEGATIVE_INFINITY, addresses: [] });
+    }
+    const due = silent.find(({ hostId }) => isDue(this.#silent.get(hostId), nowMs));
+    if (due !== undefined && !this.#asking) void this.#ask(due, nowMs);
+  }
+
+  async #ask(member: Member, nowMs: number): Promise<void> {
+    const known = this.#silent.get(member.hostId);
+    if (known === undefined) return;
+    this.#asking = true;
+    known.askedMs = nowMs;
+    try {
+      const found = await this.#resolve(member.hostId);
+      known.addresses = found.filter(isElsewhere).flatMap(({ address, family }) => {
+        return portsOf(member).map((port) => `/ip${family}/${address}/tcp/${port}`);
+      });
+    } catch {
+      // Without a name in DNS the addresses of the list are all there is.
+    } finally {
+      this.#asking = false;
+    }
+  }
+}
+
+function isDue(known: Known | undefined, nowMs: number): boolean {
+  return known !== undefined && nowMs - known.silentSinceMs >= patienceMs && nowMs - known.askedMs >= againMs;
+}
+
+/** Debian gives a host's own name to 127.0.1.1, and a copied `/etc/hosts` another host's. */
+function isElsewhere({ address }: { readonly address: string }): boolean {
+  return !/^127\.|^::1$|^fe80:/.test(address) && !hostNetworks().includes(address);
+}
+
+function portsOf({ addresses }: Member): readonly string[] {
+  const ports = addresses.flatMap((address) => /\/tcp\/(\d+)$/.exec(address)?.[1] ?? []);
+  return ports.length === 0 ? [String(defaultPort)] : [...new Set(ports)];
+}

@@ -1,0 +1,82 @@
+import type { Connection } from "@libp2p/interface";
+import { type Multiaddr, multiaddr } from "@multiformats/multiaddr";
+import { dialMs } from "../peer-limits.ts";
+import type { Member } from "../peer-network.ts";
+import type { PeerRecord } from "../peer-record.ts";
+import type { PeerTally } from "../peer-tally.ts";
+import type { Hello } from "../schemas/frame-schema.ts";
+import type { PeerNode } from "../transport/libp2p-node.ts";
+import type { PeerLink } from "../transport/peer-link.ts";
+import type { PeerLinks } from "../transport/peer-links.ts";
+import type { AwakeClock } from "./awake-clock.ts";
+import { CloneDetector, type Twins } from "./clone-detector.ts";
+import { cut } from "./silent-links.ts";
+
+/** A run that was heard within this time was alive when another one greeted, ms. @default 5 s: more than the pause between two heartbeats */
+const aliveMs = 5_000;
+
+/** What it needs. */
+export interface CloneGuardParts {
+  readonly node: PeerNode;
+  readonly links: PeerLinks;
+  readonly tally: PeerTally;
+  readonly clock: AwakeClock;
+  readonly connections: (member: Member) => readonly Connection[];
+}
+
+/** Keeps the link to the first of two machines with one key, and the second one out. */
+export class CloneGuard {
+  readonly #parts: CloneGuardParts;
+  readonly #watch = new CloneDetector();
+
+  constructor(parts: CloneGuardParts) {
+    this.#parts = parts;
+  }
+
+  /** To be called with each greeting, before the record takes it for a sign of life. */
+  greeted({ member, connection }: PeerLink, { life }: Hello, record: PeerRecord): void {
+    const { clock, tally, connections } = this.#parts;
+    const now = clock.nowMs;
+    const isFormerHeard = record.state === "up" && record.silentMs(now) < aliveMs;
+    const verdict = this.#watch.greeted(member.hostId, { life, at: hostOf(connection.remoteAddr) }, isFormerHeard, now);
+    if (verdict.kind === "moved") void this.#askFormer(member, verdict.former.at);
+    if (verdict.kind !== "twins") return;
+    const { kept, refused } = verdict.twins;
+    tally.warn(
+      "cloned",
+      `two machines have the key of ${member.hostId}: at ${kept.at} and at ${refused.at}`,
+      member.hostId,
+    );
+    if (kept.at === refused.at) return;
+    const ofSecond = connections(member).filter(({ remoteAddr }) => hostOf(remoteAddr) === refused.at);
+    cut(ofSecond, "another machine with the same key was there first");
+  }
+
+  /** Whether a connection is of the second machine. */
+  refuses({ hostId }: Member, address: Multiaddr, isHeard: boolean): boolean {
+    return this.#watch.refuses(hostId, hostOf(address), isHeard, this.#parts.clock.nowMs);
+  }
+
+  twinsOf({ hostId }: Member): Twins | undefined {
+    return this.#watch.twinsOf(hostId, this.#parts.clock.nowMs);
+  }
+
+  /** A host that this one dials would else wait for ever behind its copy, which has its place. */
+  async #askFormer(member: Member, at: string): Promise<void> {
+    const { node, links } = this.#parts;
+    const addresses = member.addresses.map((address) => multiaddr(`${address}/p2p/${member.peerId}`));
+    const former = addresses.filter((address) => hostOf(address) === at);
+    if (former.length === 0) return;
+    const signal = AbortSignal.timeout(dialMs);
+    try {
+      await links.open(await node.dial(former, { signal, force: true }), member, signal);
+    } catch {
+      // It has moved, as it seemed.
+    }
+  }
+}
+
+/** The IP address, or name, in an address. */
+function hostOf(address: Multiaddr): string {
+  return address.getComponents().find(({ name }) => name !== "ip6zone")?.value ?? "";
+}

@@ -1,0 +1,73 @@
+import type { Connection } from "@libp2p/interface";
+import type { Member, PeerDown } from "../peer-network.ts";
+import type { PeerRecord } from "../peer-record.ts";
+import type { PeerTiming } from "../peer-timing.ts";
+import type { PeerLinks } from "../transport/peer-links.ts";
+import type { AwakeClock } from "./awake-clock.ts";
+import { SilentLinks } from "./silent-links.ts";
+import type { Suspicions } from "./suspicions.ts";
+
+/** A link that is replaced by another within this time was never down. Milliseconds. */
+const replaceMs = 200;
+
+/** What it needs. */
+export interface SilenceWatchParts {
+  readonly clock: AwakeClock;
+  readonly timing: PeerTiming;
+  readonly links: PeerLinks;
+  readonly suspicions: Suspicions;
+  readonly records: () => Iterable<PeerRecord>;
+  readonly connections: (member: Member) => readonly Connection[];
+  readonly onDown: (event: PeerDown) => void;
+}
+
+/** Notices who is not heard any more, and sees to the connections of those. */
+export class SilenceWatch {
+  readonly #parts: SilenceWatchParts;
+  readonly #silent: SilentLinks;
+  #due: NodeJS.Timeout | undefined;
+
+  constructor(parts: SilenceWatchParts) {
+    this.#parts = parts;
+    this.#silent = new SilentLinks(parts);
+  }
+
+  /** Looks at every peer, and once more in time for whom something is due before the next tick: a dead peer waits for no tick. */
+  look(now: number): void {
+    const { clock, timing, suspicions, records } = this.#parts;
+    clearTimeout(this.#due);
+    let dueMs = Number.POSITIVE_INFINITY;
+    for (const record of records()) {
+      this.#lookAt(record, now);
+      if (record.state === "up") dueMs = Math.min(dueMs, suspicions.dueMs(record, now));
+    }
+    if (dueMs - now >= timing.tickMs) return;
+    // A millisecond later: what is due has then passed.
+    this.#due = setTimeout(() => this.look(clock.nowMs), Math.max(0, dueMs - now) + 1).unref();
+  }
+
+  /** Tells that a peer is down, unless it was. */
+  tellDown(record: PeerRecord, reason: PeerDown["reason"]): void {
+    const { clock, suspicions, onDown } = this.#parts;
+    const now = clock.nowMs;
+    const event = record.down(now, reason, suspicions.sinceMs(record, now));
+    if (event !== undefined) onDown(event);
+  }
+
+  stop(): void {
+    clearTimeout(this.#due);
+  }
+
+  #lookAt(record: PeerRecord, now: number): void {
+    const { links, suspicions } = this.#parts;
+    if (record.state === "down") {
+      suspicions.lookAtDown(record, now);
+      if (links.get(record.member.hostId)?.hello !== undefined) this.#silent.look(record, now);
+    } else if (record.state === "up" && suspicions.isGone(record, now)) {
+      this.tellDown(record, "silent");
+      this.#silent.look(record, now);
+    } else if (record.lostMs !== undefined && now - record.lostMs > replaceMs) {
+      this.tellDown(record, "closed");
+    }
+  }
+}

@@ -1,0 +1,70 @@
+import { AgentError } from "@berth/runtime/agent-error";
+import type { Connection } from "@libp2p/interface";
+import type { Member } from "../peer-network.ts";
+import type { PeerRecord } from "../peer-record.ts";
+import type { PeerTiming } from "../peer-timing.ts";
+import { type Arrival, arrivalAt, type KernelAcks, readKernelAcks } from "./kernel-acks.ts";
+
+const silence = "cut for its silence";
+
+/** What it needs. */
+export interface SilentLinksParts {
+  readonly timing: Pick<PeerTiming, "suspectMs" | "keptMs">;
+  readonly connections: (member: Member) => readonly Connection[];
+  /** @default the kernel's own */
+  readonly readAcks?: () => Promise<KernelAcks>;
+}
+
+/**
+ * What becomes of the connection to a peer that is called down for its silence.
+ *
+ * Behind a broken path it is cut, for TCP repeats itself so seldom there that a new connection is sooner after the heal. But a peer whose kernel
+ * acknowledges what it is sent has a path and no time. A new connection would cost it, and this host, twenty times what reading a
+ * heartbeat does: in a fleet that is short of processor time each cut makes more hosts silent. So that one is kept, and the peer
+ * is up again with its next word.
+ */
+export class SilentLinks {
+  readonly #parts: SilentLinksParts;
+  #reading: Promise<KernelAcks> | undefined;
+
+  constructor(parts: SilentLinksParts) {
+    this.#parts = parts;
+  }
+
+  /** To be called when a peer is called down that is still connected, and at every tick as long as it is. */
+  look(record: PeerRecord, nowMs: number): void {
+    const { timing, connections } = this.#parts;
+    if (nowMs - record.keptMs < timing.suspectMs) return;
+    record.keptMs = nowMs;
+    // After so long something may be stuck that no kernel knows of, such as a proxy in between.
+    if (record.stateAgeMs(nowMs) >= timing.keptMs) cut(connections(record.member), silence);
+    else void this.#cutIfBroken(record);
+  }
+
+  async #cutIfBroken(record: PeerRecord): Promise<void> {
+    const held = this.#parts.connections(record.member);
+    // All peers of a host that was cut off fall silent at once: one look is for all of them.
+    this.#reading ??= (this.#parts.readAcks ?? readKernelAcks)().finally(() => {
+      this.#reading = undefined;
+    });
+    const acks = await this.#reading;
+    if (record.state === "up") return;
+    const arrivals = held.map((connection) => ({ connection, arrival: arrivalAt(acks, connection.remoteAddr) }));
+    cut(
+      arrivals.flatMap(({ connection, arrival }) => (isBroken(arrival) ? [connection] : [])),
+      silence,
+    );
+    // To be known in a moment: at the next tick.
+    if (arrivals.some(({ arrival }) => arrival === "under-way")) record.keptMs = Number.NEGATIVE_INFINITY;
+  }
+}
+
+/** Where the kernel knows nothing, too. */
+function isBroken(arrival: Arrival | undefined): boolean {
+  return arrival === undefined || arrival === "repeated";
+}
+
+/** Ends connections at once, without a farewell. */
+export function cut(connections: readonly Connection[], why: string): void {
+  for (const connection of connections) connection.abort(new AgentError("ABORTED", why));
+}

@@ -1,0 +1,103 @@
+import type { HostId } from "@berth/claims";
+import type { Connection, Stream } from "@libp2p/interface";
+import { lpStream } from "@libp2p/utils";
+import type { MemberList } from "../identity/member-list.ts";
+import { crowding, pullMs, readBufferBytes } from "../peer-limits.ts";
+import type { Member } from "../peer-network.ts";
+import type { PeerTally } from "../peer-tally.ts";
+import { pullSchema } from "../schemas/frame-schema.ts";
+import { decodeFrame, encodeFrame, frameBytesMax } from "../schemas/wire-codec.ts";
+import type { PeerNode } from "../transport/libp2p-node.ts";
+import type { ProtocolNames } from "../transport/protocol-names.ts";
+import type { GossipHistory } from "./gossip-history.ts";
+import type { Hole } from "./gossip-sequence.ts";
+
+/** Batches of one answer. */
+const answersMax = 64;
+/** At a time: a host that misses batches of many is short of time, and each pull costs a stream. */
+const pullsMost = 4;
+const framing = { maxDataLength: frameBytesMax, maxBufferSize: readBufferBytes };
+
+/** What pulls need. */
+export interface GapPullsParts {
+  readonly node: PeerNode;
+  readonly names: ProtocolNames;
+  readonly members: () => MemberList;
+  readonly history: GossipHistory;
+  readonly tally: PeerTally;
+  readonly onBatch: (member: Member, bytes: Uint8Array) => void;
+}
+
+/** Asks a host for gossip batches of its own that got lost, on a stream of their own so that votes do not wait behind them. */
+export class GapPulls {
+  readonly #parts: GapPullsParts;
+  readonly #pulling = new Set<HostId>();
+
+  constructor(parts: GapPullsParts) {
+    this.#parts = parts;
+  }
+
+  /** Registers the answering side. */
+  async start(): Promise<void> {
+    const { node, names } = this.#parts;
+    for (const major of names.majors) {
+      await node.handle(names.pulls(major), (stream, connection) => void this.#answer(stream, connection), {
+        maxInboundStreams: 2,
+        maxOutboundStreams: 2,
+      });
+    }
+  }
+
+  hasRoomFor(host: HostId): boolean {
+    return !this.#pulling.has(host) && this.#pulling.size < pullsMost;
+  }
+
+  /** Asks for a hole; what comes is delivered like gossip, and what does not is asked for again by the next look. */
+  async pull(member: Member, connection: Connection, major: number, hole: Hole): Promise<void> {
+    if (this.#pulling.has(member.hostId)) return;
+    this.#pulling.add(member.hostId);
+    const { names, tally } = this.#parts;
+    const signal = this.#limit();
+    let stream: Stream | undefined;
+    try {
+      stream = await connection.newStream(names.pulls(major), { signal });
+      const frames = lpStream(stream, framing);
+      await frames.write(encodeFrame({ t: "pull", ...hole }), { signal });
+      for (let left = Math.min(answersMax, hole.to - hole.from + 1); left > 0; left -= 1) {
+        const bytes = await frames.read({ signal });
+        tally.count("gap-pulled");
+        this.#parts.onBatch(member, bytes.subarray());
+      }
+      await stream.close({ signal });
+    } catch (error) {
+      // The origin has less than was asked for, or is gone; the sequence asks again, and gives up by itself.
+      stream?.abort(error instanceof Error ? error : new DOMException("pull ended", "AbortError"));
+    } finally {
+      this.#pulling.delete(member.hostId);
+    }
+  }
+
+  #limit(): AbortSignal {
+    return AbortSignal.timeout(pullMs * crowding(this.#parts.members().others.length));
+  }
+
+  async #answer(stream: Stream, connection: Connection): Promise<void> {
+    const { members, history, tally } = this.#parts;
+    const signal = this.#limit();
+    try {
+      const frames = lpStream(stream, framing);
+      const asked = decodeFrame((await frames.read({ signal })).subarray(), pullSchema);
+      if (asked.kind === "ok") {
+        const { life, from, to } = asked.value;
+        const found = life === history.life ? history.range(from, Math.min(to, from + answersMax - 1)) : [];
+        for (const bytes of found.filter(({ length }) => length <= frameBytesMax))
+          await frames.write(bytes, { signal });
+      } else {
+        tally.warn(asked.kind, "a pull does not fit", members().peer(connection.remotePeer.toString())?.hostId);
+      }
+      await stream.close({ signal });
+    } catch (error) {
+      stream.abort(error instanceof Error ? error : new DOMException("pull ended", "AbortError"));
+    }
+  }
+}

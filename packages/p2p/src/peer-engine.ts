@@ -1,0 +1,321 @@
+import type { HostId, Message } from "@berth/claims";
+import { AgentError } from "@berth/runtime/agent-error";
+import type { Connection, PeerId } from "@libp2p/interface";
+import { peerIdFromString } from "@libp2p/peer-id";
+import type { Multiaddr } from "@multiformats/multiaddr";
+import type { AgentNotice } from "./agent-notice.ts";
+import type { LanDiscovery } from "./discovery/lan-discovery.ts";
+import { NameLookup } from "./discovery/name-lookup.ts";
+import type { AwakeClock } from "./failure-detection/awake-clock.ts";
+import { CloneGuard } from "./failure-detection/clone-guard.ts";
+import { SilenceWatch } from "./failure-detection/silence-watch.ts";
+import { cut } from "./failure-detection/silent-links.ts";
+import { Suspicions } from "./failure-detection/suspicions.ts";
+import { GapPulls } from "./gossip/gap-pulls.ts";
+import { GossipTopic, lacksOwnStream } from "./gossip/gossip-topic.ts";
+import type { MemberList } from "./identity/member-list.ts";
+import type { PeerInternals } from "./peer-internals.ts";
+import { crowding, dialMs, negotiationMs, patienceMs } from "./peer-limits.ts";
+import type { Member, MemberStatus, PeerDown, PeerUp } from "./peer-network.ts";
+import { PeerRecord } from "./peer-record.ts";
+import type { PeerTally } from "./peer-tally.ts";
+import type { PeerTiming } from "./peer-timing.ts";
+import type { Hello } from "./schemas/frame-schema.ts";
+import { Dialler } from "./transport/dialler.ts";
+import type { PeerNode } from "./transport/libp2p-node.ts";
+import type { PeerLink } from "./transport/peer-link.ts";
+import { PeerLinks } from "./transport/peer-links.ts";
+import type { ProtocolNames } from "./transport/protocol-names.ts";
+import { guardMs, StreamGuard } from "./transport/stream-guard.ts";
+
+/** Holes in a row that only pulls filled: gossip with this peer is dead although its streams look open. */
+const deafPulls = 3;
+
+/** What the engine is made of. */
+export interface PeerEngineParts {
+  readonly node: PeerNode;
+  readonly fleet: string;
+  readonly self: HostId;
+  readonly names: ProtocolNames;
+  readonly tally: PeerTally;
+  readonly timing: PeerTiming;
+  readonly clock: AwakeClock;
+  readonly internals: PeerInternals;
+  /** Absent where the local network is not asked. */
+  readonly lan?: LanDiscovery;
+  readonly members: () => MemberList;
+}
+
+/** What the engine tells. */
+export interface PeerEngineEvents {
+  readonly onMessage: (member: Member, message: Message) => void;
+  readonly onNotice: (member: Member, notice: AgentNotice) => void;
+  readonly onUp: (event: PeerUp) => void;
+  readonly onDown: (event: PeerDown) => void;
+}
+
+/** Keeps every member connected and whole: one tick looks at silence, holes, dials and guards. */
+export class PeerEngine {
+  readonly node: PeerNode;
+  readonly links: PeerLinks;
+  readonly topic: GossipTopic;
+  readonly #parts: PeerEngineParts;
+  readonly #events: PeerEngineEvents;
+  readonly #records = new Map<HostId, PeerRecord>();
+  readonly #peerIds = new Map<string, PeerId>();
+  readonly #pulls: GapPulls;
+  readonly #dialler: Dialler;
+  readonly #guard: StreamGuard;
+  readonly #suspicions: Suspicions;
+  readonly #silence: SilenceWatch;
+  readonly #twins: CloneGuard;
+  readonly #names: NameLookup;
+  #guardedMs = 0;
+
+  constructor(parts: PeerEngineParts, events: PeerEngineEvents) {
+    this.#parts = parts;
+    this.#events = events;
+    this.node = parts.node;
+    const { node, names, tally, clock, members } = parts;
+    const { guards } = parts.internals;
+    this.links = this.#createLinks();
+    this.#names = new NameLookup(parts.internals);
+    this.#twins = new CloneGuard({ ...parts, links: this.links, connections: (member) => this.#connections(member) });
+    this.#suspicions = new Suspicions({ ...parts, links: this.links, record: (host) => this.#records.get(host) });
+    this.#silence = new SilenceWatch({
+      ...{ clock, timing: parts.timing, links: this.links, suspicions: this.#suspicions, onDown: events.onDown },
+      records: () => this.#records.values(),
+      connections: (member) => this.#connections(member),
+    });
+    this.topic = new GossipTopic(
+      { ...parts, guards, commonMajor: () => Math.min(...names.majors.slice(0, 1), ...this.#linkedMajors()) },
+      {
+        isAllowed: (member, bytes) => {
+          const { sequence, allowance } = this.#record(member);
+          sequence.arrived();
+          return allowance.take(bytes, performance.now());
+        },
+        onArrival: (member, position) => this.#record(member).sequence.receive(position, "gossip"),
+        onMessage: events.onMessage,
+      },
+    );
+    const { history } = this.topic;
+    const onBatch = (member: Member, bytes: Uint8Array) => this.#onPulled(member, bytes);
+    this.#pulls = new GapPulls({ node, names, members, history, tally, onBatch });
+    const diagnose = (member: Member) => this.#diagnose(member);
+    const found = (member: Member) => [...(parts.lan?.addressesOf(member) ?? []), ...this.#names.addressesOf(member)];
+    const isDialled = (member: Member) => members().isDialledBySelf(member, found(member).length > 0);
+    const addressesOf = (member: Member) => [...member.addresses, ...found(member)];
+    this.#dialler = new Dialler({ node, links: this.links, tally, clock, isDialled, addressesOf, diagnose });
+    this.#guard = new StreamGuard({
+      tally,
+      negotiationMs: guards.negotiationMs,
+      connections: (member) => this.#connections(member),
+      lackOf: (member) => this.#lackOf(member),
+      reopen: (member, lack) => this.#reopen(member, lack),
+      diagnose,
+    });
+    this.membersChanged();
+  }
+
+  /** Registers the streams, before libp2p starts. */
+  async start(): Promise<void> {
+    await this.links.start();
+    await this.#pulls.start();
+    this.node.addEventListener("connection:open", ({ detail }) => this.#onConnection(detail));
+  }
+
+  /** Joins the gossip, after libp2p has started. */
+  subscribe(): void {
+    this.topic.start();
+  }
+
+  async stop(): Promise<void> {
+    this.#silence.stop();
+    for (const link of this.links.all()) link.end();
+    this.topic.stop();
+    await this.node.stop();
+  }
+
+  statuses(): readonly MemberStatus[] {
+    const now = this.#parts.clock.nowMs;
+    return [...this.#records].map(([host, record]) => {
+      const status = record.status(now, this.#suspicions.sinceMs(record, now), this.links.get(host));
+      const twins = this.#twins.twinsOf(record.member);
+      return twins === undefined ? status : { ...status, twins: [twins.kept.at, twins.refused.at] };
+    });
+  }
+
+  /** Whether a connection is of a second machine with the key of a member that is heard. */
+  isTwin(peerId: PeerId, address: Multiaddr): boolean {
+    const member = this.#parts.members().peer(peerId.toString());
+    return member !== undefined && this.#twins.refuses(member, address, this.#record(member).state === "up");
+  }
+
+  /** Compares what is remembered with the list: new members are dialled, removed ones cut. */
+  membersChanged(): void {
+    const members = this.#parts.members();
+    for (const member of members.others) this.#record(member).member = member;
+    for (const [host, record] of this.#records) {
+      if (members.host(host)?.peerId === record.member.peerId) continue;
+      this.#records.delete(host);
+      this.#peerIds.delete(record.member.peerId);
+      this.#silence.tellDown(record, "removed");
+      this.links.get(host)?.end(new AgentError("ABORTED", "no member any more"));
+      cut(this.#connections(record.member), "no member any more");
+    }
+  }
+
+  tick(): void {
+    const now = this.#parts.clock.nowMs;
+    const { others } = this.#parts.members();
+    const { guards } = this.#parts.internals;
+    this.links.tick(now);
+    this.#silence.look(now);
+    if (guards.pullGaps) for (const record of this.#records.values()) this.#lookAtHoles(record, now);
+    const silent = others.filter(({ hostId }) => this.#records.get(hostId)?.state !== "up");
+    this.#parts.lan?.look(now, { heard: others.length - silent.length, all: others.length });
+    this.#names.look(now, silent);
+    this.#dialler.tick(others);
+    if (now - this.#guardedMs < guardMs * crowding(others.length)) return;
+    this.#guardedMs = now;
+    this.topic.mesh.look([...this.#records.values()].some((record) => this.#isLinkBroken(record, now)));
+    if (guards.cutSilent) this.#guard.look(others, now);
+  }
+
+  #createLinks(): PeerLinks {
+    return new PeerLinks(
+      {
+        ...this.#parts,
+        greetMs: Math.max(patienceMs, dialMs * crowding(this.#parts.members().others.length)),
+        beatPeersMax: this.#parts.internals.beatPeersMax,
+        hello: () => this.#hello(),
+      },
+      {
+        onGreeted: (link, hello) => this.#onGreeted(link, hello),
+        onHeard: (link) => this.#onHeard(link),
+        onMessage: ({ member }, message) => this.#events.onMessage(member, message),
+        onNotice: ({ member }, notice) => this.#events.onNotice(member, notice),
+        onProbe: (link, probe) => this.#suspicions.answer(link, probe, this.#parts.clock.nowMs),
+        onProbed: ({ member }, reply) => this.#suspicions.take(member.hostId, reply, this.#parts.clock.nowMs),
+        isAllowed: ({ member }, bytes) => this.#record(member).direct.take(bytes, performance.now()),
+        onPosition: ({ member }, position) => this.#record(member).sequence.announce(position),
+        onEnd: ({ member, hello }) => {
+          this.#record(member).lostMs = this.#parts.clock.nowMs;
+          if (hello !== undefined) this.#dialler.lost(member);
+        },
+      },
+    );
+  }
+
+  #hello(): Hello {
+    const { fleet, self, internals } = this.#parts;
+    return { t: "hello", fleet, host: self, features: internals.features, ...this.topic.history.position };
+  }
+
+  #record(member: Member): PeerRecord {
+    const known = this.#records.get(member.hostId);
+    if (known !== undefined) return known;
+    const made = new PeerRecord(member, this.#parts.clock.nowMs);
+    // A message of a removed member may still be on its way in; it must not bring the member back.
+    if (this.#parts.members().host(member.hostId) !== undefined) this.#records.set(member.hostId, made);
+    return made;
+  }
+
+  #linkedMajors(): readonly number[] {
+    return this.links.all().map(({ major }) => major);
+  }
+
+  #connections(member: Member): readonly Connection[] {
+    return this.node.getConnections(this.#peerId(member));
+  }
+
+  /** Read once: the guard looks at every member twice a second, and a key's text costs as much to read as a heartbeat. */
+  #peerId({ peerId }: Member): PeerId {
+    const known = this.#peerIds.get(peerId);
+    if (known !== undefined) return known;
+    const read = peerIdFromString(peerId);
+    this.#peerIds.set(peerId, read);
+    return read;
+  }
+
+  #onHeard({ member, hello }: PeerLink): void {
+    const record = this.#record(member);
+    const now = this.#parts.clock.nowMs;
+    record.heard(now);
+    // Called down for its silence, and here it is.
+    const event = record.state === "down" && hello ? record.up(now, hello.features, true) : undefined;
+    if (event !== undefined) this.#events.onUp(event);
+  }
+
+  #onGreeted(link: PeerLink, hello: Hello): void {
+    const { member } = link;
+    const record = this.#record(member);
+    this.#twins.greeted(link, hello, record);
+    record.sequence.greet(hello);
+    const event = record.up(this.#parts.clock.nowMs, hello.features, false);
+    this.#dialler.succeeded(member);
+    if (event !== undefined) this.#events.onUp(event);
+  }
+
+  /** A peer that connects anew has given up the connection before, whether we know that already or not. */
+  #onConnection(connection: Connection): void {
+    if (connection.direction !== "inbound" || !this.#parts.internals.guards.endOlder) return;
+    const older = this.node.getConnections(connection.remotePeer).filter(({ id }) => id !== connection.id);
+    cut(older, "a newer connection takes its place");
+  }
+
+  #onPulled(member: Member, bytes: Uint8Array): void {
+    const batch = this.topic.read(member, bytes);
+    if (batch === undefined || this.#record(member).sequence.receive(batch, "pull") !== "new") return;
+    this.#events.onMessage(member, batch.m);
+  }
+
+  #lookAtHoles(record: PeerRecord, now: number): void {
+    const { member, sequence } = record;
+    const link = this.links.get(member.hostId);
+    if (link?.hello?.features.includes("gap-pull") !== true || !this.#pulls.hasRoomFor(member.hostId)) return;
+    const hole = sequence.takeHole(now, crowding(this.#records.size));
+    if (hole !== undefined) void this.#pulls.pull(member, link.connection, link.major, hole);
+    const lost = sequence.takeLost();
+    if (lost > 0) this.#parts.tally.count("gap-lost", lost);
+  }
+
+  /** Not heard here, and heard by another host: what it says must come through others. */
+  #isLinkBroken(record: PeerRecord, now: number): boolean {
+    return record.state !== "up" && record.heardBySince(this.#suspicions.sinceMs(record, now)).length > 0;
+  }
+
+  #lackOf(member: Member): string | undefined {
+    const link = this.links.get(member.hostId);
+    if (link?.isWhole !== true) return "a stream for messages and heartbeats";
+    if (this.#record(member).sequence.pullsWithoutGossip >= deafPulls) return "gossip that arrives";
+    return this.topic.lackOf(this.#peerId(member), this.#connections(member), link.major);
+  }
+
+  #reopen(member: Member, lack: string): boolean {
+    const connection = this.links.get(member.hostId)?.connection;
+    if (lack !== lacksOwnStream || connection === undefined) return false;
+    this.topic.reopen(this.#peerId(member), connection);
+    return true;
+  }
+
+  /** Why a connected member has nothing to say to this host: its identify protocol has the fleet's name and no version. */
+  async #diagnose(member: Member): Promise<string | undefined> {
+    const connection = this.#connections(member)[0];
+    if (connection === undefined || this.links.get(member.hostId) !== undefined) return undefined;
+    const { names, tally, clock } = this.#parts;
+    try {
+      const signal = AbortSignal.timeout(negotiationMs);
+      const { protocols } = await this.node.services.identify.identify(connection, { signal });
+      if (names.majors.some((major) => protocols.includes(names.messages(major)))) return undefined;
+      this.#record(member).incompatible(clock.nowMs);
+      tally.warn("incompatible", `${member.hostId} speaks none of the versions ${names.majors}`, member.hostId);
+      return "incompatible";
+    } catch (error) {
+      if (!(error instanceof Error) || error.name !== "UnsupportedProtocolError") return undefined;
+      tally.warn("wrong-fleet", `${member.hostId} has a member's key and belongs to another fleet`, member.hostId);
+      return "wrong-fleet";
+    }
+  }
+}

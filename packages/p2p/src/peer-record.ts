@@ -1,0 +1,127 @@
+import type { HostId } from "@berth/claims";
+import { GossipSequence } from "./gossip/gossip-sequence.ts";
+import type { Member, MemberStatus, PeerDown, PeerUp } from "./peer-network.ts";
+import { ByteAllowance, directRate } from "./transport/byte-allowance.ts";
+
+/** What is remembered of one member between its connections. All times are of the awake clock. */
+export class PeerRecord {
+  readonly sequence = new GossipSequence();
+  /** For gossip. */
+  readonly allowance = new ByteAllowance();
+  /** For what comes over its link. */
+  readonly direct = new ByteAllowance(directRate);
+  /** When it and others were asked whether it lives; undefined while it is heard. */
+  suspectedMs: number | undefined;
+  /** When the others were asked last. */
+  askedMs = Number.NEGATIVE_INFINITY;
+  /** When it was last decided to keep the link although nothing is heard over it. */
+  keptMs = Number.NEGATIVE_INFINITY;
+  /** When the link was lost; undefined while there is one, and before the first. */
+  lostMs: number | undefined;
+  #member: Member;
+  #state: MemberStatus["state"] = "down";
+  #sinceMs: number;
+  #heardMs: number | undefined;
+  #features: readonly string[] = [];
+  /** Others that heard it, and when. */
+  readonly #heardBy = new Map<HostId, number>();
+
+  constructor(member: Member, nowMs: number) {
+    this.#member = member;
+    this.#sinceMs = nowMs;
+  }
+
+  get member(): Member {
+    return this.#member;
+  }
+
+  set member(member: Member) {
+    this.#member = member;
+  }
+
+  get state(): MemberStatus["state"] {
+    return this.#state;
+  }
+
+  get features(): readonly string[] {
+    return this.#features;
+  }
+
+  heard(nowMs: number): void {
+    this.#heardMs = nowMs;
+    this.suspectedMs = undefined;
+    if (this.#heardBy.size > 0) this.#heardBy.clear();
+  }
+
+  /** Another host answers when it heard this one; undefined when it does not. */
+  heardThrough(host: HostId, atMs: number | undefined): void {
+    if (atMs === undefined) this.#heardBy.delete(host);
+    else this.#heardBy.set(host, atMs);
+  }
+
+  /** Who has heard it since then. */
+  heardBySince(sinceMs: number): HostId[] {
+    return [...this.#heardBy].filter(([, atMs]) => atMs >= sinceMs).map(([host]) => host);
+  }
+
+  /** Since it came into its state. */
+  stateAgeMs(nowMs: number): number {
+    return nowMs - this.#sinceMs;
+  }
+
+  silentMs(nowMs: number): number {
+    return nowMs - (this.#heardMs ?? this.#sinceMs);
+  }
+
+  /** The event to tell, unless it was up already. `isSameLink`: it greeted long ago, and has only been silent. */
+  up(nowMs: number, features: readonly string[], isSameLink: boolean): PeerUp | undefined {
+    const wasHeard = this.#heardMs !== undefined;
+    const downMs = nowMs - this.#sinceMs;
+    this.#features = features;
+    this.lostMs = undefined;
+    this.heard(nowMs);
+    if (this.#state === "up") return undefined;
+    this.#enter("up", nowMs);
+    return { kind: "up", host: this.#member.hostId, ...(wasHeard && { downMs }), isSameLink, features };
+  }
+
+  /** The event to tell, unless it was not up. What others said since `sinceMs` counts. */
+  down(nowMs: number, reason: PeerDown["reason"], sinceMs: number): PeerDown | undefined {
+    if (this.#state !== "up") return undefined;
+    this.#enter("down", nowMs);
+    this.suspectedMs = undefined;
+    this.keptMs = Number.NEGATIVE_INFINITY;
+    const heardBy = this.heardBySince(sinceMs);
+    return { kind: "down", host: this.#member.hostId, reason, heardAgeMs: this.silentMs(nowMs), heardBy };
+  }
+
+  /** Connected, and nothing to say to each other. */
+  incompatible(nowMs: number): void {
+    if (this.#state === "down") this.#enter("incompatible", nowMs);
+  }
+
+  /** `sinceMs`: what others heard before that is old. */
+  status(
+    nowMs: number,
+    sinceMs: number,
+    link: { readonly roundTripMs: number | undefined; readonly queuedBytes: number } | undefined,
+  ) {
+    const status: MemberStatus = {
+      member: this.#member,
+      state: this.#state,
+      stateAgeMs: this.stateAgeMs(nowMs),
+      ...(this.#heardMs !== undefined && { heardAgeMs: nowMs - this.#heardMs }),
+      ...(link?.roundTripMs !== undefined && { roundTripMs: link.roundTripMs }),
+      features: this.#features,
+      queuedBytes: link?.queuedBytes ?? 0,
+      ...(this.suspectedMs !== undefined && { suspectedMs: nowMs - this.suspectedMs }),
+      heardBy: this.heardBySince(sinceMs),
+    };
+    return status;
+  }
+
+  #enter(state: MemberStatus["state"], nowMs: number): void {
+    this.#state = state;
+    this.#sinceMs = nowMs;
+  }
+}

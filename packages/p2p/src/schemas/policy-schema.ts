@@ -1,0 +1,33 @@
+/** What other hosts say about pushed policy, and the files in which this host keeps it. */
+import { z } from "zod";
+import type { PolicyDocument, PolicyStanding } from "../pushed-policy.ts";
+import { counter, hostId, text } from "./common-schema.ts";
+import { plainName } from "./fleet-schema.ts";
+
+/** Characters of a bundle: with the rest of its document it fits into one notice. Policy text shrinks to a fifth and less. */
+export const bundleCharsMax = 500_000;
+
+/** A signed policy. */
+export const policyDocumentSchema: z.ZodType<PolicyDocument> = z.strictObject({
+  format: z.literal(1),
+  fleet: z.string().regex(plainName),
+  number: counter,
+  first: hostId.exactOptional(),
+  entry: z.string().min(1).max(1_024).nullable(),
+  bundle: z.string().max(bundleCharsMax),
+  digest: z.string().regex(/^[0-9a-f]{64}$/),
+  by: z.string().max(256),
+  at: z.string().max(64),
+  from: hostId,
+  fleetKey: z.string().length(44),
+  signature: z.string().length(88),
+});
+
+/** A host's word about it. */
+export const policyStandingSchema: z.ZodType<PolicyStanding> = z.strictObject({
+  newest: counter,
+  isFirst: z.boolean(),
+  mark: z.string().max(88),
+  inForce: counter,
+  refusal: text.exactOptional(),
+});

@@ -1,0 +1,152 @@
+import type { HostId } from "@berth/claims";
+import { reasonOf } from "@berth/runtime/agent-error";
+import { multiaddr } from "@multiformats/multiaddr";
+import type { AwakeClock } from "../failure-detection/awake-clock.ts";
+import { crowding, dialMostMs, dialMs } from "../peer-limits.ts";
+import type { Member } from "../peer-network.ts";
+import type { PeerTally } from "../peer-tally.ts";
+import type { PeerNode } from "./libp2p-node.ts";
+import type { PeerLinks } from "./peer-links.ts";
+import { isWrongKey } from "./wrong-key.ts";
+
+/** First pause after a failure; doubled each time. Milliseconds. */
+const firstPauseMs = 100;
+/** Longest pause for a host that does not answer: a dial costs a millisecond, and a heal is to be noticed at once. */
+const pauseMaxMs = 400;
+/** With more hosts than these out of reach, they take turns: a dial a millisecond adds up in a fleet that boots or is cut in two. */
+const fewMissing = 4;
+const turnMostMs = 8_000;
+/** Pause for a host that answered and cannot be talked to (another key, another fleet, no common version). */
+const hopelessPauseMs = 30_000;
+
+interface Attempt {
+  /** Whom it is for and where: another key or address on the list begins anew, and nothing that was found out before holds. */
+  readonly target: string;
+  /** Earliest moment of the next dial, of the awake clock. */
+  nextMs: number;
+  /** Of a turn it waits this much, 1 in the mean: so some host is dialled at any time. */
+  place: number;
+  failures: number;
+  /** Its link stood in this life, and is gone. */
+  isLost?: boolean;
+  /** Dials in a row that were given up, though something answered. */
+  timeouts: number;
+  /** The dial under way. */
+  dial: Dial | undefined;
+}
+
+interface Dial {
+  readonly untilMs: number;
+  readonly limit: AbortController;
+}
+
+/** What the dialler needs. */
+export interface DiallerParts {
+  readonly node: PeerNode;
+  readonly links: PeerLinks;
+  readonly tally: PeerTally;
+  /** Pauses and patience are measured by it: a host that did other work has not waited, and one that is short of time dials more seldom. */
+  readonly clock: AwakeClock;
+  /** Whether this host dials that member. */
+  readonly isDialled: (member: Member) => boolean;
+  /** Where the member can be dialled: what the list says, and what the local network does. */
+  readonly addressesOf: (member: Member) => readonly string[];
+  /** The member answers, but shares no protocol with this host: says why it is hopeless for now, or undefined. */
+  readonly diagnose: (member: Member) => Promise<string | undefined>;
+}
+
+/** Dials members without a link for ever, with growing pauses and jitter: two hosts that lost each other meet again. */
+export class Dialler {
+  readonly #parts: DiallerParts;
+  readonly #attempts = new Map<HostId, Attempt>();
+  /** When a lost link last came back: the way may be open to the others too, and none waits for its turn. */
+  #healedMs = Number.NEGATIVE_INFINITY;
+
+  constructor(parts: DiallerParts) {
+    this.#parts = parts;
+  }
+
+  /** The link is up: the next failure is a first one. */
+  succeeded(member: Member): void {
+    const attempt = this.#attempt(member);
+    if (attempt.isLost === true) this.#healedMs = this.#parts.clock.nowMs;
+    attempt.isLost = false;
+    attempt.failures = 0;
+    attempt.timeouts = 0;
+  }
+
+  /** The link is gone. Dialled at once, but for a little jitter that keeps a whole fleet from dialling at the same moment. */
+  lost(member: Member): void {
+    const attempt = this.#attempt(member);
+    attempt.isLost = true;
+    attempt.nextMs = this.#parts.clock.nowMs + firstPauseMs * Math.random();
+  }
+
+  /** Dials the peers that are due, and gives up what takes too long. */
+  tick(members: readonly Member[]): void {
+    const now = this.#parts.clock.nowMs;
+    for (const { dial } of this.#attempts.values()) if (dial !== undefined && now > dial.untilMs) dial.limit.abort();
+    const { links, isDialled } = this.#parts;
+    const missing = members.filter((member) => links.get(member.hostId) === undefined && isDialled(member));
+    const turnMs = Math.min(turnMostMs, pauseMaxMs * Math.max(0, missing.length - fewMissing));
+    for (const member of missing) {
+      const attempt = this.#attempt(member);
+      const takesTurn = attempt.failures > 1 && attempt.nextMs > this.#healedMs + pauseMaxMs;
+      if (attempt.dial !== undefined || now < attempt.nextMs + (takesTurn ? turnMs * attempt.place : 0)) continue;
+      attempt.place = 2 * Math.random();
+      const waitMs = Math.min(dialMostMs, dialMs * 2 ** attempt.timeouts) * crowding(members.length);
+      attempt.dial = { untilMs: now + waitMs, limit: new AbortController() };
+      void this.#dial(member, attempt, attempt.dial);
+    }
+  }
+
+  #attempt({ hostId, peerId, addresses }: Member): Attempt {
+    const known = this.#attempts.get(hostId);
+    const target = [peerId, ...addresses].join(" ");
+    if (known?.target === target) return known;
+    known?.dial?.limit.abort();
+    const made: Attempt = { target, nextMs: 0, place: 0, failures: 0, timeouts: 0, dial: undefined };
+    this.#attempts.set(hostId, made);
+    return made;
+  }
+
+  async #dial(member: Member, attempt: Attempt, { limit }: Dial): Promise<void> {
+    const { node, links, tally, clock } = this.#parts;
+    const { signal } = limit;
+    tally.count("dialled");
+    let pauseMs = Math.min(pauseMaxMs, firstPauseMs * 2 ** attempt.failures);
+    try {
+      const addresses = addressesInTurn(this.#parts.addressesOf(member), attempt).map((address) =>
+        multiaddr(`${address}/p2p/${member.peerId}`),
+      );
+      const connection = await node.dial(addresses, { signal });
+      await links.open(connection, member, signal);
+    } catch (error) {
+      tally.count("dial-failed");
+      if (signal.aborted) attempt.timeouts += 1;
+      if (isWrongKey(error)) {
+        const text = `the machine that answers at ${member.hostId}'s address has another key`;
+        tally.warn("wrong-key", text, member.hostId);
+        pauseMs = hopelessPauseMs;
+      } else if (nameOf(error) === "UnsupportedProtocolError") {
+        if ((await this.#parts.diagnose(member)) !== undefined) pauseMs = hopelessPauseMs;
+      } else if (attempt.failures === 0) {
+        tally.info("dial-failed", `${member.hostId} cannot be reached: ${reasonOf(error)}`, member.hostId);
+      }
+    } finally {
+      attempt.failures += 1;
+      attempt.dial = undefined;
+      attempt.nextMs = clock.nowMs + pauseMs * (0.5 + Math.random() / 2);
+    }
+  }
+}
+
+/** All of them, one after the other; but each by itself once something that does not go on has used up all the time. */
+function addressesInTurn(all: readonly string[], { timeouts, failures }: Attempt): readonly string[] {
+  const one = timeouts > 0 ? all[failures % all.length] : undefined;
+  return one === undefined ? all : [one];
+}
+
+function nameOf(error: unknown): string {
+  return error instanceof Error ? error.name : "";
+}

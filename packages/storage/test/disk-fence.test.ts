@@ -1,0 +1,80 @@
+import { chmodSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { readAgentConfig } from "@berth/runtime/config/config-reader";
+import { diskFenceFault } from "@berth/runtime/config/disk-fence";
+import { afterAll, describe, expect, test } from "vitest";
+import { runDiskFence } from "../src/fence-command.ts";
+
+const folder = mkdtempSync(join(tmpdir(), "disk-fence-"));
+afterAll(() => rmSync(folder, { recursive: true }));
+
+/** A real command of an operator's. */
+function command(name: string, lines: string): string {
+  const file = join(folder, name);
+  writeFileSync(file, `#!/bin/sh\n${lines}\n`);
+  chmodSync(file, 0o755);
+  return file;
+}
+
+describe("the command that keeps a host from a guest's disks", () => {
+  test("is given its own arguments, the host and the guest, none of them read by a shell", async () => {
+    const told = join(folder, "told");
+    const file = command("fence", `printf '%s|' "$@" > ${told}`);
+    await runDiskFence(`${file} --pdu 3`, "h1", "web $(date)");
+    expect(readFileSync(told, "utf8")).toBe("--pdu|3|h1|web $(date)|");
+  });
+
+  test("fails with its own words, what it complained of before what it said", async () => {
+    const file = command("refused", "echo asking the switch\necho 'outlet 4:' >&2\necho 'no such outlet' >&2\nexit 3");
+    await expect(runDiskFence(file, "h1", "web1")).rejects.toThrow(
+      `${file} ended with exit code 3: outlet 4: no such outlet`,
+    );
+    const quiet = command("quiet", "echo the switch is busy\nexit 1");
+    await expect(runDiskFence(quiet, "h1", "web1")).rejects.toThrow("ended with exit code 1: the switch is busy");
+  });
+
+  test("is ended when its time is over", async () => {
+    const file = command("slow", "echo asking >&2\nexec sleep 600");
+    await expect(runDiskFence(file, "h1", "web1", 1_000)).rejects.toThrow(/did not end within 1 s/);
+  });
+
+  test("that is not there is told as that", async () => {
+    await expect(runDiskFence(join(folder, "none"), "h1", "web1")).rejects.toThrow(/cannot be run \(ENOENT\)/);
+  });
+});
+
+describe("the setting disk_fence", () => {
+  const read = (value: string) => {
+    const file = join(folder, "config.yaml");
+    writeFileSync(file, `disk_fence: ${value}\n`);
+    return readAgentConfig({ file, env: {} });
+  };
+
+  test("takes none, wait, or a command", async () => {
+    for (const value of ["none", "wait", "/usr/sbin/fence-disk --pdu 3"])
+      expect((await read(value)).agent.diskFence).toBe(value);
+    expect(
+      (await readAgentConfig({ file: join(folder, "config.yaml"), env: { BERTH_DISK_FENCE: "wait" } })).agent,
+    ).toMatchObject({ diskFence: "wait" });
+  });
+
+  test("refuses anything else with its place and what it may be", async () => {
+    for (const value of ["fence-disk", "Wait", "''", "true"])
+      await expect(read(value)).rejects.toThrow(/config\.yaml:1:\d+: .*disk_fence/);
+    await expect(read("fence-disk")).rejects.toThrow(/one of none, wait, or a command with its absolute path/);
+    await expect(
+      readAgentConfig({ file: join(folder, "config.yaml"), env: { BERTH_DISK_FENCE: "x" } }),
+    ).rejects.toThrow();
+  });
+
+  test("names a command that this host cannot run", () => {
+    const file = join(folder, "plain");
+    writeFileSync(file, "");
+    expect(diskFenceFault("none")).toBeUndefined();
+    expect(diskFenceFault(`${command("good", "")} --pdu 3`)).toBeUndefined();
+    expect(diskFenceFault(join(folder, "none"))).toMatch(/is not there/);
+    expect(diskFenceFault(folder)).toMatch(/is no file/);
+    expect(diskFenceFault(file)).toMatch(/may not be executed/);
+  });
+});

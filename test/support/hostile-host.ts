@@ -1,0 +1,79 @@
+import { connect, type Socket } from "node:net";
+import { identify } from "@libp2p/identify";
+import type { Libp2p } from "@libp2p/interface";
+import { noise } from "@libp2p/noise";
+import { tcp } from "@libp2p/tcp";
+import { yamux } from "@libp2p/yamux";
+import { createLibp2p } from "libp2p";
+import type { HostKey } from "../../packages/p2p/src/identity/host-key.ts";
+
+type MuxerMaker = ReturnType<typeof yamux>;
+
+/**
+ * A member that encrypts, multiplexes, says once what it can, and answers nothing after that: what the network shows of a
+ * process that was stopped.
+ */
+export function startFrozenHost(key: HostKey, protocols: readonly string[]): Promise<Libp2p> {
+  const freezing: MuxerMaker = (...args) => {
+    const factory = yamux()(...args);
+    const create = factory.createStreamMuxer.bind(factory);
+    factory.createStreamMuxer = (connection) => {
+      const muxer = create(connection);
+      const listen = muxer.addEventListener.bind(muxer) as (type: string, listener: (event: unknown) => void) => void;
+      let streams = 0;
+      const own = (type: string, listener: (event: unknown) => void) => {
+        if (type !== "stream") return listen(type, listener);
+        listen(type, (event) => {
+          streams += 1;
+          if (streams === 1) listener(event);
+        });
+      };
+      return Object.assign(muxer, { addEventListener: own as typeof muxer.addEventListener });
+    };
+    return factory;
+  };
+  return startBare(key, protocols, freezing);
+}
+
+/** libp2p without any of our limits and rules, in the name of `key`. */
+export async function startBare(
+  key: HostKey,
+  protocols: readonly string[] = [],
+  muxer: MuxerMaker = yamux(),
+): Promise<Libp2p> {
+  const node = await createLibp2p({
+    privateKey: key.privateKey,
+    addresses: { listen: ["/ip4/127.0.0.1/tcp/0"] },
+    transports: [tcp()],
+    connectionEncrypters: [noise()],
+    streamMuxers: [muxer],
+    services: { identify: identify({ protocolPrefix: "berth/test" }) },
+  });
+  for (const protocol of protocols) await node.handle(protocol, () => {});
+  return node;
+}
+
+/** Sockets of a stranger at 127.0.0.2 that never get anywhere. Each that is closed is opened again, so the flood stands until it is disposed of. */
+export class ConnectionFlood implements Disposable {
+  readonly #open = new Set<Socket>();
+  readonly #again: NodeJS.Timeout;
+
+  /** @param word what each of them says before it falls silent; nothing when empty */
+  constructor(port: number, count: number, word: string) {
+    const fill = () => {
+      while (this.#open.size < count) {
+        const socket = connect({ port, host: "127.0.0.1", localAddress: "127.0.0.2" });
+        this.#open.add(socket);
+        socket.on("error", () => {}).on("close", () => this.#open.delete(socket));
+        if (word !== "") socket.write(word);
+      }
+    };
+    fill();
+    this.#again = setInterval(fill, 50);
+  }
+
+  [Symbol.dispose](): void {
+    clearInterval(this.#again);
+    for (const socket of this.#open) socket.destroy();
+  }
+}
