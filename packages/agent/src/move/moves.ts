@@ -77,13 +77,13 @@ export class Moves {
 
   /** To be called with each note of the protocol. */
   noted({ code, guest, text }: Note): void {
-    if (code === "MOVE_FAILED" && guest !== undefined) this.departures.wishes.failed(guest, text);
+    if (code === "MOVE_FAILED" && guest !== undefined) this.departures.requests.failed(guest, text);
   }
 
   /** To be called about once a second. */
   tick(): void {
     this.arrivals.tick();
-    this.departures.wishes.tick();
+    this.departures.requests.tick();
     for (const entry of this.#parts.ledger.open) void this.#settle(entry);
   }
 
@@ -120,8 +120,8 @@ export class Moves {
     const taken = () => ({});
     return {
       plan: (_from, question) => planMove(this.#parts, question),
-      start: (from, question) => this.departures.wishes.start(from, question).then(taken),
-      cancel: (from, question) => this.departures.wishes.cancel(from, question).then(taken),
+      start: (from, question) => this.departures.requests.start(from, question).then(taken),
+      cancel: (from, question) => this.departures.requests.cancel(from, question).then(taken),
       list: () => ({ items: this.#parts.board.items }),
       examine: (from, question) => this.#clear(question.guest).then(() => examine(this.#parts, from, question)),
       knock: (from, { id }) => this.#parts.links.admitTrial(id, from),

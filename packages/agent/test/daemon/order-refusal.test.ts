@@ -1,6 +1,6 @@
 import type { OrderCommand } from "@berth/p2p/agent-notice";
 import { expect, it } from "vitest";
-import { type OrderedHost, orderRefusal } from "../../src/daemon/order-refusal.ts";
+import { type OrderedHost, orderRefusal } from "../../src/operations/order-refusal.ts";
 
 const h2: OrderedHost = {
   ...{ self: "h2", hypervisor: true, remoteOrders: true },

@@ -8,8 +8,8 @@ import { newId } from "../move-exchange.ts";
 import type { MoveParts } from "../move-parts.ts";
 import { Departure, type Journey } from "./departure.ts";
 import { followByHand } from "./follow-by-hand.ts";
+import { MoveRequests } from "./move-requests.ts";
 import { sendGuest } from "./send-guest.ts";
-import { Wishes } from "./wishes.ts";
 
 /** libvirt's hook at the destination waits 3 s for its agent. */
 const followMs = 2_500;
@@ -22,14 +22,14 @@ interface ByHand extends Question<"follow"> {
 
 /** The guests that leave this host. */
 export class Departures {
-  readonly wishes: Wishes;
+  readonly requests: MoveRequests;
   readonly #parts: MoveParts;
   readonly #underWay = new Map<GuestId, Departure>();
   readonly #byHand = new Map<GuestId, ByHand>();
 
   constructor(parts: MoveParts) {
     this.#parts = parts;
-    this.wishes = new Wishes(parts);
+    this.requests = new MoveRequests(parts);
   }
 
   of(guest: GuestId): Departure | undefined {
@@ -39,11 +39,11 @@ export class Departures {
   /** The protocol's act. */
   async move({ guest, to, pausedByHand }: Extract<Act, { kind: "move" }>): Promise<ActEnd> {
     const byHand = this.#byHand.get(guest)?.to === to ? this.#byHand.get(guest) : undefined;
-    const wish = this.wishes.of(guest);
-    const tuning = { ...this.#parts.agent.moves, ...wish?.tuning };
+    const request = this.requests.of(guest);
+    const tuning = { ...this.#parts.agent.moves, ...request?.tuning };
     const journey: Journey = (departure, mover) =>
       byHand === undefined
-        ? sendGuest(departure, mover, { tuning, boots: wish?.boots, pausedByHand: pausedByHand === true })
+        ? sendGuest(departure, mover, { tuning, boots: request?.boots, pausedByHand: pausedByHand === true })
         : followByHand(departure, mover, byHand.ticket, byHand.answer);
     const departure = new Departure(this.#parts, { id: byHand?.id ?? newId(), guest, to }, journey);
     this.#underWay.set(guest, departure);
@@ -57,7 +57,7 @@ export class Departures {
   async follow(to: HostId, question: Question<"follow">): Promise<void> {
     const { guest } = question;
     const { tell } = this.#parts;
-    this.wishes.requireOwned(guest);
+    this.requests.requireOwned(guest);
     if (this.of(guest) !== undefined) throw new AgentError("OPERATION_INVALID", `${guest} is moving already`);
     const { promise, resolve: answer } = Promise.withResolvers<string | undefined>();
     this.#byHand.set(guest, { ...question, to, answer });

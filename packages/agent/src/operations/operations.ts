@@ -3,29 +3,29 @@ import type { GuestId, HostId, OperatorCommand } from "@berth/claims";
 import type { OrderCommand } from "@berth/p2p/agent-notice";
 import type { MemberDocument } from "@berth/p2p/member-document";
 import { reasonOf } from "@berth/runtime/agent-error";
-import type { AuditEntry } from "../fleet/audit-trail.ts";
-import { auditEntryOf, recordActLater } from "../fleet/audit-trail.ts";
-import { heldText, holdAgainst, refuseHeld } from "../fleet/held-still.ts";
+import type { AgentComponents } from "../daemon/agent-components.ts";
+import { operatorNote } from "../daemon/happenings.ts";
 import { OrderExchange } from "../fleet/order-exchange.ts";
-import type { AgentComponents } from "./agent-components.ts";
-import { operatorNote } from "./happenings.ts";
+import type { AuditEntry } from "./audit-trail.ts";
+import { auditEntryOf, recordActLater } from "./audit-trail.ts";
+import { heldText, holdAgainst, refuseHeld } from "./holds.ts";
 import { orderRefusal } from "./order-refusal.ts";
 
 /** What the agent knows and this does not. */
-export interface OperatorDeskLinks {
+export interface OperationsLinks {
   readonly members: () => MemberDocument;
   readonly tell: (command: OperatorCommand) => void;
 }
 
 /** One for each agent. */
-export class OperatorDesk {
+export class Operations {
   readonly orders: OrderExchange;
   /** Survives a restart of the agent, by its store. */
   draining = false;
   readonly #parts: AgentComponents;
   readonly #tell: (command: OperatorCommand) => void;
 
-  constructor(components: AgentComponents, { members, tell }: OperatorDeskLinks) {
+  constructor(components: AgentComponents, { members, tell }: OperationsLinks) {
     const { home, network, journal } = components;
     this.#parts = components;
     this.#tell = tell;
@@ -50,11 +50,11 @@ export class OperatorDesk {
       const text = `"${entry.act}" could not be written down: ${reasonOf(error)}`;
       journal.write({ level: "warning", code: "AUDIT", text });
     });
-    this.obey(command);
+    this.execute(command);
   }
 
   /** Written down already, or no person's. */
-  obey(command: OperatorCommand): void {
+  execute(command: OperatorCommand): void {
     this.#parts.journal.write(operatorNote(command));
     if (command.kind === "drain" || command.kind === "undrain") this.draining = command.kind === "drain";
     this.#tell(command);
@@ -74,7 +74,7 @@ export class OperatorDesk {
     const guest = (name: GuestId) => machine.guest(name);
     const { hypervisor } = home;
     const refusal = orderRefusal(command, { self, hypervisor, remoteOrders: agent.remoteOrders, guest });
-    if (refusal === undefined) this.obey(command);
+    if (refusal === undefined) this.execute(command);
     return refusal;
   }
 }

@@ -1,13 +1,13 @@
 import type { GuestId, HostId, OperatorCommand } from "@berth/claims";
 import { AgentError } from "@berth/runtime/agent-error";
 import type { MoveTuning } from "@berth/runtime/config/move-settings";
-import { recordActLater } from "../../fleet/audit-trail.ts";
+import { recordActLater } from "../../operations/audit-trail.ts";
 import type { Question } from "../move-calls.ts";
 import type { MoveParts } from "../move-parts.ts";
 import { whyHeld } from "./held.ts";
 
 /** What an operator has said of one guest's move, beside where to. */
-export interface Wish {
+export interface MoveRequest {
   readonly tuning: Partial<MoveTuning>;
   readonly boots: boolean;
   readonly drain: boolean;
@@ -16,16 +16,16 @@ export interface Wish {
 }
 
 /** What operators ask of this host's guests: written down, told to the protocol, and kept until the guest has gone. */
-export class Wishes {
+export class MoveRequests {
   readonly #parts: MoveParts;
-  readonly #wishes = new Map<GuestId, Wish>();
+  readonly #requests = new Map<GuestId, MoveRequest>();
 
   constructor(parts: MoveParts) {
     this.#parts = parts;
   }
 
-  of(guest: GuestId): Wish | undefined {
-    return this.#wishes.get(guest);
+  of(guest: GuestId): MoveRequest | undefined {
+    return this.#requests.get(guest);
   }
 
   async start(
@@ -42,7 +42,7 @@ export class Wishes {
     await this.#admit(from, operator, drain ? undefined : `move ${list.join(", ")}`);
     const bootAtMs = performance.now() + 1000 * (bootAfter ?? Number.POSITIVE_INFINITY);
     for (const { guest, to, boots } of moves) {
-      this.#wishes.set(guest, { tuning, boots, drain, bootAtMs });
+      this.#requests.set(guest, { tuning, boots, drain, bootAtMs });
       if (board.underWay(guest) !== undefined) continue;
       board.begin(guest, to, boots ? "boot" : "waiting");
       if (bootAfter !== 0) this.#tell({ kind: "move", guest, boots, ...(to !== undefined && { to }) });
@@ -64,33 +64,33 @@ export class Wishes {
   /** To be called with each command of an operator that did not come through here. */
   told({ kind }: OperatorCommand): void {
     if (kind !== "undrain") return;
-    for (const [guest, { drain }] of this.#wishes) if (drain) this.#takeBack(guest);
+    for (const [guest, { drain }] of this.#requests) if (drain) this.#takeBack(guest);
   }
 
-  /** The protocol has forgotten the wish. A drain tries again, on the same terms. */
+  /** The protocol has forgotten the request. A drain tries again, on the same terms. */
   failed(guest: GuestId, reason: string): void {
     const { board, self } = this.#parts;
-    const wish = this.of(guest);
-    if (wish === undefined) return;
-    if (!wish.drain) this.#wishes.delete(guest);
+    const request = this.of(guest);
+    if (request === undefined) return;
+    if (!request.drain) this.#requests.delete(guest);
     if (["waiting", "boot"].includes(board.get(guest)?.phase ?? "")) board.change(guest, { phase: "failed", reason });
-    if (!wish.drain) return;
+    if (!request.drain) return;
     const ways = `\`berth release ${guest}\` boots it elsewhere, \`berth undrain ${self}\` keeps it`;
     board.change(guest, { reason: `${board.get(guest)?.reason}. The drain tries again; ${ways}` });
   }
 
   tick(): void {
     const { machine, board, note } = this.#parts;
-    for (const [guest, { bootAtMs, drain }] of this.#wishes) {
+    for (const [guest, { bootAtMs, drain }] of this.#requests) {
       const held = whyHeld(this.#parts, guest);
       if (machine.guest(guest)?.owned !== true) {
-        this.#wishes.delete(guest);
+        this.#requests.delete(guest);
         if (board.get(guest)?.phase === "waiting")
           board.change(guest, { phase: "boot", reason: "it left before its turn" });
       } else if (held !== undefined) {
         if (!drain) this.failed(guest, held);
       } else if (performance.now() >= bootAtMs) {
-        this.#wishes.delete(guest);
+        this.#requests.delete(guest);
         const [reason, to] = ["the time for a live move is up", board.get(guest)?.to ?? undefined];
         note({ level: "info", code: "MOVE_BOOTS", guest, text: `${guest} boots anew: ${reason}` });
         board.change(guest, { phase: "boot", reason });
@@ -108,7 +108,7 @@ export class Wishes {
 
   #takeBack(guest: GuestId): void {
     const { board, machine } = this.#parts;
-    this.#wishes.delete(guest);
+    this.#requests.delete(guest);
     if (board.underWay(guest) === undefined && machine.guest(guest)?.owned === true)
       board.change(guest, { phase: "failed", reason: "the move is no longer wanted" });
     this.#tell({ kind: "stay", guest });
