@@ -1,7 +1,6 @@
 /** Links between the Markdown pages, and pages that comments name: each leads to a file, and to a heading where it names one. */
 import { dirname, join, normalize } from "node:path/posix";
-import { type Finding, lineOf } from "./source-file.ts";
-import type { TextFile } from "./words.ts";
+import { type Finding, lineOf, type TextFile } from "./source-file.ts";
 
 /** Links and named pages that lead nowhere. `paths`: every file of the checkout. */
 export function checkLinks(files: readonly TextFile[], paths: readonly string[]): Finding[] {

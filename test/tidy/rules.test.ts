@@ -1,12 +1,19 @@
 /** Each rule sees what it forbids and lets its neighbour pass: small made-up sources, one for each side. */
 import { describe, expect, it } from "vitest";
-import { checkDocs, checkErrors, checkOpenings, checkSkips, checkSleeps } from "./conduct.ts";
-import { checkCycles, checkDeclared, checkDirection, checkManifests, type Manifest } from "./imports.ts";
+import { checkErrors, checkSkips, checkSleeps } from "./conduct.ts";
+import {
+  checkAgentLayers,
+  checkCycles,
+  checkDeclared,
+  checkDirection,
+  checkExports,
+  checkManifests,
+  type Manifest,
+} from "./imports.ts";
 import { checkLinks } from "./links.ts";
 import { checkPurity } from "./purity.ts";
 import { checkFileLengths, checkFunctionLengths } from "./sizes.ts";
 import { type Finding, type SourceFile, sourceFile } from "./source-file.ts";
-import { checkFileNames, checkTypeNames, checkWords } from "./words.ts";
 
 const manifests = new Map<string, Manifest>(
   ["model", "policy", "agent"].map((name) => [
@@ -22,6 +29,7 @@ function problems(check: (files: SourceFile[]) => Finding[], path: string, text:
 }
 
 const pure = "packages/policy/src/a.ts";
+const store = "packages/agent/src/store/a.ts";
 const lines = (count: number): string => "  x();\n".repeat(count);
 
 describe("a rule that finds what it forbids", () => {
@@ -37,6 +45,8 @@ describe("a rule that finds what it forbids", () => {
       'import "../../model/src/a.ts";',
       "../../model/src/a.ts leaves",
     ],
+    ["an import upwards in the agent", checkAgentLayers, store, 'import "../api/a.ts";', "store imports api"],
+    ["a directory in no layer", checkAgentLayers, "packages/agent/src/new/a.ts", "", "new is in no layer"],
     ["an undeclared package", (files) => checkDeclared(files, manifests, root), pure, 'import "zod";', "zod is not"],
     ["a clock", checkPurity, pure, "const now = Date.now();", "Date in"],
     ["chance", checkPurity, pure, "const x = Math.random();", "Math.random in"],
@@ -49,13 +59,8 @@ describe("a rule that finds what it forbids", () => {
     ["a long function", checkFunctionLengths, pure, `function f() {\n${lines(69)}}`, "f has 71 lines"],
     ["a long arrow function", checkFunctionLengths, pure, `const f = () => {\n${lines(69)}};`, "f has 71 lines"],
     ["a long test", checkFunctionLengths, "test/a.test.ts", `it("x", () => {\n${lines(69)}});`, "a function has 71"],
-    ["an I prefix", checkTypeNames, pure, "interface IHost {}", "IHost has"],
-    ["a manager", checkTypeNames, pure, "class GuestManager {}", "GuestManager says nothing"],
     ["a bare error", checkErrors, pure, 'throw new Error("x");', "a bare Error"],
     ["a thrown text", checkErrors, pure, 'throw "x";', "a thrown text"],
-    ["an export without TSDoc", checkDocs, pure, "export function f() {}", "f is exported without"],
-    ["an export with another comment", checkDocs, pure, "// f\nexport const f = 1;", "f is exported without"],
-    ["a pure file without an opening", checkOpenings, pure, 'import "./b.ts";\nconst a = 1;', "the file opens"],
     [
       "a sleep",
       checkSleeps,
@@ -66,7 +71,6 @@ describe("a rule that finds what it forbids", () => {
     ["a sleep in other words", checkSleeps, "packages/a/test/a.test.ts", "await sleep(5);", "a test that sleeps"],
     ["a wrapped sleep", checkSleeps, "test/a.ts", "new Promise((r) => { setTimeout(r, 5); });", "a test that sleeps"],
     ["a skipped test", checkSkips, "test/a.test.ts", 'it.skip("x", () => {});', "a test with .skip"],
-    ["a conditional test", checkSkips, "test/a.test.ts", 'describe.skipIf(true)("x", () => {});', ".skipIf"],
     ["a lonely test", checkSkips, "test/a.test.ts", 'test.only("x", () => {});', "a test with .only"],
   ])("sees %s", (_what, check, path, text, problem) => {
     const found = problems(check, path, text);
@@ -74,23 +78,23 @@ describe("a rule that finds what it forbids", () => {
     expect(found[0]).toContain(problem);
   });
 
-  it("sees a circle of imports, of types too, through names and paths", () => {
-    const circle = [
+  it("sees a cycle of imports, of types too, through names and paths", () => {
+    const cycle = [
       sourceFile("packages/model/src/index.ts", 'export * from "./a.ts";'),
       sourceFile("packages/model/src/a.ts", 'import type { B } from "../../policy/src/b.ts";'),
       sourceFile("packages/policy/src/b.ts", 'import type { A } from "@berth/model";'),
     ];
-    expect(checkCycles(circle, manifests).map(({ problem }) => problem)).toEqual([
+    expect(checkCycles(cycle, manifests).map(({ problem }) => problem)).toEqual([
       "import cycle packages/model/src/index.ts -> packages/model/src/a.ts -> packages/policy/src/b.ts -> packages/model/src/index.ts",
     ]);
   });
 
-  it("sees a circle through a subpath of a package", () => {
-    const circle = [
+  it("sees a cycle through a subpath of a package", () => {
+    const cycle = [
       sourceFile("packages/agent/src/a.ts", 'import "@berth/policy/b";'),
       sourceFile("packages/policy/src/b.ts", 'await import("@berth/agent/a");'),
     ];
-    expect(checkCycles(circle, manifests)).toHaveLength(1);
+    expect(checkCycles(cycle, manifests)).toHaveLength(1);
   });
 
   it("sees a package that declares what lies above it", () => {
@@ -100,17 +104,13 @@ describe("a rule that finds what it forbids", () => {
     expect(checkManifests(upward).map(({ problem }) => problem)).toEqual(["policy depends on agent"]);
   });
 
-  it("sees vague and badly spelt file names", () => {
-    const names = ["packages/cli/src/utils.ts", "packages/cli/src/camelCase.ts", "test/xml-utils.ts"];
-    expect(checkFileNames(names)).toHaveLength(3);
+  it("sees a wildcard export of the agent, and an export without its file", () => {
+    const found = checkExports(manifests, ["packages/agent/src/index.ts", "packages/model/src/index.ts"]);
+    expect(found.map(({ at, problem }) => `${at} ${problem}`)).toEqual([
+      "packages/policy/package.json:1 . exports ./src/index.ts, which does not exist",
+      "packages/agent/package.json:1 agent exports ./*",
+    ]);
   });
-
-  it.each([`// ${"TO" + "DO"} later`, `see ${"/work/" + "shared"}/design`, `in ${"." + "library"}/x`])(
-    "sees the words of %s",
-    (text) => {
-      expect(checkWords([{ path: "docs/a.md", text: `first line\n${text}` }])).toMatchObject([{ at: "docs/a.md:2" }]);
-    },
-  );
 
   it.each([
     ["docs/a.md", "see [b](b.md)", "docs/b.md is not there"],
@@ -156,21 +156,10 @@ describe("a rule that lets its neighbour pass", () => {
     ],
     ["an error with a code", checkErrors, pure, 'throw new AgentError("X", "y");'],
     ["a bare error in a test", checkErrors, "test/a.ts", 'throw new Error("x");'],
-    ["an explained export", checkDocs, pure, "/** What f does. */\nexport function f() {}"],
-    [
-      "the type of an explained table",
-      checkDocs,
-      pure,
-      "/** t */\nexport const t = [1] as const;\nexport type T = (typeof t)[number];",
-    ],
-    [
-      "the second signature",
-      checkDocs,
-      pure,
-      "/** f */\nexport function f(a: 1): 1;\nexport function f(a: 2): 2;\nexport function f(a: any) {}",
-    ],
     ["a poll", checkSleeps, "test/a.ts", "while (!ready()) await new Promise((done) => setTimeout(done, 5));"],
     ["a deadline", checkSleeps, "test/a.ts", "new Promise((_, reject) => setTimeout(() => reject(late), 5));"],
+    ["an import downwards in the agent", checkAgentLayers, "packages/agent/src/api/a.ts", 'import "../store/a.ts";'],
+    ["a conditional test", checkSkips, "test/a.test.ts", 'describe.skipIf(!ready)("x", () => {});'],
     ["a table of tests", checkSkips, "test/a.test.ts", 'it.each([1])("x", () => {});'],
   ])("passes %s", (_what, check, path, text) => {
     expect(problems(check, path, text)).toEqual([]);

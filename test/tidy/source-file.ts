@@ -1,4 +1,4 @@
-/** Sources as the house rules see them: path, text and syntax tree, read once for all rules. */
+/** Sources as the checks see them: path, text and syntax tree, read once for all rules. */
 import { readdirSync, readFileSync } from "node:fs";
 import { join, relative } from "node:path";
 import { parseAst } from "rolldown/parseAst";
@@ -11,9 +11,9 @@ export interface SyntaxNode {
   readonly [field: string]: unknown;
 }
 
-/** One TypeScript or JavaScript file of the house. */
+/** One TypeScript or JavaScript file of the repository. */
 export interface SourceFile {
-  /** Relative to the house's root, with slashes. */
+  /** Relative to the repository's root, with slashes. */
   readonly path: string;
   readonly text: string;
   readonly ast: SyntaxNode;
@@ -36,11 +36,11 @@ export function sourceFile(path: string, text: string): SourceFile {
 const leftOut = new Set(["node_modules", ".git", ".hosts", "bench-results", "coverage", "dist"]);
 
 /** Paths of all files below `root`, relative to it, without what is made rather than written. */
-export function listFiles(root: string, folder = root): string[] {
-  return readdirSync(folder, { withFileTypes: true })
+export function listFiles(root: string, directory = root): string[] {
+  return readdirSync(directory, { withFileTypes: true })
     .filter((entry) => !leftOut.has(entry.name))
     .flatMap((entry) => {
-      const path = join(folder, entry.name);
+      const path = join(directory, entry.name);
       if (entry.isDirectory()) return listFiles(root, path);
       return entry.isFile() ? [relative(root, path)] : [];
     })
@@ -89,4 +89,10 @@ export function isNode(value: unknown): value is SyntaxNode {
 /** The name of an identifier, or undefined for any other node. */
 export function nameOf(node: unknown): string | undefined {
   return isNode(node) && node.type === "Identifier" ? (node.name as string) : undefined;
+}
+
+/** A text file of any kind. */
+export interface TextFile {
+  readonly path: string;
+  readonly text: string;
 }
