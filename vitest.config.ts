@@ -30,7 +30,7 @@ export default defineConfig({
         test: {
           name: "pure",
           include: ["packages/*/test/**/*.test.ts", "test/**/*.test.ts"],
-          exclude: [nodeModules, "**/*.system.test.ts"],
+          exclude: [nodeModules, "**/*.{integration,system}.test.ts"],
           sequence: { groupOrder: 0 },
           // They leave nothing behind in modules, and loading those anew for each file takes a third of their time.
           isolate: false,
@@ -42,7 +42,7 @@ export default defineConfig({
       {
         test: {
           name: "system",
-          include: ["packages/*/test/**/*.system.test.ts", "test/**/*.system.test.ts"],
+          include: ["{packages/*/test,test}/**/*.{integration,system}.test.ts"],
           exclude: [nodeModules, ...alone, ...containers, ...placement, ...moves, ...compose],
           globalSetup: ["test/setup/system-packages.ts"],
           sequence: { groupOrder: 1 },

@@ -13,7 +13,7 @@ import { mutate, randomPolicy } from "./differential/generator.ts";
 import { plainFacts, realWorld } from "./differential/plain-host.ts";
 import { Random } from "./differential/random.ts";
 
-/** Another seed tries other policies: `BERTH_SEED=7 npx vitest run packages/policy/test/differential.system.test.ts`. */
+/** Another seed tries other policies: `BERTH_SEED=7 npx vitest run packages/policy/test/differential.integration.test.ts`. */
 const seed = Number(process.env.BERTH_SEED ?? 1);
 
 const seedPolicies = new URL("../../../test/fixtures/seed/", import.meta.url);

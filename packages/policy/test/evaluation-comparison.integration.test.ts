@@ -12,7 +12,7 @@ import { randomBundle } from "./random-evaluation.ts";
 
 /** The same policies through cf-agent and through us: what they report must be the same text in the same order. */
 
-/** Another seed tries other policies: `BERTH_SEED=7 npx vitest run packages/policy/test/evaluation-comparison.system.test.ts`. */
+/** Another seed tries other policies: `BERTH_SEED=7 npx vitest run packages/policy/test/evaluation-comparison.integration.test.ts`. */
 const seed = Number(process.env.BERTH_SEED ?? 1);
 
 let folder = "";

@@ -9,7 +9,7 @@ import { comparedFunctions, policyOfCalls, randomCall } from "./differential/fun
 import { plainFacts, realWorld } from "./differential/plain-host.ts";
 import { Random } from "./differential/random.ts";
 
-/** Another seed tries other arguments: `BERTH_SEED=7 npx vitest run packages/policy/test/function-comparison.system.test.ts`. */
+/** Another seed tries other arguments: `BERTH_SEED=7 npx vitest run packages/policy/test/function-comparison.integration.test.ts`. */
 const seed = Number(process.env.BERTH_SEED ?? 1);
 const callsOfEach = 3;
 const callsInPolicy = 50;
