@@ -13,5 +13,5 @@ socket_group: berth
 # observer_group: adm
 
 # Takes the host down when a guest cannot be stopped any other way. Without it status says so. Its time-out must fit the fleet's
-# profile: docs/deploy.md, "A watchdog device".
+# profile: docs/installation.md, "Watchdog device".
 # watchdog: /dev/watchdog

@@ -1,4 +1,4 @@
-# One node of a fleet for trying things out: libvirtd, QEMU, dead-man and agent in one container (docs/deploy.md).
+# One node of a fleet for trying things out: libvirtd, QEMU, dead-man and agent in one container (docs/installation.md).
 # Any Debian 12 will do as the base. Without a registry, make one: deploy/compose.sh base. What a base has is not installed
 # again, and what it trusts is what npm trusts.
 ARG BASE=debian:12-slim

@@ -26,4 +26,4 @@ const meanwhile = {
   },
 };
 
-replayPage("docs/operations.md", { run: (host, command) => room.run(host, command), meanwhile }, problem);
+replayPage("docs/recovery.md", { run: (host, command) => room.run(host, command), meanwhile }, problem);

@@ -1,8 +1,8 @@
-/** The parts of the manual that are made of the code. Where one of these fails, `npm run reference` writes it anew. */
+/** The generated parts of the manual. `npm run reference` rewrites them. */
 import { readFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { metricDescriptions } from "@berth/agent/api/agent-metrics";
-import { findingRules } from "@berth/agent/api/findings/findings";
+import { type FindingCode, findingRules, manualSection } from "@berth/agent/api/findings/findings";
 import { fileSchema } from "@berth/runtime/config/config-file";
 import { expect, it } from "vitest";
 import { commandReference } from "./command-reference.ts";
@@ -37,19 +37,33 @@ it("docs/commands.md has every command with its options", async () => {
   await expect(await commandReference()).toMatchFileSnapshot(pathOf("commands.md"));
 });
 
-it("docs/monitoring.md has every finding and every metric", async () => {
+it("docs/monitoring.md has every metric", async () => {
   const path = pathOf("monitoring.md");
-  const findings = Object.entries(findingRules).map(([name, rule]) => [
-    code(name),
-    rule.level,
-    rule.title,
-    rule.whatToDo.replace(/<\w+>/g, code),
-  ]);
   const metrics = metricDescriptions().map(({ name, labelNames, type, help }) => {
     return [code(labelNames.length === 0 ? name : `${name}{${labelNames}}`), type, help];
   });
-  const page = withTable(readFileSync(path, "utf8"), ["code", "level", "what it is", "what to do"], findings);
-  await expect(withTable(page, ["metric", "type", "meaning"], metrics)).toMatchFileSnapshot(path);
+  const page = withTable(readFileSync(path, "utf8"), ["metric", "type", "meaning"], metrics);
+  await expect(page).toMatchFileSnapshot(path);
+});
+
+it.each(Object.keys(findingRules))("the finding %s points to a section that explains it", (name) => {
+  const [page = "", anchor] = manualSection(name).split("#");
+  const sections = readFileSync(pathOf(`../${page}`), "utf8").split(/^#+ /m);
+  const section = sections.find((text) => text.toLowerCase().startsWith(`${anchor}\n`));
+  const explanation = section
+    ?.split("\n")
+    .slice(1)
+    .filter((line) => !line.startsWith("> "));
+  expect(explanation?.join(" ").trim().split(/\s+/).length ?? 0, `words under "### ${name}"`).toBeGreaterThan(15);
+});
+
+it("docs/troubleshooting.md has the title and level of each finding, and no other finding", async () => {
+  const path = pathOf("troubleshooting.md");
+  const page = readFileSync(path, "utf8").replace(/^### ([A-Z_]+)\n\n(?:> .*\n\n)?/gm, (_all, name: FindingCode) => {
+    expect(Object.keys(findingRules)).toContain(name);
+    return `### ${name}\n\n> ${findingRules[name].title} (${code(findingRules[name].level)})\n\n`;
+  });
+  await expect(page).toMatchFileSnapshot(path);
 });
 
 it("docs/configuration.md says of each key which values it takes", async () => {

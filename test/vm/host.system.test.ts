@@ -1,5 +1,5 @@
 /**
- * A host as docs/deploy.md makes it: a whole Debian machine with its own kernel, systemd, libvirt and watchdog device. It is emulated
+ * A host as docs/installation.md makes it: a whole Debian machine with its own kernel, systemd, libvirt and watchdog device. It is emulated
  * and takes minutes, so it runs only when asked: `npm run vm`.
  */
 import { afterAll, beforeAll, beforeEach, describe, expect, it, vi } from "vitest";

@@ -44,7 +44,7 @@ if [ "$hypervisor" = xen ]; then
   gzip -dc "$tree"/boot/xen-*-amd64.gz > "$folder/xen"
   # libvirt's Xen driver insists on a name for the processor, and the emulated one lacks a feature that even the oldest has.
   sed -i /vme/d "$tree/usr/share/libvirt/cpu_map/x86_486.xml"
-  # As docs/xen.md tells every host of Debian 12 to.
+  # As docs/hypervisors.md tells every host of Debian 12 to.
   echo '/usr/libexec/xen-qemu-system-i386 PUx,' >> "$tree/etc/apparmor.d/local/usr.sbin.libvirtd"
   # Under an emulated Xen each of these takes many seconds.
   chroot "$tree" systemctl -q mask systemd-networkd-wait-online e2scrub_reap systemd-binfmt getty.target timers.target

@@ -12,7 +12,7 @@ export interface ActOptions {
   readonly output: OutputFormat;
 }
 
-/** One thing that was done. What else is said of it follows from `act`: docs/fleet.md has the list. */
+/** One thing that was done. What else is said of it follows from `act`: docs/api.md has the list. */
 export interface Act {
   /** As it is typed after `berth`: `drain`, `fleet role`. */
   readonly act: string;

@@ -7,7 +7,7 @@ import { fileURLToPath } from "node:url";
 import { afterAll, beforeAll, expect, test } from "vitest";
 
 const launcher = fileURLToPath(new URL("../bin/berth.js", import.meta.url));
-const page = readFileSync(new URL("../../../docs/editors.md", import.meta.url), "utf8");
+const page = readFileSync(new URL("../../../docs/writing-policy.md", import.meta.url), "utf8");
 const setUp = /## Emacs[\s\S]*?```elisp\n([\s\S]*?)```/.exec(page)?.[1] ?? "";
 
 const policy = `bundle agent main

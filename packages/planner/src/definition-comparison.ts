@@ -54,7 +54,7 @@ export interface ComparedDefinition extends DefinitionEdit {
   readonly otherwise?: XmlElement;
 }
 
-/** Compares as the table in docs/definitions.md has it. */
+/** Compares as the table in docs/architecture.md has it. */
 export function compareDefinition(request: ComparisonRequest): ComparedDefinition {
   if (!request.untold) return compare(request);
   const { wanted, inactive, active } = request;

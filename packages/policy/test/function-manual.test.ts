@@ -3,21 +3,41 @@ import { expect, test } from "vitest";
 import { functionDoc } from "../src/functions/function-docs.ts";
 import { functionGroups } from "../src/functions/function-table.ts";
 import type { PolicyFunction } from "../src/functions/function-types.ts";
+import { systemVariableTable } from "../src/hard-classes/system-variable-rows.ts";
 
 const page = fileURLToPath(new URL("../../../docs/functions.md", import.meta.url));
 
-const opening = `# Functions of policy
+const opening = `# Functions and variables
 
-All of CFEngine 3.21, with the results that cf-agent gives. \`npx vitest run packages/policy/test/function-manual.test.ts -u\` writes this
-page from the table in \`packages/policy/src/functions\`. What stands in brackets may be left out; \`...\` may be repeated. A list or
-container is given by name, as \`@(name)\` or as JSON.
+Berth implements the functions of CFEngine 3.21 with cf-agent's results, except those listed with a reason for their absence.
+\`npm run reference\` generates this page. Arguments in brackets are optional; \`...\` repeats. Pass a list or container by name, as \`@(name)\` or as JSON.
 
-- Commands run only with \`allow_execresult\` in the configuration, for 10 s at most, and once in each evaluation.
+- Commands run only with \`allow_execresult\` in the configuration, for at most 10 s, once per evaluation.
 - \`readtcp\` and \`selectservers\` connect only with \`allow_network\`, under the same limits.
-- Addresses and host names come from \`/etc/hosts\`: the resolver could keep a pass waiting.
-- \`readcsv\` takes any line end, where cf-agent wants those of DOS. YAML's aliases are followed.
-- \`shuffle\` and \`randomint\` choose otherwise than cf-agent does.
+- Addresses and host names come from \`/etc/hosts\`, because a resolver could block convergence.
+- \`readcsv\` accepts any line ending, where cf-agent requires CRLF. YAML aliases are followed.
+- \`shuffle\` and \`randomint\` give other values than cf-agent.
 `;
+
+function variableSections(): string {
+  const entries = [...systemVariableTable].sort(([left], [right]) => (left < right ? -1 : 1));
+  return [
+    "## Host variables",
+    "",
+    "Policy reads them as `$(sys.fqhost)`, or with a key as `$(sys.ipv4[eth0])`.",
+    "",
+    "| variable | type | value |",
+    "|---|---|---|",
+    ...entries.flatMap(([name, row]) => ("absent" in row ? [] : [`| \`${name}\` | ${row.type} | ${row.doc} |`])),
+    "",
+    "### Undefined variables",
+    "",
+    "| variable | value in CFEngine | why Berth lacks it |",
+    "|---|---|---|",
+    ...entries.flatMap(([name, row]) => ("absent" in row ? [`| \`${name}\` | ${row.doc} | ${row.absent} |`] : [])),
+    "",
+  ].join("\n");
+}
 
 function signature([name, { parameters, optional = 0, variadic }]: [string, PolicyFunction]): string {
   const least = parameters.length - optional;
@@ -27,7 +47,7 @@ function signature([name, { parameters, optional = 0, variadic }]: [string, Poli
 
 const results: Readonly<Record<string, string>> = { class: "class", any: "as its arguments", range: "range" };
 
-test("the manual lists every function as the table has it", async () => {
+test("the manual lists every function and host variable as the tables have them", async () => {
   const groups = Object.entries(functionGroups).map(([subject, family]) => {
     const isAbsent = Object.values(family).every(({ absent }) => absent !== undefined);
     const rows = Object.entries(family)
@@ -41,5 +61,5 @@ test("the manual lists every function as the table has it", async () => {
       "\n",
     );
   });
-  await expect([opening, ...groups].join("\n")).toMatchFileSnapshot(page);
+  await expect([opening, ...groups, variableSections()].join("\n")).toMatchFileSnapshot(page);
 });

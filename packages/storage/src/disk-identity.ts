@@ -9,7 +9,7 @@ import { existsSync, readdirSync, readFileSync, realpathSync, statSync } from "n
 import type { GuestDisk } from "@berth/domain-xml";
 import { isClusterDevice, isShared, type Mount, type PathPlace, placeOfPath, readLink } from "./mounts.ts";
 
-/** What storage can promise of its own when a host is cut off (docs/outages.md). */
+/** What storage can promise of its own when a host is cut off (docs/storage.md). */
 export type StorageKind =
   /** Only this host has it. */
   | "local"

@@ -1,7 +1,7 @@
 /** The alert rules in `deploy/prometheus`, from the table in which health is judged. */
 
 import type { FindingRule } from "@berth/agent/api/findings/finding";
-import { type FindingCode, findingRules } from "@berth/agent/api/findings/findings";
+import { type FindingCode, findingRules, manualSection } from "@berth/agent/api/findings/findings";
 
 const head = `# Alerts for a fleet of Berth, one for each finding that an operator should hear of. They are made from the table that \`berth status\` reads.
 # Prometheus takes them by "rule_files". A fleet-wide finding is one alert, however many hosts tell it.
@@ -26,9 +26,10 @@ interface AlertRule {
   readonly severity: "critical" | "warning";
   readonly summary: string;
   readonly description: string;
+  readonly runbook: string;
 }
 
-function ruleText({ alert, expr, for: after, severity, summary, description }: AlertRule): string {
+function ruleText({ alert, expr, for: after, severity, summary, description, runbook }: AlertRule): string {
   const lines = [
     `- alert: ${alert}`,
     `  expr: ${quoted(expr)}`,
@@ -37,6 +38,7 @@ function ruleText({ alert, expr, for: after, severity, summary, description }: A
     "  annotations:",
     `    summary: ${quoted(summary)}`,
     `    description: ${quoted(description)}`,
+    `    runbook: ${quoted(runbook)}`,
   ];
   return lines.map((line) => `      ${line}\n`).join("");
 }
@@ -59,6 +61,7 @@ function ruleOf(code: FindingCode, { level, title, whatToDo, alert }: FindingRul
       severity: level === "now" ? "critical" : "warning",
       summary: `${title} (${where})`,
       description: `${whatToDo} \`berth status\` has the details.`,
+      runbook: manualSection(code),
     },
   ];
 }
@@ -70,4 +73,5 @@ const agentGone: AlertRule = {
   severity: "warning",
   summary: "The agent does not answer ({{ $labels.instance }})",
   description: "If its host is gone, others run its guests. `systemctl status berth-agent` on the host says more.",
+  runbook: manualSection("HOST_SILENT"),
 };

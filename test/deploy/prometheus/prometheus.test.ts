@@ -60,6 +60,7 @@ const alert = (time: string, fleets: readonly string[]) => ({
     exp_annotations: {
       summary: `Promised to run, and running nowhere (fleet ${fleet})`,
       description: "`berth explain guest/NAME` says for each host what is in the way. `berth status` has the details.",
+      runbook: "docs/troubleshooting.md#guest_nowhere",
     },
   })),
 });

@@ -1,5 +1,5 @@
 /**
- * Two hosts of Xen and a witness, as docs/deploy.md makes them: the package, systemd's units with their hardening, libvirt's hook. Whether
+ * Two hosts of Xen and a witness, as docs/installation.md makes them: the package, systemd's units with their hardening, libvirt's hook. Whether
  * the guest executes is told by its own signs of life, on the clock of this machine. `npm run xen`
  */
 import { spawnSync } from "node:child_process";

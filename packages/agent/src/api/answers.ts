@@ -207,6 +207,8 @@ export interface FindingItem {
   /** A line for each thing. */
   readonly lines: readonly string[];
   readonly what_to_do: string;
+  /** Page and anchor that explain it. Absent from agents up to 0.2.0. */
+  readonly manual?: string;
   /** A first look, which changes nothing or loses nothing. */
   readonly command?: string;
   /** The host on which the command is to be typed; any where it is left out. */

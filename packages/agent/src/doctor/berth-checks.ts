@@ -64,7 +64,7 @@ async function hook({ root, isMember }: CheckedHost): Promise<readonly CheckResu
   if (!isMember) return ok("none is there, and without a fleet none is needed");
   return failure(
     "libvirt does not ask Berth before it starts a guest: one that another host runs can be started here by hand",
-    "set Berth up again (docs/deploy.md), then restart libvirtd, which looks for hooks when it starts",
+    "set Berth up again (docs/installation.md), then restart libvirtd, which looks for hooks when it starts",
   );
 }
 
@@ -76,7 +76,7 @@ async function units({ root, isMember }: CheckedHost): Promise<readonly CheckRes
   if (missing.length === 0) return ok("agent and dead-man start with the host");
   const text = `${missing.join(" and ")} will not start with the host`;
   const remedy = `\`systemctl enable --now ${missing.join(" ")}\``;
-  return isMember ? failure(text, remedy) : warning(text, `${remedy}, or set Berth up (docs/deploy.md)`);
+  return isMember ? failure(text, remedy) : warning(text, `${remedy}, or set Berth up (docs/installation.md)`);
 }
 
 async function agent({ agent: { socketPath }, isMember }: CheckedHost): Promise<readonly CheckResult[]> {

@@ -52,7 +52,7 @@ async function virtualization({ config, root }: CheckedHost): Promise<readonly C
 }
 
 async function watchdog({ agent, root }: CheckedHost): Promise<readonly CheckResult[]> {
-  const how = 'docs/deploy.md, "A watchdog device", has the three lines that set one up';
+  const how = 'docs/installation.md, "Watchdog device", has the three lines that set one up';
   if (agent.watchdog === "")
     return warning("none is used: a guest can run twice if agent and dead-man are stopped at once", how);
   if (existsSync(join(root, agent.watchdog))) return ok(agent.watchdog);

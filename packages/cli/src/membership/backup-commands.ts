@@ -63,5 +63,5 @@ The agent may run meanwhile.
 const restoreHelp = `
 The old machine must be off for good: where systemd has its unit, the agent starts at once.
 The fleet takes the host back by itself where the host with the fleet key runs. Where all hosts were lost, begin with
-one that has the fleet key: docs/operations.md has the steps.
+one that has the fleet key: docs/recovery.md has the steps.
 `;

@@ -30,9 +30,10 @@ export function statusScreen({ status, findings }: JudgedScreen, paint: Painter,
   ].join("");
 }
 
-function section({ title, lines, what_to_do: remedy }: FindingItem, paint: Painter): string {
+function section({ title, lines, what_to_do: remedy, manual }: FindingItem, paint: Painter): string {
   const told = lines.map((line) => `  ${printable(line)}\n`).join("");
-  return `\n${paint("bold", title)}\n${told}  > ${printable(remedy)}\n`;
+  const pointer = manual === undefined ? "" : `    ${paint("dim", `See ${printable(manual)}`)}\n`;
+  return `\n${paint("bold", title)}\n${told}  > ${printable(remedy)}\n${pointer}`;
 }
 
 function headline({ fleet, host }: StatusItem, count: number, paint: Painter): string {

@@ -124,7 +124,7 @@ export const systemVariableRows = {
     value: ({ facts }) => facts.distribution?.values,
   },
   date: text("Date and time of the evaluation.", dateText),
-  cdate: text("The same as one word.", (host) => canonify(dateText(host))),
+  cdate: text("`sys.date`, canonified.", (host) => canonify(dateText(host))),
   systime: whole("Seconds since 1970.", ({ facts }) => facts.epochSeconds),
   sysday: whole("Days since 1970.", ({ facts }) => Math.floor(facts.epochSeconds / 86_400)),
   uptime: whole("Minutes since the host was started.", ({ facts }) =>

@@ -164,7 +164,7 @@ export const findingRules = {
   PROMISE_WEAKENED: {
     level: "note",
     title: 'The promise "on one host only" is weakened',
-    whatToDo: "The manual names each reason with its remedy: docs/outages.md.",
+    whatToDo: "The manual names each reason with its remedy: docs/troubleshooting.md.",
     find: hosts.weakenedPromise,
   },
   POLICY_FINDINGS: {
@@ -210,12 +210,18 @@ export const findingRules = {
 /** Code of a row. */
 export type FindingCode = keyof typeof findingRules;
 
+/** The section of the manual that explains a finding, relative to the installation. */
+export function manualSection(code: string): string {
+  return `docs/troubleshooting.md#${code.toLowerCase()}`;
+}
+
 /** Everything that is not as it should be, in the order of the table. */
 export function findingsOf(look: FleetLook): FindingItem[] {
   return Object.entries<FindingRule>(findingRules).flatMap(([code, { level, title, whatToDo, find }]) => {
     const found = find(look);
     if (found === undefined) return [];
     const { isQuiet = false, headline, lines, guests: about = [], ...own } = found;
-    return [{ code, level, title, what_to_do: whatToDo, ...own, headline, lines, guests: about, needs_look: !isQuiet }];
+    const row = { code, level, title, what_to_do: whatToDo, manual: manualSection(code) };
+    return [{ ...row, ...own, headline, lines, guests: about, needs_look: !isQuiet }];
   });
 }
