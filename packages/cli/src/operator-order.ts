@@ -1,6 +1,6 @@
 /** A command for this host or for another one: typed the same, carried out by the agent that it is for. */
 import type { AgentClient } from "@berth/agent/api/client";
-import type { OrderCommand } from "@berth/p2p/agent-notice";
+import type { RemoteCommand } from "@berth/p2p/agent-notice";
 import type { Command } from "commander";
 import type { FleetHosts } from "./operator-guards.ts";
 import type { Session } from "./session.ts";
@@ -8,7 +8,7 @@ import type { Session } from "./session.ts";
 /** What is asked, of whom. */
 export interface Order {
   readonly host: string;
-  readonly command: OrderCommand;
+  readonly command: RemoteCommand;
   /** `--operator`. */
   readonly operator: string | undefined;
   readonly fleet: FleetHosts;

@@ -1,71 +1,71 @@
+/** Messages between agents outside the ownership protocol. Kinds and field names are the wire format and cannot be renamed. */
 import type { GuestId, HoldOrder, HostId, OperatorCommand, VoterId } from "@berth/claims";
 import type { MemberDocument } from "./member-document.ts";
 import type { SendOutcome } from "./peer-network.ts";
-import type { PolicyDocument, PolicyStanding } from "./pushed-policy.ts";
+import type { PolicyDocument, RolloutStatus } from "./pushed-policy.ts";
 
-/** What a host says of itself beside the protocol: for status, never for a decision about ownership. */
+/** For status output only, never for a decision about ownership. */
 export interface HostFactsNotice {
   readonly release: string;
-  /** Digest of the policy in force, hexadecimal; empty when none was ever good. */
+  /** Of the policy in force, hexadecimal; empty when no valid policy was ever loaded. */
   readonly policyDigest: string;
-  /** Why the newest policy is not in force; absent when it is. */
+  /** Why the newest policy is not in force. */
   readonly policyProblem?: string;
   readonly configNumber: number;
   readonly profile: string;
-  /** Why the promise is degraded on this host, such as a dead-man that is silent; empty when it is not. */
+  /** Why guarantees are weakened on this host, such as an unresponsive dead-man. */
   readonly degraded: readonly string[];
   readonly cpus: number;
   readonly memoryKib: number;
   readonly hypervisors: readonly { readonly type: string; readonly reachable: boolean }[];
-  /** The host's wall clock, ms; to show how far two clocks are apart, never to compare deadlines. */
+  /** For showing clock skew, never for comparing deadlines. */
   readonly wallClockMs: number;
-  /** Peers that it hears now, and how long ago it heard each, ms: the who-hears-whom matrix. */
+  /** The sender's row of the reachability matrix. */
   readonly hears: readonly { readonly host: HostId; readonly up: boolean; readonly heardAgeMs?: number }[];
 }
 
-/** What a person should look at on a host. */
-export interface HostTroubles {
-  /** Of the host itself, a sentence each. */
+/** Conditions on a host that need an operator's attention. */
+export interface HostHealth {
+  /** Problems of the host itself, one sentence each. */
   readonly host: readonly string[];
-  /** Guests that it could not start. */
+  /** Guests that failed to start. */
   readonly guests: readonly { readonly guest: GuestId; readonly why: string }[];
-  /** Of the guests that it runs. */
-  readonly pending?: readonly WaitingChange[];
-  /** It has the fleet key. */
+  readonly pending?: readonly DeferredChange[];
+  /** The host has the fleet key. */
   readonly signs?: boolean;
   readonly ailing?: readonly HealthCondition[];
-  /** Its guests for which no other host would have the memory. */
+  /** Guests for which no other host has enough free memory. */
   readonly roomless?: { readonly guests: number; readonly largest: GuestId; readonly largestKib: number };
-  /** Its guests are promised more memory than it has for them. */
+  /** Memory is overcommitted. */
   readonly overbooked?: { readonly promisedKib: number; readonly capacityKib: number };
 }
 
-/** A guest that does not stay up, is kept as it crashed, or is paused for its disk. */
+/** A guest that is in a crash loop, is preserved after a crash, or is paused on an I/O error. */
 export interface HealthCondition {
   readonly guest: GuestId;
   readonly condition: "crashing" | "crashed" | "io-error";
   readonly why: string;
 }
 
-/** The holds that a host knows to be in force, and whether its lease is as long as they say. */
+/** The holds in force on a host, and whether its lease has been extended to match them. */
 export interface HoldReport {
   readonly orders: readonly Pick<HoldOrder, "subject" | "serial">[];
   readonly isSettled: boolean;
 }
 
-/** A change that a running guest takes at its next start only. */
-export interface WaitingChange {
+/** A change that takes effect at a running guest's next start. */
+export interface DeferredChange {
   readonly name: GuestId;
   readonly what: string;
   readonly why: string;
   readonly tag: string;
 }
 
-/** An entry of a host's journal, as it tells others. */
+/** An entry of the sender's event log. */
 export interface ReportedEvent {
-  /** In that journal; never used twice. */
+  /** Unique within that log. */
   readonly id: number;
-  /** Wall clock, ms: that of the host which tells it, or this host's own for what was heard. */
+  /** Wall clock: the sender's on the wire, the receiver's once it is stored. */
   readonly atMs: number;
   readonly level: "info" | "warning" | "alarm";
   readonly code: string;
@@ -74,29 +74,28 @@ export interface ReportedEvent {
   readonly host?: HostId;
 }
 
-/** Where a host's store stands: its commits are counted from its founding, and never fall. */
-export interface DiskMark {
+/** A store and its commit index, which never decreases. */
+export interface StorePosition {
   /** `RecordStore.diskId`. */
   readonly id: string;
   readonly commit: number;
 }
 
-/** What one host may ask of another on behalf of an operator: what only the owner of a claim can do, and what it does in order. */
-export type OrderCommand = Extract<OperatorCommand, { readonly kind: "drain" | "undrain" | "release" | "retry" }>;
+/** Operator commands that only the owner of a claim can execute, and that are therefore forwarded to it. */
+export type RemoteCommand = Extract<OperatorCommand, { readonly kind: "drain" | "undrain" | "release" | "retry" }>;
 
-/** Characters of a notice as JSON: the definition of a guest with a hundred disks has a tenth of it. */
-export const noticeTextMax = 512_000;
+/** In characters of JSON. The definition of a guest with a hundred disks takes a tenth of it. */
+export const maxNoticeLength = 512_000;
 
-/** What agents tell each other beside the protocol's messages. Checked against a schema like those. */
 export type AgentNotice =
   | { readonly kind: "facts"; readonly facts: HostFactsNotice }
-  | ({ readonly kind: "troubles"; readonly disk: DiskMark } & HostTroubles)
+  | ({ readonly kind: "troubles"; readonly disk: StorePosition } & HostHealth)
   | ({ readonly kind: "holds" } & HoldReport)
-  /** The receiver's store had come this far, and has just said less. */
-  | { readonly kind: "set-back"; readonly disk: DiskMark }
-  /** What happened on the sender's host; the clock is as it was when this was sent. */
+  /** The receiver's store was rolled back: it had reached this position, and has just reported an earlier one. */
+  | { readonly kind: "set-back"; readonly disk: StorePosition }
+  /** `wallClockMs` is read when the notice is sent. */
   | { readonly kind: "journal"; readonly wallClockMs: number; readonly events: readonly ReportedEvent[] }
-  /** Definition of a guest that stands on its owner only; travels with the claim's epoch, the highest wins. */
+  /** For a guest that is defined on its owner only. Carries the claim's epoch; the highest wins. */
   | {
       readonly kind: "definition";
       readonly guest: GuestId;
@@ -107,29 +106,29 @@ export type AgentNotice =
     }
   | { readonly kind: "definition-want"; readonly guests: readonly GuestId[] }
   | { readonly kind: "members"; readonly document: MemberDocument }
-  /** Where the sender's list stands: a host that has a newer one sends it. */
+  /** The version of the sender's member list; a host with a newer one sends it. */
   | { readonly kind: "members-number"; readonly number: number }
-  /** What the signed list should say of the sender: another disk is another voter, another network another address. */
+  /** Asks for the sender's entry in the member list to be updated. A new disk makes it a different voter. */
   | { readonly kind: "self"; readonly disk: VoterId; readonly addresses: readonly string[] }
-  /** An operator on the sender's host asks this. Answered with the same id; `operator` is who typed it, by the sender's word. */
-  | { readonly kind: "order"; readonly id: string; readonly command: OrderCommand; readonly operator: string }
-  /** The order is carried out from now on, or `refusal` says why not. */
+  /** `operator` is the user name as reported by the sender. */
+  | { readonly kind: "order"; readonly id: string; readonly command: RemoteCommand; readonly operator: string }
+  /** Without `refusal` the command was accepted, though it may not have finished. */
   | { readonly kind: "order-answer"; readonly id: string; readonly refusal?: string }
-  /** About a live move, answered with the same id. The schemas of the bodies are in `move/move-calls.ts`. */
+  /** A live migration request. The agent's `move/move-calls.ts` has the schemas of the bodies. */
   | { readonly kind: "move-call"; readonly id: string; readonly call: string; readonly body: unknown }
   | { readonly kind: "move-answer"; readonly id: string; readonly body: unknown; readonly refusal?: string }
-  /** Where the sender stands with pushed policy: a host that has a newer one sends it. */
-  | { readonly kind: "policy-standing"; readonly standing: PolicyStanding }
+  /** A host with a newer pushed policy sends it. */
+  | { readonly kind: "policy-standing"; readonly standing: RolloutStatus }
   | { readonly kind: "policy"; readonly document: PolicyDocument };
 
 /**
- * Part of the peer network that carries notices. Direct streams, bulk priority; nothing waits. A big notice travels in parts and
- * arrives whole or not at all; above {@link noticeTextMax} it is refused. A peer of an older release does not get any.
- * Definitions and policy hold secrets and are neither sent to observers nor taken from them; observers give no orders and get none.
+ * Notices go over direct streams at bulk priority, and sending never blocks. A large one is split into chunks and arrives whole or
+ * not at all; above {@link maxNoticeLength} it is dropped. A peer gets only the kinds that its release supports.
+ * Observers neither send nor receive remote commands, or definitions and policy, which contain secrets.
  */
 export interface NoticeChannel {
   sendNotice(host: HostId, notice: AgentNotice): SendOutcome;
-  /** To every member that is up, one stream each: seldom and small. */
+  /** Sends a copy to every member that is up, so it suits small and infrequent notices. */
   broadcastNotice(notice: AgentNotice): void;
   onNotice(listener: (from: HostId, notice: AgentNotice) => void): () => void;
 }

@@ -1,7 +1,7 @@
 import type { HostId, Message } from "@berth/claims";
 import { AgentError } from "@berth/runtime/agent-error";
 import { WallTicks } from "@berth/runtime/clock/wall-ticks";
-import { type AgentNotice, type NoticeChannel, noticeTextMax } from "./agent-notice.ts";
+import { type AgentNotice, maxNoticeLength, type NoticeChannel } from "./agent-notice.ts";
 import { listenForFarewells } from "./discovery/farewell-listener.ts";
 import { LanDiscovery } from "./discovery/lan-discovery.ts";
 import { AwakeClock } from "./failure-detection/awake-clock.ts";
@@ -115,7 +115,7 @@ export class Libp2pNetwork implements PeerNetwork, NoticeChannel {
           this.#ups.emit(event);
         },
         onDown: (event) => {
-          const others = event.heardBy.length === 0 ? "" : `; ${event.heardBy.join(", ")} hears it`;
+          const others = event.reachableFrom.length === 0 ? "" : `; ${event.reachableFrom.join(", ")} hears it`;
           this.#tally.info("down", `${event.host} is down: ${event.reason}${others}`, event.host);
           this.#downs.emit(event);
         },
@@ -255,8 +255,8 @@ export class Libp2pNetwork implements PeerNetwork, NoticeChannel {
   }
 
   #isNoticeSmall(notice: AgentNotice, text: string): boolean {
-    if (text.length <= noticeTextMax) return true;
-    const message = `${nameOfNotice(notice)} has ${text.length} characters, ${noticeTextMax} can be sent: it stays here`;
+    if (text.length <= maxNoticeLength) return true;
+    const message = `${nameOfNotice(notice)} has ${text.length} characters, ${maxNoticeLength} can be sent: it stays here`;
     this.#tally.warn("oversize", message);
     return false;
   }

@@ -142,7 +142,7 @@ export class PeerEngine {
     return [...this.#records].map(([host, record]) => {
       const status = record.status(now, this.#suspicions.sinceMs(record, now), this.links.get(host));
       const twins = this.#twins.twinsOf(record.member);
-      return twins === undefined ? status : { ...status, twins: [twins.kept.at, twins.refused.at] };
+      return twins === undefined ? status : { ...status, cloneAddresses: [twins.kept.at, twins.refused.at] };
     });
   }
 

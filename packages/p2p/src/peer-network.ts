@@ -1,131 +1,119 @@
 import type { HostId, Message } from "@berth/claims";
 
-/** What a member may do. An `observer` reads gossip and asks for it, and nothing that it says counts. */
+/** An `observer` receives and pulls gossip; whatever else it sends is ignored. */
 export type MemberRole = "voter" | "member" | "observer";
 
-/** One host that may connect. The list of them is the whole authorisation: a host that is not on it is refused. */
+/** The member list is the only authorisation: a host that is not on it cannot connect. */
 export interface Member {
   readonly hostId: HostId;
-  /** libp2p's peer id: the host's Ed25519 public key in text form. */
+  /** libp2p's peer id, which contains the host's Ed25519 public key. */
   readonly peerId: string;
-  /** Multiaddrs without `/p2p`, such as `/ip4/192.0.2.7/tcp/7946`; empty for one that only connects itself. */
+  /** Multiaddrs without `/p2p`, such as `/ip4/192.0.2.7/tcp/7946`; empty for a host that only dials out. */
   readonly addresses: readonly string[];
   readonly role: MemberRole;
 }
 
-/** What this host knows of one member, itself left out. All ages are milliseconds at the time of the call. */
+/** This host's view of another member. */
 export interface MemberStatus {
   readonly member: Member;
-  /**
-   * `up`: heard within the limit, and votes can be sent. `down`: not. `incompatible`: connected, but the two releases share no
-   * major version of the protocol.
-   */
+  /** `up`: seen within the timeout, and votes can be sent. `incompatible`: connected, but with no common major protocol version. */
   readonly state: "up" | "down" | "incompatible";
   /** Since the state last changed, or since `start`. */
   readonly stateAgeMs: number;
-  /** Since anything valid was last heard from it directly; absent when never. This agent's own lag is not counted. */
-  readonly heardAgeMs?: number;
-  /** Round trip of the last heartbeat, the peer's own waiting taken off. */
+  /** Since the last valid frame received directly from it, if any. Stalls of this process are not counted. */
+  readonly lastSeenAgeMs?: number;
+  /** Of the last heartbeat, less the time that the peer held it. */
   readonly roundTripMs?: number;
-  /** What the peer's release says that it can, from its hello. */
+  /** As announced in the peer's hello. */
   readonly features: readonly string[];
-  /** Bytes that wait to be sent to it. */
+  /** Waiting to be sent to it. */
   readonly queuedBytes: number;
-  /**
-   * Nothing was heard from it for a while: it and a few others have been asked. Milliseconds since then; absent while all is
-   * well. A suspected peer is `up` until no host could confirm it.
-   */
+  /** Since it became suspect and was probed, directly and through others. It stays `up` until the probes time out. */
   readonly suspectedMs?: number;
-  /** Others that say that they hear it, while this host does not: the link is broken and not the peer. */
-  readonly heardBy: readonly HostId[];
-  /** Two machines have its key: the addresses of the one that is heard, and of the one that is kept out. Absent while there is one. */
-  readonly twins?: readonly [string, string];
+  /** Hosts that reach it while this one does not: then the link has failed, not the peer. */
+  readonly reachableFrom: readonly HostId[];
+  /** Set when two machines use its key: the address of the accepted one, then of the refused one. */
+  readonly cloneAddresses?: readonly [string, string];
 }
 
-/** A member became reachable. */
 export interface PeerUp {
   readonly kind: "up";
   readonly host: HostId;
-  /** How long it was not; absent at the first time. */
+  /** Absent the first time. */
   readonly downMs?: number;
-  /** It had only been silent: the connection stood all the time, and nothing that was said over it is missing. */
+  /** The connection stayed open while the peer was down, so nothing sent over it was lost. */
   readonly isSameLink: boolean;
   readonly features: readonly string[];
 }
 
-/** A member is not heard any more. It may live: only its lease's end says that it does not (docs/protocol.md, step 5). */
+/** The peer may still be running its guests: only the expiry of its lease proves otherwise. */
 export interface PeerDown {
   readonly kind: "down";
   readonly host: HostId;
-  /** `silent`: connected, but nothing was heard. `closed`: the connection is gone. `removed`: taken off the list. */
+  /** `silent`: timed out on an open connection. `closed`: disconnected. `removed`: no longer a member. */
   readonly reason: "silent" | "closed" | "removed";
-  /** Since it was last heard. */
-  readonly heardAgeMs: number;
-  /** Others that say that they still hear it: then the link is broken and not the peer. */
-  readonly heardBy: readonly HostId[];
+  readonly lastSeenAgeMs: number;
+  readonly reachableFrom: readonly HostId[];
 }
 
-/** Why a message was not queued. Each is counted; the protocol repeats what matters. */
+/** Every drop is counted. The protocol retransmits what it needs. */
 export type SendOutcome =
   | { readonly kind: "queued" }
   | {
       readonly kind: "dropped";
-      /** `backlog`: the peer reads too slowly and the oldest waiting frames do not make room. */
       readonly reason:
         | "not-started"
         | "unknown-host"
         | "not-connected"
         | "oversize"
+        /** The peer reads too slowly and its send queue is full. */
         | "backlog"
-        /** Its release does not know what this is. */
+        /** The peer's release does not know this kind. */
         | "unsupported"
-        /** Its role is not to see it, or this host's own role is not to say it. */
+        /** The role of the sender or the receiver does not allow it. */
         | "not-entitled";
     };
 
-/** What is counted, for `/metrics`: `berth_peer_<name>_total`, with underscores for dashes. */
+/** Exported as `berth_peer_<name>_total`, with underscores for dashes. */
 export type PeerCounter =
-  /** A connection that the list, the private-network key, or the limits on connections did not let in. */
+  /** A connection refused by the member list, the private-network key or a connection limit. */
   | "refused"
-  /** Of those: a host that is not on the member list. */
+  /** Of those: the host is not on the member list. */
   | "unknown-peer"
-  /** Of those: the host that answered at a member's address has another key. */
+  /** Of those: the host at a member's address has a different key. */
   | "wrong-key"
-  /** A second machine with the key of a member that is heard. */
+  /** A second machine with the key of a reachable member. */
   | "cloned"
-  /** A stream or message that belongs to another fleet. */
   | "wrong-fleet"
-  /** More bytes than a message may have, received or about to be sent. */
+  /** A message above the size limit, inbound or outbound. */
   | "oversize"
-  /** Bytes that do not decode, or do not fit the schema of their kind. */
+  /** A frame that fails decoding or schema validation. */
   | "malformed"
-  /** A gossip batch or frame with a number that was seen before, or of an earlier life of its origin. */
+  /** A gossip batch or frame with a sequence number seen before, or from an earlier run of its origin. */
   | "replayed"
-  /** A gossip entry whose signature is not its origin's. */
+  /** A gossip entry that is not signed by its origin. */
   | "bad-proof"
-  /** A message that its sender's role does not allow. */
+  /** A message that the sender's role does not allow. */
   | "role-refused"
-  /** Gossip or messages of a member that come faster than a fleet of guests can change. */
+  /** Gossip or messages above a member's rate limit. */
   | "flooded"
-  /** A peer that did not read: frames dropped, stream cut. */
+  /** Frames dropped or a stream reset because the peer did not read. */
   | "slow-reader"
-  /** A silent peer that was asked, and others about it, before it counts as down. */
+  /** An unresponsive peer was probed. */
   | "suspected"
-  /** A frame that waited too long to be worth sending. */
+  /** A frame that was queued too long to be worth sending. */
   | "expired"
-  /** A peer whose release shares no major version with ours. */
   | "incompatible"
-  /** A connected peer without streams or subscription that was cut, to be dialled anew. */
+  /** A peer was disconnected and redialled because a stream or subscription was missing. */
   | "guard-cut"
-  /** Gossip batches that were missing and asked for. */
+  /** Missing gossip batches that were requested. */
   | "gap-pulled"
-  /** Missing batches that the origin no longer had: the digests repair these. */
+  /** Missing batches that the origin no longer had; digests repair these. */
   | "gap-lost"
-  /** A host came into the fleet by a token that was made here. */
+  /** A host joined with a token issued here. */
   | "joined"
-  /** A host that knocked with a token that is not good, or could not be let in. */
   | "join-refused"
-  /** An address of a member that the local network told. */
+  /** A member's address found by multicast DNS. */
   | "discovered"
   | "dialled"
   | "dial-failed"
@@ -133,7 +121,7 @@ export type PeerCounter =
   | "sent"
   | "published";
 
-/** One line for the log. `code` is stable, `text` is free to change. At most one line per code, peer and second. */
+/** `code` is stable, `text` is not. At most one line per code, peer and second. */
 export interface PeerLogLine {
   readonly level: "info" | "warning";
   readonly code: PeerCounter | "up" | "down" | "started" | "stopped";
@@ -142,36 +130,31 @@ export interface PeerLogLine {
 }
 
 /**
- * The other agents of the fleet. Who a message came from is authenticated before a listener sees it, and every message has
- * passed the schema of its kind. Nothing here waits for a peer: what cannot be sent is dropped and counted.
+ * Listeners see only messages with an authenticated sender and a valid schema; each `on` method returns its unsubscribe function.
+ * Sending never blocks: what cannot be sent is dropped and counted.
  */
 export interface PeerNetwork {
   readonly self: HostId;
-  /** This host's peer id, as it belongs on the other hosts' member lists. */
   readonly peerId: string;
-  /** Where this host listens, with the real port; empty before `start`. */
+  /** Listen addresses with the actual port; empty before `start`. */
   readonly addresses: readonly string[];
-  /** @throws AgentError OPERATION_FAILED when no address can be listened on. */
+  /** @throws AgentError OPERATION_FAILED when no address can be bound. */
   start(): Promise<void>;
-  /** Ends every connection, timer and stream. Cannot be started again. */
+  /** A stopped network cannot be restarted. */
   stop(): Promise<void>;
-  /** Sends one message to one peer over its stream. `host` must not be this host: the driver delivers those itself. */
+  /** `host` must not be this host: the protocol driver delivers those messages itself. */
   send(host: HostId, message: Message): SendOutcome;
-  /**
-   * Publishes one message to every member. A `gossip-push` that is too big is cut into several. Batches that get lost on
-   * the way are pulled from their origin; order between batches of one origin is not kept.
-   */
+  /** An oversized `gossip-push` is split. Lost batches are pulled from their origin, so they may arrive out of order. */
   broadcast(message: Message): SendOutcome;
-  /** Calls back for each message; returns the function that ends it. */
   onMessage(listener: (from: HostId, message: Message) => void): () => void;
   onPeerUp(listener: (event: PeerUp) => void): () => void;
   onPeerDown(listener: (event: PeerDown) => void): () => void;
-  /** Every member but this host, with the age of what is known of it. */
+  /** Every member except this host. */
   members(): readonly MemberStatus[];
-  /** Replaces the member list. Connections of those who are no longer on it are cut at once. */
+  /** Removed members are disconnected at once. */
   replaceMembers(members: readonly Member[]): void;
-  /** Counts and says something about a peer that the network itself did not see, such as a host at the door. */
+  /** Counts and logs an event from outside the network, such as a join request. */
   report(counter: PeerCounter, text: string, host?: HostId): void;
-  /** Counts since `start`. */
+  /** Totals since `start`. */
   counters(): Readonly<Record<PeerCounter, number>>;
 }

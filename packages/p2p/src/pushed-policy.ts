@@ -32,7 +32,7 @@ export interface PolicyDocument {
 export type PolicyDocumentBody = Omit<PolicyDocument, "signature">;
 
 /** What one host says of pushed policy. */
-export interface PolicyStanding {
+export interface RolloutStatus {
   /** The newest one that it has, and whether that is for one host only; 0 where it has none. */
   readonly newest: number;
   readonly isFirst: boolean;
@@ -48,5 +48,5 @@ export interface PolicyStanding {
 export interface RolloutView {
   readonly newest?: Omit<PolicyDocument, "bundle" | "signature">;
   /** By host, this one included. A host that is not here is of a release without pushed policy, or was never heard. */
-  readonly hosts: ReadonlyMap<HostId, PolicyStanding>;
+  readonly hosts: ReadonlyMap<HostId, RolloutStatus>;
 }

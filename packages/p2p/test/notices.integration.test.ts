@@ -1,7 +1,7 @@
 /** What agents tell each other beside the protocol, over real links; and what a hostile member makes of it. */
 import { describe, expect, it } from "vitest";
 import { type FleetHost, startFleet } from "../../../test/support/peer-fleet.ts";
-import { type AgentNotice, noticeTextMax } from "../src/agent-notice.ts";
+import { type AgentNotice, maxNoticeLength } from "../src/agent-notice.ts";
 import { encodeFrame } from "../src/schemas/wire-codec.ts";
 import { push, renewal } from "./peer-messages.ts";
 
@@ -35,7 +35,7 @@ describe("notices", () => {
   it("above the limit stay where they are, and the log names the guest", async () => {
     await using fleet = await startFleet(2);
     const { network, log } = fleet.host(0);
-    expect(network.sendNotice("h1", definition(noticeTextMax))).toEqual({ kind: "dropped", reason: "oversize" });
+    expect(network.sendNotice("h1", definition(maxNoticeLength))).toEqual({ kind: "dropped", reason: "oversize" });
     expect(log.some(({ code, text }) => code === "oversize" && text.includes("definition of guest web1"))).toBe(true);
     expect(network.sendNotice("h1", number(1))).toEqual({ kind: "queued" });
   });

@@ -3,7 +3,7 @@
  * a command of another release, or a script, may send anything.
  */
 import type { OperatorCommand } from "@berth/claims";
-import type { OrderCommand } from "@berth/p2p/agent-notice";
+import type { RemoteCommand } from "@berth/p2p/agent-notice";
 import { holdSubject } from "@berth/p2p/schemas/common-schema";
 import * as z from "zod";
 import type { HoldRequest } from "./holds/hold-answers.ts";
@@ -92,7 +92,7 @@ export interface OrderRequest {
   readonly host: string;
   /** Who asks; both hosts write it down. */
   readonly operator: string;
-  readonly command: OrderCommand;
+  readonly command: RemoteCommand;
 }
 
 /** Checks the body of `POST /v1/orders`. */

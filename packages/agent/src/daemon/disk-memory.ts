@@ -1,16 +1,16 @@
 import type { HostId, Note } from "@berth/claims";
-import type { DiskMark } from "@berth/p2p/agent-notice";
+import type { StorePosition } from "@berth/p2p/agent-notice";
 
 /**
  * What other hosts' disks were last known to hold. A host cannot see from inside that its disk was set back to an older copy, such as a
  * backup or a snapshot; the others can, for it comes with fewer commits than it had.
  */
 export class DiskMemory {
-  readonly #newest = new Map<HostId, DiskMark>();
+  readonly #newest = new Map<HostId, StorePosition>();
   readonly #setBack = new Set<HostId>();
 
   /** A host says where its store stands. @returns an alarm when that is less than it was */
-  heard(host: HostId, mark: DiskMark): Note | undefined {
+  heard(host: HostId, mark: StorePosition): Note | undefined {
     const known = this.#newest.get(host);
     if (known?.id !== mark.id) {
       // A store that was founded anew remembers nothing, and no vote of the old one counts.
@@ -28,7 +28,7 @@ export class DiskMemory {
   }
 
   /** The furthest that a host's store was seen to come. */
-  newest(host: HostId): DiskMark | undefined {
+  newest(host: HostId): StorePosition | undefined {
     return this.#newest.get(host);
   }
 

@@ -1,10 +1,10 @@
 /** What only their owner knows of guests: which of them ail, and which would find no room without it. Each host plans its own loss, so no status has to plan all. */
 import { type Books, type GuestView, type HostId, planLoss } from "@berth/claims";
-import type { HealthCondition, HostTroubles } from "@berth/p2p/agent-notice";
+import type { HealthCondition, HostHealth } from "@berth/p2p/agent-notice";
 import type { HostGuests } from "../guests/host-guests.ts";
 import type { AgentComponents } from "./agent-components.ts";
 
-type Outlook = Pick<HostTroubles, "ailing" | "roomless" | "overbooked">;
+type Outlook = Pick<HostHealth, "ailing" | "roomless" | "overbooked">;
 
 /** It is worked out at each tick for so long after something has happened in the fleet, and else this often. */
 const stirredMs = 3_000;

@@ -31,10 +31,10 @@ export function ownFacts(sources: OwnFactsSources): HostFactsNotice {
     memoryKib: Math.floor(totalmem() / 1024),
     hypervisors,
     wallClockMs: Date.now(),
-    hears: peers.map(({ member, state, heardAgeMs }) => ({
+    hears: peers.map(({ member, state, lastSeenAgeMs }) => ({
       host: member.hostId,
       up: state === "up",
-      ...(heardAgeMs === undefined ? {} : { heardAgeMs }),
+      ...(lastSeenAgeMs === undefined ? {} : { heardAgeMs: lastSeenAgeMs }),
     })),
   };
 }

@@ -1,5 +1,5 @@
 import type { GuestId, HostId, Note } from "@berth/claims";
-import type { HostTroubles } from "@berth/p2p/agent-notice";
+import type { HostHealth } from "@berth/p2p/agent-notice";
 import type { MemberStatus } from "@berth/p2p/peer-network";
 import { canonify } from "@berth/policy";
 import type { PolicyInForce } from "../policy/policy-in-force.ts";
@@ -18,7 +18,7 @@ export interface TroubleSources {
 }
 
 /** @returns what a person should look at on this host, or what this host noticed of others */
-export function ownTroubles(sources: TroubleSources): HostTroubles {
+export function ownTroubles(sources: TroubleSources): HostHealth {
   const { diskProblem, keyProblem, nameProblem, peers, setBack, startFaults } = sources;
   const own = [diskProblem, keyProblem, nameProblem].filter((problem) => problem !== undefined);
   return {
@@ -53,7 +53,7 @@ export class TwinNotes {
 }
 
 function twins(peers: readonly MemberStatus[]): readonly { readonly host: HostId; readonly text: string }[] {
-  return peers.flatMap(({ member: { hostId: host }, twins: pair }) =>
+  return peers.flatMap(({ member: { hostId: host }, cloneAddresses: pair }) =>
     pair === undefined ? [] : [{ host, text: twinText(host, pair) }],
   );
 }

@@ -3,7 +3,7 @@
  * host has to complain of, of itself and of others.
  */
 import type { HostId, Note } from "@berth/claims";
-import type { AgentNotice, DiskMark, HostFactsNotice, HostTroubles, ReportedEvent } from "@berth/p2p/agent-notice";
+import type { AgentNotice, HostFactsNotice, HostHealth, ReportedEvent, StorePosition } from "@berth/p2p/agent-notice";
 import type { MemberDocument } from "@berth/p2p/member-document";
 import { fleetPaths } from "../fleet/fleet-files.ts";
 import { KeyCopyWatch } from "../fleet/key-copies.ts";
@@ -74,7 +74,7 @@ export class PeerNews {
   }
 
   /** By host, this one included. */
-  get troubles(): ReadonlyMap<HostId, HostTroubles> {
+  get troubles(): ReadonlyMap<HostId, HostHealth> {
     return new Map([[this.#parts.home.self, this.#ownTroubles()], ...this.#troubles.heard]);
   }
 
@@ -107,7 +107,7 @@ export class PeerNews {
     if (this.#ticks % ticks === 0) for (const part of [this.#outlook, this.#troubles, this.#journals]) part.tick();
     const peers = this.#parts.network.members();
     for (const note of this.#twins.look(peers)) this.#note(note);
-    for (const { member, twins } of peers) if (twins !== undefined) this.#disks.clear(member.hostId);
+    for (const { member, cloneAddresses } of peers) if (cloneAddresses !== undefined) this.#disks.clear(member.hostId);
     void this.room.tick();
   }
 
@@ -134,20 +134,20 @@ export class PeerNews {
     });
   }
 
-  #compareDisk(host: HostId, said: DiskMark): void {
+  #compareDisk(host: HostId, said: StorePosition): void {
     this.#note(this.#disks.heard(host, said));
     const disk = this.#disks.newest(host) ?? said;
     if (disk.commit > said.commit) this.#parts.network.sendNotice(host, { kind: "set-back", disk });
   }
 
-  #doubtOwnDisk(witness: HostId, seen: DiskMark): void {
+  #doubtOwnDisk(witness: HostId, seen: StorePosition): void {
     const { store, home } = this.#parts;
     if (seen.id !== store.diskId || seen.commit <= store.commit) return;
     const why = `it is at commit ${store.commit}, and ${witness} has seen it at ${seen.commit}`;
     this.#links.failed(condemnStore(fleetPaths(home.stateDir).store, why));
   }
 
-  #ownTroubles(): HostTroubles {
+  #ownTroubles(): HostHealth {
     const { startFaults, policy, schedule } = this.#links.works;
     startFaults.retain((guest) => policy.promises.has(guest));
     const pending = (schedule.last?.promises ?? [])

@@ -1,5 +1,5 @@
 import type { HostId } from "@berth/claims";
-import type { AgentNotice, DiskMark, HostTroubles, NoticeChannel } from "@berth/p2p/agent-notice";
+import type { AgentNotice, HostHealth, NoticeChannel, StorePosition } from "@berth/p2p/agent-notice";
 
 /** Lines about the host, guests, characters of a line, changes that wait and their characters. Together they fit into one notice. */
 const most = { host: 64, guests: 300, text: 1_000, pending: 200, change: 200 };
@@ -10,15 +10,15 @@ const markMs = 10_000;
 /** What it needs. */
 export interface TroubleExchangeParts {
   readonly channel: NoticeChannel;
-  readonly own: () => HostTroubles;
-  readonly disk: () => DiskMark;
+  readonly own: () => HostHealth;
+  readonly disk: () => StorePosition;
   readonly nowMs: () => number;
 }
 
 /** What hosts have to complain of: told to all peers when it changes, so that a person sees it whichever host is asked. */
 export class TroubleExchange {
   readonly #parts: TroubleExchangeParts;
-  readonly #heard = new Map<HostId, HostTroubles>();
+  readonly #heard = new Map<HostId, HostHealth>();
   #toldText = "";
   #toldCommit = 0;
   #toldMs = 0;
@@ -28,7 +28,7 @@ export class TroubleExchange {
   }
 
   /** By host, this one left out. */
-  get heard(): ReadonlyMap<HostId, HostTroubles> {
+  get heard(): ReadonlyMap<HostId, HostHealth> {
     return this.#heard;
   }
 

@@ -1,6 +1,6 @@
 /** What people ask of this host, here or by way of another one: written down, told to the protocol, or passed on. */
 import type { GuestId, HostId, OperatorCommand } from "@berth/claims";
-import type { OrderCommand } from "@berth/p2p/agent-notice";
+import type { RemoteCommand } from "@berth/p2p/agent-notice";
 import type { MemberDocument } from "@berth/p2p/member-document";
 import { reasonOf } from "@berth/runtime/agent-error";
 import type { AgentComponents } from "../daemon/agent-components.ts";
@@ -66,7 +66,7 @@ export class Operations {
   }
 
   /** An order of another host. */
-  #carryOut(command: OrderCommand): string | undefined {
+  #carryOut(command: RemoteCommand): string | undefined {
     const hold = this.#holdAgainst(command);
     if (hold !== undefined) return heldText(hold);
     const { home, agent, machine } = this.#parts;

@@ -1,5 +1,5 @@
 import type { GuestView, HostId } from "@berth/claims";
-import type { OrderCommand } from "@berth/p2p/agent-notice";
+import type { RemoteCommand } from "@berth/p2p/agent-notice";
 
 /** The host that was ordered. */
 export interface OrderedHost {
@@ -16,7 +16,7 @@ export interface OrderedHost {
  * Why another host's order makes no sense here; undefined when it is carried out. What could strand a guest is the asking command's
  * matter.
  */
-export function orderRefusal(command: OrderCommand, host: OrderedHost): string | undefined {
+export function orderRefusal(command: RemoteCommand, host: OrderedHost): string | undefined {
   if (!host.remoteOrders) return "it takes no orders from other hosts (remote_orders: false in its configuration)";
   if (!host.hypervisor) return "it is a witness and has no guests";
   if (command.kind !== "release") return undefined;

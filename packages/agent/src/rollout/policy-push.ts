@@ -1,7 +1,7 @@
 /** Signing a policy for the whole fleet, on a host with the fleet key, and what makes another host believe it. */
 import type { HostId } from "@berth/claims";
 import { canonicalJson } from "@berth/p2p/identity/canonical-json";
-import type { PolicyDocument, PolicyDocumentBody, PolicyStanding } from "@berth/p2p/pushed-policy";
+import type { PolicyDocument, PolicyDocumentBody, RolloutStatus } from "@berth/p2p/pushed-policy";
 import { AgentError } from "@berth/runtime/agent-error";
 import { lockFleetFiles } from "../fleet/fleet-files.ts";
 import { openFleetHome } from "../fleet/fleet-home.ts";
@@ -88,7 +88,7 @@ export function isPolicyOf(
 }
 
 /** Where a host with this document stands in the order of all. */
-export function placeOf(document: PolicyDocument | undefined): Pick<PolicyStanding, "newest" | "isFirst" | "mark"> {
+export function placeOf(document: PolicyDocument | undefined): Pick<RolloutStatus, "newest" | "isFirst" | "mark"> {
   if (document === undefined) return { newest: 0, isFirst: false, mark: "" };
   return { newest: document.number, isFirst: document.first !== undefined, mark: document.signature };
 }

@@ -10,7 +10,7 @@ import { formatPosition } from "@berth/model";
 import type { AgentNotice, NoticeChannel } from "@berth/p2p/agent-notice";
 import type { MemberDocument } from "@berth/p2p/member-document";
 import type { PeerNetwork } from "@berth/p2p/peer-network";
-import type { PolicyDocument, PolicyStanding, RolloutView } from "@berth/p2p/pushed-policy";
+import type { PolicyDocument, RolloutStatus, RolloutView } from "@berth/p2p/pushed-policy";
 import { reasonOf } from "@berth/runtime/agent-error";
 import type { AgentConfig } from "@berth/runtime/config/agent-config";
 import type { BerthConfig } from "@berth/runtime/config/berth-config";
@@ -49,7 +49,7 @@ export interface RolloutParts {
 export class RolloutKeeper {
   readonly #parts: RolloutParts;
   readonly #watch: FileWatch;
-  readonly #heard = new Map<HostId, PolicyStanding>();
+  readonly #heard = new Map<HostId, RolloutStatus>();
   #newest: PolicyDocument | undefined;
   #followed: FollowedPolicy | undefined;
   #refusal: { readonly mark: string; readonly why: string; readonly untilMs: number } | undefined;
@@ -105,7 +105,7 @@ export class RolloutKeeper {
     await this.#settling;
   }
 
-  #standing(): PolicyStanding {
+  #standing(): RolloutStatus {
     const refusal = this.#refusal?.mark === this.#newest?.signature ? this.#refusal?.why : undefined;
     return {
       ...placeOf(this.#newest),
@@ -118,7 +118,7 @@ export class RolloutKeeper {
     return { kind: "policy-standing", standing: this.#standing() };
   }
 
-  #compare(from: HostId, standing: PolicyStanding): void {
+  #compare(from: HostId, standing: RolloutStatus): void {
     const { network, nowMs, members } = this.#parts;
     this.#heard.set(from, standing);
     const order = compareStandings(placeOf(this.#newest), standing);

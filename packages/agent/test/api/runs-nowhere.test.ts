@@ -1,7 +1,7 @@
 /** A guest that can start nowhere: every host says why, of itself and of the others, and nothing calls its promise kept. */
 import type { HostAdvert } from "@berth/claims";
 import type { GuestPromise, Outcome } from "@berth/model";
-import type { HostTroubles } from "@berth/p2p/agent-notice";
+import type { HostHealth } from "@berth/p2p/agent-notice";
 import type { MemberStatus } from "@berth/p2p/peer-network";
 import { describe, expect, it } from "vitest";
 import { createAgentMetrics } from "../../src/api/agent-metrics.ts";
@@ -43,7 +43,7 @@ const advert: HostAdvert = {
 
 function peer(host: string, isUp: boolean): MemberStatus {
   const member = { hostId: host, peerId: `key-${host}`, addresses: [], role: "voter" } as const;
-  return { member, state: isUp ? "up" : "down", stateAgeMs: 9_000, features: [], queuedBytes: 0, heardBy: [] };
+  return { member, state: isUp ? "up" : "down", stateAgeMs: 9_000, features: [], queuedBytes: 0, reachableFrom: [] };
 }
 
 function passOf(outcomes: Readonly<Record<string, Outcome>>): PassReport {
@@ -75,7 +75,7 @@ function passOf(outcomes: Readonly<Record<string, Outcome>>): PassReport {
 /** As h1 sees it: web1 runs here, h2 and h3 are heard unless `silent`. */
 function fleet(silent: readonly string[] = []): AgentSnapshot {
   const base = oneHost();
-  const troubles = new Map<string, HostTroubles>([
+  const troubles = new Map<string, HostHealth>([
     ["h1", { host: [], guests: [{ guest: "db1", why: noImage }] }],
     ["h2", { host: ["the disk is full"], guests: [{ guest: "db1", why: noImage }] }],
   ]);

@@ -1,4 +1,4 @@
-import type { OrderCommand } from "@berth/p2p/agent-notice";
+import type { RemoteCommand } from "@berth/p2p/agent-notice";
 import { expect, it } from "vitest";
 import { type OrderedHost, orderRefusal } from "../../src/operations/order-refusal.ts";
 
@@ -6,12 +6,12 @@ const h2: OrderedHost = {
   ...{ self: "h2", hypervisor: true, remoteOrders: true },
   guest: (name) => ({ owned: name === "web2" }),
 };
-const release = (guest: string, to?: string): OrderCommand => ({
+const release = (guest: string, to?: string): RemoteCommand => ({
   ...{ kind: "release", guest },
   ...(to === undefined ? {} : { to }),
 });
 
-it.each<[string, OrderCommand, Partial<OrderedHost>, string | undefined]>([
+it.each<[string, RemoteCommand, Partial<OrderedHost>, string | undefined]>([
   ["to drain is carried out", { kind: "drain" }, {}, undefined],
   ["to take guests again is carried out", { kind: "undrain" }, {}, undefined],
   ["to give up a guest that it owns is carried out", release("web2"), {}, undefined],

@@ -8,8 +8,8 @@ import { guestPromise } from "../guest-promise.ts";
 
 function peer(host: string, twins?: readonly [string, string]): MemberStatus {
   const member = { hostId: host, peerId: `key-${host}`, addresses: [], role: "voter" } as const;
-  const status = { member, state: "up", stateAgeMs: 9_000, features: [], queuedBytes: 0, heardBy: [] } as const;
-  return twins === undefined ? status : { ...status, twins };
+  const status = { member, state: "up", stateAgeMs: 9_000, features: [], queuedBytes: 0, reachableFrom: [] } as const;
+  return twins === undefined ? status : { ...status, cloneAddresses: twins };
 }
 
 const cloned = peer("h2", ["192.0.2.2", "192.0.2.3"]);

@@ -1,15 +1,15 @@
 /** What one host has to complain of is known on every host that hears it, and what is over is not. */
 import type { Act } from "@berth/claims";
-import { type AgentNotice, type HostTroubles, noticeTextMax } from "@berth/p2p/agent-notice";
+import { type AgentNotice, type HostHealth, maxNoticeLength } from "@berth/p2p/agent-notice";
 import { noticeSchema } from "@berth/p2p/schemas/notice-schema";
 import { featureOfNotice } from "@berth/p2p/transport/notice-parts";
 import { describe, expect, it } from "vitest";
 import { StartFaults } from "../../src/daemon/start-faults.ts";
 import { TroubleExchange } from "../../src/daemon/trouble-exchange.ts";
 
-const none: HostTroubles = { host: [], guests: [] };
+const none: HostHealth = { host: [], guests: [] };
 
-function exchange(own: () => HostTroubles) {
+function exchange(own: () => HostHealth) {
   const told: AgentNotice[] = [];
   const greeted: string[] = [];
   const channel = {
@@ -64,7 +64,7 @@ describe("troubles", () => {
     const { told, troubles } = exchange(() => ({ host: Array(100).fill("y".repeat(3_000)), pending, guests }));
     troubles.tick();
     expect(noticeSchema.safeParse(told[0]).success).toBe(true);
-    expect(JSON.stringify(told[0]).length).toBeLessThan(noticeTextMax);
+    expect(JSON.stringify(told[0]).length).toBeLessThan(maxNoticeLength);
   });
 
   it("of a host are forgotten when it comes up anew, and when it is no member any more", () => {

@@ -1,6 +1,6 @@
 /** Orders between two hosts, without a network: who is asked, who is believed, and what is written down first. */
 
-import type { AgentNotice, OrderCommand } from "@berth/p2p/agent-notice";
+import type { AgentNotice, RemoteCommand } from "@berth/p2p/agent-notice";
 import type { MemberRole, MemberStatus, SendOutcome } from "@berth/p2p/peer-network";
 import { describe, expect, it } from "vitest";
 import { OrderExchange, type OrderParts } from "../../src/fleet/order-exchange.ts";
@@ -14,14 +14,22 @@ function member(hostId: string, role: MemberRole = "voter") {
 }
 
 function peer(hostId: string, change: Partial<MemberStatus> = {}): MemberStatus {
-  return { member: member(hostId), state: "up", stateAgeMs: 1, features: [], queuedBytes: 0, heardBy: [], ...change };
+  return {
+    member: member(hostId),
+    state: "up",
+    stateAgeMs: 1,
+    features: [],
+    queuedBytes: 0,
+    reachableFrom: [],
+    ...change,
+  };
 }
 
 /** h1's exchange, with everything that it does. */
 function h1(change: Partial<OrderParts> & { readonly sent?: SendOutcome } = {}) {
   const { sent = queued, ...parts } = change;
   const told: Told[] = [];
-  const done: OrderCommand[] = [];
+  const done: RemoteCommand[] = [];
   const records: string[] = [];
   const notes: string[] = [];
   const exchange = new OrderExchange({
@@ -35,7 +43,7 @@ function h1(change: Partial<OrderParts> & { readonly sent?: SendOutcome } = {}) 
     },
     self: "h1",
     members: () => [member("h1"), member("h2"), member("h3"), member("o", "observer")],
-    peers: () => [peer("h2"), peer("h3", { state: "down", heardAgeMs: 42_000, heardBy: ["h2"] })],
+    peers: () => [peer("h2"), peer("h3", { state: "down", lastSeenAgeMs: 42_000, reachableFrom: ["h2"] })],
     carryOut: (command) => {
       done.push(command);
       return undefined;
@@ -55,7 +63,7 @@ async function idOf(told: readonly Told[]): Promise<string> {
   return notice?.kind === "order" ? notice.id : "";
 }
 
-const order = (command: OrderCommand, id = "0".repeat(32)): AgentNotice => ({
+const order = (command: RemoteCommand, id = "0".repeat(32)): AgentNotice => ({
   ...{ kind: "order", id, command },
   operator: "ann",
 });
@@ -88,12 +96,12 @@ describe("an order for another host", () => {
   it.each<[string, Partial<OrderParts> & { readonly sent?: SendOutcome }, object]>([
     ["h9", {}, { kind: "unknown-host" }],
     ["o", {}, { kind: "not-entitled", who: "o" }],
-    ["h3", {}, { kind: "not-reached", heardAgeMs: 42_000, heardBy: ["h2"] }],
+    ["h3", {}, { kind: "not-reached", lastSeenAgeMs: 42_000, reachableFrom: ["h2"] }],
     ["h2", { members: () => [member("h1", "observer"), member("h2")] }, { kind: "not-entitled", who: "h1" }],
     ["h2", { members: () => [member("h2")] }, { kind: "not-entitled", who: "h1" }],
     ["h2", { peers: () => [peer("h2", { state: "incompatible" })] }, { kind: "too-old" }],
     ["h2", { sent: dropped("unsupported") }, { kind: "too-old" }],
-    ["h2", { sent: dropped("backlog") }, { kind: "not-reached", heardBy: [] }],
+    ["h2", { sent: dropped("backlog") }, { kind: "not-reached", reachableFrom: [] }],
     ["h2", { record: () => Promise.reject(new Error("ENOSPC")) }, { kind: "not-recorded", reason: "ENOSPC" }],
   ])("to %s that cannot be given is told with its reason: case %#", async (host, change, outcome) => {
     expect(await h1(change).exchange.ask(host, { kind: "drain" }, "ann")).toEqual(outcome);

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { gzipSync } from "node:zlib";
 import type { AgentNotice } from "@berth/p2p/agent-notice";
 import type { MemberStatus, SendOutcome } from "@berth/p2p/peer-network";
-import type { PolicyStanding } from "@berth/p2p/pushed-policy";
+import type { RolloutStatus } from "@berth/p2p/pushed-policy";
 import { resolveAgentConfig } from "@berth/runtime/config/agent-config-sources";
 import { defaultConfig } from "@berth/runtime/config/berth-config";
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from "vitest";
@@ -77,7 +77,7 @@ function start(self: Name): void {
 
 function status(hostId: string, isUp = true): MemberStatus {
   const member = { hostId, peerId: hostId, addresses: [], role: "voter" } as const;
-  const rest = { stateAgeMs: 1, features: ["policy"], queuedBytes: 0, heardBy: [] };
+  const rest = { stateAgeMs: 1, features: ["policy"], queuedBytes: 0, reachableFrom: [] };
   return { member, state: isUp ? "up" : "down", ...rest };
 }
 
@@ -99,7 +99,7 @@ function packed(guest: string) {
   return packPolicy(join(site, "promises.cf"), filesBelow(site));
 }
 
-const standing = (host: Name): PolicyStanding | undefined => keepers.get(host)?.view.hosts.get(host);
+const standing = (host: Name): RolloutStatus | undefined => keepers.get(host)?.view.hosts.get(host);
 
 describe("a pushed policy", () => {
   it("is followed by every host, files below its folder included, and read in the place of the host's own", async () => {

@@ -15,7 +15,7 @@ const address = z.string().startsWith("/").max(256);
 /** A few addresses: one for each network of a host. What is signed or stored may hold one that cannot be dialled, and is read all the same. */
 export const addressesSchema = z.array(address).max(16);
 /** The same as another host says them of itself: what cannot be dialled must not get onto the list. */
-export const saidAddressesSchema = addressesSchema.superRefine((addresses, context) => {
+export const reportedAddressesSchema = addressesSchema.superRefine((addresses, context) => {
   const message = faultOfAddresses(addresses);
   if (message !== undefined) context.addIssue({ code: "custom", message });
 });

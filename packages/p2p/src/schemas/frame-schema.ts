@@ -1,7 +1,7 @@
 /** The frames around messages: greeting, heartbeat, notice, probe, gossip batch, and the pull of a batch that got lost. */
 import type { HostId, Message } from "@berth/claims";
 import { z } from "zod";
-import { noticeTextMax } from "../agent-notice.ts";
+import { maxNoticeLength } from "../agent-notice.ts";
 import { counter, hostId, id } from "./common-schema.ts";
 import { messageSchema } from "./message-schema.ts";
 
@@ -88,7 +88,7 @@ const notice = z.strictObject({
     .number()
     .int()
     .min(1)
-    .max(Math.ceil(noticeTextMax / noticePartChars)),
+    .max(Math.ceil(maxNoticeLength / noticePartChars)),
   text: z.string().max(noticePartChars),
 });
 const probed = z.strictObject({

@@ -1,9 +1,8 @@
-/** The schema of every notice: what another agent may say beside the protocol, key by key. Anything else is refused. */
 import { z } from "zod";
-import { type AgentNotice, type HostFactsNotice, noticeTextMax, type ReportedEvent } from "../agent-notice.ts";
+import { type AgentNotice, type HostFactsNotice, maxNoticeLength, type ReportedEvent } from "../agent-notice.ts";
 import { count, counter, guestId, holdSubject, hostId, id, text } from "./common-schema.ts";
-import { memberDocumentSchema, saidAddressesSchema } from "./fleet-schema.ts";
-import { policyDocumentSchema, policyStandingSchema } from "./policy-schema.ts";
+import { memberDocumentSchema, reportedAddressesSchema } from "./fleet-schema.ts";
+import { policyDocumentSchema, rolloutStatusSchema } from "./policy-schema.ts";
 
 const facts: z.ZodType<HostFactsNotice> = z.strictObject({
   release: id,
@@ -21,7 +20,7 @@ const facts: z.ZodType<HostFactsNotice> = z.strictObject({
     .max(count),
 });
 
-const order = z.discriminatedUnion("kind", [
+const remoteCommand = z.discriminatedUnion("kind", [
   z.strictObject({ kind: z.literal("drain") }),
   z.strictObject({ kind: z.literal("undrain") }),
   z.strictObject({ kind: z.literal("retry"), guest: guestId }),
@@ -29,10 +28,10 @@ const order = z.discriminatedUnion("kind", [
 ]);
 const disk = z.strictObject({ id, commit: counter });
 const kib = z.number().nonnegative();
-const ailment = z.strictObject({ guest: guestId, condition: z.enum(["crashing", "crashed", "io-error"]), why: text });
-const orderId = z.string().regex(/^[0-9a-f]{32}$/);
+const condition = z.strictObject({ guest: guestId, condition: z.enum(["crashing", "crashed", "io-error"]), why: text });
+const requestId = z.string().regex(/^[0-9a-f]{32}$/);
 
-const toldEvent: z.ZodType<ReportedEvent> = z.strictObject({
+const event: z.ZodType<ReportedEvent> = z.strictObject({
   id: counter,
   // What a Date can hold.
   atMs: z.number().min(0).max(8e15),
@@ -43,7 +42,7 @@ const toldEvent: z.ZodType<ReportedEvent> = z.strictObject({
   host: hostId.exactOptional(),
 });
 
-/** Any notice. */
+/** Strict: a notice with an unknown kind or key is refused, so a new field needs a protocol feature. */
 export const noticeSchema: z.ZodType<AgentNotice> = z.discriminatedUnion("kind", [
   z.strictObject({ kind: z.literal("facts"), facts }),
   z.strictObject({
@@ -56,7 +55,7 @@ export const noticeSchema: z.ZodType<AgentNotice> = z.discriminatedUnion("kind",
       .max(count)
       .exactOptional(),
     signs: z.boolean().exactOptional(),
-    ailing: z.array(ailment).max(count).exactOptional(),
+    ailing: z.array(condition).max(count).exactOptional(),
     roomless: z.strictObject({ guests: counter, largest: guestId, largestKib: kib }).exactOptional(),
     overbooked: z.strictObject({ promisedKib: kib, capacityKib: kib }).exactOptional(),
   }),
@@ -66,22 +65,27 @@ export const noticeSchema: z.ZodType<AgentNotice> = z.discriminatedUnion("kind",
     orders: z.array(z.strictObject({ subject: holdSubject, serial: counter })).max(count),
     isSettled: z.boolean(),
   }),
-  z.strictObject({ kind: z.literal("journal"), wallClockMs: z.number(), events: z.array(toldEvent).max(count) }),
+  z.strictObject({ kind: z.literal("journal"), wallClockMs: z.number(), events: z.array(event).max(count) }),
   z.strictObject({
     kind: z.literal("definition"),
     guest: guestId,
     uuid: z.string().max(64),
     epoch: counter,
-    xml: z.string().max(noticeTextMax),
+    xml: z.string().max(maxNoticeLength),
   }),
   z.strictObject({ kind: z.literal("definition-want"), guests: z.array(guestId).max(count) }),
   z.strictObject({ kind: z.literal("members"), document: memberDocumentSchema }),
   z.strictObject({ kind: z.literal("members-number"), number: counter }),
-  z.strictObject({ kind: z.literal("self"), disk: id, addresses: saidAddressesSchema }),
-  z.strictObject({ kind: z.literal("order"), id: orderId, command: order, operator: z.string().min(1).max(256) }),
-  z.strictObject({ kind: z.literal("order-answer"), id: orderId, refusal: text.exactOptional() }),
-  z.strictObject({ kind: z.literal("move-call"), id: orderId, call: id, body: z.unknown() }),
-  z.strictObject({ kind: z.literal("move-answer"), id: orderId, body: z.unknown(), refusal: text.exactOptional() }),
-  z.strictObject({ kind: z.literal("policy-standing"), standing: policyStandingSchema }),
+  z.strictObject({ kind: z.literal("self"), disk: id, addresses: reportedAddressesSchema }),
+  z.strictObject({
+    kind: z.literal("order"),
+    id: requestId,
+    command: remoteCommand,
+    operator: z.string().min(1).max(256),
+  }),
+  z.strictObject({ kind: z.literal("order-answer"), id: requestId, refusal: text.exactOptional() }),
+  z.strictObject({ kind: z.literal("move-call"), id: requestId, call: id, body: z.unknown() }),
+  z.strictObject({ kind: z.literal("move-answer"), id: requestId, body: z.unknown(), refusal: text.exactOptional() }),
+  z.strictObject({ kind: z.literal("policy-standing"), standing: rolloutStatusSchema }),
   z.strictObject({ kind: z.literal("policy"), document: policyDocumentSchema }),
 ]);

@@ -1,6 +1,6 @@
 /** What other hosts say about pushed policy, and the files in which this host keeps it. */
 import { z } from "zod";
-import type { PolicyDocument, PolicyStanding } from "../pushed-policy.ts";
+import type { PolicyDocument, RolloutStatus } from "../pushed-policy.ts";
 import { counter, hostId, text } from "./common-schema.ts";
 import { plainName } from "./fleet-schema.ts";
 
@@ -24,7 +24,7 @@ export const policyDocumentSchema: z.ZodType<PolicyDocument> = z.strictObject({
 });
 
 /** A host's word about it. */
-export const policyStandingSchema: z.ZodType<PolicyStanding> = z.strictObject({
+export const rolloutStatusSchema: z.ZodType<RolloutStatus> = z.strictObject({
   newest: counter,
   isFirst: z.boolean(),
   mark: z.string().max(88),

@@ -1,5 +1,5 @@
 /** What the page is made of, and what several of its parts need, worked out once. */
-import type { WaitingChange } from "@berth/p2p/agent-notice";
+import type { DeferredChange } from "@berth/p2p/agent-notice";
 import type { ExplanationItem, FindingItem, GuestItem, PeerItem } from "../answers.ts";
 import type { JudgedStatus } from "../views/status-item.ts";
 import type { StoryEntry } from "./outages.ts";
@@ -9,7 +9,7 @@ export interface PageInput {
   readonly status: JudgedStatus;
   readonly guests: readonly GuestItem[];
   readonly peers: readonly PeerItem[];
-  readonly pending: readonly WaitingChange[];
+  readonly pending: readonly DeferredChange[];
   /** Of all journals that are known here. */
   readonly entries: readonly StoryEntry[];
   /** Why a guest is, or is not, where it is. */

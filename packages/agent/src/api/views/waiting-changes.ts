@@ -1,11 +1,11 @@
 /** Changes that wait for a guest's next start are known to the host that runs it, which tells the others. */
 import type { GuestId, HostId } from "@berth/claims";
-import type { WaitingChange } from "@berth/p2p/agent-notice";
+import type { DeferredChange } from "@berth/p2p/agent-notice";
 import type { AgentSnapshot } from "../running-agent.ts";
 import { hearings } from "./hearing.ts";
 
 /** With the host where it waits. */
-export type ChangeElsewhere = WaitingChange & { readonly host: HostId };
+export type ChangeElsewhere = DeferredChange & { readonly host: HostId };
 
 /** Of all other hosts that are heard, by guest. */
 export function changesElsewhere(snapshot: AgentSnapshot): ReadonlyMap<GuestId, readonly ChangeElsewhere[]> {
