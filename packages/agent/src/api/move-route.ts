@@ -1,5 +1,5 @@
+import { holdAgainst, refuseHeld } from "../fleet/holds.ts";
 import { type OperatorCall, operatorCalls } from "../move/move-calls.ts";
-import { holdAgainst, refuseHeld } from "../operations/holds.ts";
 import { RefusedRequest } from "./api-failure.ts";
 import type { RunningAgent } from "./running-agent.ts";
 

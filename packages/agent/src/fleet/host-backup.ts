@@ -9,7 +9,7 @@ import { dirname, join } from "node:path";
 import { hostKeyFile } from "@berth/p2p/identity/host-key";
 import { AgentError, reasonOf } from "@berth/runtime/agent-error";
 import { z } from "zod";
-import { auditFile } from "../operations/audit-trail.ts";
+import { auditFile } from "./audit-trail.ts";
 import { fleetPaths, lockFleetFiles, readJson } from "./fleet-files.ts";
 import { openFleetHome, recordVoter, refuseSecondFleet } from "./fleet-home.ts";
 import { fleetKeyFile } from "./fleet-key.ts";

@@ -5,10 +5,10 @@ import type { MemberDocument } from "@berth/p2p/member-document";
 import { reasonOf } from "@berth/runtime/agent-error";
 import type { AgentComponents } from "../daemon/agent-components.ts";
 import { operatorNote } from "../daemon/happenings.ts";
+import type { AuditEntry } from "../fleet/audit-trail.ts";
+import { auditEntryOf, recordActLater } from "../fleet/audit-trail.ts";
+import { heldText, holdAgainst, refuseHeld } from "../fleet/holds.ts";
 import { OrderExchange } from "../fleet/order-exchange.ts";
-import type { AuditEntry } from "./audit-trail.ts";
-import { auditEntryOf, recordActLater } from "./audit-trail.ts";
-import { heldText, holdAgainst, refuseHeld } from "./holds.ts";
 import { orderRefusal } from "./order-refusal.ts";
 
 /** What the agent knows and this does not. */

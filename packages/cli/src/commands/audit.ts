@@ -1,4 +1,4 @@
-import type { AuditEntry } from "@berth/agent/operations/audit-trail";
+import type { AuditEntry } from "@berth/agent/fleet/audit-trail";
 import type { Command } from "commander";
 import { addFleetOptions, type FleetOptions, stateDirOf } from "../membership/fleet-options.ts";
 import { addOutputOptions, outputChoice } from "../options.ts";
@@ -14,7 +14,7 @@ export function define(command: Command, session: Session): void {
     .option("--since <period>", "only what is not older, such as 7d")
     .addHelpText("after", help)
     .action(async (options: Options) => {
-      const { readActs } = await import("@berth/agent/operations/audit-trail");
+      const { readActs } = await import("@berth/agent/fleet/audit-trail");
       const acts = readActs(await stateDirOf(options, session));
       const { since } = options;
       const fromMs = since === undefined ? 0 : session.terminal.nowMs() - parsePeriod("--since", since) * 1_000;

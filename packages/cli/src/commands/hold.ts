@@ -1,5 +1,5 @@
 import type { HoldItem } from "@berth/agent/api/holds/hold-answers";
-import { timeOfDay } from "@berth/agent/operations/holds";
+import { timeOfDay } from "@berth/agent/fleet/holds";
 import { type Command, Option } from "commander";
 import { type ActOptions, addActOption, tellActs, wantsData } from "../act-answer.ts";
 import { type AgentOptions, addAgentOptions, connect } from "../agent-session.ts";

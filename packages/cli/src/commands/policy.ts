@@ -114,7 +114,7 @@ async function sign(typed: Typed, wish: Wish, session: Session): Promise<void> {
   const stateDir = await stateDirOf(options, session);
   const [{ pushPolicy }, { recordAct }] = await Promise.all([
     import("@berth/agent/rollout/policy-push"),
-    import("@berth/agent/operations/audit-trail"),
+    import("@berth/agent/fleet/audit-trail"),
   ]);
   const by = options.operator ?? askerName(session);
   const document = await pushPolicy(stateDir, { by, nowMs: session.terminal.nowMs() }, wish);

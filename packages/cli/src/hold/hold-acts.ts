@@ -1,7 +1,7 @@
 /** Each act returns on the word of the hosts that it concerns: only then may a cable be pulled. */
 import type { AgentClient } from "@berth/agent/api/client";
 import type { HoldRequest, HoldTaken } from "@berth/agent/api/holds/hold-answers";
-import { endCommand, subjectText, timeOfDay } from "@berth/agent/operations/holds";
+import { endCommand, subjectText, timeOfDay } from "@berth/agent/fleet/holds";
 import type { Act } from "../act-answer.ts";
 import { CliError } from "../cli-error.ts";
 import { type ConfirmOptions, confirmAct, someOf } from "../confirm.ts";

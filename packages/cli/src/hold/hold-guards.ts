@@ -1,6 +1,6 @@
 /** Commands of several steps look for a hold before the first of them; the agent refuses each single step. */
 import type { AgentClient } from "@berth/agent/api/client";
-import { refuseHeld } from "@berth/agent/operations/holds";
+import { refuseHeld } from "@berth/agent/fleet/holds";
 import { type FleetHosts, hostNamed } from "../operator-guards.ts";
 
 /** @param subjects such as `host/h2`; the fleet's hold always counts. @default any hold. @throws AgentError REFUSED */

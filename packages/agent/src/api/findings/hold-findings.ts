@@ -1,5 +1,5 @@
 /** What is held, and what waits because of it. */
-import { endCommand, subjectText, timeOfDay } from "../../operations/holds.ts";
+import { endCommand, subjectText, timeOfDay } from "../../fleet/holds.ts";
 import type { HostItem } from "../answers.ts";
 import { shortDuration } from "../views/hearing.ts";
 import { atMost, type FleetLook, type Found, listed, verb } from "./finding.ts";

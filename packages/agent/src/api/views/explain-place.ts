@@ -1,6 +1,6 @@
 /** Holds, wishes, start order and ailments. Each is named only where it applies. */
 import { unmetWishes } from "@berth/claims";
-import { guestHold, heldText, hostHold } from "../../operations/holds.ts";
+import { guestHold, heldText, hostHold } from "../../fleet/holds.ts";
 import { promisedPlaces } from "../../policy/promised-places.ts";
 import type { ExplainStep } from "../answers.ts";
 import { listed } from "../findings/finding.ts";

@@ -3,7 +3,7 @@
  * one of them. The command works it out, so that no agent spends its time on every host's loss.
  */
 import { type Books, type GuestId, type HostId, majority, type Plan, plan, planLoss } from "@berth/claims";
-import { guestHold, heldText, hostHold } from "../../operations/holds.ts";
+import { guestHold, heldText, hostHold } from "../../fleet/holds.ts";
 import type { GuestItem } from "../answers.ts";
 import type { AgentSnapshot } from "../running-agent.ts";
 import { copyText, guestItemsByName } from "./fleet-guests.ts";

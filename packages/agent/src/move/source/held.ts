@@ -1,5 +1,5 @@
 import type { GuestId } from "@berth/claims";
-import { heldText, holdAgainst } from "../../operations/holds.ts";
+import { heldText, holdAgainst } from "../../fleet/holds.ts";
 import type { MoveSurroundings } from "../move-parts.ts";
 
 /** The hold under which the protocol does not let this guest go, in words. */

@@ -1,7 +1,7 @@
 import type { GuestId, HostId, OperatorCommand } from "@berth/claims";
 import { AgentError } from "@berth/runtime/agent-error";
 import type { MoveTuning } from "@berth/runtime/config/move-settings";
-import { recordActLater } from "../../operations/audit-trail.ts";
+import { recordActLater } from "../../fleet/audit-trail.ts";
 import type { Question } from "../move-calls.ts";
 import type { MoveParts } from "../move-parts.ts";
 import { whyHeld } from "./held.ts";
