@@ -4,8 +4,19 @@
  *
  * A network that runs is never restarted for a difference: its guests would lose it, and would not get it back before
  * they are restarted themselves. The definition is changed, and the change waits until the network next starts.
+ *
+ * A UUID in policy names one host's copy of a network; every host has a `default` with a UUID of its own. Such a promise also starts
+ * and configures the other hosts' networks of that name, but never stops or deletes them.
  */
-import { attributeOf, type ComparisonCache, type Difference, parseXml, writeXml } from "@berth/domain-xml";
+import {
+  attributeOf,
+  type ComparisonCache,
+  conflictingUuid,
+  type Difference,
+  parseXml,
+  portableNetwork,
+  writeXml,
+} from "@berth/domain-xml";
 import type { NetworkPromise, ObservedNetwork } from "@berth/model";
 import type { AppliedDefinition, DefinitionReading } from "./applied-definition.ts";
 import { compareDefinition, xmlToDefine } from "./definition-comparison.ts";
@@ -101,8 +112,9 @@ function networkWork(
     const message = `A network cannot be suspended; ${intent.promise.name} can be running or down.`;
     return failed({ code: "NETWORK_CANNOT_BE_SUSPENDED", message });
   }
-  const foreign = network === undefined ? undefined : identityFailure(intent, network);
-  if (foreign !== undefined) return failed(foreign);
+  const foreign = network === undefined || intent.goal === "active" ? undefined : identityFailure(intent, network);
+  if (foreign !== undefined)
+    return failed(losesClass(intent) && foreign.code === "UUID_MISMATCH" ? undefined : foreign);
   switch (intent.goal) {
     case "active":
       return network === undefined ? newNetwork(intent) : activeNetwork(intent, network, context);
@@ -141,7 +153,7 @@ function newNetwork(intent: NetworkIntent): NetworkWork {
 }
 
 function activeNetwork(intent: NetworkIntent, network: ObservedNetwork, context: NetworkContext): NetworkWork {
-  const compared = comparesNetwork(intent) ? compare(intent.promise, context) : undefined;
+  const compared = comparesNetwork(intent) ? compare(intent.promise, network.uuid, context) : undefined;
   if (compared !== undefined && "code" in compared) return failed(compared);
   const { name } = network;
   const steps: NetworkStep[] = [];
@@ -223,7 +235,7 @@ interface NetworkComparison {
   readonly running: NetworkRunningWork;
 }
 
-function compare(promise: NetworkPromise, context: NetworkContext): NetworkComparison | PlanFailure {
+function compare(promise: NetworkPromise, uuid: string, context: NetworkContext): NetworkComparison | PlanFailure {
   const { name } = promise;
   const { xml, cache } = context;
   const inactive = xml.networks.inactive.get(name);
@@ -231,7 +243,7 @@ function compare(promise: NetworkPromise, context: NetworkContext): NetworkCompa
   const active = xml.networks.active.get(name) ?? "";
   const applied = xml.definitions?.networks.applied.get(name);
   const reading = xml.definitions?.networks.readings.get(name);
-  const compute = () => compareTexts(promise, { inactive, active, applied, reading });
+  const compute = () => compareTexts(promise, uuid, { inactive, active, applied, reading });
   const texts = [
     promise.resources.spec?.problem ?? statedText(promise),
     inactive,
@@ -249,10 +261,11 @@ interface NetworkTexts {
   readonly reading: DefinitionReading | undefined;
 }
 
-function compareTexts(promise: NetworkPromise, texts: NetworkTexts): NetworkComparison | PlanFailure {
+function compareTexts(promise: NetworkPromise, uuid: string, texts: NetworkTexts): NetworkComparison | PlanFailure {
   const { inactive, active, applied, reading } = texts;
-  const wanted = specRoot(promise);
-  if ("code" in wanted) return wanted;
+  const spec = specRoot(promise);
+  if ("code" in spec) return spec;
+  const wanted = conflictingUuid(spec, uuid) === undefined ? spec : portableNetwork(spec);
   if (reading?.refused !== undefined) return notTaken(`network ${promise.name}`, reading.refused);
   const [observed, now] = [inactive, active || inactive].map((xml) => parseXml(xml));
   if (observed?.ok !== true || now?.ok !== true) {

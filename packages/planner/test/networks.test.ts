@@ -143,15 +143,40 @@ describe("a network", () => {
     expect(made.items[0]?.steps[0]).toMatchObject({ kind: "define-network", tag: "live" });
   });
 
-  test("with another UUID than policy states is not touched", () => {
-    const xml = networkXml("n").replace("<forward", "<uuid>11111111-2222-4333-8444-555555555555</uuid><forward");
-    for (const state of ["create", "down", "delete"] as const) {
-      const made = planPass(hostWith("active"), {
-        promises: [network("n", { state, resources: spec(xml) })],
-        ownership: new Map(),
-      });
-      expect(made.items[0]).toMatchObject({ steps: [], failure: { code: "UUID_MISMATCH" } });
-    }
+  describe("whose policy states another host's UUID, MAC address and bridge", () => {
+    const onHost = (host: number, subnet = 150) => `<network><name>n</name>
+      <uuid>11111111-2222-4333-8444-55555555555${host}</uuid><forward mode='nat'/><bridge name='virbr${host}'/>
+      <mac address='52:54:00:00:00:0${host}'/><ip address='192.168.${subnet}.1' netmask='255.255.255.0'/></network>`;
+    const passOf = (state: EnvironmentState, hostHolds: boolean, subnet?: number) => ({
+      promises: [network("n", { state, hostHolds, resources: spec(onHost(1, subnet)) })],
+      ownership: new Map(),
+    });
+
+    test("is started as it is", () => {
+      expect(steps(planPass(hostWith("inactive", onHost(2)), passOf("create", true)).items[0])).toBe("auto-on, start");
+    });
+
+    test("takes the rest of the definition and keeps its own identity", () => {
+      const model = hostWith("inactive", onHost(2));
+      const pass = passOf("create", true, 151);
+      const made = planPass(model, pass);
+      expect(checkPlan(made, { ...pass, observation: model.observe() })).toEqual([]);
+      performPlan(model, made);
+      expect(made.items[0]?.steps[0]).toHaveProperty(
+        "xml",
+        expect.stringMatching(/virbr2.*00:00:02.*192\.168\.151\.1/s),
+      );
+      expect(planPass(model, pass).items[0]).toMatchObject({ steps: [], pending: [], outcomeWithoutSteps: "kept" });
+    });
+
+    test.each([
+      ["create", false, "-"],
+      ["down", true, "UUID_MISMATCH"],
+      ["delete", true, "UUID_MISMATCH"],
+    ] as const)("is not stopped by %s (class holds: %s)", (state, hostHolds, expected) => {
+      const [item] = planPass(hostWith("active", onHost(2)), passOf(state, hostHolds)).items;
+      expect([steps(item), item?.steps]).toEqual([expected, []]);
+    });
   });
 });
 

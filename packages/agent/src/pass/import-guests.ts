@@ -2,8 +2,16 @@
 import { mkdtemp, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { attributeOf, childNamed, childrenNamed, parseXml, withoutSecrets } from "@berth/domain-xml";
-import { isActive, type ObservedDomain } from "@berth/model";
+import {
+  attributeOf,
+  childNamed,
+  childrenNamed,
+  parseXml,
+  portableNetwork,
+  withoutSecrets,
+  writeXml,
+} from "@berth/domain-xml";
+import { isActive, type ObservedDomain, type ObservedNetwork } from "@berth/model";
 import { describeStep } from "@berth/planner";
 import { canonify } from "@berth/policy";
 import type { BerthHost, HostObservation } from "./converge.ts";
@@ -57,12 +65,18 @@ async function readPlace(
   const guests = await host.guestDefinitions(uri, namesOf(domains));
   const used = new Set([...guests.texts.values()].flatMap(networksIn));
   // A promised network starts with its host: one that does not would be changed.
-  const kept = answer.observation.networks.filter((one) => used.has(one.name) && one.active && one.autostart);
+  const needed = answer.observation.networks.filter(({ name }) => used.has(name));
+  const kept = needed.filter(({ active, autostart }) => active && autostart);
   const networks = await host.networkDefinitions(uri, namesOf(kept));
   const refused = [...guests.refused, ...networks.refused];
   return {
     existing: [
-      ...[...networks.texts].map(([name, xml]) => ({ name, xml, type: `${type}_net`, state: "create" as const })),
+      ...[...networks.texts].map(([name, xml]) => ({
+        name,
+        xml: portableXml(xml),
+        type: `${type}_net`,
+        state: "create" as const,
+      })),
       ...domains.flatMap(({ name, state }) => {
         const xml = guests.texts.get(name);
         return xml === undefined ? [] : [{ name, xml, type, state: stateOf(state) }];
@@ -70,11 +84,27 @@ async function readPlace(
     ],
     notes: [
       ...refused.map(([name, reason]) => `${name} is left out: ${reason}`),
+      ...needed.filter((network) => !kept.includes(network)).map(leftOutNote),
       ...[...(guests.untold ?? [])].map(
         (name) => `${name}: the passwords of its displays and disks cannot be read; write them into the policy.`,
       ),
     ],
   };
+}
+
+function portableXml(network: string): string {
+  const parse = parseXml(network);
+  return parse.ok ? writeXml(portableNetwork(parse.root)) : network;
+}
+
+function leftOutNote({ name, active, persistent }: ObservedNetwork): string {
+  const commands = [
+    ...(persistent ? [] : [`virsh net-dumpxml ${name} | virsh net-define /dev/stdin`]),
+    ...(active ? [] : [`virsh net-start ${name}`]),
+    `virsh net-autostart ${name}`,
+  ];
+  const why = active ? "does not start with the host" : "is inactive";
+  return `Network ${name} is left out because it ${why}. Its guests cannot start on a host where it is inactive. To include it, run \`${commands.join("; ")}\` and import again.`;
 }
 
 function namesOf(all: readonly { readonly name: string }[]): readonly string[] {

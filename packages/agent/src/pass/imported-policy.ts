@@ -35,9 +35,12 @@ export function importedPolicy({ existing, environmentHost }: ImportInit): strin
 }
 
 function promiseOf({ name, type, state }: Existing, body: string, environmentHost: string): string {
-  return `  ${quoted(name)}
+  // Where `environment_host` does not hold, a network is stopped: another host would lose its own network of that name.
+  const isLimited = type.endsWith("_net") && environmentHost !== "any";
+  const condition = isLimited ? `\n    if                    => ${quoted(environmentHost)},` : "";
+  return `  ${quoted(name)}${condition}
     environment_type      => ${quoted(type)},
-    environment_host      => ${quoted(environmentHost)},
+    environment_host      => ${quoted(isLimited ? "any" : environmentHost)},
     environment_state     => ${quoted(state)},
     environment_resources => ${body};
 `;

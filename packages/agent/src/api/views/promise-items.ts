@@ -1,10 +1,10 @@
 /** Promises of the policy in force on the answering host, and what became of them. */
-import { type EnvironmentPromise, formatPosition } from "@berth/model";
+import { type EnvironmentPromise, formatPosition, hypervisorOf, isManagedType } from "@berth/model";
 import type { PromiseReport } from "../../pass/pass-report.ts";
 import type { GuestItem, PromiseItem } from "../answers.ts";
 import type { AgentSnapshot } from "../running-agent.ts";
 import { copyText, guestItemsByName } from "./fleet-guests.ts";
-import { matchingHosts, passAgeSeconds } from "./host-things.ts";
+import { matchingHosts, networkItems, passAgeSeconds } from "./host-things.ts";
 import { explainedMost, nowhereText, runsNowhere } from "./runs-nowhere.ts";
 import { changesElsewhere } from "./waiting-changes.ts";
 
@@ -15,6 +15,7 @@ export function promiseItems(snapshot: AgentSnapshot): PromiseItem[] {
   const reports = new Map(lastPass?.promises.map((report) => [`${report.kind}/${report.name}`, report]));
   const ageSeconds = passAgeSeconds(snapshot);
   const elsewhere = changesElsewhere(snapshot);
+  const networks = new Map(networkItems(snapshot).map(({ name, state }) => [name, state]));
   let told = 0;
   return policy.promises.map((promise) => {
     const report = reports.get(`${promise.kind}/${promise.name}`);
@@ -32,7 +33,7 @@ export function promiseItems(snapshot: AgentSnapshot): PromiseItem[] {
       holds_on: promise.kind === "guest" ? matchingHosts(promise, snapshot) : [],
       outcome: fault !== undefined && report !== undefined ? "failed" : (report?.outcome ?? null),
       reason: report?.failure?.message ?? fault ?? report?.reason ?? "",
-      now: nowText(promise, report, copies),
+      now: nowText(promise, report, copies, networks),
       pending: (promise.kind === "guest" ? elsewhere.get(promise.name) : undefined) ?? report?.pending ?? [],
       place: formatPosition(promise.position),
       age_seconds: ageSeconds,
@@ -41,10 +42,13 @@ export function promiseItems(snapshot: AgentSnapshot): PromiseItem[] {
 }
 
 function nowText(
-  { kind }: EnvironmentPromise,
+  { kind, name, type }: EnvironmentPromise,
   report: PromiseReport | undefined,
   copies: readonly GuestItem[],
+  networkStates: ReadonlyMap<string, string>,
 ): string {
-  if (kind === "network") return report?.here ?? "not looked at yet";
-  return copies.map(copyText).join("; ") || "nowhere";
+  if (kind === "guest") return copies.map(copyText).join("; ") || "nowhere";
+  if (!isManagedType(hypervisorOf(type))) return networkStates.get(name) ?? "unknown";
+  // vSphere's networks are not observed between passes, and a report has the goal, which only a successful pass has reached.
+  return report?.outcome === "kept" || report?.outcome === "repaired" ? report.here : "unknown";
 }
