@@ -1,0 +1,47 @@
+/** A real Linux guest that writes numbered records to ext4 (`init`), created by virt-install. */
+import { execFileSync } from "node:child_process";
+import { hash } from "node:crypto";
+import { existsSync, mkdirSync, readFileSync } from "node:fs";
+import { homedir } from "node:os";
+import { join } from "node:path";
+
+/** The path of the pristine disk: copy it, never boot it. It is built once for each version of the scripts, which needs a Debian mirror. */
+export function linuxGuestImage(): string {
+  const [script, init] = [join(import.meta.dirname, "build.sh"), join(import.meta.dirname, "init")];
+  const version = hash("sha256", Buffer.concat([readFileSync(script), readFileSync(init)])).slice(0, 12);
+  const cache = join(process.env.XDG_CACHE_HOME || join(homedir(), ".cache"), "berth");
+  const image = join(cache, `linux-guest-${version}.qcow2`);
+  if (existsSync(image)) return image;
+  mkdirSync(cache, { recursive: true });
+  execFileSync(script, [image], { stdio: ["ignore", "inherit", "inherit"] });
+  return image;
+}
+
+export interface LinuxGuest {
+  readonly name: string;
+  /** A copy of {@link linuxGuestImage}, as the host sees it. */
+  readonly disk: string;
+  /** A libvirt network of the test's own host. @default none */
+  readonly network?: string;
+  /** @default "bios" */
+  readonly firmware?: "bios" | "uefi";
+  /** Further arguments of virt-install, such as `--tpm emulator`. */
+  readonly options?: readonly string[];
+}
+
+/** Where each host keeps the guest's serial output, across restarts of the guest. */
+export function consoleLogOf(name: string): string {
+  return `/var/log/libvirt/qemu/${name}-console.log`;
+}
+
+/** The shell command that defines and starts the guest. It is always emulated; all devices but the console are virt-install's choice. */
+export function virtInstallCommand({ name, disk, network, firmware = "bios", options = [] }: LinuxGuest): string {
+  return [
+    `virt-install --connect qemu:///system --name ${name} --import --disk ${disk} --noautoconsole`,
+    "--virt-type qemu --osinfo debian11 --memory 256 --vcpus 1 --graphics vnc",
+    `--network ${network === undefined ? "none" : `network=${network}`}`,
+    `--serial pty,log.file=${consoleLogOf(name)},log.append=on`,
+    ...(firmware === "uefi" ? ["--boot uefi,firmware.feature0.name=secure-boot,firmware.feature0.enabled=no"] : []),
+    ...options,
+  ].join(" ");
+}

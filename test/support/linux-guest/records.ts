@@ -1,0 +1,75 @@
+/** What the Linux guest acknowledged on its console, and what its disk holds. */
+import { execFileSync, spawnSync } from "node:child_process";
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+
+export interface GuestRecord {
+  /** From 1; each boot continues after the last record on the disk. */
+  readonly number: number;
+  /** Random for each boot. A live migration keeps it. */
+  readonly boot: string;
+}
+
+export interface GuestConsole {
+  /** Records for which fsync had returned. */
+  readonly synced: readonly GuestRecord[];
+  /** Writes and mounts that failed. */
+  readonly failures: readonly string[];
+  /** One for each DHCP lease. */
+  readonly addresses: readonly string[];
+}
+
+/** A message that was cut short by a pause or a migration lacks a bracket and is ignored. */
+export function parseConsole(text: string): GuestConsole {
+  const messages = (kind: string) =>
+    [...text.matchAll(new RegExp(`\\[${kind} ([\\w .]+)\\]`, "g"))].map(([, message = ""]) => message);
+  return { synced: messages("synced").map(parseRecord), failures: messages("failed"), addresses: messages("address") };
+}
+
+function parseRecord(line: string): GuestRecord {
+  const [, number, boot] = /^(\d+) ([0-9a-f]{8})$/.exec(line) ?? [];
+  if (number === undefined || boot === undefined) throw new Error(`not a record: ${JSON.stringify(line)}`);
+  return { number: Number(number), boot };
+}
+
+export interface GuestDisk {
+  /** The output of `qemu-img check` and `e2fsck`, for each that found a fault. */
+  readonly faults: readonly string[];
+  readonly records: readonly GuestRecord[];
+}
+
+/** Reads a copy of the disk of a guest that is off. After a crash, the journal is replayed first, as a mount would do. */
+export function inspectDisk(image: string): GuestDisk {
+  const directory = mkdtempSync(join(tmpdir(), "berth-guest-disk-"));
+  const env = { PATH: `${process.env.PATH}:/usr/sbin:/sbin` };
+  const output = (command: string, ...args: string[]) =>
+    execFileSync(command, args, { encoding: "utf8", env, stdio: "pipe" });
+  const faultsOf = (command: string, ...args: string[]) => {
+    const { status, stdout, stderr, error } = spawnSync(command, args, { encoding: "utf8", env });
+    if (error !== undefined) throw error;
+    return status === 0 ? [] : [`${command} ${args.join(" ")}: exit code ${status}\n${stdout}${stderr}`];
+  };
+  try {
+    const [raw, data] = [join(directory, "disk"), join(directory, "data")];
+    output("qemu-img", "convert", "-O", "raw", image, raw);
+    const { start, size } = JSON.parse(output("sfdisk", "--json", raw)).partitiontable.partitions[1];
+    output("dd", `if=${raw}`, `of=${data}`, "bs=1M", `skip=${start * 512}B`, `count=${size * 512}B`, "conv=sparse");
+    const faults = [
+      ...faultsOf("qemu-img", "check", image),
+      ...faultsOf("e2fsck", "-p", "-E", "journal_only", data),
+      ...faultsOf("e2fsck", "-f", "-n", data),
+    ];
+    const lines = output("debugfs", "-R", "cat /records", data).split("\n").slice(0, -1);
+    return { faults, records: lines.map(parseRecord) };
+  } finally {
+    rmSync(directory, { recursive: true });
+  }
+}
+
+/** Acknowledged records that are missing on the disk, or whose place another boot has taken. */
+export function lostRecords(synced: readonly GuestRecord[], stored: readonly GuestRecord[]): readonly GuestRecord[] {
+  return synced.filter(
+    ({ number, boot }) => stored[number - 1]?.number !== number || stored[number - 1]?.boot !== boot,
+  );
+}
