@@ -14,6 +14,7 @@ import { Suspicions } from "./failure-detection/suspicions.ts";
 import { GapPulls } from "./gossip/gap-pulls.ts";
 import { GossipTopic, lacksOwnStream } from "./gossip/gossip-topic.ts";
 import type { MemberList } from "./identity/member-list.ts";
+import { reopenStream } from "./patches/gossipsub.ts";
 import type { PeerInternals } from "./peer-internals.ts";
 import { crowding, dialMs, negotiationMs, patienceMs } from "./peer-limits.ts";
 import type { Member, MemberStatus, PeerDown, PeerUp } from "./peer-network.ts";
@@ -296,7 +297,7 @@ export class PeerEngine {
   #reopen(member: Member, lack: string): boolean {
     const connection = this.links.get(member.hostId)?.connection;
     if (lack !== lacksOwnStream || connection === undefined) return false;
-    this.topic.reopen(this.#peerId(member), connection);
+    reopenStream(this.node.services.gossip, this.#peerId(member), connection);
     return true;
   }
 

@@ -6,8 +6,8 @@ import { lpStream } from "@libp2p/utils";
 import { createLibp2p } from "libp2p";
 import type { ZodType } from "zod";
 import type { HostKey } from "../identity/host-key.ts";
+import { patchedYamux } from "../patches/yamux.ts";
 import type { PeerCounter } from "../peer-network.ts";
-import { tolerantYamux } from "../transport/tolerant-muxer.ts";
 import { upgradeFailures } from "../transport/upgrade-failures.ts";
 import { welcomeBytesMax } from "./join-messages.ts";
 
@@ -44,7 +44,7 @@ export function createJoinNode({ key, listen, hearBytesMax, report, networkKey }
     connectionEncrypters: [noise()],
     ...(networkKey !== undefined && { connectionProtector: preSharedKey({ psk: networkKey }) }),
     streamMuxers: [
-      tolerantYamux({
+      patchedYamux({
         maxInboundStreams: 2,
         maxOutboundStreams: 2,
         streamOptions: { maxReadBufferLength: 2 * hearBytesMax, maxWriteBufferLength: 2 * welcomeBytesMax },

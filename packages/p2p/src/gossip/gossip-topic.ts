@@ -1,8 +1,9 @@
 import type { HostId, Message } from "@berth/claims";
-import type { WallTicks } from "@berth/runtime/clock/wall-ticks";
+import { WallTicks } from "@berth/runtime/clock/wall-ticks";
 import { type Message as PublishedMessage, TopicValidatorResult } from "@libp2p/gossipsub";
 import type { Connection, PeerId } from "@libp2p/interface";
 import type { MemberList } from "../identity/member-list.ts";
+import { alignHeartbeat, takeOverScoreDecay } from "../patches/gossipsub.ts";
 import type { PeerGuards } from "../peer-guards.ts";
 import type { Member, SendOutcome } from "../peer-network.ts";
 import type { PeerTally } from "../peer-tally.ts";
@@ -12,7 +13,6 @@ import { decodeFrame, encodeFrame, frameBytesMax } from "../schemas/wire-codec.t
 import type { PeerNode } from "../transport/libp2p-node.ts";
 import type { ProtocolNames } from "../transport/protocol-names.ts";
 import { GossipHistory } from "./gossip-history.ts";
-import { alignPeriods } from "./gossip-periods.ts";
 import type { Arrival } from "./gossip-sequence.ts";
 import { MeshWidth } from "./mesh-width.ts";
 
@@ -39,18 +39,13 @@ export interface GossipTopicEvents {
 /** What a peer lacks to which gossipsub has no stream. */
 export const lacksOwnStream = "a gossip stream to it";
 
-/** Where gossipsub takes the next stream to open from. */
-interface OutboundQueue {
-  readonly outboundInflightQueue: { push(next: { readonly peerId: PeerId; readonly connection: Connection }): void };
-}
-
 /** Numbered batches to all peers over gossipsub, signed by their origin. */
 export class GossipTopic {
   readonly history: GossipHistory;
   readonly mesh: MeshWidth;
   readonly #parts: GossipTopicParts;
   readonly #events: GossipTopicEvents;
-  #periods: WallTicks | undefined;
+  #scoreDecay: WallTicks | undefined;
 
   constructor(parts: GossipTopicParts, events: GossipTopicEvents) {
     this.#parts = parts;
@@ -72,11 +67,14 @@ export class GossipTopic {
       node.services.gossip.topicValidators.set(topic, (_source, message) => this.#onPublished(message));
       node.services.gossip.subscribe(topic);
     }
-    this.#periods = alignPeriods(node.services.gossip);
+    // Left alone, these two timers would each wake an idle host once a second, at moments of their own.
+    alignHeartbeat(node.services.gossip);
+    const { intervalMs, decay } = takeOverScoreDecay(node.services.gossip);
+    this.#scoreDecay = new WallTicks(intervalMs, decay);
   }
 
   stop(): void {
-    this.#periods?.stop();
+    this.#scoreDecay?.stop();
   }
 
   /** Publishes one message; a push that is too big goes as two halves, each in its turn. */
@@ -92,12 +90,6 @@ export class GossipTopic {
       tally.warn("slow-reader", `a gossip batch was not published to all: ${String(error)}`);
     });
     return { kind: "queued" };
-  }
-
-  /** Has gossipsub open its stream to a peer: it tries once for each connection, and two seconds are not enough for a busy host. */
-  reopen(peerId: PeerId, connection: Connection): void {
-    const gossip = this.#parts.node.services.gossip as unknown as OutboundQueue;
-    gossip.outboundInflightQueue.push({ peerId, connection });
   }
 
   /** What gossip with a connected peer lacks: our stream to it, its stream to us, or its subscription. */

@@ -10,36 +10,23 @@
  * their meshes again. A host that no other one hears is dead, and has nothing to say.
  */
 import type { GossipSub } from "@libp2p/gossipsub";
-
-/** gossipsub's numbers: peers wanted in the mesh, fewest, most, and how many of them this host dialled itself. */
-export interface MeshNumbers {
-  D: number;
-  Dlo: number;
-  Dhi: number;
-  Dout: number;
-}
+import { type MeshDegree, meshPeers, setMeshDegree } from "../patches/gossipsub.ts";
 
 /** No peer is asked, and up to six that ask are served: two hosts that cannot hear each other ask for three each. */
-export const narrowMesh: Readonly<MeshNumbers> = { D: 0, Dlo: 0, Dhi: 6, Dout: 0 };
+export const narrowMesh: MeshDegree = { D: 0, Dlo: 0, Dhi: 6, Dout: 0 };
 /** Three are asked: two of them may be cut off as well. */
-const wideMesh: Readonly<MeshNumbers> = { D: 3, Dlo: 2, Dhi: 6, Dout: 0 };
+const wideMesh: MeshDegree = { D: 3, Dlo: 2, Dhi: 6, Dout: 0 };
 /** No peer is wanted any more; gossipsub tells those that are too many at its next heartbeat. */
-const leavingMesh: Readonly<MeshNumbers> = { D: 0, Dlo: 0, Dhi: 0, Dout: 0 };
-
-/** What is used of gossipsub: it reads its numbers anew at each of its heartbeats. */
-interface Mesh {
-  readonly opts: MeshNumbers;
-  getMeshPeers(topic: string): readonly string[];
-}
+const leavingMesh: MeshDegree = { D: 0, Dlo: 0, Dhi: 0, Dout: 0 };
 
 /** One host's mesh on all its topics. */
 export class MeshWidth {
-  readonly #mesh: Mesh;
+  readonly #gossip: GossipSub;
   readonly #topics: readonly string[];
   #state: "narrow" | "wide" | "leaving" = "narrow";
 
   constructor(gossip: GossipSub, topics: readonly string[]) {
-    this.#mesh = gossip as unknown as Mesh;
+    this.#gossip = gossip;
     this.#topics = topics;
   }
 
@@ -51,12 +38,12 @@ export class MeshWidth {
   }
 
   #isEmpty(): boolean {
-    return this.#topics.every((topic) => this.#mesh.getMeshPeers(topic).length === 0);
+    return this.#topics.every((topic) => meshPeers(this.#gossip, topic).length === 0);
   }
 
-  #enter(state: "narrow" | "wide" | "leaving", numbers: Readonly<MeshNumbers>): void {
+  #enter(state: "narrow" | "wide" | "leaving", degree: MeshDegree): void {
     if (this.#state === state) return;
     this.#state = state;
-    Object.assign(this.#mesh.opts, numbers);
+    setMeshDegree(this.#gossip, degree);
   }
 }

@@ -13,12 +13,8 @@
 import { AgentError } from "@berth/runtime/agent-error";
 import type { MultiaddrConnection } from "@libp2p/interface";
 import type { MemberList } from "../identity/member-list.ts";
+import { bytesRead } from "../patches/tcp.ts";
 import { ownPlaces, pendingConnectionsMax } from "../peer-limits.ts";
-
-/** What TCP knows of a connection and libp2p's interface does not say. */
-interface Socketed {
-  readonly socket?: { readonly bytesRead: number };
-}
 
 /** The handshakes of one host, others' alone. */
 export class HandshakeSlots {
@@ -47,7 +43,7 @@ export class HandshakeSlots {
 
   #makeRoom(): boolean {
     for (const connection of this.#taken.keys()) {
-      if ((connection as Socketed).socket?.bytesRead !== 0) continue;
+      if (bytesRead(connection) !== 0) continue;
       this.leave(connection);
       connection.abort(new AgentError("ABORTED", "said nothing, and another one came"));
       return true;

@@ -7,6 +7,8 @@ import type { LanDiscovery } from "../discovery/lan-discovery.ts";
 import type { CloneQuestion } from "../failure-detection/clone-detector.ts";
 import { narrowMesh } from "../gossip/mesh-width.ts";
 import type { MemberList } from "../identity/member-list.ts";
+import { patchedNoise } from "../patches/noise.ts";
+import { patchedYamux } from "../patches/yamux.ts";
 import type { PeerGuards } from "../peer-guards.ts";
 import * as limits from "../peer-limits.ts";
 import type { PeerNetworkInit } from "../peer-network-init.ts";
@@ -15,8 +17,6 @@ import { peerTiming } from "../peer-timing.ts";
 import { connectionRules } from "./connection-rules.ts";
 import type { ProtocolNames } from "./protocol-names.ts";
 import { quickConnect } from "./quick-connect.ts";
-import { thriftyNoise } from "./thrifty-noise.ts";
-import { tolerantYamux } from "./tolerant-muxer.ts";
 import { upgradeFailures } from "./upgrade-failures.ts";
 
 /** libp2p with the services that are used here. */
@@ -52,10 +52,10 @@ export function createPeerNode(parts: PeerNodeParts): Promise<PeerNode> {
         peerTiming(init.fenceMs).connectMs,
       ),
     ],
-    connectionEncrypters: [thriftyNoise()],
+    connectionEncrypters: [patchedNoise()],
     ...(init.networkKey !== undefined && { connectionProtector: preSharedKey({ psk: init.networkKey }) }),
     streamMuxers: [
-      tolerantYamux({
+      patchedYamux({
         // Its pings tell nothing that our heartbeats do not, and each wakes both hosts.
         enableKeepAlive: false,
         maxInboundStreams: limits.streamsMax,

@@ -1,7 +1,7 @@
 import type { GuestId, HostId } from "@berth/claims";
+import { randomId } from "@berth/p2p/requests";
 import { AgentError } from "@berth/runtime/agent-error";
 import type { Answer, Question } from "../move-calls.ts";
-import { newId } from "../move-exchange.ts";
 import type { MoveParts } from "../move-parts.ts";
 import { Arrival } from "./arrival.ts";
 
@@ -44,7 +44,7 @@ export class Arrivals {
 
   /** libvirt asks whether a guest may migrate here that no agent sends. Throws why not. */
   async byHand(guest: GuestId, owner: HostId): Promise<void> {
-    const arrival = await this.#expect(newId(), guest, owner);
+    const arrival = await this.#expect(randomId(), guest, owner);
     try {
       await this.#parts.exchange.ask(owner, "follow", { id: arrival.id, guest, ticket: arrival.ticket });
       this.#unstarted.add(arrival);

@@ -3,11 +3,12 @@ import type { HostId } from "@berth/claims";
 import type { Obstacle } from "@berth/drivers/guest-mover";
 import { publicKeyOf } from "@berth/p2p/identity/ed25519";
 import type { MemberStatus, PeerNetwork } from "@berth/p2p/peer-network";
+import { randomId } from "@berth/p2p/requests";
 import { AgentError, reasonOf } from "@berth/runtime/agent-error";
 import type { MoveSettings } from "@berth/runtime/config/move-settings";
 import { peerIdFromString } from "@libp2p/peer-id";
 import type { Door } from "../move-calls.ts";
-import { type MoveExchange, newId } from "../move-exchange.ts";
+import type { MoveExchange } from "../move-exchange.ts";
 import type { Passage } from "./link-ends.ts";
 import { MoveLink } from "./move-link.ts";
 
@@ -79,7 +80,7 @@ export class FleetLinks {
   }
 
   async #try(to: HostId, exchange: MoveExchange): Promise<Obstacle | undefined> {
-    const id = newId();
+    const id = randomId();
     const door = await exchange.ask(to, "knock", { id });
     const failure = await this.dial(id, to, door, {}).then(() => undefined, reasonOf);
     await this.close(id);

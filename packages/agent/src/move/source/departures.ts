@@ -1,10 +1,10 @@
 import { setTimeout as delay } from "node:timers/promises";
 import type { Act, GuestId, HostId } from "@berth/claims";
+import { randomId } from "@berth/p2p/requests";
 import { AgentError } from "@berth/runtime/agent-error";
 import type { ActEnd } from "../../guests/act-performer.ts";
 import { isDecided } from "../disks/disk-ledger.ts";
 import type { Answer, Question } from "../move-calls.ts";
-import { newId } from "../move-exchange.ts";
 import type { MoveParts } from "../move-parts.ts";
 import { Departure, type Journey } from "./departure.ts";
 import { followByHand } from "./follow-by-hand.ts";
@@ -45,7 +45,7 @@ export class Departures {
       byHand === undefined
         ? sendGuest(departure, mover, { tuning, boots: request?.boots, pausedByHand: pausedByHand === true })
         : followByHand(departure, mover, byHand.ticket, byHand.answer);
-    const departure = new Departure(this.#parts, { id: byHand?.id ?? newId(), guest, to }, journey);
+    const departure = new Departure(this.#parts, { id: byHand?.id ?? randomId(), guest, to }, journey);
     this.#underWay.set(guest, departure);
     void departure.over.then(() => this.of(guest) === departure && this.#underWay.delete(guest));
     const end = await departure.end;

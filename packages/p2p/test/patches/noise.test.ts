@@ -2,8 +2,8 @@ import type { MessageStream } from "@libp2p/interface";
 import { noise } from "@libp2p/noise";
 import { multiaddrConnectionPair } from "@libp2p/utils";
 import { expect, it, vi } from "vitest";
-import { createHostKey } from "../src/identity/host-key.ts";
-import { thriftyNoise } from "../src/transport/thrifty-noise.ts";
+import { createHostKey } from "../../src/identity/host-key.ts";
+import { patchedNoise } from "../../src/patches/noise.ts";
 
 type Maker = ReturnType<typeof noise>;
 
@@ -53,7 +53,7 @@ async function sendOver(sending: Maker, receiving: Maker, messages: readonly Uin
 const heartbeats = Array.from({ length: 20 }, (_, index) => new Uint8Array(60).fill(index));
 
 it("a packet is sent in one piece and read without an error", async () => {
-  const { pieces, errors } = await sendOver(thriftyNoise(), thriftyNoise(), heartbeats);
+  const { pieces, errors } = await sendOver(patchedNoise(), patchedNoise(), heartbeats);
   expect(new Set(pieces)).toEqual(new Set([1]));
   expect(errors).toBe(0);
 });
@@ -66,6 +66,6 @@ it("noise by itself sends its length apart and throws when it has read all, whic
 
 it("either understands the other, with messages of many packets too", async () => {
   const messages = [...heartbeats, new Uint8Array(200_000).fill(7), new Uint8Array(65_519), new Uint8Array(1)];
-  await sendOver(thriftyNoise(), noise(), messages);
-  await sendOver(noise(), thriftyNoise(), messages);
+  await sendOver(patchedNoise(), noise(), messages);
+  await sendOver(noise(), patchedNoise(), messages);
 });

@@ -1,7 +1,7 @@
 import { multiaddrConnectionPair } from "@libp2p/utils";
 import { yamux } from "@libp2p/yamux";
 import { expect, it, onTestFinished } from "vitest";
-import { tolerantYamux } from "../src/transport/tolerant-muxer.ts";
+import { patchedYamux } from "../../src/patches/yamux.ts";
 
 /** Opens a stream on a connection that ends in the same turn, and returns what was thrown where no caller can catch it. */
 async function openAndEnd(make: ReturnType<typeof yamux>): Promise<string[]> {
@@ -24,7 +24,7 @@ async function openAndEnd(make: ReturnType<typeof yamux>): Promise<string[]> {
 }
 
 it("a connection that ends while a stream is opened throws nothing into the void", async () => {
-  expect(await openAndEnd(tolerantYamux())).toEqual([]);
+  expect(await openAndEnd(patchedYamux())).toEqual([]);
 });
 
 it("yamux by itself does, which would end the agent", async () => {
@@ -57,7 +57,7 @@ async function sendOver(make: ReturnType<typeof yamux>, sizes: readonly number[]
 
 it("small frames are not answered by window updates", async () => {
   const heartbeats = Array.from({ length: 50 }, () => 60);
-  expect((await sendOver(tolerantYamux({ enableKeepAlive: false }), heartbeats)).answers).toBe(0);
+  expect((await sendOver(patchedYamux({ enableKeepAlive: false }), heartbeats)).answers).toBe(0);
 });
 
 it("yamux by itself answers them, which would double the packets between idle agents", async () => {
@@ -91,7 +91,7 @@ async function sayOnThree(make: ReturnType<typeof yamux>) {
 }
 
 it("what is said on several streams in one turn is one packet, in the order in which it was said", async () => {
-  const { said, packets } = await sayOnThree(tolerantYamux({ enableKeepAlive: false }));
+  const { said, packets } = await sayOnThree(patchedYamux({ enableKeepAlive: false }));
   expect(said).toEqual([1, 2, 3]);
   expect(packets).toBe(1);
 });
@@ -102,8 +102,8 @@ it("yamux by itself makes it three", async () => {
 
 it("last words are sent before the connection is closed after its muxer", async () => {
   const [here, there] = multiaddrConnectionPair();
-  const sender = tolerantYamux({ enableKeepAlive: false })().createStreamMuxer(here);
-  const receiver = tolerantYamux({ enableKeepAlive: false })().createStreamMuxer(there);
+  const sender = patchedYamux({ enableKeepAlive: false })().createStreamMuxer(here);
+  const receiver = patchedYamux({ enableKeepAlive: false })().createStreamMuxer(there);
   let arrived = 0;
   receiver.addEventListener("stream", ({ detail }) => {
     detail.addEventListener("message", ({ data }) => {
@@ -130,6 +130,6 @@ it("many times a window goes through, as the window is given back in time", asyn
     1_048_576,
     1,
   ];
-  const { answers } = await sendOver(tolerantYamux({ enableKeepAlive: false }), sizes);
+  const { answers } = await sendOver(patchedYamux({ enableKeepAlive: false }), sizes);
   expect(answers).toBeGreaterThan(0);
 });

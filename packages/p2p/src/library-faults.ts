@@ -1,0 +1,48 @@
+/**
+ * libp2p writes to streams from callbacks of its own. If the connection has just closed, the write throws where no caller can catch
+ * it. Such an error must not end the agent, so it is tolerated if it is about something closed and none of Berth's code is on its
+ * stack. Any other uncaught error is a bug.
+ */
+
+/** From @libp2p/interface, errors.ts. */
+const closedErrorNames: ReadonlySet<string> = new Set([
+  "StreamStateError",
+  "StreamClosedError",
+  "StreamResetError",
+  "StreamAbortedError",
+  "MuxerClosedError",
+  "ConnectionClosedError",
+  "ConnectionClosingError",
+  "UnexpectedEOFError",
+]);
+
+/** libp2p and the patches that replace its methods. */
+export const libp2pSource = /\/node_modules\/(@libp2p|libp2p)\/|\/p2p\/src\/patches\//;
+/** The bundler puts those sources, and none of Berth's others, into files whose names start with this. */
+export const libp2pChunk = "vendor-libp2p";
+
+const libp2pFrame = new RegExp(`${libp2pSource.source}|/${libp2pChunk}[^/]*\\.[cm]js:`);
+/** Node, built-in functions and other packages. Berth's own files end in .ts, .mjs or .cjs, even if installed below node_modules. */
+const neutralFrame = /[ (]node:|\(<anonymous>\)$|\(index \d+\)$|\/node_modules\/.*\.js:\d+:\d+\)?$/;
+
+function isConnectionFault(error: unknown): error is Error {
+  if (!(error instanceof Error) || !closedErrorNames.has(error.name)) return false;
+  const frames = (error.stack ?? "").split("\n").filter((line) => line.startsWith("    at "));
+  const others = frames.filter((frame) => !libp2pFrame.test(frame));
+  return others.length < frames.length && others.every((frame) => neutralFrame.test(frame));
+}
+
+/** Handles uncaught exceptions, and through Node's default also unhandled rejections, until the returned function is called. */
+export function watchUncaught(listeners: {
+  readonly onConnectionFault: (error: Error) => void;
+  readonly onBug: (error: unknown) => void;
+}): () => void {
+  // A write passes through several layers of libp2p, which could push its caller off V8's default of ten frames.
+  Error.stackTraceLimit = Math.max(Error.stackTraceLimit, 30);
+  const onError = (error: unknown) => {
+    if (isConnectionFault(error)) listeners.onConnectionFault(error);
+    else listeners.onBug(error);
+  };
+  process.on("uncaughtException", onError);
+  return () => void process.off("uncaughtException", onError);
+}
