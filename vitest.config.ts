@@ -1,69 +1,37 @@
 import { availableParallelism } from "node:os";
-import { defineConfig } from "vitest/config";
+import { defineConfig, type TestProjectInlineConfiguration } from "vitest/config";
 import { FleetsFirst } from "./test/setup/fleets-first.ts";
+import { taggedPrerequisites, unmet } from "./test/setup/prerequisites.ts";
+import { excludedFrom, suites } from "./test/setup/suites.ts";
+import { SummaryReporter } from "./test/setup/summary-reporter.ts";
 
-/** Suites that change what every process of the machine sees. */
-const alone = ["test/e2e/wall-clock.system.test.ts"];
-/** Of suites that start daemons. A fleet that has to share one processor with another one loses leases, and then guests pause. */
-const lanes = Math.min(2, availableParallelism());
-/** Linux containers: their private hosts need cgroup v1, so they are run by a command of their own. */
-const containers = process.env.BERTH_CONTAINERS === "yes" ? [] : ["**/container*.system.test.ts"];
-/** What can go wrong in a live move takes ten minutes: `npm run moves`. */
-const moves = process.env.BERTH_MOVES === "yes" ? [] : ["test/move/long/**"];
-/** Holds and pauses on real hosts take minutes: `npm run placement`. */
-const placement = process.env.BERTH_PLACEMENT === "yes" ? [] : ["test/placement/{real-hosts,halted}.system.test.ts"];
-/** Engine, base and image of the fleet in containers take minutes to make: `npm run compose`. */
-const compose = process.env.BERTH_COMPOSE === "build" ? [] : ["test/compose/compose.system.test.ts"];
-const nodeModules = "**/node_modules/**";
-/** A condition that comes true is waited for as long as a busy machine may need. */
-const poll = { timeout: 20_000 };
+const unmetBySuite = new Map(Object.entries(suites).map(([name, { needs }]) => [name, unmet(needs)]));
+const unmetByTag = new Map(taggedPrerequisites.map((name) => [name, unmet([name])]));
 
-/**
- * Pure suites first, one on each processor. Then those that start daemons (`*.system.test.ts`), two at a time: most of them
- * wait for leases, deadlines and hypervisors most of the time. Each has its own namespaces, folders and loopback addresses.
- */
-export default defineConfig({
-  test: {
-    sequence: { sequencer: FleetsFirst },
-    projects: [
-      {
-        test: {
-          name: "pure",
-          include: ["packages/*/test/**/*.test.ts", "test/**/*.test.ts"],
-          exclude: [nodeModules, "**/*.{integration,system}.test.ts"],
-          sequence: { groupOrder: 0 },
-          // They leave nothing behind in modules, and loading those anew for each file takes a third of their time.
-          isolate: false,
-          maxWorkers: "100%",
-          testTimeout: 30_000,
-          expect: { poll },
-        },
-      },
-      {
-        test: {
-          name: "system",
-          include: ["{packages/*/test,test}/**/*.{integration,system}.test.ts"],
-          exclude: [nodeModules, ...alone, ...containers, ...placement, ...moves, ...compose],
-          globalSetup: ["test/setup/system-packages.ts"],
-          sequence: { groupOrder: 1 },
-          maxWorkers: lanes,
-          testTimeout: 120_000,
-          hookTimeout: 120_000,
-          expect: { poll },
-        },
-      },
-      {
-        test: {
-          name: "alone",
-          include: alone,
-          globalSetup: ["test/setup/system-packages.ts"],
-          sequence: { groupOrder: 2 },
-          fileParallelism: false,
-          testTimeout: 120_000,
-          hookTimeout: 120_000,
-          expect: { poll },
-        },
-      },
-    ],
-  },
+/** Unit tests leave no state in modules, and loading those again for each file would take a third of their time. */
+const unit = { isolate: false, maxWorkers: "100%", testTimeout: 30_000 };
+/** Each file has its own namespaces, directories and addresses. But a fleet that shares a CPU with another loses leases. */
+const withDaemons = { maxWorkers: Math.min(2, availableParallelism()), testTimeout: 120_000, hookTimeout: 120_000 };
+
+/** One project for each suite of test/setup/suites.ts; they run one after the other. */
+const projects = Object.entries(suites).map(
+  ([name, { files, serial }], groupOrder): TestProjectInlineConfiguration => ({
+    test: {
+      name,
+      include: [...files],
+      exclude: ["**/node_modules/**", ...excludedFrom(name)],
+      sequence: { groupOrder },
+      tags: [...unmetByTag].map(([tag, problem]) => ({ name: tag, ...(problem !== undefined && { skip: true }) })),
+      expect: { poll: { timeout: 20_000 } },
+      ...(name === "unit" ? unit : withDaemons),
+      ...(serial && { maxWorkers: 1 }),
+      ...(unmetBySuite.get(name) !== undefined && { runner: "test/setup/skipping-runner.ts" }),
+    },
+  }),
+);
+
+export default defineConfig(({ mode }) => {
+  const durationsFile = process.env.TEST_DURATIONS;
+  const summary = new SummaryReporter({ strict: mode === "strict", unmetBySuite, unmetByTag, durationsFile });
+  return { test: { projects, reporters: ["default", summary], sequence: { sequencer: FleetsFirst } } };
 });

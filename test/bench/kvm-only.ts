@@ -1,12 +1,12 @@
 /** What a host with nothing but KVM pays for the other hypervisors: this checkout beside the release that had no adapters for them. */
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { readFileSync, writeFileSync } from "node:fs";
+import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { fleetPolicy } from "../../packages/agent/test/fleet-policy.ts";
 import { startLibvirtd } from "../support/libvirtd.ts";
-import { releasedCheckout } from "../support/released-checkout.ts";
+import { installReleasedCheckout, releasedCheckout } from "../support/released-checkout.ts";
 import { tinyGuestXml } from "../support/tiny-guest.ts";
 import type { Figure, Target } from "./figures.ts";
 import { measureInTurns, type Program } from "./process.ts";
@@ -20,8 +20,7 @@ export async function measureKvmOnly(
   folder: string,
   runs: number,
 ): Promise<{ readonly figures: readonly Figure[]; readonly targets: readonly Target[] }> {
-  const released = releasedCheckout();
-  if ("problem" in released) throw new Error(released.problem);
+  if (!existsSync(releasedCheckout)) installReleasedCheckout();
   const policy = join(folder, "kvm-only.cf");
   const names = Array.from({ length: guests }, (_, index) => `guest-${index}`);
   const lines = names.map((name) => ({
@@ -33,7 +32,7 @@ export async function measureKvmOnly(
   writeFileSync(policy, fleetPolicy(lines), { mode: 0o600 });
   const libvirtd = await startLibvirtd();
   try {
-    const programs = [join(import.meta.dirname, "../.."), released.folder].map((checkout, index): Program => {
+    const programs = [join(import.meta.dirname, "../.."), releasedCheckout].map((checkout, index): Program => {
       const places = { BERTH_STATE_DIR: join(folder, `state-${index}`), BERTH_RUN_DIR: join(folder, `run-${index}`) };
       const environment = { ...places, BERTH_URIS: `kvm=${libvirtd.qemuUri()}` };
       return { command: join(checkout, "packages/cli/bin/berth.js"), args: ["converge", "-K", policy], environment };

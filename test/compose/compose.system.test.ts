@@ -1,13 +1,13 @@
-/** docker-compose.yml as a user meets it: one command up, and what the README claims of a fleet. Needs a container engine: `npm run compose`. */
+/** docker-compose.yml as a user meets it: one command up, and what the README claims of a fleet. */
 import { execFile } from "node:child_process";
 import { existsSync, mkdtempDisposableSync } from "node:fs";
 import { join, relative } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
-import { afterAll, beforeAll, beforeEach, describe, expect, it } from "vitest";
+import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { buildDebianPackage, otherRelease } from "../support/debian-package.ts";
 import { ComposeFleet } from "./compose-fleet.ts";
-import { type EngineStart, startEngine } from "./engine.ts";
+import { type Engine, startEngine } from "./engine.ts";
 import { addNpm } from "./npm-layer.ts";
 
 const checkout = fileURLToPath(new URL("../..", import.meta.url));
@@ -15,15 +15,14 @@ const script = join(checkout, "deploy/compose.sh");
 const guests = ["web1", "web2", "db1"];
 const base = "berth-test-base:12";
 
-let started: EngineStart = { kind: "none", why: "it was not looked for" };
+let engine: Engine | undefined;
 let environment: NodeJS.ProcessEnv = {};
 
 beforeAll(async () => {
-  started = await startEngine();
-  if (started.kind === "none") return;
+  engine = await startEngine();
   environment = {
     ...process.env,
-    ...started.engine.environment,
+    ...engine.environment,
     COMPOSE_PROJECT_NAME: "berth-test",
     BERTH_NET: "10.78.78",
     BERTH_IMAGE: "berth-test-node",
@@ -39,16 +38,10 @@ beforeAll(async () => {
     await addNpm(base, environment);
   }
   await run(script, "build");
-  await started.engine.seclude();
+  await engine.seclude();
 }, 900_000);
 
-afterAll(async () => {
-  if (started.kind === "engine") await started.engine.stop();
-}, 90_000);
-
-beforeEach((context) => {
-  if (started.kind === "none") context.skip(`not shown on this machine: ${started.why}`);
-});
+afterAll(() => engine?.stop(), 90_000);
 
 describe("the fleet of docker-compose.yml", () => {
   const fleet = useFleet(["h1", "h2", "h3"]);
@@ -190,7 +183,6 @@ function useFleet(
 ): () => ComposeFleet {
   let fleet: ComposeFleet | undefined;
   beforeAll(async () => {
-    if (started.kind === "none") return;
     fleet = new ComposeFleet({ hypervisors, guests, environment: { ...environment, ...more.environment } });
     await fleet.up(...(more.options ?? []));
   }, 300_000);

@@ -1,29 +1,14 @@
 /**
- * A container engine for the test of docker-compose.yml: the one that runs here, or a dockerd of the test's own from Debian's
- * package. That one lives in a room of its own (`engine-room.sh`) and its containers on a network of their own, so nothing of the
- * machine changes and all of it ends with the test; its images stay under /var/cache, because the next run then builds in seconds.
+ * A private dockerd for the test of docker-compose.yml. It runs in its own namespaces (`engine-room.sh`) and ends with the test, so
+ * an engine that the machine has is never touched. Its images stay under /var/cache, so the next run builds in seconds.
  */
-import { execFile, spawnSync } from "node:child_process";
-import { existsSync, rmSync, writeFileSync } from "node:fs";
+import { execFile } from "node:child_process";
 import { promisify } from "node:util";
 import { EngineRoom } from "./engine-room.ts";
 
 const run = promisify(execFile);
 const images = "/var/cache/berth-compose/engine";
 
-/** A file that proves each Debian package is there. */
-const packages: Readonly<Record<string, string>> = {
-  "docker.io": "/usr/sbin/dockerd",
-  "docker-compose": "/usr/bin/docker-compose",
-  mmdebstrap: "/usr/bin/mmdebstrap",
-};
-
-/** An engine that answers, or the sentence that says why there is none. */
-export type EngineStart =
-  | { readonly kind: "engine"; readonly engine: Engine }
-  | { readonly kind: "none"; readonly why: string };
-
-/** A running engine. */
 export interface Engine {
   /** What docker and docker-compose need in their environment. */
   readonly environment: Readonly<Record<string, string>>;
@@ -32,28 +17,19 @@ export interface Engine {
   stop(): Promise<void>;
 }
 
-/** Finds an engine, or starts one. Never throws: a machine where none can be had is a machine on which nothing is shown. */
-export async function startEngine(): Promise<EngineStart> {
-  if (answers()) return { kind: "engine", engine: { environment: {}, seclude: async () => {}, stop: async () => {} } };
-  if (process.getuid?.() !== 0) return none("no container engine runs here, and starting one needs root");
-  const missing = await installPackages();
-  if (missing !== undefined) return none(missing);
-  let room: EngineRoom | undefined;
+/** @throws Error with what the kernel or the engine refused */
+export async function startEngine(): Promise<Engine> {
+  const room = await EngineRoom.open(images);
   try {
-    room = await EngineRoom.open(images);
     await room.start("machine");
-    const engine = ownEngine(room);
-    const refusal = await containerRefusal(engine.environment);
-    if (refusal === undefined) return { kind: "engine", engine };
-    await room.close();
-    return none(`an engine starts on this machine, but no container in it: ${refusal}`);
+    const refusal = await containerRefusal(room.environment);
+    if (refusal !== undefined) throw new Error(`the engine starts on this machine, but no container in it: ${refusal}`);
+    return ownEngine(room);
   } catch (error) {
-    await room?.close();
-    return none(`no container engine can be started on this machine: ${(error as Error).message}`);
+    await room.close();
+    throw error;
   }
 }
-
-const none = (why: string): EngineStart => ({ kind: "none", why });
 
 function ownEngine(room: EngineRoom): Engine {
   const seclude = async () => {
@@ -61,10 +37,6 @@ function ownEngine(room: EngineRoom): Engine {
     await room.start("own");
   };
   return { environment: room.environment, seclude, stop: () => room.close() };
-}
-
-function answers(): boolean {
-  return spawnSync("docker", ["version"], { stdio: "ignore" }).status === 0;
 }
 
 /**
@@ -89,25 +61,5 @@ async function containerRefusal(engineEnvironment: Readonly<Record<string, strin
     return (error as { readonly stderr?: string }).stderr?.trim().split("\n").join(" ") ?? String(error);
   } finally {
     await run("docker", ["rmi", probe], { env }).catch(() => {});
-  }
-}
-
-async function installPackages(): Promise<string | undefined> {
-  const missing = Object.entries(packages).flatMap(([name, file]) => (existsSync(file) ? [] : [name]));
-  if (missing.length === 0) return undefined;
-  if (!existsSync("/usr/bin/apt-get")) return `${missing.join(", ")} missing, and no apt-get to install it`;
-  // The package would start its daemon, with rules in this machine's firewall.
-  const policy = "/usr/sbin/policy-rc.d";
-  const ours = !existsSync(policy);
-  if (ours) writeFileSync(policy, "#!/bin/sh\nexit 101\n", { mode: 0o755 });
-  const install = `apt-get install -y -q --no-install-recommends ${missing.join(" ")}`;
-  const env = { ...process.env, DEBIAN_FRONTEND: "noninteractive" };
-  try {
-    await run("sh", ["-c", `${install} || { apt-get update -q && ${install}; }`], { env, maxBuffer: 64 << 20 });
-    return undefined;
-  } catch {
-    return `apt-get could not install ${missing.join(", ")}`;
-  } finally {
-    if (ours) rmSync(policy, { force: true });
   }
 }

@@ -5,18 +5,15 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
-import { afterAll, beforeAll, beforeEach, expect, it } from "vitest";
+import { afterAll, beforeAll, expect, it } from "vitest";
 import { buildDebianPackage } from "../support/debian-package.ts";
-import { SystemdHost, systemdHostProblem } from "../support/systemd-host.ts";
+import { SystemdHost } from "../support/systemd-host.ts";
 
-const asked = process.env.BERTH_ANSIBLE === "yes";
-const problem = asked ? systemdHostProblem() : "two installations take minutes: npm run ansible";
 const playbook = fileURLToPath(new URL("../../deploy/ansible/site.yml", import.meta.url));
 const folder = mkdtempSync(join(tmpdir(), "berth-ansible-"));
 const hosts: SystemdHost[] = [];
 
 beforeAll(async () => {
-  if (problem !== undefined) return;
   for (const number of [1, 2]) {
     const host = await SystemdHost.boot();
     hosts.push(host);
@@ -52,10 +49,6 @@ afterAll(async () => {
   for (const host of hosts) await host[Symbol.asyncDispose]();
   rmSync(folder, { recursive: true, force: true });
 }, 60_000);
-
-beforeEach((context) => {
-  if (problem !== undefined) context.skip(problem);
-});
 
 /** Runs the playbook. @returns its last lines, one for each host */
 async function play(...variables: readonly string[]): Promise<string> {

@@ -5,19 +5,17 @@
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { afterAll, beforeAll, beforeEach, describe, expect, it } from "vitest";
+import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { buildDebianPackage, otherRelease } from "../support/debian-package.ts";
 import { uuidOf } from "../support/fleet/fleet-policy.ts";
 import { tickingRom } from "../support/fleet/ticking-guest.ts";
-import { SystemdHost, systemdHostProblem } from "../support/systemd-host.ts";
+import { SystemdHost } from "../support/systemd-host.ts";
 
-const problem = systemdHostProblem();
 const patient = { timeout: 120_000, interval: 250 };
 const folder = mkdtempSync(join(tmpdir(), "berth-package-life-"));
 let host: SystemdHost;
 
 beforeAll(async () => {
-  if (problem !== undefined) return;
   host = await SystemdHost.boot();
   const first = buildDebianPackage(folder);
   const at = (name: string) => join(host.share, `${name}.deb`);
@@ -37,10 +35,6 @@ afterAll(async () => {
   await host?.[Symbol.asyncDispose]();
   rmSync(folder, { recursive: true, force: true });
 }, 60_000);
-
-beforeEach((context) => {
-  if (problem !== undefined) context.skip(problem);
-});
 
 /** Each writes a byte fifty times a second into a file of its host, as long as it executes. Emulated: /dev/kvm may be root's alone. */
 function guestXml(name: string): string {

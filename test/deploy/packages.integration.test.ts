@@ -59,7 +59,7 @@ describe("node-libvirt", () => {
   });
 });
 
-describe("the Debian package", () => {
+describe("the Debian package", { tags: "dpkg" }, () => {
   const root = join(folder, "root");
   const build = (environment: Readonly<Record<string, string>>) =>
     execFileSync("deploy/deb.sh", [mkdtempSync(join(folder, "deb-"))], {

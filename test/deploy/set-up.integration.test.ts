@@ -122,8 +122,7 @@ describe("deploy/set-up.sh", () => {
 describe("the units", () => {
   const unit = (name: string) => readFileSync(`${checkout}/deploy/systemd/${name}.service`, "utf8");
 
-  it("are units that systemd accepts", async (context) => {
-    if (!existsSync("/usr/bin/systemd-analyze")) context.skip("systemd-analyze is not installed on this machine");
+  it("are units that systemd accepts", { tags: "systemd" }, async () => {
     setUp();
     const folder = join(root, "/etc/systemd/system");
     const paths = readdirSync(folder)

@@ -10,10 +10,10 @@ import { fileURLToPath } from "node:url";
 import { agentClient } from "@berth/agent/api/client";
 import { monotonicMs, readExecutions } from "@berth/drivers/embedded/execution-journal";
 import { executionIntervals, executionOverlaps } from "@berth/drivers/embedded/execution-overlap";
-import { afterAll, beforeAll, beforeEach, expect, it } from "vitest";
+import { afterAll, expect, it } from "vitest";
 import { fleetPolicy } from "../../packages/agent/test/fleet-policy.ts";
 import { ownLoopback } from "../support/loopback.ts";
-import { releasedCheckout } from "../support/released-checkout.ts";
+import { releasedCheckout as old } from "../support/released-checkout.ts";
 
 const thisCheckout = fileURLToPath(new URL("../..", import.meta.url));
 const hosts = ["h1", "h2", "h3"] as const;
@@ -23,18 +23,6 @@ const folder = mkdtempSync(join(tmpdir(), "berth-mixed-"));
 const running = new Map<string, ChildProcess[]>();
 /** By host: the checkout whose release it runs. */
 const releases = new Map<string, string>();
-let old = "";
-let problem: string | undefined;
-
-beforeAll(() => {
-  const made = releasedCheckout();
-  if ("problem" in made) problem = made.problem;
-  else old = made.folder;
-}, 600_000);
-
-beforeEach((context) => {
-  if (problem !== undefined) context.skip(problem);
-});
 
 afterAll(async () => {
   for (const host of hosts) await stop(host);

@@ -1,14 +1,11 @@
 import { afterAll, beforeAll, expect } from "vitest";
-import { systemdHostProblem } from "../support/systemd-host.ts";
 import { MachineRoom } from "../support/transcript/machine-room.ts";
 import { replayPage } from "../support/transcript/replay.ts";
 import { foundShop } from "./shop.ts";
 
-const problem = process.env.BERTH_MANUAL === "yes" ? systemdHostProblem() : "it takes minutes: npm run manual";
 const room = new MachineRoom();
 
 beforeAll(async () => {
-  if (problem !== undefined) return;
   await foundShop(room);
   // As on a real Debian: QEMU is not root, and its sockets are not the agent's.
   for (const host of ["h1", "h2"]) {
@@ -34,4 +31,4 @@ const meanwhile = {
   },
 };
 
-replayPage("docs/maintenance.md", { run: (host, command) => room.run(host, command), meanwhile }, problem);
+replayPage("docs/maintenance.md", { run: (host, command) => room.run(host, command), meanwhile });

@@ -1,15 +1,12 @@
 import { afterAll, beforeAll, expect } from "vitest";
-import { systemdHostProblem } from "../support/systemd-host.ts";
 import { MachineRoom } from "../support/transcript/machine-room.ts";
 import { replayPage } from "../support/transcript/replay.ts";
 import { foundShop } from "./shop.ts";
 
-const problem =
-  process.env.BERTH_MANUAL === "yes" ? systemdHostProblem() : "seven machines take minutes: npm run manual";
 const room = new MachineRoom();
 
 beforeAll(async () => {
-  if (problem === undefined) await foundShop(room);
+  await foundShop(room);
 }, 600_000);
 afterAll(() => room.close());
 
@@ -26,4 +23,4 @@ const meanwhile = {
   },
 };
 
-replayPage("docs/recovery.md", { run: (host, command) => room.run(host, command), meanwhile }, problem);
+replayPage("docs/recovery.md", { run: (host, command) => room.run(host, command), meanwhile });

@@ -6,18 +6,16 @@ import { startApi } from "@berth/agent/api/start-api";
 import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished } from "vitest";
 import { fleetMoment, guestWord, type Moment } from "../../packages/agent/test/api/fleet-moment.ts";
 import { keptLog, shownAgent } from "../../packages/agent/test/api/shown-agent.ts";
-import { Browser, browserProblem } from "../support/browser/browser.ts";
+import { Browser } from "../support/browser/browser.ts";
 import { startLiveFleet } from "./live-fleet.ts";
 import { servePage } from "./page-server.ts";
 
-const problem = browserProblem();
 let browser: Browser;
 beforeAll(async () => {
-  if (problem === undefined) browser = await Browser.open();
+  browser = await Browser.open();
 });
 afterAll(() => browser?.close());
-beforeEach(async (context) => {
-  if (problem !== undefined) context.skip(problem);
+beforeEach(async () => {
   browser.complaints.length = 0;
   await browser.view({});
 });

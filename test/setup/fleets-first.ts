@@ -1,7 +1,7 @@
 import { BaseSequencer, type TestSpecification } from "vitest/node";
 
-/** Suites of whole fleets, which last longest. */
-const fleets = /\/(test\/e2e|test\/compose|packages\/cli\/test|packages\/agent\/test\/daemon)\//;
+/** Tests of whole fleets, real or simulated, which last longest. */
+const fleets = /\/(test\/e2e|packages\/sim\/test|packages\/cli\/test|packages\/agent\/test\/daemon)\//;
 
 /**
  * The longest suites first, so that two lanes end at about the same time. Where none has run before, as in CI, their lengths

@@ -21,7 +21,6 @@ export interface Said {
 /** Why no such host starts on this machine; undefined where it does. */
 export function systemdHostProblem(): string | undefined {
   if (process.getuid?.() !== 0) return "needs root";
-  if (!existsSync("/lib/systemd/systemd")) return "systemd is not installed on this machine";
   const tried = spawnSync("unshare", ["--mount", "--pid", "--cgroup", "--fork", "sh", "-c", tryOut], {
     encoding: "utf8",
   });

@@ -1,12 +1,11 @@
 /**
  * A host as docs/installation.md makes it: a whole Debian machine with its own kernel, systemd, libvirt and watchdog device. It is emulated
- * and takes minutes, so it runs only when asked: `npm run vm`.
+ * and takes minutes, so it is an extended suite.
  */
-import { afterAll, beforeAll, beforeEach, describe, expect, it, vi } from "vitest";
+import { afterAll, beforeAll, describe, expect, it, vi } from "vitest";
 import { Lab } from "./lab.ts";
 import type { Machine } from "./machine.ts";
 
-const asked = process.env.BERTH_VM === "yes";
 const guests = ["web1", "web2"];
 /** More than any profile allows, which the status says: an emulated processor needs ten seconds to start the dead-man anew. */
 const watchdogSeconds = 60;
@@ -18,16 +17,11 @@ let lab: Lab | undefined;
 let host: Machine;
 
 beforeAll(async () => {
-  if (!asked) return;
   lab = new Lab({ guests });
   host = await lab.machine("h1", { watchdog: true });
 }, minutes(60));
 
 afterAll(() => lab?.close(), 30_000);
-
-beforeEach((context) => {
-  if (!asked) context.skip("a whole machine takes minutes: npm run vm");
-});
 
 const show = async (unit: string, property: string) =>
   (await host.must(`systemctl show -P ${property} ${unit}`)).trim();

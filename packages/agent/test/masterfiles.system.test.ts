@@ -1,5 +1,8 @@
-/** CFEngine's own policy framework as Debian ships it, with guests added through its def.json, on a real libvirtd. */
-import { cpSync, existsSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+/**
+ * CFEngine's own policy framework as Debian ships it, with guests added through its def.json, on a real libvirtd.
+ * @module-tag cfengine
+ */
+import { cpSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { defaultConfig } from "@berth/runtime/config/berth-config";
@@ -32,9 +35,8 @@ const augments = {
 };
 
 let folder: string;
-let libvirtd: PrivateLibvirtd | undefined;
+let libvirtd: PrivateLibvirtd;
 beforeAll(async () => {
-  if (!existsSync(masterfiles)) return;
   folder = mkdtempSync(join(tmpdir(), "berth-masterfiles-"));
   cpSync(masterfiles, join(folder, "inputs"), { recursive: true });
   writeFileSync(join(folder, "inputs", "guests.cf"), guests);
@@ -48,10 +50,7 @@ afterAll(async () => {
   if (folder !== undefined) rmSync(folder, { recursive: true, force: true });
 });
 
-test("guests in CFEngine's framework are made and run, with its own bodies, and then there is nothing to do", async ({
-  skip,
-}) => {
-  if (libvirtd === undefined) return skip(`${masterfiles} is not there (Debian: cfengine3)`);
+test("guests in CFEngine's framework are made and run, with its own bodies, and then there is nothing to do", async () => {
   const config = { ...defaultConfig, stateDir: join(folder, "state") };
   const files = [join(folder, "inputs", "promises.cf")];
   const report = await passInside(libvirtd, config, { files, ignoreLocks: true });

@@ -55,9 +55,7 @@ function emacs(...args: readonly string[]) {
   return spawnSync("emacs", ["--batch", ...args], { cwd: folder, env, encoding: "utf8", timeout: 200_000 });
 }
 
-test("Emacs shows findings and explanations with the set-up of the manual", { timeout: 240_000 }, ({ skip }) => {
-  const probe = emacs("--eval", "(progn (package-initialize) (require 'eglot))");
-  if (probe.status !== 0) return skip("Emacs with eglot is not installed here (Debian: emacs-nox, elpa-eglot)");
+test("Emacs shows findings and explanations with the set-up of the manual", { timeout: 240_000 }, () => {
   const { stderr } = emacs("-l", "visit.el");
   expect(stderr).toMatch(/^line 6: .*no attribute environment_typ/m);
   expect(stderr).toContain("Class that holds on the host that is to run the guest");

@@ -1,4 +1,3 @@
-import { existsSync } from "node:fs";
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -23,8 +22,9 @@ function ourReports(text: string): readonly string[] {
   return evaluate(text).reports.map((report) => report.split("\n", 1)[0] ?? "");
 }
 
-test("functions give what cf-agent gives, whatever texts, lists and containers they get", async ({ skip }) => {
-  if (!existsSync("/usr/bin/cf-agent")) return skip("cf-agent is not installed here (Debian: cfengine3)");
+test("functions give what cf-agent gives, whatever texts, lists and containers they get", {
+  tags: "cfengine",
+}, async () => {
   const random = new Random(seed);
   const calls = Array.from({ length: callsOfEach * comparedFunctions.length }, (_, index) =>
     randomCall(random, comparedFunctions[index % comparedFunctions.length] ?? "", index),

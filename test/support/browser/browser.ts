@@ -13,7 +13,7 @@ const chromium = "/usr/bin/chromium";
 
 /** Why no browser can be started here; undefined where one can. */
 export function browserProblem(): string | undefined {
-  return existsSync(chromium) ? undefined : "chromium is not installed: npm run monitoring";
+  return existsSync(chromium) ? undefined : "chromium is not installed: npm run test:setup -- monitoring";
 }
 
 /** How a page is looked at. */

@@ -9,7 +9,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 
 const library = "/usr/share/gocode/src/github.com/vmware/govmomi/simulator/virtual_machine.go";
-const folder = join(tmpdir(), "berth-vsphere-simulator");
+const folder = join(tmpdir(), `berth-vsphere-simulator-${process.getuid?.()}`);
 
 /** What a real host refuses and the library's simulator does not: text in its source, and what comes before it. */
 const strictness: readonly (readonly [before: string, added: string])[] = [

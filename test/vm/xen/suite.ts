@@ -1,7 +1,6 @@
-import { describe, test } from "vitest";
+import { describe } from "vitest";
 
-/** Declares tests that boot a Xen where they are asked for; else one that says how to ask. */
+/** Declares tests that boot a Xen, which takes minutes. */
 export function describeXen(title: string, tests: () => void): void {
-  if (process.env.BERTH_VM === "yes") describe(title, { timeout: 1_800_000 }, tests);
-  else test(title, ({ skip }) => skip("whole machines take minutes: npm run xen"));
+  describe(title, { timeout: 1_800_000 }, tests);
 }

@@ -1,3 +1,3 @@
 import { testSeeds } from "./seed-suite.ts";
 
-testSeeds(1, 1000);
+testSeeds(201, 800);

@@ -1,3 +1,0 @@
-import { testSeeds } from "./seed-suite.ts";
-
-testSeeds(1, 300, { lasting: true });

@@ -1,0 +1,70 @@
+import { spawnSync } from "node:child_process";
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { describe, expect, it, onTestFinished } from "vitest";
+import { expressions, metricsText, rulesFile } from "./monitoring-files.ts";
+import { findPromtool } from "./promtool.ts";
+
+const promtool = findPromtool();
+
+function check(args: readonly string[], input = ""): string {
+  const { status, stdout, stderr } = spawnSync(promtool, args, { input, encoding: "utf8" });
+  return status === 0 ? "" : `${stdout}${stderr}`;
+}
+
+describe("promtool", () => {
+  it("takes the alert rules, and the metrics that they read", async () => {
+    expect(check(["check", "rules", rulesFile])).toBe("");
+    expect(check(["check", "metrics"], await metricsText())).toBe("");
+  });
+
+  it("sees one alert for a guest that runs nowhere, whichever host tells it, and none while the fleet mends it", () => {
+    const folder = mkdtempSync(join(tmpdir(), "berth-promtool-"));
+    onTestFinished(() => rmSync(folder, { recursive: true }));
+    const file = join(folder, "alerts.yaml");
+    writeFileSync(file, JSON.stringify(outage));
+    expect(check(["test", "rules", file])).toBe("");
+  });
+
+  it("understands the dashboard's expressions", () => {
+    const folder = mkdtempSync(join(tmpdir(), "berth-promtool-"));
+    onTestFinished(() => rmSync(folder, { recursive: true }));
+    const file = join(folder, "rules.yaml");
+    const rules = expressions.map((expr, index) => ({
+      record: `panel:${index}`,
+      expr: expr.replaceAll("$__rate_interval", "5m"),
+    }));
+    writeFileSync(file, JSON.stringify({ groups: [{ name: "panels", rules }] }));
+    expect(check(["check", "rules", file])).toBe("");
+  });
+});
+
+const nowhere = (instance: string, level: string) =>
+  `berth_finding{fleet="shop",instance="${instance}",code="GUEST_NOWHERE",level="${level}"}`;
+const alert = (time: string, fleets: readonly string[]) => ({
+  eval_time: time,
+  alertname: "BerthGuestNowhere",
+  exp_alerts: fleets.map((fleet) => ({
+    exp_labels: { severity: "critical", fleet },
+    exp_annotations: {
+      summary: `Promised to run, and running nowhere (fleet ${fleet})`,
+      description: "`berth explain guest/NAME` says for each host what is in the way. `berth status` has the details.",
+      runbook: "docs/troubleshooting.md#guest_nowhere",
+    },
+  })),
+});
+const outage = {
+  rule_files: [rulesFile],
+  tests: [
+    {
+      interval: "1m",
+      input_series: [
+        { series: nowhere("h1:7948", "itself"), values: "1x5 _x20" },
+        { series: nowhere("h1:7948", "now"), values: "_x9 1x20" },
+        { series: nowhere("h2:7948", "now"), values: "_x9 1x20" },
+      ],
+      alert_rule_test: [alert("5m", []), alert("15m", ["shop"])],
+    },
+  ],
+};

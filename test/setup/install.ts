@@ -1,0 +1,53 @@
+/**
+ * `npm run test:setup -- [--strict] [NAME...]`: installs what the three tiers need, and the named extended suites.
+ * It leaves out what could not run here anyway, and says so. With `--strict` anything that stays missing is an error.
+ */
+import { spawnSync } from "node:child_process";
+import { existsSync, rmSync, writeFileSync } from "node:fs";
+import { missingPackages, obstacleTo, prerequisites, taggedPrerequisites, unmet } from "./prerequisites.ts";
+import { requireSuites, suites, tiers } from "./suites.ts";
+
+const args = process.argv.slice(2);
+const names = [...Object.keys(tiers), ...args.filter((arg) => arg !== "--strict")];
+requireSuites(names, "test:setup");
+
+const groups = [
+  ...names.map((name) => ({ title: `the suite ${name}`, needs: suites[name]?.needs ?? [] })),
+  ...taggedPrerequisites.map((name) => ({ title: `tests tagged ${name}`, needs: [name] })),
+];
+const wanted = groups.flatMap(({ needs }) => (needs.some(obstacleTo) ? [] : needs));
+
+installPackages([...new Set(wanted.flatMap(missingPackages))]);
+for (const name of new Set(wanted)) {
+  const { download } = prerequisites[name];
+  if (download !== undefined && !existsSync(download.path())) download.fetch();
+}
+
+for (const { title, needs } of groups) {
+  const problem = unmet(needs);
+  if (problem === undefined) continue;
+  console.error(`Cannot run ${title}: ${problem}`);
+  if (args.includes("--strict")) process.exitCode = 1;
+}
+
+function installPackages(packages: readonly string[]): void {
+  if (packages.length === 0) return;
+  const command = `apt-get update -q && apt-get install -y -q --no-install-recommends ${packages.join(" ")}`;
+  if (process.getuid?.() !== 0 || !existsSync("/usr/bin/apt-get")) {
+    console.error(`Some tests need Debian packages. To install them, run as root: ${command}`);
+    return;
+  }
+  console.error(`Installing ${packages.join(" ")}`);
+  // The tests start their own daemons. The packages' would add bridges and firewall rules to this machine.
+  const policy = "/usr/sbin/policy-rc.d";
+  const isOurs = !existsSync(policy);
+  if (isOurs) writeFileSync(policy, "#!/bin/sh\nexit 101\n", { mode: 0o755 });
+  // Ctrl-C ends apt-get; this process stays to remove the policy.
+  process.on("SIGINT", () => {});
+  const env = { ...process.env, DEBIAN_FRONTEND: "noninteractive" };
+  const { status } = spawnSync("sh", ["-c", command], { stdio: ["ignore", "ignore", "inherit"], env });
+  if (isOurs) rmSync(policy);
+  if (status === 0) return;
+  console.error(`Installation failed. To see why, run: ${command}`);
+  process.exit(1);
+}

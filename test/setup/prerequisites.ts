@@ -1,0 +1,129 @@
+/** What tests need of the machine. Probing changes nothing; only `npm run test:setup` (install.ts) provides what is missing. */
+import { spawnSync } from "node:child_process";
+import { existsSync } from "node:fs";
+import { findPromtool, unpackPromtool } from "../deploy/prometheus/promtool.ts";
+import { faketimeLibrary } from "../support/faketime.ts";
+import { installReleasedCheckout, releasedCheckout, releasedCommitProblem } from "../support/released-checkout.ts";
+import { systemdHostProblem } from "../support/systemd-host.ts";
+
+export interface Prerequisite {
+  /** Why this user or machine cannot have it, whatever is installed. */
+  readonly obstacle?: () => string | undefined;
+  /** Debian packages, each with a file that shows that it is installed. */
+  readonly packages?: Readonly<Record<string, string>>;
+  /** Something that is not installed as a package. */
+  readonly download?: { readonly path: () => string; readonly fetch: () => void };
+}
+
+const table = {
+  ansible: {
+    packages: {
+      "ansible-core": "/usr/bin/ansible-playbook",
+      "python3-apt": "/usr/lib/python3/dist-packages/apt/__init__.py",
+    },
+  },
+  cfengine: { packages: { cfengine3: "/usr/bin/cf-promises" } },
+  chromium: { packages: { chromium: "/usr/bin/chromium" } },
+  docker: {
+    obstacle: namespaceProblem,
+    packages: {
+      "docker.io": "/usr/sbin/dockerd",
+      "docker-compose": "/usr/bin/docker-compose",
+      mmdebstrap: "/usr/bin/mmdebstrap",
+      iproute2: "/usr/sbin/ip",
+      tini: "/usr/bin/tini",
+    },
+  },
+  dpkg: { packages: { dpkg: "/usr/bin/dpkg-deb" } },
+  emacs: { packages: { "emacs-nox": "/usr/bin/emacs", "elpa-eglot": "/usr/share/doc/elpa-eglot" } },
+  faketime: { packages: { libfaketime: faketimeLibrary } },
+  "first-release": {
+    obstacle: releasedCommitProblem,
+    download: { path: () => releasedCheckout, fetch: installReleasedCheckout },
+  },
+  gcc: { packages: { gcc: "/usr/bin/gcc" } },
+  libvirt: {
+    obstacle: namespaceProblem,
+    packages: {
+      "libvirt-daemon-system": "/usr/sbin/libvirtd",
+      "libvirt-daemon-driver-lxc": "/usr/lib/libvirt/libvirt_lxc",
+      "libvirt-clients": "/usr/bin/virsh",
+      "qemu-system-x86": "/usr/bin/qemu-system-x86_64",
+      "qemu-utils": "/usr/bin/qemu-img",
+      "dnsmasq-base": "/usr/sbin/dnsmasq",
+      iptables: "/usr/sbin/iptables",
+      iproute2: "/usr/sbin/ip",
+      nftables: "/usr/sbin/nft",
+      tini: "/usr/bin/tini",
+      ovmf: "/usr/share/OVMF",
+      "swtpm-tools": "/usr/bin/swtpm_setup",
+    },
+  },
+  lxc: { obstacle: () => (existsSync("/sys/fs/cgroup/freezer") ? undefined : "cgroup v1 is not mounted") },
+  // Unpacked from Debian's package, whose installation would enable a Prometheus server.
+  promtool: { download: { path: findPromtool, fetch: unpackPromtool } },
+  systemd: { packages: { systemd: "/usr/bin/systemd-analyze" } },
+  "systemd-host": {
+    obstacle: () => namespaceProblem() ?? systemdHostProblem(),
+    packages: { systemd: "/lib/systemd/systemd" },
+  },
+  "vm-image": {
+    packages: {
+      mmdebstrap: "/usr/bin/mmdebstrap",
+      e2fsprogs: "/usr/sbin/mkfs.ext4",
+      gcc: "/usr/bin/gcc",
+      socat: "/usr/bin/socat",
+    },
+  },
+  "vsphere-simulator": {
+    packages: {
+      "golang-go": "/usr/bin/go",
+      "golang-github-vmware-govmomi-dev": "/usr/share/gocode/src/github.com/vmware/govmomi/simulator",
+    },
+  },
+} satisfies Record<string, Prerequisite>;
+
+export type PrerequisiteName = keyof typeof table;
+export const prerequisites: Readonly<Record<PrerequisiteName, Prerequisite>> = table;
+
+/** Small ones that single tests of the three tiers name in their tags. */
+export const taggedPrerequisites = ["cfengine", "dpkg", "faketime", "systemd"] as const satisfies PrerequisiteName[];
+
+declare module "vitest" {
+  interface TestTags {
+    tags: (typeof taggedPrerequisites)[number];
+  }
+}
+
+const obstacles = new Map<PrerequisiteName, string | undefined>();
+
+export function obstacleTo(name: PrerequisiteName): string | undefined {
+  if (!obstacles.has(name)) obstacles.set(name, prerequisites[name].obstacle?.());
+  return obstacles.get(name);
+}
+
+export function missingPackages(name: PrerequisiteName): string[] {
+  return Object.entries(prerequisites[name].packages ?? {}).flatMap(([pkg, file]) => (existsSync(file) ? [] : [pkg]));
+}
+
+/** Why tests with these needs cannot run here; undefined if they can. */
+export function unmet(needs: readonly PrerequisiteName[]): string | undefined {
+  const obstacle = needs.map(obstacleTo).find((problem) => problem !== undefined);
+  if (obstacle !== undefined) return obstacle;
+  const downloads = needs.filter((name) => {
+    const { download } = prerequisites[name];
+    return download !== undefined && !existsSync(download.path());
+  });
+  const missing = [...new Set(needs.flatMap(missingPackages)), ...downloads];
+  return missing.length === 0 ? undefined : `not installed: ${missing.join(", ")}`;
+}
+
+function namespaceProblem(): string | undefined {
+  if (process.getuid?.() !== 0) return "needs root";
+  const namespaces = ["--mount", "--net", "--uts", "--ipc", "--pid", "--fork", "--propagation=private"];
+  const { status, stderr, error } = spawnSync("unshare", [...namespaces, "mount", "-t", "proc", "proc", "/proc"], {
+    encoding: "utf8",
+  });
+  if (status === 0) return undefined;
+  return `needs namespaces and mounts (CAP_SYS_ADMIN), which a plain container lacks: ${error?.message ?? stderr.trim()}`;
+}

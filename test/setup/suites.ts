@@ -1,0 +1,126 @@
+/**
+ * Which test file belongs to which suite. Its suffix puts a file into one of the three tiers that `npm test` runs,
+ * unless an extended suite lists it. Each suite is a Vitest project.
+ */
+import type { PrerequisiteName } from "./prerequisites.ts";
+
+export interface Suite {
+  readonly description: string;
+  /** Globs, relative to the repository's root. */
+  readonly files: readonly string[];
+  /** What every test of the suite needs. A single test or file names more with Vitest's `tags` or `@module-tag`. */
+  readonly needs: readonly PrerequisiteName[];
+  /** One file at a time, because each keeps two CPUs busy. */
+  readonly serial?: true;
+}
+
+export const tiers = {
+  unit: { description: "no daemons, no long simulations", files: ["**/*.test.ts"], needs: [] },
+  integration: {
+    description: "seed sweeps, mutants, real agents on the embedded hypervisor, the bundle",
+    files: ["**/*.integration.test.ts"],
+    needs: [],
+  },
+  system: { description: "real libvirt and QEMU", files: ["**/*.system.test.ts"], needs: ["libvirt"] },
+} as const satisfies Record<string, Suite>;
+
+/** Too slow for `npm test`, or in need of large packages: `npm run test:extended -- NAME`. */
+export const extendedSuites: Readonly<Record<string, Suite>> = {
+  ansible: {
+    description: "the Ansible playbook on two systemd hosts",
+    files: ["test/deploy/ansible.system.test.ts"],
+    needs: ["libvirt", "systemd-host", "ansible"],
+  },
+  compose: {
+    description: "the fleet of docker-compose.yml, in a private Docker engine",
+    files: ["test/compose/compose.system.test.ts"],
+    needs: ["docker"],
+  },
+  containers: {
+    description: "Linux containers as guests",
+    files: ["**/container*.system.test.ts"],
+    needs: ["libvirt", "lxc"],
+  },
+  editor: {
+    description: "the language server in Emacs",
+    files: ["packages/cli/test/emacs.integration.test.ts"],
+    needs: ["emacs"],
+  },
+  manual: {
+    description: "the transcripts of the operations manual, typed on systemd hosts",
+    files: ["test/manual/{maintenance,operations}.system.test.ts"],
+    needs: ["libvirt", "systemd-host"],
+  },
+  monitoring: {
+    description: "the status page in Chromium, alerts and dashboard in promtool",
+    files: ["test/page/*.test.ts", "test/deploy/prometheus/promtool.integration.test.ts"],
+    needs: ["chromium", "promtool"],
+  },
+  moves: {
+    description: "live migration under cut links and power cuts, with UEFI and TPM",
+    files: ["test/move/long/*.test.ts"],
+    needs: ["libvirt"],
+    serial: true,
+  },
+  package: {
+    description: "installation, upgrade, rollback and removal of the Debian package under systemd",
+    files: ["test/deploy/package-life.system.test.ts"],
+    needs: ["libvirt", "systemd-host"],
+  },
+  placement: {
+    description: "holds, crashes and memory shortage on real hosts",
+    files: ["test/placement/*.system.test.ts"],
+    needs: ["libvirt", "gcc"],
+  },
+  seeds: {
+    description: "the simulator on 2,300 more seeds",
+    files: ["packages/sim/test/seeds-long-*.test.ts"],
+    needs: [],
+  },
+  transcript: {
+    description: "the tutorial's transcript, typed on systemd hosts with ROM guests",
+    files: ["test/manual/tutorial.system.test.ts"],
+    needs: ["libvirt", "systemd-host"],
+  },
+  upgrade: {
+    description: "a host-by-host upgrade from the first release",
+    files: ["test/e2e/mixed-releases.integration.test.ts"],
+    needs: ["first-release"],
+  },
+  vm: {
+    description: "a whole Debian machine in QEMU, with a watchdog device",
+    files: ["test/vm/*.test.ts"],
+    needs: ["libvirt", "vm-image"],
+    serial: true,
+  },
+  vsphere: {
+    description: "the vSphere driver against VMware's simulator",
+    files: ["**/vsphere-*.integration.test.ts"],
+    needs: ["vsphere-simulator"],
+  },
+  xen: {
+    description: "Xen hosts, booted in QEMU",
+    files: ["test/vm/xen/*.test.ts"],
+    needs: ["libvirt", "vm-image"],
+    serial: true,
+  },
+};
+
+export const suites: Readonly<Record<string, Suite>> = { ...tiers, ...extendedSuites };
+
+/** Globs of the files that a suite's own globs match, but that belong to a more specific suite. */
+export function excludedFrom(name: string): readonly string[] {
+  if (name in extendedSuites) return [];
+  const extended = Object.values(extendedSuites).flatMap(({ files }) => files);
+  return name === "unit" ? [...tiers.integration.files, ...tiers.system.files, ...extended] : extended;
+}
+
+/** Ends the process with the list of suites unless `names` has at least one, and only known ones. */
+export function requireSuites(names: readonly string[], command: string): void {
+  const unknown = names.filter((name) => !Object.hasOwn(suites, name));
+  if (names.length > 0 && unknown.length === 0) return;
+  const problem = unknown.length > 0 ? `There is no test suite "${unknown[0]}".` : "Name a test suite.";
+  const rows = Object.entries(extendedSuites).map(([name, { description }]) => `  ${name.padEnd(12)}${description}`);
+  console.error([`${problem} Usage: npm run ${command} -- NAME...`, "", ...rows].join("\n"));
+  process.exit(2);
+}

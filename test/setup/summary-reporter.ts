@@ -1,0 +1,74 @@
+import { writeFileSync } from "node:fs";
+import type { Reporter, TestCase, TestModule } from "vitest/node";
+import { extendedSuites } from "./suites.ts";
+
+export interface SummaryOptions {
+  /** A skipped test fails the run. */
+  readonly strict: boolean;
+  /** By suite or tag: the prerequisite that it lacks. */
+  readonly unmetBySuite: ReadonlyMap<string, string | undefined>;
+  readonly unmetByTag: ReadonlyMap<string, string | undefined>;
+  /** Where to write each file's duration, as tab-separated seconds, suite and path. */
+  readonly durationsFile: string | undefined;
+}
+
+/** Ends a run with what was skipped and why, and with one line of totals. */
+export class SummaryReporter implements Reporter {
+  readonly #options: SummaryOptions;
+
+  constructor(options: SummaryOptions) {
+    this.#options = options;
+  }
+
+  onTestRunEnd(modules: readonly TestModule[], errors: readonly unknown[]): void {
+    const { strict, durationsFile } = this.#options;
+    if (durationsFile !== undefined) writeFileSync(durationsFile, durations(modules));
+    const tests = (state: "passed" | "failed" | "skipped") =>
+      modules.flatMap((module) => [...module.children.allTests(state)]);
+    const skipped = tests("skipped");
+    const lines = [...Map.groupBy(skipped, (test) => this.#reason(test))].map(([reason, group]) => {
+      const files = [...new Set(group.map(({ module }) => module.relativeModuleId))];
+      const where = files.length > 3 ? `${files.length} files` : files.join(", ");
+      return `Skipped ${group.length} in ${where}: ${reason}`;
+    });
+    const ran = new Set(modules.map(({ project }) => project.name));
+    const others = Object.keys(extendedSuites).filter((name) => !ran.has(name));
+    if (ran.has("unit") && ran.has("system"))
+      lines.push(`Not run (npm run test:extended -- NAME): ${others.join(", ")}`);
+    if (strict && skipped.length > 0) {
+      lines.push("Failed: --strict allows no skipped test.");
+      process.exitCode = 1;
+    }
+    // A file that does not load, a failed hook and an unhandled error are failures without a failed test.
+    const containers = modules.flatMap((module) => [module, ...module.children.allSuites()]);
+    const failed = tests("failed").length + containers.filter((one) => one.errors().length > 0).length + errors.length;
+    lines.push(`${tests("passed").length} passed, ${failed} failed, ${skipped.length} skipped`);
+    console.log(lines.join("\n"));
+  }
+
+  #reason(test: TestCase): string {
+    const { name } = test.project;
+    const ofSuite = this.#options.unmetBySuite.get(name);
+    if (ofSuite !== undefined) return `the suite ${name} cannot run here: ${withRemedy(ofSuite, name)}`;
+    const ofTag = test.tags.map((tag) => this.#options.unmetByTag.get(tag)).find((problem) => problem !== undefined);
+    if (ofTag !== undefined) return withRemedy(ofTag, name);
+    const result = test.result();
+    return (result.state === "skipped" ? result.note : undefined) ?? "a filter, a condition or a failed hook";
+  }
+}
+
+function withRemedy(problem: string, suite: string): string {
+  if (!problem.startsWith("not installed")) return problem;
+  return `${problem} (npm run test:setup${suite in extendedSuites ? ` -- ${suite}` : ""})`;
+}
+
+function durations(modules: readonly TestModule[]): string {
+  return modules
+    .map((module) => {
+      const { collectDuration, duration } = module.diagnostic();
+      return { seconds: (collectDuration + duration) / 1000, module };
+    })
+    .toSorted((left, right) => right.seconds - left.seconds)
+    .map(({ seconds, module }) => `${seconds.toFixed(1)}\t${module.project.name}\t${module.relativeModuleId}\n`)
+    .join("");
+}
