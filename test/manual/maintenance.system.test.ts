@@ -7,11 +7,6 @@ const room = new MachineRoom();
 
 beforeAll(async () => {
   await foundShop(room);
-  // As on a real Debian: QEMU is not root, and its sockets are not the agent's.
-  for (const host of ["h1", "h2"]) {
-    room.host(host).must(`set -e; sed -i '/^user\\|^group\\|^dynamic_ownership/d' /etc/libvirt/qemu.conf
-      chmod a+rw /srv/guests/*; systemctl restart libvirtd`);
-  }
   const disk = "/var/lib/libvirt/images/cache1.img";
   room.host("h1").must(`set -e; cd /root; truncate -s 8M ${disk}
     sed 's|/srv/guests/web1.img|${disk}|; s|web1|cache1|; s|<uuid>.*</uuid>||' /share/web1.xml > cache1.xml

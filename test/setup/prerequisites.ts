@@ -55,6 +55,7 @@ const table = {
       iproute2: "/usr/sbin/ip",
       nftables: "/usr/sbin/nft",
       tini: "/usr/bin/tini",
+      attr: "/usr/bin/setfattr",
       ovmf: "/usr/share/OVMF",
       "swtpm-tools": "/usr/bin/swtpm_setup",
     },

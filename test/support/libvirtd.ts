@@ -20,7 +20,7 @@ const run = promisify(execFile);
 const script = fileURLToPath(new URL("./private-host.sh", import.meta.url));
 
 /** Kept between tests: what libvirt found out about the QEMU binary, which saves a second at each start. */
-const sharedCache = join(tmpdir(), "berth-libvirt-cache");
+const sharedCache = join(tmpdir(), "berth-libvirt-capabilities");
 
 /** What {@link PrivateLibvirtd.run} hands back. */
 export interface CommandOutput {
@@ -34,6 +34,8 @@ export interface PrivateLibvirtdInit {
   readonly hostname?: string;
   /** More lines for `libvirtd.conf`, such as `max_client_requests = 5`. @default none */
   readonly daemonSettings?: readonly string[];
+  /** Departures from libvirt's stock `qemu.conf`, such as `remember_owner = 0`. @default none */
+  readonly qemuSettings?: readonly string[];
   /** @default a new one */
   readonly hostUuid?: string;
   /**
@@ -127,7 +129,11 @@ async function startHost(
   const inGroups = cgroups === undefined ? [] : ["-c", enterGroups, "sh", ...cgroups.folders, "--", "unshare", "-C"];
   const child = spawn(cgroups === undefined ? "unshare" : "sh", [...inGroups, ...unshare, ...host], {
     stdio: ["pipe", "pipe", "pipe"],
-    env: { ...process.env, BERTH_CONTROLLERS: cgroups?.controllers.join(" ") ?? "" },
+    env: {
+      ...process.env,
+      BERTH_CONTROLLERS: cgroups?.controllers.join(" ") ?? "",
+      BERTH_QEMU_SETTINGS: (init.qemuSettings ?? []).join("\n"),
+    },
   });
   const pid = await readyPid(child);
   const ownCgroups = cgroups !== undefined;

@@ -39,18 +39,26 @@ mkdir -p "$cache"
 mount --bind "$cache" /var/cache/libvirt
 ip link set lo up
 
-# Root without all capabilities (containers, CI) cannot change owners or make cgroups and device namespaces, unless it was given some.
+mkdir -p /var/lib/libvirt/images
+# What udev does on a real host.
+if [ -e /dev/kvm ]; then
+  cp -a /dev/kvm /run/kvm
+  chgrp kvm /run/kvm
+  chmod 660 /run/kvm
+  mount --bind /run/kvm /dev/kvm
+fi
+# As systemd does: what is mounted later reaches the namespace that libvirt gives each QEMU.
+mount --make-rshared /
+
+# libvirt's stock settings: QEMU runs as libvirt-qemu, and libvirt changes and remembers the owners of its files.
 limits=
 [ -z "$BERTH_CONTROLLERS" ] || limits='"cpu", "memory"'
 cat > /etc/libvirt/qemu.conf <<CONF
-user = "root"
-group = "root"
-dynamic_ownership = 0
-remember_owner = 0
-security_driver = "none"
-namespaces = [ ]
+# The machine's control groups are not this host's: it has only those that were made for it.
 cgroup_controllers = [ $limits ]
-stdio_handler = "file"
+# Root of a container may not raise a limit.
+max_core = 0
+$BERTH_QEMU_SETTINGS
 CONF
 cat > /etc/libvirt/libvirtd.conf <<CONF
 unix_sock_rw_perms = "0700"
@@ -61,6 +69,7 @@ max_clients = 500
 log_outputs = "3:file:/var/log/libvirt/libvirtd.log"
 $settings
 CONF
+virtlogd -d
 
 echo "$outer_pid"
 # tini reaps: without it a destroyed domain stays a zombie and libvirt waits 80 s for it.

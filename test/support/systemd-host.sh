@@ -43,17 +43,8 @@ rm -rf /etc/berth /var/lib/berth /usr/lib/berth /usr/local/bin/berth /etc/libvir
 rm -rf /etc/systemd/system/*.wants/* /etc/systemd/system/berth-* /var/lib/libvirt/qemu/* /var/log/journal
 mkdir -p /etc/systemd/system/multi-user.target.wants
 ln -s /lib/systemd/system/libvirtd.service /etc/systemd/system/multi-user.target.wants/
-# Root of a container cannot change owners and make device namespaces for each guest.
-cat > /etc/libvirt/qemu.conf <<CONF
-user = "root"
-group = "root"
-dynamic_ownership = 0
-remember_owner = 0
-security_driver = "none"
-namespaces = [ ]
-cgroup_controllers = [ ]
-stdio_handler = "file"
-CONF
+# Otherwise stock settings. Root of a container may not raise a limit.
+echo "max_core = 0" > /etc/libvirt/qemu.conf
 ip link set lo up
 exec env -i container=berth-test PATH=/usr/sbin:/usr/bin:/sbin:/bin /lib/systemd/systemd --log-target=null --show-status=no
 '

@@ -3,7 +3,7 @@
  * dead-men as real processes, and a recorder beside them. Everything ends with the test's process.
  */
 import { randomUUID } from "node:crypto";
-import { existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync, statSync } from "node:fs";
+import { chmodSync, existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync, statSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
@@ -34,6 +34,8 @@ export interface FleetInit {
   readonly later?: readonly string[];
   /** More lines for every host's configuration. @default none */
   readonly config?: readonly string[];
+  /** Departures from libvirt's stock `qemu.conf` on every host. @default none */
+  readonly qemuSettings?: readonly string[];
   /** Installs libvirt's hook. @default true */
   readonly hook?: boolean;
   /** Done to the hosts before they are powered on, such as setting classes. @default nothing */
@@ -67,6 +69,7 @@ export class Fleet {
   static async start(init: FleetInit): Promise<Fleet> {
     removeLeftFolders();
     const folder = mkdtempSync(join(tmpdir(), prefix));
+    chmodSync(folder, 0o755);
     const names = Array.from({ length: init.hosts ?? 3 }, (_, index) => `h${index + 1}`);
     const guests = [...init.guests.map(({ name }) => name), ...(init.later ?? [])];
     const [fabric, recorder] = await Promise.all([
@@ -75,8 +78,17 @@ export class Fleet {
     ]);
     const hosts = names.map((name, index) => {
       mkdirSync(join(folder, name));
-      const [hostUuid, containers] = [randomUUID(), init.containers ?? false];
-      return new FleetHost({ fabric, recorder, folder, name, number: index + 1, hostUuid, containers });
+      const { containers = false, qemuSettings = [] } = init;
+      return new FleetHost({
+        fabric,
+        recorder,
+        folder,
+        name,
+        number: index + 1,
+        hostUuid: randomUUID(),
+        containers,
+        qemuSettings,
+      });
     });
     const profile = profiles[init.profile ?? "fast"];
     const fleet = new Fleet({ folder, fabric, recorder, profile, hosts }, init);

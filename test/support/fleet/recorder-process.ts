@@ -54,7 +54,7 @@ async function listen(folder: string, hosts: readonly string[], guests: readonly
       const server = createServer((socket) => onGuest(host, guest, socket));
       await new Promise<void>((resolve, reject) => {
         server.once("error", reject);
-        server.listen(join(folder, host, guest), resolve);
+        server.listen({ path: join(folder, host, guest), writableAll: true }, resolve);
       });
     }
   }

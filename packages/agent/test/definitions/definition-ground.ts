@@ -1,5 +1,5 @@
 /** A real libvirtd with Berth on it, and a folder for policies. */
-import { mkdtempSync, rmSync } from "node:fs";
+import { chmodSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { defaultConfig } from "@berth/runtime/config/berth-config";
@@ -16,6 +16,8 @@ export interface DefinitionGround {
 export async function openGround(start: () => Promise<PrivateLibvirtd> = startLibvirtd): Promise<DefinitionGround> {
   const libvirtd = await start();
   const folder = mkdtempSync(join(tmpdir(), "berth-definitions-"));
+  // QEMU is not root, and reads images there.
+  chmodSync(folder, 0o755);
   const config = { ...defaultConfig, uris: { kvm: libvirtd.qemuUri() }, stateDir: join(folder, "state") };
   const berth = new BerthHost({ config: { ...config, shutdownTimeoutMs: 200 } });
   const close = async () => {
