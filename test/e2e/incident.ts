@@ -43,7 +43,7 @@ export interface Figures {
 }
 
 /**
- * From a fault to the guest running elsewhere: D_A, and for claim, fence and start what the formula of docs/protocol.md ("Takeover") has, five times
+ * From a fault to the guest running elsewhere: D_A, and for claim, fence and start what the formula of docs/protocol.md ("Failover") has, five times
  * over, because all hosts share two processors.
  */
 export function takeoverBoundMs(fleet: Fleet): number {

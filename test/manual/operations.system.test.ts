@@ -23,4 +23,7 @@ const meanwhile = {
   },
 };
 
-replayPage("docs/recovery.md", { run: (host, command) => room.run(host, command), meanwhile });
+// Each page continues with the fleet as the one before left it.
+for (const page of ["writing-policy", "membership", "recovery"]) {
+  replayPage(`docs/${page}.md`, { run: (host, command) => room.run(host, command), meanwhile });
+}

@@ -30,7 +30,7 @@ function valuesOf({ type = "", enum: words, pattern, minimum, maximum }: Shape):
   if (words !== undefined) return words.map(code).join(", ");
   if (maximum !== undefined) return `${minimum ?? "above 0,"} to ${maximum}`;
   if (pattern === "^\\/.*") return "absolute path";
-  return { string: "text", array: "list", object: "map", boolean: "true, false" }[type] ?? type;
+  return { string: "string", array: "list", object: "map", boolean: "true, false" }[type] ?? type;
 }
 
 it("docs/commands.md has every command with its options", async () => {
@@ -75,7 +75,7 @@ it("docs/configuration.md says of each key which values it takes", async () => {
     const cells = rest.split(/(?<!\\)\|/).map((cell) => cell.trim());
     return [code(key), cells[0] ?? "", valuesOf(shapes[key] ?? {}), ...cells.slice(-2)];
   });
-  await expect(withTable(page, ["key", "variable", "takes", "default", "what it says"], rows)).toMatchFileSnapshot(
+  await expect(withTable(page, ["key", "variable", "values", "default", "meaning"], rows)).toMatchFileSnapshot(
     path,
   );
 });

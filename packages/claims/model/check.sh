@@ -1,7 +1,7 @@
 #!/bin/sh
 # Checks the models with Spin (Debian: apt-get install spin gcc). Usage: ./check.sh [memory in MB, default 6000].
 # Within the bounds below the protocol holds in every reachable state (up to hash collisions of 64 bits), and each of the
-# weakenings is caught with the shortest story. docs/protocol.md says how large the searches are and how long they took.
+# weakenings is caught with the shortest story. docs/benchmarks.md has the size of the searches.
 set -eu
 here=$(cd "$(dirname "$0")" && pwd)
 memory=${1:-6000}

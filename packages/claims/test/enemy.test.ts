@@ -1,6 +1,6 @@
 /**
  * Schedules thought out by an enemy who wants the protocol to fail: a guest that is down for ever, or one that executes twice.
- * Those of this file once succeeded; each shows the rule that stopped it. docs/protocol.md lists others that were tried and held.
+ * Those of this file once succeeded; each shows the rule that stopped it.
  */
 import { expect, test } from "vitest";
 import { type HostId, type Message, profiles } from "../src/index.ts";
