@@ -75,7 +75,5 @@ it("docs/configuration.md says of each key which values it takes", async () => {
     const cells = rest.split(/(?<!\\)\|/).map((cell) => cell.trim());
     return [code(key), cells[0] ?? "", valuesOf(shapes[key] ?? {}), ...cells.slice(-2)];
   });
-  await expect(withTable(page, ["key", "variable", "values", "default", "meaning"], rows)).toMatchFileSnapshot(
-    path,
-  );
+  await expect(withTable(page, ["key", "variable", "values", "default", "meaning"], rows)).toMatchFileSnapshot(path);
 });
