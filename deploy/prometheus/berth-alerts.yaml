@@ -116,11 +116,11 @@ groups:
           description: "Move guests away before they use it. Where it is meant, say so with `memory_overcommit`. `berth status` has the details."
           runbook: "docs/troubleshooting.md#memory_promised_twice"
       - alert: BerthPromiseNotKept
-        expr: 'berth_finding{code="PROMISE_NOT_KEPT",level!="itself"} > 0'
+        expr: 'max by (fleet) (berth_finding{code="PROMISE_NOT_KEPT",level!="itself"}) > 0'
         for: 15m
         labels: { severity: warning }
         annotations:
-          summary: "Promises not kept ({{ $labels.instance }})"
+          summary: "Promises not kept (fleet {{ $labels.fleet }})"
           description: "`berth plan` shows what is to be changed and what fails. `berth status` has the details."
           runbook: "docs/troubleshooting.md#promise_not_kept"
       - alert: BerthGuestMisplaced

@@ -5,13 +5,16 @@
  * STATE_DIR/times.json: from the moment in which PREPARE leaves for the voters until a majority has the claim on its disks
  * and this host knows it.
  */
+
 import { randomBytes } from "node:crypto";
+import { EventEmitter } from "node:events";
 import { renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { ProtocolLoop } from "@berth/agent/daemon/protocol-loop";
 import { openDeadManLink } from "@berth/agent/dead-man/file-link";
 import { openFleetHome } from "@berth/agent/fleet/fleet-home";
 import { peersOf } from "@berth/agent/fleet/member-readings";
+import type { HostEvents } from "@berth/agent/host/host-context";
+import { ProtocolLoop } from "@berth/agent/host/protocol-loop";
 import { openRecordStore } from "@berth/agent/store/open-record-store";
 import { type Act, createHost, type DurableRecord, type GuestObservation, type PromisedGuest } from "@berth/claims";
 import { loadHostKey } from "@berth/p2p/identity/host-key";
@@ -57,22 +60,19 @@ const timedStore = {
 };
 const claimed = new Map<string, number>();
 const observed = new Map<string, GuestObservation>();
-const loop = new ProtocolLoop(
-  { machine, clock, store: timedStore, link: openDeadManLink("/run/berth", bootId), network },
-  {
-    // A hypervisor that does at once what it is told.
-    act: (act) => setImmediate(() => carryOut(act)),
-    note: ({ code, guest, text }) => {
-      if (code === "CLAIMED" && guest !== undefined) claimed.set(guest, performance.now());
-      else console.log(code, text);
-    },
-    stored: () => {},
-    failed: (error) => {
-      console.log(error);
-      process.exit(1);
-    },
-  },
-);
+const events = new EventEmitter<HostEvents>();
+const link = openDeadManLink("/run/berth", bootId);
+const loop = new ProtocolLoop({ machine, clock, store: timedStore, link, network, events });
+// A hypervisor that completes every action at once.
+events.on("action", (act) => setImmediate(() => carryOut(act)));
+events.on("protocol-note", ({ code, guest, text }) => {
+  if (code === "CLAIMED" && guest !== undefined) claimed.set(guest, performance.now());
+  else console.log(code, text);
+});
+events.on("fatal", (error) => {
+  console.log(error);
+  process.exit(1);
+});
 
 function carryOut(act: Act): void {
   const { guest } = act;

@@ -4,7 +4,7 @@
  */
 import { join } from "node:path";
 import { startApi } from "../../packages/agent/src/api/start-api.ts";
-import { Journal } from "../../packages/agent/src/daemon/journal.ts";
+import { EventLog } from "../../packages/agent/src/events/event-log.ts";
 import { fleetMoment, guestWord } from "../../packages/agent/test/api/fleet-moment.ts";
 import { shownAgent } from "../../packages/agent/test/api/shown-agent.ts";
 
@@ -25,7 +25,7 @@ const note = (index: number) => {
 };
 const log = { debug() {}, info() {}, warn() {}, error() {}, child: () => log };
 const path = join(folder, "events.jsonl");
-const journal = new Journal({ log, path, bootId: "boot", bootMs: () => performance.now(), wallMs: Date.now });
+const journal = new EventLog({ log, path, bootId: "boot", bootMs: () => performance.now(), wallMs: Date.now });
 for (let index = 0; index < 10_000; index += 1) journal.write(note(index));
 await journal.close();
 

@@ -47,6 +47,14 @@ export interface HealthCondition {
   readonly why: string;
 }
 
+/** A promise that a host's last reconciliation did not keep. */
+export interface FailedPromise {
+  /** With its kind: `network/default`. */
+  readonly name: string;
+  readonly outcome: "failed" | "denied";
+  readonly reason: string;
+}
+
 /** The holds in force on a host, and whether its lease has been extended to match them. */
 export interface HoldReport {
   readonly orders: readonly Pick<HoldOrder, "subject" | "serial">[];
@@ -90,6 +98,7 @@ export const maxNoticeLength = 512_000;
 export type AgentNotice =
   | { readonly kind: "facts"; readonly facts: HostFactsNotice }
   | ({ readonly kind: "troubles"; readonly disk: StorePosition } & HostHealth)
+  | { readonly kind: "failed-promises"; readonly promises: readonly FailedPromise[] }
   | ({ readonly kind: "holds" } & HoldReport)
   /** The receiver's store was rolled back: it had reached this position, and has just reported an earlier one. */
   | { readonly kind: "set-back"; readonly disk: StorePosition }

@@ -260,6 +260,8 @@ export interface StatusItem {
   readonly pass_age_seconds: number | null;
   /** Promises that the last pass did not keep. */
   readonly not_kept: readonly { readonly name: string; readonly outcome: string; readonly reason: string }[];
+  /** The same for the other reachable hosts. Absent from an agent of an older release. */
+  readonly not_kept_elsewhere?: readonly (StatusItem["not_kept"][number] & { readonly host: string })[];
   readonly guests: {
     /** On this host, by phase. */
     readonly by_phase: Readonly<Record<string, number>>;

@@ -5,31 +5,23 @@
  * definition travels with the epoch of the claim under which its owner had it, so the next owner of the guest takes
  * the newest one. Guests whose definition policy states, or that can be built from it, have no need of this.
  */
+
 import { setTimeout as delay } from "node:timers/promises";
-import type { GuestId, GuestView, HostId } from "@berth/claims";
+import type { GuestId, HostId } from "@berth/claims";
 import { descend, normalUuid, parseXml, textOf } from "@berth/domain-xml";
 import type { Hypervisor, XmlAnswers } from "@berth/drivers/hypervisor";
 import { type GuestPromise, isManagedType } from "@berth/model";
-import type { AgentNotice, NoticeChannel } from "@berth/p2p/agent-notice";
+import type { AgentNotice } from "@berth/p2p/agent-notice";
 import { canBeBuilt } from "@berth/planner";
 import { AgentError, reasonOf } from "@berth/runtime/agent-error";
+import type { HostContext } from "../host/host-context.ts";
+import type { NoticeHandlers, NoticeOf, Service } from "../host/service.ts";
 import type { DefinitionStore, KeptDefinition } from "./definition-store.ts";
 
-/** What it works with. */
-export interface ExchangeComponents {
-  readonly store: DefinitionStore;
-  readonly channel: NoticeChannel;
-  /** All guests that the protocol knows, and one of them. */
-  readonly guests: () => readonly GuestView[];
-  readonly guest: (guest: GuestId) => GuestView | undefined;
-  /** Guests that policy promises. */
-  readonly promises: () => ReadonlyMap<GuestId, GuestPromise>;
-  readonly hypervisorOf: (guest: GuestId) => Promise<Hypervisor>;
-  /** Members that are heard now. */
-  readonly peersUp: () => readonly HostId[];
-  /** A definition arrived that was not here before: what could not be had may be had now. */
-  readonly arrived: (guest: GuestId) => void;
-  readonly problem: (text: string, guest?: GuestId) => void;
+interface Dependencies extends Pick<HostContext, "network" | "policy" | "eventLog" | "events"> {
+  readonly ownership: Pick<HostContext["ownership"], "view" | "guest">;
+  readonly definitionStore: DefinitionStore;
+  readonly hypervisors: { of(guest: GuestId): Promise<Hypervisor> };
 }
 
 /** Names per `definition-want`. */
@@ -39,18 +31,21 @@ const portionChars = 256 * 1024;
 /** The pause. @default 100 ms: 2.5 MB in a second, and a thousand definitions in a few */
 const portionMs = 100;
 
-/** One host's side of the exchange. */
-export class DefinitionExchange {
-  readonly #parts: ExchangeComponents;
+export class DefinitionExchange implements Service {
+  readonly handlers: NoticeHandlers = {
+    "definition-want": (from, { guests }) => this.#answer(from, guests),
+    definition: (from, notice) => this.#receive(from, notice),
+  };
+  readonly #deps: Dependencies;
   #capturing: Promise<void> | undefined;
   #again = false;
   /** Definitions that hosts have asked for and that are on their way. */
   readonly #owed = new Map<HostId, Set<GuestId>>();
   readonly #unsure = new Map<string, { readonly from: HostId; readonly definition: KeptDefinition }>();
 
-  constructor(components: ExchangeComponents) {
-    this.#parts = components;
-    for (const { file, why } of components.store.damaged) components.problem(`${file} is not used: ${why}`);
+  constructor(dependencies: Dependencies) {
+    this.#deps = dependencies;
+    for (const { file, why } of dependencies.definitionStore.damaged) this.#problem(`${file} is not used: ${why}`);
   }
 
   /** Keeps and tells what the hypervisor has of the guests that are owned here. Cheap where nothing changed. */
@@ -64,7 +59,7 @@ export class DefinitionExchange {
     this.#capturing = this.#captureNow()
       .catch((error: unknown) => {
         if (!(error instanceof AgentError)) throw error;
-        this.#parts.problem(`definitions could not be read: ${reasonOf(error)}`);
+        this.#problem(`definitions could not be read: ${reasonOf(error)}`);
       })
       .finally(() => {
         this.#capturing = undefined;
@@ -74,12 +69,12 @@ export class DefinitionExchange {
 
   /** Policy changed: other guests may need a definition now. */
   askAll(): void {
-    for (const host of this.#parts.peersUp()) this.peerUp(host);
+    for (const host of this.#reachablePeers()) this.onPeerUp(host);
   }
 
   /** A peer came up: ask it for what policy leaves open. */
-  peerUp(host: HostId): void {
-    const open = [...this.#parts.promises().values()].filter(needsDefinition).map(({ name }) => name);
+  onPeerUp(host: HostId): void {
+    const open = [...this.#deps.policy.promises.values()].filter(needsDefinition).map(({ name }) => name);
     this.#ask(host, open);
   }
 
@@ -88,12 +83,12 @@ export class DefinitionExchange {
    * not here, or older than the claim, is asked for of its owner, where that is heard, else of any host.
    */
   askMissing(): void {
-    const up = this.#parts.peersUp();
+    const up = this.#reachablePeers();
     const any = up[Math.floor(Math.random() * up.length)];
     if (any === undefined) return;
-    const missing = [...this.#parts.promises().values()].filter((promise) => this.#isMissing(promise));
+    const missing = [...this.#deps.policy.promises.values()].filter((promise) => this.#isMissing(promise));
     const ofHosts = Map.groupBy(missing, ({ name }) => {
-      const owner = this.#parts.guest(name)?.claim?.owner;
+      const owner = this.#deps.ownership.guest(name)?.claim?.owner;
       return up.find((host) => host === owner) ?? any;
     });
     for (const [host, promises] of ofHosts) {
@@ -104,28 +99,34 @@ export class DefinitionExchange {
     }
   }
 
+  #reachablePeers(): readonly HostId[] {
+    return this.#deps.network.members().flatMap(({ member, state }) => (state === "up" ? [member.hostId] : []));
+  }
+
+  #problem(text: string, guest?: GuestId): void {
+    this.#deps.eventLog.write({ level: "warning", code: "DEFINITION", text, ...(guest !== undefined && { guest }) });
+  }
+
   #isMissing(promise: GuestPromise): boolean {
     if (!needsDefinition(promise)) return false;
-    const view = this.#parts.guest(promise.name);
+    const view = this.#deps.ownership.guest(promise.name);
     const epoch = view?.owned === true ? 0 : (view?.claim?.epoch ?? 0);
-    return (this.#parts.store.get(promise.name)?.epoch ?? -1) < epoch;
+    return (this.#deps.definitionStore.get(promise.name)?.epoch ?? -1) < epoch;
   }
 
   #ask(host: HostId, guests: readonly GuestId[]): void {
     for (let at = 0; at < guests.length; at += wantedMost) {
-      this.#parts.channel.sendNotice(host, { kind: "definition-want", guests: guests.slice(at, at + wantedMost) });
+      this.#deps.network.sendNotice(host, { kind: "definition-want", guests: guests.slice(at, at + wantedMost) });
     }
   }
 
-  take(from: HostId, notice: AgentNotice): void {
-    if (notice.kind === "definition-want") this.#answer(from, notice.guests);
-    if (notice.kind !== "definition") return;
+  #receive(from: HostId, notice: NoticeOf<"definition">): void {
     const { guest, uuid, epoch, xml } = notice;
     // Policy that is not in yet asks again when it is: what no promise needs is not kept.
-    const promise = this.#parts.promises().get(guest);
+    const promise = this.#deps.policy.promises.get(guest);
     if (promise === undefined || !needsDefinition(promise)) return;
     if (!defines(xml, guest, uuid)) {
-      this.#parts.problem(`${from} sent a definition of ${guest} that defines something else`, guest);
+      this.#problem(`${from} sent a definition of ${guest} that defines something else`, guest);
       return;
     }
     this.#judge(from, { guest, uuid, epoch, xml, applied: false });
@@ -134,7 +135,7 @@ export class DefinitionExchange {
   /** Whose word it is may not be known yet, right after a start: then it is judged again later. */
   #judge(from: HostId, definition: KeptDefinition): void {
     const { guest, epoch } = definition;
-    const claim = this.#parts.guest(guest)?.claim;
+    const claim = this.#deps.ownership.guest(guest)?.claim;
     const isUnsure = claim === undefined || claim.epoch < epoch;
     if (isUnsure) this.#unsure.set(`${from} ${guest}`, { from, definition });
     else this.#unsure.delete(`${from} ${guest}`);
@@ -142,13 +143,13 @@ export class DefinitionExchange {
   }
 
   async #keep(definition: KeptDefinition, isOwners: boolean): Promise<void> {
-    const { store, arrived, problem } = this.#parts;
+    const { definitionStore: store, events } = this.#deps;
     const { guest } = definition;
     try {
       const isFirst = store.get(guest) === undefined;
-      if ((await store.offer(definition, isOwners)) && isFirst) arrived(guest);
+      if ((await store.offer(definition, isOwners)) && isFirst) events.emit("definitions-changed");
     } catch (error) {
-      problem(reasonOf(error), guest);
+      this.#problem(reasonOf(error), guest);
     }
   }
 
@@ -157,20 +158,20 @@ export class DefinitionExchange {
    * guest or its state was deleted for a while. @throws AgentError as the hypervisor
    */
   async apply(guest: GuestId): Promise<void> {
-    const kept = this.#parts.store.get(guest);
-    const promise = this.#parts.promises().get(guest);
+    const kept = this.#deps.definitionStore.get(guest);
+    const promise = this.#deps.policy.promises.get(guest);
     if (kept === undefined || promise === undefined || !needsDefinition(promise)) return;
-    const hypervisor = await this.#parts.hypervisorOf(guest);
+    const hypervisor = await this.#deps.hypervisors.of(guest);
     if (kept.applied && isTold(await hypervisor.domainXml([guest], "inactive"), guest)) return;
     const reason = `its owner had this definition under epoch ${kept.epoch}`;
     await hypervisor.perform({ kind: "define-domain", domain: guest, xml: kept.xml, tag: "next boot", reason });
-    await this.#parts.store.markApplied(kept);
+    await this.#deps.definitionStore.markApplied(kept);
   }
 
   async #captureNow(): Promise<void> {
-    const { store, channel, guests, promises } = this.#parts;
-    const owned = guests().filter(({ guest, owned: isOwned, phase }) => {
-      const promise = promises().get(guest);
+    const { definitionStore: store, network, ownership, policy } = this.#deps;
+    const owned = ownership.view().guests.filter(({ guest, owned: isOwned, phase }) => {
+      const promise = policy.promises.get(guest);
       // While it is being started, the newest definition may still be on its way into the hypervisor.
       const isReady = isOwned && phase !== "starting" && phase !== "claiming";
       return isReady && promise !== undefined && needsDefinition(promise) && store.get(guest)?.applied !== false;
@@ -185,14 +186,14 @@ export class DefinitionExchange {
       const uuid = uuidOf(xml);
       if (uuid === undefined) continue;
       const kept = { guest, uuid, epoch, xml, applied: true };
-      if (await store.offer(kept, true)) channel.broadcastNotice(noticeOf(kept));
+      if (await store.offer(kept, true)) network.broadcastNotice(noticeOf(kept));
     }
   }
 
   /** Inactive definitions, as the hypervisors have them: one call for each hypervisor. */
   async #definitionsOf(guests: readonly GuestId[]): Promise<ReadonlyMap<GuestId, string>> {
     const placed = await Promise.all(
-      guests.map(async (guest) => ({ guest, hypervisor: await this.#parts.hypervisorOf(guest) })),
+      guests.map(async (guest) => ({ guest, hypervisor: await this.#deps.hypervisors.of(guest) })),
     );
     const groups = Map.groupBy(placed, ({ hypervisor }) => hypervisor);
     const answers = await Promise.all(
@@ -210,7 +211,7 @@ export class DefinitionExchange {
   #answer(from: HostId, guests: readonly GuestId[]): void {
     const owed = this.#owed.get(from);
     const named = owed ?? new Set<GuestId>();
-    for (const guest of guests) if (this.#parts.store.get(guest) !== undefined) named.add(guest);
+    for (const guest of guests) if (this.#deps.definitionStore.get(guest) !== undefined) named.add(guest);
     if (owed !== undefined) return;
     this.#owed.set(from, named);
     void this.#send(from, named);
@@ -222,9 +223,9 @@ export class DefinitionExchange {
     // What is asked for meanwhile is added at the end.
     for (const guest of named) {
       named.delete(guest);
-      const kept = this.#parts.store.get(guest);
+      const kept = this.#deps.definitionStore.get(guest);
       if (kept === undefined) continue;
-      const sent = this.#parts.channel.sendNotice(to, noticeOf(kept));
+      const sent = this.#deps.network.sendNotice(to, noticeOf(kept));
       if (sent.kind === "dropped" && sent.reason !== "oversize") break;
       chars += kept.xml.length;
       if (chars < portionChars) continue;

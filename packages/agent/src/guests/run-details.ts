@@ -1,17 +1,15 @@
 /** What a look at all domains does not tell, asked of the few where it matters. No look waits for an answer. */
+
 import type { GuestId } from "@berth/claims";
 import { childNamed, childrenNamed, domainSize, parseXml, type XmlElement } from "@berth/domain-xml";
-import type { Hypervisor } from "@berth/drivers/hypervisor";
 import { isActive, type ObservedDomain } from "@berth/model";
+import type { HostContext } from "../host/host-context.ts";
+import type { HostHypervisors } from "./host-hypervisors.ts";
+import type { Observer } from "./observer.ts";
 
-/** Whom it asks and tells. */
-export interface RunDetailsParts {
-  readonly hypervisorOf: (guest: GuestId) => Promise<Hypervisor>;
-  /** Its promise says `up=agent`. */
-  readonly awaitsAgent: (guest: GuestId) => boolean;
-  /** The protocol's books do not count its memory. */
-  readonly isUnbooked: (guest: GuestId) => boolean;
-  readonly changed: () => void;
+interface Dependencies extends Pick<HostContext, "policy" | "ownership"> {
+  readonly hypervisors: Pick<HostHypervisors, "of" | "hasMemory">;
+  readonly observer: Pick<Observer, "request">;
 }
 
 /** Of one run of a guest. */
@@ -35,13 +33,12 @@ const seldomMs = 10_000;
 /** Before its first policy a host counts no guest, and may have thousands. */
 const askedAtOnce = 32;
 
-/** One for each host. */
 export class RunDetails {
-  readonly #parts: RunDetailsParts;
+  readonly #deps: Dependencies;
   readonly #asked = new Map<GuestId, Asked>();
 
-  constructor(parts: RunDetailsParts) {
-    this.#parts = parts;
+  constructor(dependencies: Dependencies) {
+    this.#deps = dependencies;
   }
 
   of({ name, run }: ObservedDomain): RunDetail | undefined {
@@ -52,15 +49,14 @@ export class RunDetails {
   /** Memory of guests that merely run here. */
   get unbookedKib(): number {
     let sum = 0;
-    for (const [guest, { detail }] of this.#asked) if (this.#parts.isUnbooked(guest)) sum += detail.memoryKib ?? 0;
+    for (const [guest, { detail }] of this.#asked) if (this.#isUnbooked(guest)) sum += detail.memoryKib ?? 0;
     return sum;
   }
 
   /** A guest agent is expected any moment. */
   get isEager(): boolean {
-    const { awaitsAgent } = this.#parts;
     return [...this.#asked].some(
-      ([guest, { times, detail }]) => times < eagerTimes && !detail.agentUp && awaitsAgent(guest),
+      ([guest, { times, detail }]) => times < eagerTimes && !detail.agentUp && this.#awaitsAgent(guest),
     );
   }
 
@@ -75,11 +71,21 @@ export class RunDetails {
     for (const domain of due.slice(0, askedAtOnce)) void this.#ask(domain);
   }
 
+  #awaitsAgent(guest: GuestId): boolean {
+    return this.#deps.policy.promises.get(guest)?.placement?.up === "agent";
+  }
+
+  /** Placement does not count this guest's memory. */
+  #isUnbooked(guest: GuestId): boolean {
+    const { policy, ownership, hypervisors } = this.#deps;
+    return !policy.guests.has(guest) && !ownership.owns(guest) && hypervisors.hasMemory(guest);
+  }
+
   #isDue({ name, cause }: ObservedDomain, nowMs: number): boolean {
     const { detail, againMs = 0 } = this.#asked.get(name) ?? {};
     if (nowMs < againMs) return false;
-    if (cause === "io-error" || (detail?.agentUp !== true && this.#parts.awaitsAgent(name))) return true;
-    return detail?.memoryKib === undefined && this.#parts.isUnbooked(name);
+    if (cause === "io-error" || (detail?.agentUp !== true && this.#awaitsAgent(name))) return true;
+    return detail?.memoryKib === undefined && this.#isUnbooked(name);
   }
 
   async #ask(domain: ObservedDomain): Promise<void> {
@@ -91,11 +97,11 @@ export class RunDetails {
     asked.detail = { ...before, ...(await this.#read(domain).catch(() => ({}))) };
     const isEager = ++asked.times < eagerTimes && domain.cause !== "io-error";
     asked.againMs = performance.now() + (isEager ? 500 : seldomMs);
-    if (JSON.stringify(before) !== JSON.stringify(asked.detail)) this.#parts.changed();
+    if (JSON.stringify(before) !== JSON.stringify(asked.detail)) this.#deps.observer.request();
   }
 
   async #read({ name, cause }: ObservedDomain): Promise<RunDetail> {
-    const hypervisor = await this.#parts.hypervisorOf(name);
+    const hypervisor = await this.#deps.hypervisors.of(name);
     const { texts } = await hypervisor.domainXml([name], "active", { fresh: new Set([name]) });
     const parse = parseXml(texts.get(name) ?? "");
     if (!parse.ok) return {};

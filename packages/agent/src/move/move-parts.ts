@@ -1,39 +1,40 @@
-import type { GuestId, Host, HostEvent, HostId, Note } from "@berth/claims";
+import type { GuestId, HostId } from "@berth/claims";
 import type { GuestMover } from "@berth/drivers/guest-mover";
-import type { GuestPromise, ObservedDomain } from "@berth/model";
-import type { HostClock } from "@berth/runtime/clock/clock";
-import type { AgentConfig } from "@berth/runtime/config/agent-config";
+import { movesLive, openGuestMover } from "@berth/drivers/open-guest-mover";
+import { type GuestPromise, isManagedType } from "@berth/model";
+import { type BerthConfig, uriOf } from "@berth/runtime/config/berth-config";
+import type { HostHypervisors } from "../guests/host-hypervisors.ts";
+import type { OwnStarts } from "../guests/own-starts.ts";
+import type { HostContext } from "../host/host-context.ts";
+import type { ProtocolLoop } from "../host/protocol-loop.ts";
 import type { DiskLedger } from "./disks/disk-ledger.ts";
 import type { FleetLinks } from "./link/fleet-links.ts";
 import type { MoveBoard } from "./move-board.ts";
 import type { MoveExchange } from "./move-exchange.ts";
 
-/** What moves need of the rest of the agent. */
-export interface MoveSurroundings {
-  readonly self: HostId;
-  readonly stateDir: string;
-  readonly agent: Pick<AgentConfig, "moves" | "remoteOrders">;
-  readonly clock: HostClock;
-  /** To read from; `tell` is the way in. */
-  readonly machine: Host;
-  readonly tell: (event: HostEvent) => void;
-  readonly note: (note: Note) => void;
-  readonly promiseOf: (guest: GuestId) => GuestPromise | undefined;
-  /** As of the last look. */
-  readonly domainOf: (guest: GuestId) => ObservedDomain | undefined;
-  readonly isMovable: (guest: GuestId) => boolean;
-  readonly isQuorum: (guest: GuestId) => boolean;
-  readonly openMover: (guest: GuestId) => Promise<GuestMover>;
-  /** Lets libvirt's hook know that this start is the agent's own. */
-  readonly ownStart: <Result>(guest: GuestId, start: () => Promise<Result>) => Promise<Result>;
+/** What live migration needs of the rest of the agent. */
+export interface MoveSurroundings
+  extends Pick<HostContext, "config" | "agent" | "clock" | "eventLog" | "policy" | "domains" | "ownership"> {
+  readonly protocol: Pick<ProtocolLoop, "handle">;
+  readonly hypervisors: Pick<HostHypervisors, "of">;
+  readonly ownStarts: Pick<OwnStarts, "during">;
 }
 
-/** What the files of this room share. */
 export interface MoveParts extends MoveSurroundings {
+  readonly self: HostId;
   readonly exchange: MoveExchange;
   readonly links: FleetLinks;
   readonly ledger: DiskLedger;
   readonly board: MoveBoard;
+}
+
+/** Whether the promise's hypervisor supports live migration. */
+export function isMovable(promise: GuestPromise | undefined, config: BerthConfig): boolean {
+  return promise !== undefined && !isManagedType(promise.type) && movesLive(uriOf(promise.type, config) ?? "");
+}
+
+export async function openMover({ hypervisors, agent }: MoveSurroundings, guest: GuestId): Promise<GuestMover> {
+  return openGuestMover(await hypervisors.of(guest), guest, agent.runDir);
 }
 
 /** Does `work` with a mover that lasts as long. */
@@ -42,7 +43,7 @@ export async function withMover<Result>(
   guest: GuestId,
   work: (mover: GuestMover) => Promise<Result>,
 ): Promise<Result> {
-  const mover = await parts.openMover(guest);
+  const mover = await openMover(parts, guest);
   try {
     return await work(mover);
   } finally {

@@ -1,27 +1,31 @@
-/** Live moves, as the rest of the agent sees them. The protocol says when a guest moves and when its copy may execute; this room gets it there. */
+/** Live migration. The protocol decides when a guest migrates and when its copy may execute; this directory transfers it. */
+
 import { type Act, eitherPassed, type GuestId, type Note } from "@berth/claims";
-import type { NoticeChannel } from "@berth/p2p/agent-notice";
-import type { PeerNetwork } from "@berth/p2p/peer-network";
+import type { HostKey } from "@berth/p2p/identity/host-key";
 import { reasonOf } from "@berth/runtime/agent-error";
 import type { ActEnd } from "../guests/act-performer.ts";
+import type { HostContext } from "../host/host-context.ts";
+import type { NoticeHandlers, Service } from "../host/service.ts";
 import { Arrivals } from "./destination/arrivals.ts";
 import { examine } from "./destination/examine.ts";
 import { type DiskEntry, DiskLedger } from "./disks/disk-ledger.ts";
 import { settleDisks } from "./disks/disk-settling.ts";
-import { FleetLinks, type FleetLinksInit } from "./link/fleet-links.ts";
+import { FleetLinks } from "./link/fleet-links.ts";
 import { MoveBoard } from "./move-board.ts";
 import { type Answerers, MoveExchange } from "./move-exchange.ts";
 import type { MoveParts, MoveSurroundings } from "./move-parts.ts";
 import { Departures } from "./source/departures.ts";
 import { planMove } from "./source/plan-move.ts";
 
-/** How other hosts are reached. */
-export interface MoveNetwork extends Pick<FleetLinksInit, "key" | "listen"> {
-  readonly network: PeerNetwork & NoticeChannel;
+interface Dependencies extends MoveSurroundings, Pick<HostContext, "home" | "network"> {
+  readonly key: HostKey;
 }
 
-/** One for each agent. */
-export class Moves {
+export class Moves implements Service {
+  readonly handlers: NoticeHandlers = {
+    "move-call": (from, notice) => this.exchange.take(from, notice),
+    "move-answer": (from, notice) => this.exchange.take(from, notice),
+  };
   readonly exchange: MoveExchange;
   readonly arrivals: Arrivals;
   readonly departures: Departures;
@@ -29,14 +33,17 @@ export class Moves {
   readonly #settling = new Map<string, Promise<string | undefined>>();
 
   /** @throws AgentError STATE_FILE_CORRUPT */
-  constructor(surroundings: MoveSurroundings, reach: MoveNetwork) {
-    this.exchange = new MoveExchange(reach.network, this.#answerers());
+  constructor(dependencies: Dependencies) {
+    const { config, agent, home, network, key } = dependencies;
+    const listen = agent.listen.length > 0 ? agent.listen : home.listen;
+    this.exchange = new MoveExchange(network, this.#answerers());
     this.#parts = {
-      ...surroundings,
+      ...dependencies,
+      self: home.self,
       exchange: this.exchange,
-      links: new FleetLinks({ ...reach, settings: surroundings.agent.moves }),
-      ledger: new DiskLedger(surroundings.stateDir),
-      board: new MoveBoard(surroundings.self),
+      links: new FleetLinks({ network, key: key.signer, listen, settings: agent.moves }),
+      ledger: new DiskLedger(config.stateDir),
+      board: new MoveBoard(home.self),
     };
     this.arrivals = new Arrivals(this.#parts);
     this.departures = new Departures(this.#parts);
@@ -80,7 +87,6 @@ export class Moves {
     if (code === "MOVE_FAILED" && guest !== undefined) this.departures.requests.failed(guest, text);
   }
 
-  /** To be called about once a second. */
   tick(): void {
     this.arrivals.tick();
     this.departures.requests.tick();

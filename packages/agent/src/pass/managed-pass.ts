@@ -5,29 +5,27 @@
  * A cloud answers when it likes, and an instance takes a minute to stop. Nothing else waits for that: what is still under way after a moment is
  * reported by the pass after it.
  */
+
 import type { GuestId } from "@berth/claims";
 import type { HypervisorOpener } from "@berth/drivers/driver-table";
 import { HypervisorConnections } from "@berth/drivers/hypervisor-connections";
 import { type EnvironmentPromise, type GuestType, isManagedType, type Outcome, type Ownership } from "@berth/model";
 import { AgentError } from "@berth/runtime/agent-error";
-import type { BerthConfig } from "@berth/runtime/config/berth-config";
+import { managedGuestUuid } from "@berth/runtime/config/managed-place";
 import { settledWithin } from "@berth/runtime/process/settled-within";
+import type { HostHypervisors } from "../guests/host-hypervisors.ts";
+import type { HostContext } from "../host/host-context.ts";
 import { ConnectionCaches } from "./connection-caches.ts";
 import { Pass } from "./pass.ts";
 import type { PromiseReport } from "./pass-report.ts";
 import { reportUnplanned } from "./promise-outcome.ts";
 
 /** Whether this host manages a guest, or who does and why. */
-export type Management =
-  | { readonly here: true }
-  | { readonly here: false; readonly reason: string; readonly fault?: true };
+type Management = { readonly here: true } | { readonly here: false; readonly reason: string; readonly fault?: true };
 
-/** What it works with. */
-export interface ManagedPassComponents {
-  readonly config: BerthConfig;
+interface Dependencies extends Pick<HostContext, "config" | "home" | "ownership"> {
+  readonly hypervisors: Pick<HostHypervisors, "managed">;
   readonly openHypervisor?: HypervisorOpener;
-  /** As of now. */
-  readonly management: () => (guest: GuestId) => Management;
 }
 
 /** How long a pass waits for the clouds. @default 5 s: most looks take less than one */
@@ -37,7 +35,7 @@ type Reports = ReadonlyMap<EnvironmentPromise, PromiseReport>;
 
 /** Passes over the clouds, one at a time. */
 export class ManagedPass {
-  readonly #parts: ManagedPassComponents;
+  readonly #deps: Dependencies;
   readonly #connections: HypervisorConnections;
   readonly #caches: ConnectionCaches;
   readonly #end = new AbortController();
@@ -48,9 +46,9 @@ export class ManagedPass {
   /** By kind and name. */
   #last: ReadonlyMap<string, PromiseReport> = new Map();
 
-  constructor(components: ManagedPassComponents) {
-    const { config, openHypervisor: open } = components;
-    this.#parts = components;
+  constructor(dependencies: Dependencies) {
+    const { config, openHypervisor: open } = dependencies;
+    this.#deps = dependencies;
     this.#connections = new HypervisorConnections({ config, ...(open !== undefined && { open }) });
     this.#caches = new ConnectionCaches(config);
   }
@@ -66,7 +64,7 @@ export class ManagedPass {
   }
 
   async run(promises: readonly EnvironmentPromise[]): Promise<Reports> {
-    const managementOf = this.#parts.management();
+    const managementOf = this.#management();
     // A switch of vSphere belongs to no guest, and making it twice makes one: every host with the class looks after it.
     const managed = promises.map((promise): [EnvironmentPromise, Management] => [
       promise,
@@ -102,7 +100,7 @@ export class ManagedPass {
   }
 
   async #runNow(promises: readonly EnvironmentPromise[]): Promise<void> {
-    const { config } = this.#parts;
+    const { config } = this.#deps;
     const pass = new Pass(
       { config, connections: this.#connections, caches: this.#caches },
       {
@@ -120,9 +118,32 @@ export class ManagedPass {
     this.#last = new Map([...reports.values()].map((report) => [`${report.kind} ${report.name}`, report]));
   }
 
+  /** Requires claim and lease, as for a local guest, and that no other host expects the guest in another cloud or region. */
+  #management(): (guest: GuestId) => Management {
+    const { ownership, config, home, hypervisors } = this.#deps;
+    const isLeased = ownership.standing().leaseRemainingMs > 0;
+    const others = ownership.gossip().flatMap(({ entry: { body, origin } }) => {
+      return origin !== home.self && body?.kind === "guest" && body.uuid !== "" ? [{ ...body, origin }] : [];
+    });
+    const reports = Map.groupBy(others, ({ guest }) => guest);
+    return (guest) => {
+      const view = ownership.guest(guest);
+      if (view?.owned !== true || !hypervisors.managed.manages(guest) || !isLeased) {
+        const owner = view?.claim?.owner ?? home.self;
+        const reason = owner === home.self ? (view?.reason ?? "no host manages it yet") : `${owner} manages it`;
+        return { here: false, reason };
+      }
+      const uuid = managedGuestUuid(guest, config);
+      const other = reports.get(guest)?.find((report) => report.uuid !== uuid);
+      if (other === undefined) return { here: true };
+      const reason = `${other.origin} looks for it in another cloud or region than this host: give both the same uris, clouds and identity_seed`;
+      return { here: false, fault: true, reason };
+    };
+  }
+
   /** Whatever came before the call may have taken longer than the lease. */
   #requireManagement(guest: GuestId): void {
-    const management = this.#parts.management()(guest);
+    const management = this.#management()(guest);
     if (!management.here)
       throw new AgentError("ABORTED", `${guest} is not managed here any more: ${management.reason}`);
   }

@@ -1,4 +1,5 @@
 import type { Diagnostic, EnvironmentPromise, GuestType, Outcome, SourcePosition } from "@berth/model";
+import type { FailedPromise } from "@berth/p2p/agent-notice";
 import type { PendingChange, Step } from "@berth/planner";
 
 /**
@@ -74,4 +75,12 @@ export interface HypervisorReport {
   readonly reachable: boolean;
   /** libvirt's own reason when it is not reachable. */
   readonly error?: FailureReport;
+}
+
+export function failedPromises(report: PassReport | undefined): FailedPromise[] {
+  return (report?.promises ?? []).flatMap(({ name, kind, outcome, reason, failure }) =>
+    outcome === "failed" || outcome === "denied"
+      ? [{ name: `${kind}/${name}`, outcome, reason: failure?.message ?? reason }]
+      : [],
+  );
 }

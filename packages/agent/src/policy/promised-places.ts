@@ -3,8 +3,8 @@ import { hash } from "node:crypto";
 import type { PromisedGuest } from "@berth/claims";
 import { type EnvironmentPromise, type GuestPromise, isManagedType } from "@berth/model";
 import { dependenciesOf } from "@berth/policy";
+import type { PolicyInForce } from "../host/policy-in-force.ts";
 import { placementKey } from "./placement-key.ts";
-import type { PolicyInForce } from "./policy-in-force.ts";
 
 type Place = Pick<PromisedGuest, "wishes" | "preferred" | "up" | "after" | "definition">;
 type Places = ReadonlyMap<GuestPromise, Place>;

@@ -5,17 +5,16 @@
  * is behind is sent the whole. Each host reads and checks it as its own before it follows it: with an error it stays at the
  * one before and says why, whatever the others do.
  */
+
 import type { HostId } from "@berth/claims";
 import { formatPosition } from "@berth/model";
-import type { AgentNotice, NoticeChannel } from "@berth/p2p/agent-notice";
-import type { MemberDocument } from "@berth/p2p/member-document";
-import type { PeerNetwork } from "@berth/p2p/peer-network";
+import type { AgentNotice } from "@berth/p2p/agent-notice";
 import type { PolicyDocument, RolloutStatus, RolloutView } from "@berth/p2p/pushed-policy";
 import { reasonOf } from "@berth/runtime/agent-error";
-import type { AgentConfig } from "@berth/runtime/config/agent-config";
-import type { BerthConfig } from "@berth/runtime/config/berth-config";
 import { FileWatch } from "../fleet/file-watch.ts";
 import { lockFleetFiles } from "../fleet/fleet-files.ts";
+import type { HostContext, Membership } from "../host/host-context.ts";
+import { type NoticeHandlers, retainMembers, type Service } from "../host/service.ts";
 import { identityFindings } from "../policy/identity-findings.ts";
 import { loadPolicy } from "../policy/policy-load.ts";
 import { storageFindings } from "../policy/storage-findings.ts";
@@ -23,81 +22,69 @@ import { type FollowedPolicy, follow, readFollowed } from "./followed-policy.ts"
 import { compareStandings, isPolicyOf, placeOf } from "./policy-push.ts";
 import { documentsPath, keepDocument, layOut, newestDocument, tidyTrees } from "./policy-shelf.ts";
 
-/** Looks between two words to one random peer: a notice may get lost, and no host would say it again. */
-const looksPerWord = 8;
+/** Ticks between two status notices to a random peer, which make up for lost ones. */
+const ticksPerResend = 8;
 /** Between two questions for a newer policy: many peers have it at once, one answer is enough. Milliseconds. */
 const askMs = 1_000;
 /** A policy that was refused may be right later: a file that it names is there then, or a daemon answers. Milliseconds. */
 const againMs = 60_000;
 
-/** What it works with. */
-export interface RolloutParts {
-  readonly config: BerthConfig;
-  readonly agent: AgentConfig;
-  /** False for a witness, which keeps the policy for others and follows none. */
-  readonly hypervisor: boolean;
-  readonly network: PeerNetwork & NoticeChannel;
-  readonly members: () => MemberDocument;
-  /** Another policy is to be read: loads it. Never rejects. */
-  readonly changed: () => Promise<void>;
-  readonly note: (level: "info" | "warning", code: string, text: string) => void;
-  /** Monotonic, ms. */
-  readonly nowMs: () => number;
+export interface RolloutDependencies extends Pick<HostContext, "config" | "agent" | "network" | "eventLog"> {
+  /** A witness keeps the policy for others and follows none. */
+  readonly home: { readonly hypervisor: boolean };
+  readonly membership: Pick<Membership, "members">;
+  readonly policyService: { tryReload(): Promise<void> };
 }
 
-/** See above. */
-export class RolloutKeeper {
-  readonly #parts: RolloutParts;
+export class RolloutKeeper implements Service {
+  readonly tickMs = 500;
+  readonly handlers: NoticeHandlers = {
+    "policy-standing": (from, { standing }) => this.#compare(from, standing),
+    policy: (from, { document }) => this.#arrived(from, document),
+  };
+  readonly #deps: RolloutDependencies;
   readonly #watch: FileWatch;
-  readonly #heard = new Map<HostId, RolloutStatus>();
+  readonly #peers = new Map<HostId, RolloutStatus>();
   #newest: PolicyDocument | undefined;
   #followed: FollowedPolicy | undefined;
   #refusal: { readonly mark: string; readonly why: string; readonly untilMs: number } | undefined;
   #settling: Promise<void> | undefined;
-  #looks = 0;
+  #ticks = 0;
   #askedMs = Number.NEGATIVE_INFINITY;
 
-  constructor(parts: RolloutParts) {
-    this.#parts = parts;
-    this.#watch = new FileWatch(documentsPath(parts.config.stateDir));
-    this.#followed = readFollowed(parts.config.stateDir);
+  constructor(dependencies: RolloutDependencies) {
+    this.#deps = dependencies;
+    this.#watch = new FileWatch(documentsPath(dependencies.config.stateDir));
+    this.#followed = readFollowed(dependencies.config.stateDir);
   }
 
   /** What a person is shown. */
   get view(): RolloutView {
-    const { network } = this.#parts;
-    const hosts = new Map([[network.self, this.#standing()], ...this.#heard]);
+    const { network } = this.#deps;
+    const hosts = new Map([[network.self, this.#standing()], ...this.#peers]);
     if (this.#newest === undefined) return { hosts };
     const { bundle: _, signature: __, ...newest } = this.#newest;
     return { newest, hosts };
   }
 
-  /** To be called about twice a second. */
-  look(): void {
+  tick(): void {
     if (this.#watch.hasChanged()) this.#readShelf();
     this.#settle();
-    this.#looks += 1;
-    if (this.#looks % looksPerWord !== 0) return;
-    const { network } = this.#parts;
+    this.#ticks += 1;
+    if (this.#ticks % ticksPerResend !== 0) return;
+    const { network } = this.#deps;
     const up = network.members().filter(({ state, member }) => state === "up" && member.hostId !== network.self);
     const host = up[Math.floor(Math.random() * up.length)]?.member.hostId;
-    if (host !== undefined) this.peerUp(host);
+    if (host !== undefined) this.onPeerUp(host);
   }
 
   /** A peer that has just come up may have been away for long. */
-  peerUp(host: HostId): void {
-    this.#parts.network.sendNotice(host, this.#word());
+  onPeerUp(host: HostId): void {
+    this.#deps.network.sendNotice(host, this.#statusNotice());
   }
 
-  /** Its role has been checked. */
-  take(from: HostId, notice: AgentNotice): void {
-    if (notice.kind === "policy-standing") this.#compare(from, notice.standing);
-    if (notice.kind === "policy") this.#arrived(from, notice.document);
-  }
-
-  /** Who is no member any more is forgotten. */
-  retain(members: ReadonlySet<HostId>): void {
-    for (const host of this.#heard.keys()) if (!members.has(host)) this.#heard.delete(host);
+  onMembersChanged(members: ReadonlySet<HostId>): void {
+    retainMembers(this.#peers, members);
   }
 
   /** Resolves when what was begun has ended. */
@@ -114,41 +101,41 @@ export class RolloutKeeper {
     };
   }
 
-  #word(): AgentNotice {
+  #statusNotice(): AgentNotice {
     return { kind: "policy-standing", standing: this.#standing() };
   }
 
   #compare(from: HostId, standing: RolloutStatus): void {
-    const { network, nowMs, members } = this.#parts;
-    this.#heard.set(from, standing);
+    const { network, membership } = this.#deps;
+    this.#peers.set(from, standing);
     const order = compareStandings(placeOf(this.#newest), standing);
-    if (order > 0 && this.#newest?.fleetKey === members().fleetKey) {
+    if (order > 0 && this.#newest?.fleetKey === membership.members.fleetKey) {
       network.sendNotice(from, { kind: "policy", document: this.#newest });
-    } else if (order < 0 && nowMs() - this.#askedMs > askMs) {
-      this.#askedMs = nowMs();
+    } else if (order < 0 && performance.now() - this.#askedMs > askMs) {
+      this.#askedMs = performance.now();
       // A host that hears of an older one than its own sends the whole.
-      network.sendNotice(from, this.#word());
+      network.sendNotice(from, this.#statusNotice());
     }
   }
 
   #arrived(from: HostId, document: PolicyDocument): void {
-    const { network, members, config } = this.#parts;
+    const { network, membership, config } = this.#deps;
     if (compareStandings(placeOf(document), placeOf(this.#newest)) <= 0) return;
     // After a rotation of the key the list that says so may come later: then this is sent again.
-    if (document.fleetKey !== members().fleetKey) return;
-    if (!isPolicyOf(document, members())) {
+    if (document.fleetKey !== membership.members.fleetKey) return;
+    if (!isPolicyOf(document, membership.members)) {
       network.report("bad-proof", `policy ${document.number} of ${from} is not signed by the fleet key`, from);
       return;
     }
     void this.#keep(document).catch((error: unknown) => {
       const text = `policy ${document.number} cannot be kept in ${documentsPath(config.stateDir)}: ${reasonOf(error)}`;
-      this.#parts.note("warning", "POLICY_PUSH", text);
+      this.#log("warning", "POLICY_PUSH", text);
     });
   }
 
   /** Under the lock: a command may be signing the next one at this moment. */
   async #keep(document: PolicyDocument): Promise<void> {
-    const { stateDir } = this.#parts.config;
+    const { stateDir } = this.#deps.config;
     const lock = await lockFleetFiles(stateDir);
     try {
       const known = newestDocument(stateDir);
@@ -162,38 +149,42 @@ export class RolloutKeeper {
   #readShelf(): void {
     let newest: PolicyDocument | undefined;
     try {
-      newest = newestDocument(this.#parts.config.stateDir);
+      newest = newestDocument(this.#deps.config.stateDir);
     } catch (error) {
-      this.#parts.note("warning", "POLICY_PUSH", `the newest pushed policy is not used: ${reasonOf(error)}`);
+      this.#log("warning", "POLICY_PUSH", `the newest pushed policy is not used: ${reasonOf(error)}`);
       return;
     }
     if (newest === undefined || newest.signature === this.#newest?.signature) return;
     const isNews = this.#newest !== undefined || newest.number !== this.#followed?.number;
     this.#newest = newest;
-    if (isNews) this.#parts.note("info", "POLICY_PUSH", `${pushText(newest)} has arrived`);
-    this.#tell();
+    if (isNews) this.#log("info", "POLICY_PUSH", `${pushText(newest)} has arrived`);
+    this.#broadcast();
     this.#settle();
   }
 
-  #tell(): void {
-    this.#parts.network.broadcastNotice(this.#word());
+  #log(level: "info" | "warning", code: string, text: string): void {
+    this.#deps.eventLog.write({ level, code, text });
+  }
+
+  #broadcast(): void {
+    this.#deps.network.broadcastNotice(this.#statusNotice());
   }
 
   /** Follows the newest one, if it is for this host and holds here. */
   #settle(): void {
-    const { network, hypervisor, nowMs } = this.#parts;
+    const { network, home } = this.#deps;
     const newest = this.#newest;
-    if (newest === undefined || !hypervisor || this.#settling !== undefined) return;
+    if (newest === undefined || !home.hypervisor || this.#settling !== undefined) return;
     if (newest.first !== undefined && newest.first !== network.self) return;
     if (newest.number === this.#followed?.number && newest.digest === this.#followed.digest) return;
-    if (this.#refusal?.mark === newest.signature && nowMs() < this.#refusal.untilMs) return;
+    if (this.#refusal?.mark === newest.signature && performance.now() < this.#refusal.untilMs) return;
     this.#settling = this.#tryOut(newest).finally(() => {
       this.#settling = undefined;
     });
   }
 
   async #tryOut(document: PolicyDocument): Promise<void> {
-    const { config, note, nowMs, changed } = this.#parts;
+    const { config, policyService } = this.#deps;
     const { number, digest, entry } = document;
     let why: string | undefined;
     try {
@@ -211,18 +202,18 @@ export class RolloutKeeper {
     this.#refusal =
       why === undefined
         ? undefined
-        : { mark: document.signature, why: why.slice(0, 1_000), untilMs: nowMs() + againMs };
+        : { mark: document.signature, why: why.slice(0, 1_000), untilMs: performance.now() + againMs };
     if (why === undefined) {
-      note("info", "POLICY_PUSH", `${pushText(document)} is followed from now on`);
-      await changed();
+      this.#log("info", "POLICY_PUSH", `${pushText(document)} is followed from now on`);
+      await policyService.tryReload();
       tidyTrees(config.stateDir);
-    } else if (!isKnown) note("warning", "POLICY_REFUSED", `${pushText(document)} is not followed here: ${why}`);
-    if (!isKnown) this.#tell();
+    } else if (!isKnown) this.#log("warning", "POLICY_REFUSED", `${pushText(document)} is not followed here: ${why}`);
+    if (!isKnown) this.#broadcast();
   }
 
   /** The first error that keeps this host from acting on a policy. */
   async #problemOf(policyPath: string): Promise<string | undefined> {
-    const { config, agent } = this.#parts;
+    const { config, agent } = this.#deps;
     const load = await loadPolicy({ files: [], config: { ...config, policyPath }, othersWait: true });
     const shared = [...identityFindings(load.promises), ...storageFindings(load.promises, agent, true)];
     const error = [...load.diagnostics, ...shared].find(

@@ -1,14 +1,15 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import type { ClaimValue, GuestView } from "@berth/claims";
+import type { ClaimValue, GuestView, HostView } from "@berth/claims";
 import type { Hypervisor, XmlAnswers } from "@berth/drivers/hypervisor";
 import type { GuestPromise } from "@berth/model";
 import type { AgentNotice } from "@berth/p2p/agent-notice";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
-import { DefinitionExchange, type ExchangeComponents } from "../../src/definitions/definition-exchange.ts";
+import { DefinitionExchange } from "../../src/definitions/definition-exchange.ts";
 import { DefinitionStore } from "../../src/definitions/definition-store.ts";
 import { guestPromise } from "../guest-promise.ts";
+import { deliver, hostContext, peer } from "./host-context.ts";
 
 let stateDir = "";
 beforeEach(() => {
@@ -23,31 +24,23 @@ const notice = (guest: string, epoch: number, memory: number): AgentNotice => ({
 });
 
 /** One host's exchange, which owns nothing; claims and policy come when the test says so. */
-function exchange(change: Partial<ExchangeComponents> = {}) {
+function exchange({ guests = [], hypervisor }: { guests?: readonly GuestView[]; hypervisor?: Hypervisor } = {}) {
   const store = new DefinitionStore({ stateDir });
   const claims = new Map<string, ClaimValue>();
   const promises = new Map<string, GuestPromise>();
-  const sent: { to: string; notice: AgentNotice }[] = [];
+  const context = hostContext();
+  context.policy.promises = promises;
+  context.peers.push(peer("h1"), peer("h3"));
   const parts = new DefinitionExchange({
-    store,
-    channel: {
-      sendNotice: (to, what) => {
-        sent.push({ to, notice: what });
-        return "queued" as never;
-      },
-      broadcastNotice: (what) => sent.push({ to: "*", notice: what }),
-      onNotice: () => () => {},
+    ...context,
+    definitionStore: store,
+    ownership: {
+      view: () => ({ guests }) as HostView,
+      guest: (guest) => ({ guest, phase: "idle", owned: false, reason: "", ...claimOf(claims.get(guest)) }),
     },
-    guests: () => [],
-    guest: (guest) => ({ guest, phase: "idle", owned: false, reason: "", ...claimOf(claims.get(guest)) }),
-    promises: () => promises,
-    hypervisorOf: () => Promise.reject(new Error("nothing is started here")),
-    peersUp: () => ["h1", "h3"],
-    arrived: () => {},
-    problem: () => {},
-    ...change,
+    hypervisors: { of: async () => hypervisor ?? expect.fail("nothing is started here") },
   });
-  return { parts, store, claims, sent, promise: (name: string) => promises.set(name, standing(name)) };
+  return { parts, store, claims, sent: context.sent, promise: (name: string) => promises.set(name, standing(name)) };
 }
 
 const claimOf = (claim: ClaimValue | undefined) => (claim === undefined ? {} : { claim });
@@ -58,8 +51,8 @@ describe("definitions that other hosts tell", () => {
   test("are not kept for guests that policy does not promise here, however many names a member makes up", async () => {
     const { parts, store, promise } = exchange();
     promise("db1");
-    for (let made = 0; made < 50; made += 1) parts.take("h1", notice(`made-up-${made}`, 1, 1));
-    parts.take("h1", notice("db1", 1, 1));
+    for (let made = 0; made < 50; made += 1) deliver(parts, "h1", notice(`made-up-${made}`, 1, 1));
+    deliver(parts, "h1", notice("db1", 1, 1));
     await store.settled();
     expect(new DefinitionStore({ stateDir }).get("made-up-7")).toBeUndefined();
     expect(memoryOf(new DefinitionStore({ stateDir }))).toBe("1");
@@ -67,7 +60,7 @@ describe("definitions that other hosts tell", () => {
 
   test("are asked for once policy is in, of peers that came up before it", () => {
     const { parts, sent, promise } = exchange();
-    parts.peerUp("h1");
+    parts.onPeerUp("h1");
     expect(sent).toEqual([]);
     promise("db1");
     parts.askAll();
@@ -95,8 +88,8 @@ describe("definitions that other hosts tell", () => {
     const { parts, store, claims, promise } = exchange();
     promise("db1");
     await store.offer({ guest: "db1", uuid, epoch: 4, xml: "<memory>1", applied: true }, true);
-    parts.take("h1", notice("db1", 4, 2));
-    parts.take("h3", notice("db1", 4, 3));
+    deliver(parts, "h1", notice("db1", 4, 2));
+    deliver(parts, "h3", notice("db1", 4, 3));
     await store.settled();
     expect(memoryOf(store)).toBe("1");
     claims.set("db1", { owner: "h1", inc: 1, epoch: 4, runId: "r" });
@@ -121,8 +114,8 @@ describe("definitions of guests that are owned here", () => {
   async function toldOf(answers: XmlAnswers) {
     const hypervisor = { domainXml: async () => answers } as unknown as Hypervisor;
     const { parts, store, sent, promise } = exchange({
-      guests: () => [owned as GuestView],
-      hypervisorOf: async () => hypervisor,
+      guests: [owned as GuestView],
+      hypervisor,
     });
     promise("db1");
     parts.capture();
@@ -153,7 +146,7 @@ describe("before a start", () => {
       domainXml: async () => ({ texts: here, refused: new Map() }),
       perform: async ({ kind, xml }: { kind: string; xml: string }) => void steps.push(`${kind} ${xml}`),
     } as unknown as Hypervisor;
-    const { parts, store, promise } = exchange({ hypervisorOf: async () => hypervisor });
+    const { parts, store, promise } = exchange({ hypervisor });
     promise("db1");
     await store.offer({ guest: "db1", uuid, epoch: 4, xml: defined, applied }, true);
     await parts.apply("db1");

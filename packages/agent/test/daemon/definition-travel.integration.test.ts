@@ -1,4 +1,5 @@
 /** Definitions on their way over real links: more of them than may wait for a peer at once. */
+
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -8,6 +9,7 @@ import { type FleetHost, startFleet } from "../../../../test/support/peer-fleet.
 import { DefinitionExchange } from "../../src/definitions/definition-exchange.ts";
 import { DefinitionStore } from "../../src/definitions/definition-store.ts";
 import { guestPromise } from "../guest-promise.ts";
+import { deliver, hostContext } from "./host-context.ts";
 
 const guests = Array.from({ length: 300 }, (_, index) => `db${index}`);
 const promises: ReadonlyMap<string, GuestPromise> = new Map(
@@ -27,18 +29,17 @@ function exchange({ network }: FleetHost) {
   const stateDir = mkdtempSync(join(tmpdir(), "berth-travel-"));
   onTestFinished(() => rmSync(stateDir, { recursive: true }));
   const store = new DefinitionStore({ stateDir });
+  const context = hostContext();
+  context.policy.promises = promises;
   const parts = new DefinitionExchange({
-    store,
-    channel: network,
-    guests: () => [],
-    guest: () => undefined,
-    promises: () => promises,
-    hypervisorOf: () => Promise.reject(new Error("nothing is started here")),
-    peersUp: () => network.members().map(({ member }) => member.hostId),
-    arrived: () => {},
-    problem: (text) => expect.fail(text),
+    ...context,
+    network,
+    definitionStore: store,
+    ownership: { view: () => expect.fail("nothing is owned here"), guest: () => undefined },
+    hypervisors: { of: () => expect.fail("nothing is started here") },
+    eventLog: { write: ({ text }) => expect.fail(text) },
   });
-  network.onNotice((from, notice) => parts.take(from, notice));
+  network.onNotice((from, notice) => deliver(parts, from, notice));
   return { parts, store };
 }
 
@@ -46,7 +47,7 @@ test("a host that comes up is given all definitions, although they are more than
   await using fleet = await startFleet(2);
   const [old, fresh] = [exchange(fleet.host(0)), exchange(fleet.host(1))];
   for (const guest of guests) await old.store.offer(definition(guest), false);
-  fresh.parts.peerUp("h0");
+  fresh.parts.onPeerUp("h0");
   const missing = () => guests.filter((guest) => fresh.store.get(guest) === undefined).length;
   await expect.poll(missing, { timeout: 10_000, interval: 50 }).toBe(0);
 });

@@ -1,6 +1,6 @@
 import type { GossipEntry, PromisedGuest } from "@berth/claims";
 import { describe, expect, test } from "vitest";
-import { type IdentityQuestion, identityConflict, startIdentity } from "../../src/daemon/hook-identity.ts";
+import { type IdentityQuestion, identityConflict, startIdentity } from "../../src/hook/hook-identity.ts";
 
 const uuid = "11111111-2222-4333-8444-555555555555";
 const promised = (guest: string, more: Partial<PromisedGuest>): PromisedGuest => ({

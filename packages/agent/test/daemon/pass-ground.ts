@@ -9,9 +9,9 @@ import { HypervisorConnections } from "@berth/drivers/hypervisor-connections";
 import type { Observation } from "@berth/model";
 import { defaultConfig } from "@berth/runtime/config/berth-config";
 import { type StepInit, stepOf } from "../../../../test/support/drivers/contract-host.ts";
+import { PolicyState } from "../../src/host/current-policy.ts";
 import { FleetPass } from "../../src/pass/fleet-pass.ts";
 import type { PromiseReport } from "../../src/pass/pass-report.ts";
-import type { PolicyInForce } from "../../src/policy/policy-in-force.ts";
 import { loadPolicy } from "../../src/policy/policy-load.ts";
 import { fleetPolicy, type GuestLine } from "../fleet-policy.ts";
 
@@ -38,7 +38,7 @@ export class PassGround {
   };
   readonly hypervisor = new CountingHypervisor({ store: new StateStore(join(this.#folder, "embedded.json")) });
   readonly #pass: FleetPass;
-  #promises: PolicyInForce["promises"] = [];
+  readonly #policy = new PolicyState();
   /** Whether the protocol holds claims for the guests here. */
   owned = false;
 
@@ -46,11 +46,11 @@ export class PassGround {
     const view = () => ({ leaseRemainingMs: 1_000, guests: [] }) as unknown as HostView;
     this.#pass = new FleetPass({
       config: this.#config,
-      connections: new HypervisorConnections({ config: this.#config, open: async () => this.hypervisor }),
-      policy: () => ({ promises: this.#promises, diagnostics: [] }) as unknown as PolicyInForce,
-      view,
-      isOwned: () => this.owned,
-      epochOf: () => 1,
+      hypervisors: {
+        connections: new HypervisorConnections({ config: this.#config, open: async () => this.hypervisor }),
+      },
+      policy: this.#policy,
+      ownership: { view, owns: () => this.owned, guest: () => undefined },
       managed: { run: async () => new Map() },
     });
   }
@@ -82,6 +82,7 @@ export class PassGround {
 
   async #promise(lines: readonly GuestLine[]): Promise<void> {
     writeFileSync(this.#config.policyPath, fleetPolicy(lines));
-    this.#promises = (await loadPolicy({ files: [], config: this.#config })).promises;
+    const { promises } = await loadPolicy({ files: [], config: this.#config });
+    this.#policy.inForce = { ...this.#policy.inForce, promises };
   }
 }

@@ -1,6 +1,7 @@
 import type { Act, DurableRecord, Host, HostEvent, Message, Ready, StartEvent } from "@berth/claims";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
-import { type LoopComponents, ProtocolLoop } from "../../src/daemon/protocol-loop.ts";
+import { type LoopDependencies, ProtocolLoop } from "../../src/host/protocol-loop.ts";
+import { hostContext } from "./host-context.ts";
 
 const record = (guest: string): DurableRecord => ({ kind: "adopting", guest, value: true });
 const message = (life: number) => ({ kind: "renew", life }) as unknown as Message;
@@ -9,7 +10,7 @@ const feed = { bootId: "b", deadline: { bootMs: 0, monoMs: 0 }, killMs: 1, stopM
 const nothing: Ready = { persist: [], send: [], act: [], notes: [] };
 
 /** A machine that gives out prepared batches, one for each event, and a log of everything that is done. */
-function loopOver(batches: readonly Partial<Ready>[], change: Partial<LoopComponents> = {}, renewMs = 1_000) {
+function loopOver(batches: readonly Partial<Ready>[], change: Partial<LoopDependencies> = {}, renewMs = 1_000) {
   const done: string[] = [];
   const events: HostEvent[] = [];
   const failures: unknown[] = [];
@@ -20,40 +21,37 @@ function loopOver(batches: readonly Partial<Ready>[], change: Partial<LoopCompon
     takeReady: () => ({ ...nothing, ...rest.shift() }),
     standing: () => ({ config: { profile: { renewMs } } }),
   } as unknown as Host;
-  const loop = new ProtocolLoop(
-    {
-      machine,
-      clock: { now: () => ({ bootMs: 0, monoMs: 0 }) },
-      store: {
-        put: (records) => {
-          const write = Promise.withResolvers<void>();
-          writes.push(write);
-          done.push(`write ${records.length}`);
-          return write.promise;
-        },
+  const bus = hostContext().events;
+  bus.on("action", ({ kind, guest }) => done.push(`${kind} ${guest}`));
+  bus.on("persisted", (records) => done.push(`stored ${records.length}`));
+  bus.on("fatal", (error) => failures.push(error));
+  const loop = new ProtocolLoop({
+    machine,
+    clock: { now: () => ({ bootMs: 0, monoMs: 0 }) },
+    store: {
+      put: (records) => {
+        const write = Promise.withResolvers<void>();
+        writes.push(write);
+        done.push(`write ${records.length}`);
+        return write.promise;
       },
-      link: { writeFeed: () => void done.push("feed") },
-      network: {
-        self: "h1",
-        members: () => [],
-        send: (to) => {
-          done.push(`send ${to}`);
-          return { kind: "queued" };
-        },
-        broadcast: () => {
-          done.push("broadcast");
-          return { kind: "queued" };
-        },
+    },
+    link: { writeFeed: () => void done.push("feed") },
+    network: {
+      self: "h1",
+      members: () => [],
+      send: (to) => {
+        done.push(`send ${to}`);
+        return { kind: "queued" };
       },
-      ...change,
+      broadcast: () => {
+        done.push("broadcast");
+        return { kind: "queued" };
+      },
     },
-    {
-      act: ({ kind, guest }) => void done.push(`${kind} ${guest}`),
-      note: () => {},
-      stored: (records) => void done.push(`stored ${records.length}`),
-      failed: (error) => void failures.push(error),
-    },
-  );
+    ...change,
+    events: bus,
+  });
   return { loop, done, events, failures, writes };
 }
 

@@ -1,4 +1,5 @@
 /** Pushed policy on three hosts with real folders, whose words go through the memory of this process. */
+
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -15,8 +16,9 @@ import { makeFleet } from "../../src/fleet/make-fleet.ts";
 import { readFollowed, withFollowedPolicy } from "../../src/rollout/followed-policy.ts";
 import { filesBelow, ownFiles, packPolicy, unpackPolicy } from "../../src/rollout/policy-bundle.ts";
 import { earlierPolicy, pushPolicy } from "../../src/rollout/policy-push.ts";
-import { RolloutKeeper, type RolloutParts } from "../../src/rollout/rollout-keeper.ts";
+import { type RolloutDependencies, RolloutKeeper } from "../../src/rollout/rollout-keeper.ts";
 import { rolloutStates } from "../../src/rollout/rollout-states.ts";
+import { deliver } from "../daemon/host-context.ts";
 
 const hosts = ["h1", "h2", "h3"] as const;
 type Name = (typeof hosts)[number];
@@ -51,13 +53,13 @@ beforeEach(() => {
 function start(self: Name): void {
   const up = (host: string) => !away.has(host) && !away.has(self) && host !== self;
   const send = (to: string, notice: AgentNotice): SendOutcome => {
-    if (up(to)) queueMicrotask(() => keepers.get(to)?.take(self, structuredClone(notice)));
+    if (up(to)) queueMicrotask(() => deliver(keepers.get(to), self, structuredClone(notice)));
     return { kind: "queued" };
   };
   const parts = {
     config: { ...defaultConfig, embedded: true, stateDir: stateDir(self), policyPath: ownPolicy() },
     agent: resolveAgentConfig([]),
-    hypervisor: true,
+    home: { hypervisor: true },
     network: {
       self,
       members: () => hosts.filter((host) => host !== self).map((host) => status(host, up(host))),
@@ -66,11 +68,14 @@ function start(self: Name): void {
         for (const host of hosts) send(host, notice);
       },
       report: (code: string) => void reports.push(code),
-    } as unknown as RolloutParts["network"],
-    members: () => openFleetHome(stateDir(self)).members,
-    changed: async () => {},
-    note: (_level: string, code: string, text: string) => void notes.push(`${self} ${code} ${text}`),
-    nowMs: () => performance.now(),
+    } as unknown as RolloutDependencies["network"],
+    membership: {
+      get members() {
+        return openFleetHome(stateDir(self)).members;
+      },
+    },
+    policyService: { tryReload: async () => {} },
+    eventLog: { write: ({ code, text }: { code: string; text: string }) => void notes.push(`${self} ${code} ${text}`) },
   };
   keepers.set(self, new RolloutKeeper(parts));
 }
@@ -85,7 +90,7 @@ function status(hostId: string, isUp = true): MemberStatus {
 async function follows(...numbers: readonly (number | undefined)[]): Promise<void> {
   await expect
     .poll(() => {
-      for (const [host, keeper] of keepers) if (!away.has(host)) keeper.look();
+      for (const [host, keeper] of keepers) if (!away.has(host)) keeper.tick();
       return hosts.map((host) => readFollowed(stateDir(host))?.number);
     })
     .toEqual(numbers);
@@ -115,7 +120,7 @@ describe("a pushed policy", () => {
     await pushPolicy(stateDir("h1"), ada, () => packed("web1"));
     await follows(1, 1, undefined);
     away = new Set(["h1"]);
-    keepers.get("h3")?.peerUp("h2");
+    keepers.get("h3")?.onPeerUp("h2");
     await follows(1, 1, 1);
   });
 
@@ -136,7 +141,7 @@ describe("a pushed policy", () => {
     await pushPolicy(stateDir("h1"), ada, () => packPolicy(site, []));
     await expect
       .poll(() => {
-        for (const keeper of keepers.values()) keeper.look();
+        for (const keeper of keepers.values()) keeper.tick();
         return hosts.map((host) => keepers.get("h1")?.view.hosts.get(host)?.refusal !== undefined);
       })
       .toEqual([true, true, true]);
@@ -167,7 +172,7 @@ describe("a pushed policy", () => {
 
   it("is believed under the fleet's present key only", async () => {
     const document = await pushPolicy(stateDir("h1"), ada, () => packed("web1"));
-    keepers.get("h2")?.take("h1", { kind: "policy", document: { ...document, number: 9 } });
+    deliver(keepers.get("h2"), "h1", { kind: "policy", document: { ...document, number: 9 } });
     expect(reports).toEqual(["bad-proof"]);
     await rotateFleetKey(stateDir("h2"), 0).catch((error: unknown) =>
       expect(error).toMatchObject({ code: "NOT_AUTHORISED" }),

@@ -61,6 +61,10 @@ export const noticeSchema: z.ZodType<AgentNotice> = z.discriminatedUnion("kind",
   }),
   z.strictObject({ kind: z.literal("set-back"), disk }),
   z.strictObject({
+    kind: z.literal("failed-promises"),
+    promises: z.array(z.strictObject({ name: text, outcome: z.enum(["failed", "denied"]), reason: text })).max(count),
+  }),
+  z.strictObject({
     kind: z.literal("holds"),
     orders: z.array(z.strictObject({ subject: holdSubject, serial: counter })).max(count),
     isSettled: z.boolean(),

@@ -14,10 +14,11 @@ export const protocolMajors: readonly number[] = [1];
  * `gap-pull`: answers for gossip batches that got lost on the way. `notices`: takes what agents tell each other beside the protocol.
  * `probe`: says whether it hears another host. `orders`: takes what an operator asks of it from another host. `troubles`: takes what others
  * have to complain of. `policy`: takes policy that was pushed to the whole fleet. `journals`: takes what happened on others.
- * `moves`: takes part in live moves. `holds`: grants and takes long leases. `retry`: takes that order.
+ * `moves`: takes part in live moves. `holds`: grants and takes long leases. `retry`: takes that order. `failed-promises`: takes that notice.
  */
 export const protocolFeatures: readonly string[] = [
   ...["gap-pull", "notices", "probe", "orders", "troubles", "policy", "journals", "moves", "holds", "retry"],
+  "failed-promises",
 ];
 
 /** Names of one fleet. The fleet's id is in each of them, so that agents of two fleets have nothing to say to each other. */

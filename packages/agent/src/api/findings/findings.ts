@@ -119,7 +119,7 @@ export const findingRules = {
   },
   PROMISE_NOT_KEPT: {
     level: "today",
-    alert: { of: "host", after: "15m" },
+    alert: { of: "fleet", after: "15m" },
     title: "Promises not kept",
     whatToDo: "`berth plan` shows what is to be changed and what fails.",
     find: policy.notKept,

@@ -58,12 +58,18 @@ export function recentAlarms({ status: { alarms, at } }: FleetLook): Found | und
   };
 }
 
-/** Promises that the last pass did not keep. */
-export function notKept({ status: { not_kept: broken } }: FleetLook): Found | undefined {
-  if (broken.length === 0) return undefined;
-  const names = broken.map(({ name }) => name);
+/** Promises that the last reconciliation of any reachable host did not keep. */
+export function notKept({ status }: FleetLook): Found | undefined {
+  const own = status.not_kept.map((promise) => ({ ...promise, host: status.host }));
+  const failures = [...own, ...(status.not_kept_elsewhere ?? [])];
+  const [first] = failures;
+  if (first === undefined) return undefined;
+  const names = [...new Set(failures.map(({ name }) => name))];
+  const alike = Map.groupBy(failures, ({ name, outcome, reason }) => `${name}: ${outcome}\0${remark(reason)}`);
   return {
-    headline: `${plural(broken.length, "promise")} ${verb(broken, "is", "are")} not kept: ${listed(names)}`,
-    lines: atMost(broken.map(({ name, outcome, reason }) => `${name}: ${outcome}${remark(reason)}`)),
+    headline: `${plural(names.length, "promise")} ${verb(names, "is", "are")} not kept: ${listed(names)}`,
+    lines: atMost([...alike].map(([line, on]) => line.replace("\0", ` on ${listed(on.map(({ host }) => host))}`))),
+    on: first.host,
+    command: "berth plan",
   };
 }

@@ -1,9 +1,9 @@
 /** Promise, class, definition, hypervisor, room, and the last start: may the guest be on this host at all, and can it? */
 import type { GuestId, HostId } from "@berth/claims";
 import { type EnvironmentPromise, formatPosition } from "@berth/model";
+import type { PolicyInForce } from "../../host/policy-in-force.ts";
 import { promisedMemoryKib } from "../../policy/guest-means.ts";
 import { placementKey } from "../../policy/placement-key.ts";
-import type { PolicyInForce } from "../../policy/policy-in-force.ts";
 import type { ExplainStep } from "../answers.ts";
 import type { AgentSnapshot } from "../running-agent.ts";
 import { itemsOf } from "./fleet-guests.ts";

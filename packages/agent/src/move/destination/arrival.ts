@@ -5,7 +5,7 @@ import { settledWithin } from "@berth/runtime/process/settled-within";
 import { imageAt } from "../disks/disk-images.ts";
 import { removeCopies, syncFolderOf } from "../disks/disk-ledger.ts";
 import type { Answer, OfferedDisk, Question } from "../move-calls.ts";
-import type { MoveParts } from "../move-parts.ts";
+import { type MoveParts, openMover } from "../move-parts.ts";
 import { refusalOf } from "./examine.ts";
 
 /** A resume in post-copy has no answer of its own: after this long the protocol may look. */
@@ -32,8 +32,8 @@ export class Arrival {
   constructor(parts: MoveParts, { id, guest, from }: Pick<Arrival, "id" | "guest" | "from">, pausedByHand: boolean) {
     const refusal = refusalOf(parts, guest, from);
     if (refusal !== undefined) throw new AgentError("OPERATION_INVALID", refusal);
-    parts.tell({ kind: "arrival", guest, from, ...(pausedByHand && { pausedByHand }) });
-    const ticket = parts.machine.guest(guest)?.arrival?.ticket;
+    parts.protocol.handle({ kind: "arrival", guest, from, ...(pausedByHand && { pausedByHand }) });
+    const ticket = parts.ownership.guest(guest)?.arrival?.ticket;
     if (ticket === undefined) throw new AgentError("OPERATION_INVALID", `${parts.self} does not take it now`);
     this.#parts = parts;
     this.id = id;
@@ -76,8 +76,8 @@ export class Arrival {
 
   /** About once a second: the source's last word may be lost, or its agent may have begun anew. */
   async look(): Promise<void> {
-    const { machine, links, exchange } = this.#parts;
-    const view = machine.guest(this.guest);
+    const { ownership, links, exchange } = this.#parts;
+    const view = ownership.guest(this.guest);
     const isWanted = view?.arrival?.ticket === this.ticket || (this.isPostCopy && view?.owned === true);
     if (!isWanted || !links.isUp(this.from)) return this.end(false);
     const outcome = await exchange.ask(this.from, "outcome", { id: this.id }).catch(() => undefined);
@@ -96,8 +96,8 @@ export class Arrival {
   }
 
   async #prepare({ terms, disks, ...offer }: Question<"prepare">): Promise<Answer<"prepare">> {
-    const { openMover, links, ownStart } = this.#parts;
-    const mover = await openMover(this.guest);
+    const { links, ownStarts } = this.#parts;
+    const mover = await openMover(this.#parts, this.guest);
     this.#mover = mover;
     await this.#makeDisks(
       mover,
@@ -105,7 +105,7 @@ export class Arrival {
     );
     const door = await links.admit(this.id, this.from, await mover.sockets());
     this.#requireOpen();
-    this.#receiving = await ownStart(this.guest, () => mover.prepare(terms, offer));
+    this.#receiving = await ownStarts.during(this.guest, () => mover.prepare(terms, offer));
     return { ticket: this.ticket, cookie: this.#receiving.cookie, door };
   }
 
@@ -152,10 +152,10 @@ export class Arrival {
   }
 
   #tellOver(failed: boolean): void {
-    this.#parts.tell({ kind: "arrival-over", guest: this.guest, ticket: this.ticket, failed });
+    this.#parts.protocol.handle({ kind: "arrival-over", guest: this.guest, ticket: this.ticket, failed });
   }
 
   #warn(text: string): void {
-    this.#parts.note({ level: "warning", code: "MOVE_FAILED", guest: this.guest, text });
+    this.#parts.eventLog.write({ level: "warning", code: "MOVE_FAILED", guest: this.guest, text });
   }
 }

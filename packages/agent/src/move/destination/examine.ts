@@ -31,12 +31,8 @@ export async function examine(
 }
 
 /** Why this host does not take the guest at this moment. */
-export function refusalOf(
-  { machine, clock, ledger, self }: MoveParts,
-  guest: string,
-  from: HostId,
-): string | undefined {
+export function refusalOf({ ownership, ledger, self }: MoveParts, guest: string, from: HostId): string | undefined {
   if (ledger.open.some((entry) => entry.guest === guest))
     return `${self} is still busy with the disks of an earlier move`;
-  return machine.refusesArrival(guest, from, clock.now());
+  return ownership.refusesArrival(guest, from);
 }

@@ -16,12 +16,15 @@ async function settleOriginals(parts: MoveParts, entry: DiskEntry): Promise<void
   const stale = await setAside(entry);
   await parts.ledger.put({ ...entry, side: "left" });
   const text = `${guest} has its disks on ${peer} now. ${parts.self} keeps the old ones until you remove them: rm ${stale.join(" ")}`;
-  parts.note({ level: "info", code: "DISK_STALE", guest, text });
+  parts.eventLog.write({ level: "info", code: "DISK_STALE", guest, text });
 }
 
-async function settleCopies({ exchange, ledger, machine, note, self }: MoveParts, entry: DiskEntry): Promise<void> {
+async function settleCopies(
+  { exchange, ledger, ownership, eventLog, self }: MoveParts,
+  entry: DiskEntry,
+): Promise<void> {
   const { guest, peer, id, ticket } = entry;
-  const isVouched = ticket !== undefined && machine.guest(guest)?.claim?.runId.startsWith(ticket);
+  const isVouched = ticket !== undefined && ownership.guest(guest)?.claim?.runId.startsWith(ticket);
   if (isVouched || !entry.paths.some((path) => existsSync(path))) return ledger.remove(id);
   const outcome = await exchange.ask(peer, "outcome", { id });
   if (outcome.guest === "moving") throw new AgentError("OPERATION_INVALID", `${peer} is still sending them`);
@@ -29,5 +32,5 @@ async function settleCopies({ exchange, ledger, machine, note, self }: MoveParts
   await ledger.remove(id);
   if (unfinished.length === 0) return;
   const text = `${guest} has kept its disks on ${peer}. What was copied to ${self} is of no use: rm ${unfinished.join(" ")}`;
-  note({ level: "warning", code: "DISK_STALE", guest, text });
+  eventLog.write({ level: "warning", code: "DISK_STALE", guest, text });
 }

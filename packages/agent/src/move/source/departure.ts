@@ -91,9 +91,9 @@ export class Departure {
 
   /** Whether this host's lease holds, or comes back within a few seconds. */
   async isLeased(): Promise<boolean> {
-    const { machine, clock } = this.parts;
+    const { ownership } = this.parts;
     for (let looks = 0; looks < 20; looks += 1) {
-      if (machine.standing(clock.now()).leaseRemainingMs > 0) return true;
+      if (ownership.standing().leaseRemainingMs > 0) return true;
       await delay(watchMs);
     }
     return false;

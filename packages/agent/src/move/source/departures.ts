@@ -56,19 +56,19 @@ export class Departures {
   /** The destination's libvirtd is about to take the guest in by an operator's hand. Resolves once the protocol knows it as moving. */
   async follow(to: HostId, question: Question<"follow">): Promise<void> {
     const { guest } = question;
-    const { tell } = this.#parts;
+    const { protocol } = this.#parts;
     this.requests.requireOwned(guest);
     if (this.of(guest) !== undefined) throw new AgentError("OPERATION_INVALID", `${guest} is moving already`);
     const { promise, resolve: answer } = Promise.withResolvers<string | undefined>();
     this.#byHand.set(guest, { ...question, to, answer });
-    tell({ kind: "operator", command: { kind: "move", guest, to, boots: false } });
+    protocol.handle({ kind: "operator", command: { kind: "move", guest, to, boots: false } });
     const refusal = await Promise.race([
       promise,
       delay(followMs, "it is not its turn to move: try again", { ref: false }),
     ]);
     this.#byHand.delete(guest);
     if (refusal === undefined) return;
-    tell({ kind: "operator", command: { kind: "stay", guest } });
+    protocol.handle({ kind: "operator", command: { kind: "stay", guest } });
     throw new AgentError("OPERATION_INVALID", refusal);
   }
 

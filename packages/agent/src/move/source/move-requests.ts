@@ -80,10 +80,10 @@ export class MoveRequests {
   }
 
   tick(): void {
-    const { machine, board, note } = this.#parts;
+    const { ownership, board, eventLog } = this.#parts;
     for (const [guest, { bootAtMs, drain }] of this.#requests) {
       const held = whyHeld(this.#parts, guest);
-      if (machine.guest(guest)?.owned !== true) {
+      if (ownership.guest(guest)?.owned !== true) {
         this.#requests.delete(guest);
         if (board.get(guest)?.phase === "waiting")
           board.change(guest, { phase: "boot", reason: "it left before its turn" });
@@ -92,7 +92,7 @@ export class MoveRequests {
       } else if (performance.now() >= bootAtMs) {
         this.#requests.delete(guest);
         const [reason, to] = ["the time for a live move is up", board.get(guest)?.to ?? undefined];
-        note({ level: "info", code: "MOVE_BOOTS", guest, text: `${guest} boots anew: ${reason}` });
+        eventLog.write({ level: "info", code: "MOVE_BOOTS", guest, text: `${guest} boots anew: ${reason}` });
         board.change(guest, { phase: "boot", reason });
         this.#tell({ kind: "release", guest, ...(to !== undefined && { to }) });
       }
@@ -101,32 +101,37 @@ export class MoveRequests {
 
   /** @throws AgentError OPERATION_INVALID */
   requireOwned(guest: GuestId): void {
-    const { machine, self } = this.#parts;
-    if (machine.guest(guest)?.owned !== true)
+    const { ownership, self } = this.#parts;
+    if (ownership.guest(guest)?.owned !== true)
       throw new AgentError("OPERATION_INVALID", `${self} does not own ${guest}`);
   }
 
   #takeBack(guest: GuestId): void {
-    const { board, machine } = this.#parts;
+    const { board, ownership } = this.#parts;
     this.#requests.delete(guest);
-    if (board.underWay(guest) === undefined && machine.guest(guest)?.owned === true)
+    if (board.underWay(guest) === undefined && ownership.guest(guest)?.owned === true)
       board.change(guest, { phase: "failed", reason: "the move is no longer wanted" });
     this.#tell({ kind: "stay", guest });
   }
 
   async #admit(from: HostId, operator: string, act: string | undefined): Promise<void> {
-    const { self, agent, stateDir, note } = this.#parts;
+    const { self, agent, config, eventLog } = this.#parts;
     if (from !== self && !agent.remoteOrders)
       throw new AgentError(
         "NOT_AUTHORISED",
         "it takes no orders from other hosts (remote_orders: false in its configuration)",
       );
     if (act === undefined) return;
-    await recordActLater(stateDir, { at: new Date().toISOString(), operator, act, reason: `asked for on ${from}` });
-    note({ level: "info", code: "OPERATOR", host: from, text: `${operator} on ${from} asks to ${act}` });
+    await recordActLater(config.stateDir, {
+      at: new Date().toISOString(),
+      operator,
+      act,
+      reason: `asked for on ${from}`,
+    });
+    eventLog.write({ level: "info", code: "OPERATOR", host: from, text: `${operator} on ${from} asks to ${act}` });
   }
 
   #tell(command: OperatorCommand): void {
-    this.#parts.tell({ kind: "operator", command });
+    this.#parts.protocol.handle({ kind: "operator", command });
   }
 }

@@ -1,10 +1,11 @@
 /** How a guest would go, and where: what an operator is shown before anything is done. */
+
 import { type GuestId, type HostId, planLeaving } from "@berth/claims";
 import { isActive } from "@berth/model";
 import { reasonOf } from "@berth/runtime/agent-error";
 import { copyBytes } from "../disks/disk-images.ts";
 import type { MovePlan, Question } from "../move-calls.ts";
-import { type MoveParts, withMover } from "../move-parts.ts";
+import { isMovable, type MoveParts, withMover } from "../move-parts.ts";
 import { whyHeld } from "./held.ts";
 import { survey } from "./survey.ts";
 
@@ -19,7 +20,7 @@ export async function planMove(parts: MoveParts, { guest, to, among = [] }: Ques
   const reason = underWay === undefined ? whyHeld(parts, guest) : `it is moving to ${underWay.to}`;
   if (reason !== undefined) return { ...blank, to: null, how: "stay", reason };
   if (to !== undefined) return { ...blank, to, ...(await planTo(parts, guest, to)) };
-  const books = parts.machine.books(parts.clock.now());
+  const books = parts.ownership.placement();
   const plans: MovePlan[] = [];
   for (;;) {
     const hosts = books.hosts.filter(({ host }) => plans.every((plan) => plan.to !== host));
@@ -57,9 +58,9 @@ async function planTo(
 }
 
 function whyNeverLive(parts: MoveParts, guest: GuestId): { reason: string; remedy?: string } | undefined {
-  const domain = parts.domainOf(guest);
-  if (!parts.isMovable(guest)) return { reason: "only guests of KVM move live" };
-  if (!parts.isQuorum(guest))
+  const domain = parts.domains.byName.get(guest);
+  if (!isMovable(parts.policy.promises.get(guest), parts.config)) return { reason: "only guests of KVM move live" };
+  if (parts.policy.modeOf(guest) !== "quorum")
     return { reason: "in gossip mode no voters hand its claim over", remedy: "give it mode=quorum" };
   if (domain === undefined || !isActive(domain.state)) return { reason: "it does not run" };
   return (domain.cause ?? "job") === "job" ? undefined : { reason: `it is paused (${domain.cause})` };

@@ -83,7 +83,7 @@ function termsOf(
     copied: copied.map(({ target }) => target),
     vouched: disks.some((disk) => disk.access !== "read" && disk.top.local && !copied.includes(disk)),
     // Disks change hands only when the destination has all of the guest.
-    postCopy: postCopyAfter > 0 && copied.length === 0 && parts.domainOf(guest)?.state === "running",
+    postCopy: postCopyAfter > 0 && copied.length === 0 && parts.domains.byName.get(guest)?.state === "running",
   };
 }
 

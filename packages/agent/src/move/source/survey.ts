@@ -36,7 +36,7 @@ export async function survey(parts: MoveParts, mover: GuestMover, guest: GuestId
     on(self, await folderObstacle(copied)) ??
     (await links.tryOut(to, exchange));
   if (obstacle === undefined) return { how: "live", running, disks, copied };
-  const beginsAnew = there.hasImages === true || parts.promiseOf(guest)?.resources.baseline !== undefined;
+  const beginsAnew = there.hasImages === true || parts.policy.promises.get(guest)?.resources.baseline !== undefined;
   return { how: there.lacksDisk && !beginsAnew ? "stay" : "boot", ...obstacle };
 }
 

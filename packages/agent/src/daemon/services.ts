@@ -1,0 +1,162 @@
+/**
+ * Builds the agent's services from the bottom up and connects them. A service calls only what was built before it; what it has to
+ * report upwards is an event, and every subscription is in `subscribe`.
+ */
+import { EventEmitter } from "node:events";
+import type { Host } from "@berth/claims";
+import type { HypervisorOpener } from "@berth/drivers/driver-table";
+import type { HostKey } from "@berth/p2p/identity/host-key";
+import type { DeadManLink } from "../dead-man/dead-man-link.ts";
+import { DefinitionExchange } from "../definitions/definition-exchange.ts";
+import { DefinitionStore } from "../definitions/definition-store.ts";
+import type { EventLog } from "../events/event-log.ts";
+import type { Logger } from "../events/logger.ts";
+import { FleetKeeper } from "../fleet/fleet-keeper.ts";
+import { HostGuests } from "../guests/host-guests.ts";
+import { HostHypervisors } from "../guests/host-hypervisors.ts";
+import { mendKnownTypes } from "../guests/known-types.ts";
+import { OwnStarts } from "../guests/own-starts.ts";
+import { DeadManMonitor } from "../health/dead-man-monitor.ts";
+import { DiskSpaceMonitor } from "../health/disk-space-monitor.ts";
+import { GuestHealth } from "../health/guest-health.ts";
+import { HealthMonitor } from "../health/health-monitor.ts";
+import { LagMonitor } from "../health/lag-monitor.ts";
+import { PolicyState } from "../host/current-policy.ts";
+import type { HostContext, HostEvents } from "../host/host-context.ts";
+import { DomainState } from "../host/observed-domains.ts";
+import { Ownership } from "../host/ownership.ts";
+import { ProtocolLoop } from "../host/protocol-loop.ts";
+import { Moves } from "../move/moves.ts";
+import { Operations } from "../operations/operations.ts";
+import { FleetPass } from "../pass/fleet-pass.ts";
+import { ManagedPass } from "../pass/managed-pass.ts";
+import { OwnStatus } from "../peer-status/own-status.ts";
+import { PeerStatus } from "../peer-status/peer-status.ts";
+import { RollbackDetector } from "../peer-status/rollback-detector.ts";
+import { PolicyService } from "../reconcile/policy-service.ts";
+import { Reconciler } from "../reconcile/reconciler.ts";
+import { StartPreparer } from "../reconcile/start-preparer.ts";
+import { RolloutKeeper } from "../rollout/rollout-keeper.ts";
+import type { RecordStore } from "../store/record-store.ts";
+import { ServiceGroup } from "./service-group.ts";
+
+/** What `start-agent.ts` has opened. */
+export interface Resources extends Pick<HostContext, "config" | "agent" | "home" | "clock" | "network"> {
+  readonly key: HostKey;
+  readonly networkKey: Uint8Array | undefined;
+  readonly machine: Host;
+  readonly store: RecordStore;
+  readonly link: DeadManLink;
+  readonly eventLog: EventLog;
+  readonly log: Logger;
+  readonly bootId: string;
+  readonly openHypervisor?: HypervisorOpener;
+}
+
+export type Services = ReturnType<typeof createServices>;
+
+export function createServices(resources: Resources) {
+  const services = withStatus(withFleet(withGuests(withState(resources))));
+  subscribe(services);
+  const { policyService, guests, reconciler, definitions, rollout, moves, operations } = services;
+  const { lag, health, diskSpace, rollbacks, peerStatus } = services;
+  // Policy starts before the guests: it may name hypervisors that the first poll must include.
+  const working = [policyService, guests, reconciler, definitions, rollout, moves, operations];
+  const group = new ServiceGroup([...working, lag, health, diskSpace, rollbacks, ...peerStatus.services]);
+  return { ...services, group };
+}
+
+function withState(resources: Resources) {
+  const base = {
+    ...resources,
+    events: new EventEmitter<HostEvents>(),
+    policy: new PolicyState(),
+    domains: new DomainState(),
+    ownership: new Ownership(resources.machine, resources.clock),
+  };
+  return { ...base, protocol: new ProtocolLoop(base) };
+}
+
+function withGuests(base: ReturnType<typeof withState>) {
+  const { config, agent, eventLog } = base;
+  const repair = mendKnownTypes(config.stateDir);
+  if (repair !== undefined) eventLog.write({ level: "warning", code: "STATE_FILE_CORRUPT", text: repair });
+  const ownStarts = new OwnStarts(agent);
+  const definitionStore = new DefinitionStore(config);
+  const hypervisors = new HostHypervisors(base);
+  const deps = { ...base, ownStarts, definitionStore, hypervisors };
+  const managed = new ManagedPass(deps);
+  const passes = new FleetPass({ ...deps, managed });
+  const definitions = new DefinitionExchange(deps);
+  const moves = new Moves(deps);
+  const guests = new HostGuests({ ...deps, moves, preparer: new StartPreparer({ ...deps, definitions, passes }) });
+  const policyService = new PolicyService({ ...deps, managed });
+  const reconciler = new Reconciler({ ...deps, policyService, definitions, passes });
+  return { ...deps, managed, definitions, moves, guests, policyService, reconciler };
+}
+
+function withFleet(base: ReturnType<typeof withGuests>) {
+  const { home, key, store, network, log, agent, networkKey, protocol, ownership, events, moves } = base;
+  const membership = new FleetKeeper({
+    ...{ home, key, disk: store.diskId, network, log, peerAddresses: agent.peerAddresses },
+    ...(networkKey !== undefined && { networkKey: `${Buffer.from(networkKey).toString()}\n` }),
+    config: () => protocol.config,
+    isHeld: () => ownership.standing().holds?.orders[0] !== undefined,
+    operate: (command) => events.emit("internal-command", command),
+  });
+  const operations = new Operations(base, {
+    members: () => membership.members,
+    tell: (command) => {
+      protocol.handle({ kind: "operator", command });
+      moves.departures.requests.told(command);
+    },
+  });
+  return { ...base, membership, operations, rollout: new RolloutKeeper({ ...base, membership }) };
+}
+
+function withStatus(base: ReturnType<typeof withFleet>) {
+  const monitors = {
+    deadMan: new DeadManMonitor(base.link),
+    lag: new LagMonitor(base),
+    diskSpace: new DiskSpaceMonitor(base.home.stateDir, base.eventLog),
+    guestHealth: new GuestHealth(base, base.guests),
+    rollbacks: new RollbackDetector(base),
+  };
+  const deps = { ...base, ...monitors, health: new HealthMonitor({ ...base, ...monitors }) };
+  return { ...deps, peerStatus: new PeerStatus(deps, new OwnStatus(deps), base.membership, base.protocol) };
+}
+
+function subscribe(services: ReturnType<typeof withStatus>): void {
+  const { events, eventLog, network, policy, policyService, reconciler, definitions, guests, moves } = services;
+  events.on("action", (action) => guests.act(action));
+  events.on("protocol-note", (note) => {
+    eventLog.write(note);
+    moves.noted(note);
+  });
+  events.on("persisted", (records) => {
+    if (records.some(({ kind }) => kind === "owned")) definitions.capture();
+  });
+  events.on("domain-event", (event) => {
+    guests.onDomainEvent(event);
+    if (event.change === "defined") definitions.capture();
+    // A cloud guest's new manager reconciles it at once.
+    if (event.change === "resumed" && policy.isManaged(event.domain)) reconciler.request();
+  });
+  events.on("hypervisors-changed", () => policyService.submit());
+  events.on("definitions-changed", () => policyService.submitSoon());
+  // A restarted libvirtd may have lost state, such as which networks were active.
+  events.on("hypervisors-reachable", () => reconciler.request());
+  events.on("promised-guests-changed", () => guests.updateCapacity());
+  events.on("policy-changed", () => {
+    reconciler.onPolicyChanged();
+    definitions.askAll();
+  });
+  events.on("internal-command", (command) => services.operations.execute(command));
+  eventLog.listen((event) => {
+    services.peerStatus.eventFeed.add(event);
+    services.guestHealth.onActivity();
+  });
+  network.onNotice((_from, { kind }) => {
+    if (kind === "journal") services.guestHealth.onActivity();
+  });
+}

@@ -1,0 +1,44 @@
+import { managedPlaces } from "@berth/runtime/config/managed-place";
+import type { AgentSnapshot } from "../api/running-agent.ts";
+import { release } from "../host/release.ts";
+import type { Services } from "./services.ts";
+
+/** Copies the agent's state without waiting for anything. */
+export function takeSnapshot(services: Services, startedMs: number): AgentSnapshot {
+  const { home, clock, ownership, network, policy, domains, deadMan, guests, peerStatus } = services;
+  const nowMs = clock.now().bootMs;
+  const age = (bootMs: number) => Math.max(0, nowMs - bootMs);
+  const { observation, problem } = domains;
+  const { sign, heartbeat } = deadMan;
+  const { lastReport } = services.reconciler;
+  const { space } = services.diskSpace;
+  return {
+    fleet: home.fleet,
+    self: home.self,
+    release,
+    wallClockMs: Date.now(),
+    upMs: age(startedMs),
+    claims: ownership.view(),
+    policy: policy.inForce,
+    rollout: services.rollout.view,
+    deadMan: { sign, ...(heartbeat && { heartbeat }) },
+    degraded: services.health.degraded,
+    members: services.membership.members,
+    peers: network.members(),
+    counters: network.counters(),
+    facts: new Map([...peerStatus.facts.all()].map(([host, { what, ageMs }]) => [host, { what: what.facts, ageMs }])),
+    gossip: ownership.gossip().map(({ entry, ageMs }) => ({ what: entry, ageMs })),
+    ...(observation && { observation: { what: observation.what, ageMs: age(observation.bootMs) } }),
+    ...(problem !== undefined && { hypervisorProblem: problem }),
+    ...(lastReport && { lastPass: lastReport }),
+    acts: [...guests.acts].map(([act, bootMs]) => ({ what: act, ageMs: age(bootMs) })),
+    draining: services.operations.draining,
+    places: managedPlaces(services.config),
+    troubles: peerStatus.problems.values(),
+    failedPromises: peerStatus.failedPromises.values(),
+    journals: new Map(peerStatus.eventFeed.received),
+    holdWords: peerStatus.holds.values(),
+    books: () => ownership.placement(),
+    ...(space && { stateDisk: space }),
+  };
+}

@@ -1,0 +1,33 @@
+import type { Act, Note } from "@berth/claims";
+import type { ActEnd } from "./act-performer.ts";
+
+const actCodes: Readonly<Record<Act["kind"], readonly [code: string, done: string]>> = {
+  "start-paused": ["GUEST_STARTED", "started, paused until its claim is seen to hold"],
+  resume: ["GUEST_RESUMED", "resumed"],
+  suspend: ["GUEST_SUSPENDED", "suspended"],
+  shutdown: ["GUEST_STOPPED", "shut down"],
+  destroy: ["GUEST_DESTROYED", "destroyed"],
+  "fence-disk": ["DISK_FENCED", "safe from its old host's writes"],
+  move: ["GUEST_MOVED", "sent to another host with its memory"],
+  "cancel-move": ["MOVE_CANCELLED", "to stay here"],
+  "clear-autostart": ["AUTOSTART_CLEARED", "no longer started by libvirt itself"],
+};
+
+/** The event for a completed action. The protocol reports failed ones itself. */
+export function actNote({ kind, guest, why }: Act, { outcome, reason }: ActEnd): Note | undefined {
+  if (outcome !== "done" || kind === "fence-disk") return undefined;
+  if (kind === "shutdown" && reason !== undefined)
+    return {
+      level: "info",
+      code: "GUEST_ASKED",
+      guest,
+      text: `${guest} was asked to shut down, and has not yet: ${why}`,
+    };
+  const [code, done] = actCodes[kind];
+  return {
+    level: "info",
+    code,
+    guest,
+    text: `${guest} is ${done}: ${why}${reason === undefined ? "" : `; ${reason}`}`,
+  };
+}

@@ -1,0 +1,68 @@
+import type { GuestId } from "@berth/claims";
+import { reasonOf } from "@berth/runtime/agent-error";
+import { diskHost } from "@berth/storage/disk-identity";
+import { readMounts } from "@berth/storage/mounts";
+import type { HookVerdict } from "../api/running-agent.ts";
+import type { OwnStarts } from "../guests/own-starts.ts";
+import type { HostContext } from "../host/host-context.ts";
+import type { Moves } from "../move/moves.ts";
+import { identityConflict, startIdentity } from "./hook-identity.ts";
+import { hookVerdict } from "./hook-verdict.ts";
+
+interface HookKnowledge extends Pick<HostContext, "home" | "policy" | "ownership"> {
+  readonly ownStarts: Pick<OwnStarts, "has">;
+  readonly moves: Pick<Moves, "arrivals" | "doubtsDisks">;
+  /** By the policy of the agent's previous run. */
+  readonly promisedBefore: ReadonlySet<GuestId>;
+}
+
+/** libvirt asks twice about a guest that migrates here: at `migrate` its owner is asked, and that answer stands for the start of its process. */
+export async function judgeHook(
+  knowledge: HookKnowledge,
+  guest: GuestId,
+  operation: string,
+  xml: string,
+): Promise<HookVerdict> {
+  const { ownership, home } = knowledge;
+  const { arrivals } = knowledge.moves;
+  if (operation === "prepare" && arrivals.takeStart(guest)) return { kind: "allowed" };
+  const verdict = judgeStart(knowledge, guest, xml);
+  const owner = ownership.guest(guest)?.claim?.owner ?? home.self;
+  if (operation !== "migrate" || verdict.kind === "allowed" || owner === home.self) return verdict;
+  try {
+    await arrivals.byHand(guest, owner);
+    return { kind: "allowed" };
+  } catch (error) {
+    return { kind: "refused", sentence: `${guest} stays on ${owner}: ${reasonOf(error)}` };
+  }
+}
+
+/** First the guest's name decides, then its UUID and disks: another name may stand for a guest that another host owns. */
+function judgeStart(knowledge: HookKnowledge, guest: GuestId, xml: string): HookVerdict {
+  const { home, policy, ownership, ownStarts, moves, promisedBefore } = knowledge;
+  const isOwnStart = ownStarts.has(guest);
+  const verdict = hookVerdict({
+    guest,
+    self: home.self,
+    promise: policy.promises.get(guest),
+    isGuarded: !policy.promises.has(guest) && policy.guests.has(guest),
+    view: ownership.guest(guest),
+    isOwnStart,
+    leased: policy.modeOf(guest) === "gossip" || ownership.standing().leaseRemainingMs > 0,
+    policyKnown: policy.inForce.generation > 0,
+    promisedBefore: promisedBefore.has(guest),
+  });
+  if (isOwnStart || verdict.kind === "refused") return verdict;
+  if (moves.doubtsDisks(guest))
+    return {
+      kind: "refused",
+      sentence: `a move of ${guest} is not settled: its disks here may be incomplete or stale`,
+    };
+  const sentence = identityConflict({
+    ...{ guest, self: home.self, ...startIdentity(xml, diskHost(readMounts())) },
+    promised: [...policy.guests.values()],
+    ownerOf: (other) => ownership.guest(other)?.claim?.owner ?? undefined,
+    gossip: ownership.gossip().map(({ entry }) => entry),
+  });
+  return sentence === undefined ? verdict : { kind: "refused", sentence };
+}

@@ -1,0 +1,33 @@
+import type { GuestId, Mode, PromisedGuest } from "@berth/claims";
+import { type GuestPromise, isManagedType } from "@berth/model";
+import type { PolicyInForce } from "./policy-in-force.ts";
+
+/** Written by the policy service only. */
+export class PolicyState {
+  inForce: PolicyInForce = {
+    generation: 0,
+    digest: "",
+    files: [],
+    promises: [],
+    guarded: [],
+    classes: new Set(),
+    diagnostics: [],
+    bad: false,
+  };
+  /** The guest promises that apply on this host. */
+  promises: ReadonlyMap<GuestId, GuestPromise> = new Map();
+  /** Every guest that the policy names, wherever it may run, as last submitted to the protocol. */
+  guests: ReadonlyMap<GuestId, PromisedGuest> = new Map();
+
+  /** Undefined for a guest that the policy does not name. */
+  modeOf(guest: GuestId): Mode | undefined {
+    return this.guests.get(guest)?.mode;
+  }
+
+  /** The guest runs in a cloud or in vSphere, not on a host of the fleet. */
+  isManaged(guest: GuestId): boolean {
+    return isManagedType(this.promises.get(guest)?.type ?? "");
+  }
+}
+
+export type CurrentPolicy = Readonly<PolicyState>;

@@ -1,0 +1,27 @@
+import type { HostId } from "@berth/claims";
+import type { AgentNotice } from "@berth/p2p/agent-notice";
+
+export type NoticeOf<Kind extends AgentNotice["kind"]> = Extract<AgentNotice, { readonly kind: Kind }>;
+
+export type NoticeHandlers = {
+  readonly [Kind in AgentNotice["kind"]]?: (from: HostId, notice: NoticeOf<Kind>) => void;
+};
+
+/** The lifecycle that `daemon/service-group.ts` drives. A service implements what it needs. */
+export interface Service {
+  /** Called once the protocol and the peer network run. Services start one after the other. */
+  start?(): unknown;
+  /** May be called without `start`. All services stop together, and what they return is awaited for a limited time. */
+  stop?(): unknown;
+  tick?(): void;
+  /** @default 1000 */
+  readonly tickMs?: number;
+  /** A new connection: the peer may have restarted, and notices may have been lost. */
+  onPeerUp?(host: HostId): void;
+  onMembersChanged?(members: ReadonlySet<HostId>): void;
+  readonly handlers?: NoticeHandlers;
+}
+
+export function retainMembers(byHost: Map<HostId, unknown>, members: ReadonlySet<HostId>): void {
+  for (const host of byHost.keys()) if (!members.has(host)) byHost.delete(host);
+}

@@ -1,0 +1,119 @@
+import { availableParallelism, totalmem } from "node:os";
+import type { HostHealth } from "@berth/p2p/agent-notice";
+import { KeyCopyWatch } from "../fleet/key-copies.ts";
+import type { HostHypervisors } from "../guests/host-hypervisors.ts";
+import type { DiskSpaceMonitor } from "../health/disk-space-monitor.ts";
+import type { GuestHealth } from "../health/guest-health.ts";
+import type { HealthMonitor } from "../health/health-monitor.ts";
+import { clonedHosts, lostNameProblem } from "../health/host-problems.ts";
+import type { HostContext, Membership } from "../host/host-context.ts";
+import { policyProblem } from "../host/policy-in-force.ts";
+import { release } from "../host/release.ts";
+import type { NoticeOf } from "../host/service.ts";
+import { failedPromises } from "../pass/pass-report.ts";
+import type { Reconciler } from "../reconcile/reconciler.ts";
+import type { RecordStore } from "../store/record-store.ts";
+import type { RollbackDetector } from "./rollback-detector.ts";
+
+export interface StatusSources extends Pick<HostContext, "home" | "network" | "policy" | "domains" | "ownership"> {
+  readonly store: Pick<RecordStore, "diskId" | "commit">;
+  readonly membership: Membership;
+  readonly hypervisors: Pick<HostHypervisors, "types">;
+  readonly reconciler: Pick<Reconciler, "lastReport">;
+  readonly health: Pick<HealthMonitor, "degraded">;
+  readonly guestHealth: Pick<GuestHealth, "latest" | "refresh" | "startFailures">;
+  readonly diskSpace: Pick<DiskSpaceMonitor, "space">;
+  readonly rollbacks: Pick<RollbackDetector, "problems">;
+}
+
+/** Entries and characters. With these, every status fits into one notice. */
+const limits = { hostProblems: 64, guests: 300, text: 1_000, changes: 200, changeText: 200 };
+
+const clip = (text: string) => text.slice(0, limits.text);
+
+/** Builds the status notices that this host publishes. */
+export class OwnStatus {
+  readonly #sources: StatusSources;
+  readonly #keyCopies: KeyCopyWatch;
+
+  constructor(sources: StatusSources) {
+    this.#sources = sources;
+    this.#keyCopies = new KeyCopyWatch(sources.home.stateDir);
+  }
+
+  /** Recomputes what is too expensive to compute for each notice. */
+  refresh(): void {
+    this.#sources.guestHealth.refresh();
+  }
+
+  facts(): NoticeOf<"facts"> {
+    const { policy, domains, ownership, network, hypervisors, health } = this.#sources;
+    const { config } = ownership.standing();
+    const problem = policyProblem(policy.inForce);
+    const facts = {
+      release,
+      policyDigest: policy.inForce.digest,
+      ...(problem !== undefined && { policyProblem: clip(problem) }),
+      configNumber: config.number,
+      profile: config.profile.name,
+      degraded: health.degraded.slice(0, limits.hostProblems).map(clip),
+      cpus: availableParallelism(),
+      memoryKib: Math.floor(totalmem() / 1024),
+      hypervisors: hypervisors.types.map((type) => ({ type, reachable: domains.isReachable })),
+      wallClockMs: Date.now(),
+      hears: network.members().map(({ member, state, lastSeenAgeMs: heardAgeMs }) => ({
+        host: member.hostId,
+        up: state === "up",
+        ...(heardAgeMs !== undefined && { heardAgeMs }),
+      })),
+    };
+    return { kind: "facts", facts };
+  }
+
+  problems(): NoticeOf<"troubles"> {
+    const { home, policy, network, store, membership, guestHealth, diskSpace, rollbacks } = this.#sources;
+    const host = [
+      diskSpace.space?.problem,
+      this.#keyCopies.trouble(membership.members),
+      home.hypervisor ? lostNameProblem(home.self, policy.inForce) : undefined,
+      ...clonedHosts(network.members()).map(({ text }) => text),
+      ...rollbacks.problems,
+    ].filter((problem) => problem !== undefined);
+    return {
+      kind: "troubles",
+      ...guestHealth.latest,
+      disk: { id: store.diskId, commit: store.commit },
+      host: host.slice(0, limits.hostProblems).map(clip),
+      guests: [...guestHealth.startFailures].slice(0, limits.guests).map(([guest, why]) => ({ guest, why: clip(why) })),
+      pending: this.#pendingChanges(),
+      signs: this.#keyCopies.isHere,
+    };
+  }
+
+  failedPromises(): NoticeOf<"failed-promises"> {
+    const failed = failedPromises(this.#sources.reconciler.lastReport).slice(0, limits.guests);
+    const promises = failed.map(({ name, outcome, reason }) => ({
+      name: name.slice(0, limits.changeText),
+      outcome,
+      reason: clip(reason),
+    }));
+    return { kind: "failed-promises", promises };
+  }
+
+  /** The holds themselves spread through the voters; this confirms them. Undefined on a host that has never known one. */
+  holds(): NoticeOf<"holds"> | undefined {
+    const { holds } = this.#sources.ownership.standing();
+    if (holds === undefined) return undefined;
+    return { kind: "holds", ...holds, orders: holds.orders.map(({ subject, serial }) => ({ subject, serial })) };
+  }
+
+  #pendingChanges(): NonNullable<HostHealth["pending"]> {
+    const short = (text: string) => text.slice(0, limits.changeText);
+    return (this.#sources.reconciler.lastReport?.promises ?? [])
+      .filter(({ kind, pending }) => kind === "guest" && pending.length > 0)
+      .flatMap(({ name, pending }) =>
+        pending.map(({ what, why, tag }) => ({ name, what: short(what), why: short(why), tag })),
+      )
+      .slice(0, limits.changes);
+  }
+}

@@ -1,0 +1,94 @@
+/** A disk that fills up under Berth's own state is told before it hurts, and room is kept on it while there is some. */
+import { mkdtempSync, readFileSync, rmSync, statSync, truncateSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import type { Note } from "@berth/claims";
+import type { DiskSpace } from "@berth/runtime/state/disk-space";
+import { verdictOf } from "@berth/runtime/state/disk-space";
+import { fillReserve, reserveBytes, reservePath, withReserve } from "@berth/runtime/state/space-reserve";
+import { afterAll, describe, expect, it } from "vitest";
+import { DiskSpaceMonitor } from "../../src/health/disk-space-monitor.ts";
+
+const mebibyte = 1_048_576;
+const folder = mkdtempSync(join(tmpdir(), "berth-room-"));
+afterAll(() => rmSync(folder, { recursive: true, force: true }));
+
+const room = (freeMebibytes: number, totalMebibytes = 10_000, freeFiles?: number): DiskSpace => ({
+  freeBytes: freeMebibytes * mebibyte,
+  totalBytes: totalMebibytes * mebibyte,
+  freeFiles,
+});
+
+describe("the room under Berth's state", () => {
+  it.each([
+    ["enough", room(5_000)],
+    ["enough", room(8, 12)],
+    ["enough", room(900, 1_000_000)],
+    ["low", room(499)],
+    ["low", room(400, 1_000_000)],
+    ["low", room(5_000, 10_000, 900)],
+    ["full", room(0)],
+    ["full", room(0.5, 12)],
+    ["full", room(5_000, 10_000, 0)],
+  ])("is %s with %o", (verdict, left) => {
+    expect(verdictOf(left)).toBe(verdict);
+  });
+
+  it("is told once each time that it changes, with what is left and what to do, and fills no reserve on a full disk", async () => {
+    const notes: Note[] = [];
+    let left = room(5_000);
+    let fills = 0;
+    const watch = new DiskSpaceMonitor(
+      "/var/lib/berth",
+      { write: (note) => notes.push(note) },
+      { readDiskSpace: async () => left, fillReserve: async () => void fills++ },
+    );
+    const look = async (next: DiskSpace) => {
+      left = next;
+      await watch.tick();
+    };
+    expect(watch.space).toBeUndefined();
+    for (const next of [room(5_000), room(100), room(90), room(0), room(0), room(6_000)]) await look(next);
+    expect(notes.map(({ level, code }) => `${level} ${code}`)).toEqual([
+      "warning STATE_DISK_LOW",
+      "alarm STATE_DISK_FULL",
+      "info STATE_DISK_ROOM",
+    ]);
+    expect(notes[0]?.text).toBe(
+      "the disk is nearly full where Berth keeps its state (/var/lib/berth): 100 MiB of 10000 MiB are free; make room there",
+    );
+    expect(fills).toBe(4);
+    expect(watch.space).toEqual(room(6_000));
+  });
+});
+
+describe("the reserve", () => {
+  const full = Object.assign(new Error("write"), { code: "ENOSPC" });
+
+  it("gives up a piece for each write that finds no room, and the write is done", async () => {
+    await fillReserve(folder);
+    expect(statSync(reservePath(folder)).size).toBe(reserveBytes);
+    const path = join(folder, "small");
+    let refusals = 2;
+    withReserve(path, () => {
+      if (refusals-- > 0) throw full;
+      writeFileSync(path, "written");
+    });
+    expect(readFileSync(path, "utf8")).toBe("written");
+    expect(statSync(reservePath(folder)).size).toBe(reserveBytes - 2 * 8_192);
+    await fillReserve(folder);
+    expect(statSync(reservePath(folder)).size).toBe(reserveBytes);
+  });
+
+  it("passes on that there is no room once it is used up, and every other failure at once", async () => {
+    truncateSync(reservePath(folder), 10_000);
+    const refuse = (error: Error) => () =>
+      withReserve(join(folder, "small"), () => {
+        throw error;
+      });
+    expect(refuse(new Error("read-only"))).toThrow("read-only");
+    expect(statSync(reservePath(folder)).size).toBe(10_000);
+    expect(refuse(full)).toThrow(full);
+    expect(statSync(reservePath(folder)).size).toBe(0);
+  });
+});

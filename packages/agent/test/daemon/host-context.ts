@@ -1,0 +1,41 @@
+import { EventEmitter } from "node:events";
+import type { Note } from "@berth/claims";
+import type { AgentNotice } from "@berth/p2p/agent-notice";
+import type { FleetHome } from "@berth/p2p/member-document";
+import type { MemberStatus } from "@berth/p2p/peer-network";
+import { PolicyState } from "../../src/host/current-policy.ts";
+import type { HostContext, HostEvents } from "../../src/host/host-context.ts";
+import { DomainState } from "../../src/host/observed-domains.ts";
+import type { Service } from "../../src/host/service.ts";
+
+export function peer(hostId: string, change: Partial<MemberStatus> = {}): MemberStatus {
+  const member = { hostId, peerId: `key-${hostId}`, addresses: [], role: "voter" } as const;
+  return { member, state: "up", stateAgeMs: 9_000, features: [], queuedBytes: 0, reachableFrom: [], ...change };
+}
+
+/** The context of one service under test: it records what is sent and logged, and the test sets the time and the peers. */
+export function hostContext(self = "h2") {
+  const sent: { to: string; notice: AgentNotice }[] = [];
+  const logged: Note[] = [];
+  const time = { ms: 0 };
+  const peers: MemberStatus[] = [];
+  const network = {
+    self,
+    members: () => peers,
+    sendNotice: (to: string, notice: AgentNotice) => sent.push({ to, notice }) && { kind: "queued" },
+    broadcastNotice: (notice: AgentNotice) => sent.push({ to: "*", notice }),
+  } as unknown as HostContext["network"];
+  return {
+    ...{ sent, logged, time, peers, network },
+    home: { self, hypervisor: true, stateDir: "/nonexistent" } as FleetHome,
+    clock: { now: () => ({ bootMs: time.ms, monoMs: time.ms }) },
+    eventLog: { write: (note: Note) => void logged.push(note) },
+    events: new EventEmitter<HostEvents>(),
+    policy: new PolicyState(),
+    domains: new DomainState(),
+  };
+}
+
+export function deliver(service: Service | undefined, from: string, notice: AgentNotice): void {
+  service?.handlers?.[notice.kind]?.(from, notice as never);
+}

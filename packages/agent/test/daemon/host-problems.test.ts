@@ -1,0 +1,36 @@
+import { expect, it } from "vitest";
+import { DeadManMonitor } from "../../src/health/dead-man-monitor.ts";
+import { HealthMonitor } from "../../src/health/health-monitor.ts";
+import { lostNameProblem } from "../../src/health/host-problems.ts";
+import { oneHost } from "../api/shown-agent.ts";
+import { guestPromise } from "../guest-promise.ts";
+import { hostContext, peer } from "./host-context.ts";
+
+it("two machines with one key raise one alarm with their addresses and a remedy, and another when they are back", () => {
+  const context = hostContext("h1");
+  const monitor = new HealthMonitor({
+    ...context,
+    ownership: { standing: () => ({ leaseRemainingMs: 1 }) },
+    membership: { isRemoved: false },
+    deadMan: new DeadManMonitor({ sign: () => ({ kind: "absent" }) } as never),
+  } as never);
+  const cloned = peer("h2", { cloneAddresses: ["192.0.2.2", "192.0.2.3"] });
+  const alarms = [cloned, cloned, peer("h2"), cloned].map((status) => {
+    context.peers[0] = status;
+    monitor.tick();
+    return context.logged.length;
+  });
+  expect(alarms).toEqual([1, 1, 1, 2]);
+  expect(context.logged[0]).toMatchObject({ code: "HOST_CLONED", host: "h2" });
+  expect(context.logged[0]?.text).toMatch(/192\.0\.2\.2 and 192\.0\.2\.3; 192\.0\.2\.3 came later.*fleet join TOKEN/);
+});
+
+it("a host that was renamed says what to type, where a guest asks for its old name", () => {
+  const problem = (hostClass: string, name: string) => {
+    const promises = [{ ...guestPromise("db1"), hostClass, hostHolds: false }];
+    return lostNameProblem("kvm-2", { ...oneHost().policy, classes: new Set([name]), promises });
+  };
+  expect(problem("kvm_1|kvm_2", "other")).toContain("`classes: [kvm_2]`");
+  expect(problem("kvm_20", "other")).toBeUndefined();
+  expect(problem("kvm_2.Sunday", "kvm_2")).toBeUndefined();
+});
