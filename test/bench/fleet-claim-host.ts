@@ -104,9 +104,13 @@ loop.handle({ kind: "policy", guests: [] });
 setInterval(() => loop.handle({ kind: "dead-man-alive", watchdog: false }), 250);
 
 if (Number(count) > 0) {
-  await until("all voters are heard", () => loop.view().votersHeard === home.founding.voters.length, 60_000);
+  await until(
+    "all voters are heard",
+    () => machine.view(clock.now()).votersHeard === home.founding.voters.length,
+    60_000,
+  );
   // A founded voter grants and promises nothing before its quarantine is over.
-  await until("this host holds a lease", () => loop.view().leaseRemainingMs > 0, 60_000);
+  await until("this host holds a lease", () => machine.view(clock.now()).leaseRemainingMs > 0, 60_000);
   const guests: PromisedGuest[] = [];
   const claims: ClaimTimes[] = [];
   const cpuBefore = process.cpuUsage();
