@@ -2,10 +2,9 @@ import type { HostId, Message } from "@berth/claims";
 import { expect } from "vitest";
 import { createHostKey, type HostKey } from "../../packages/p2p/src/identity/host-key.ts";
 import { Libp2pNetwork } from "../../packages/p2p/src/libp2p-network.ts";
-import type { PeerGuards } from "../../packages/p2p/src/peer-guards.ts";
+import type { PeerGuards } from "../../packages/p2p/src/peer-internals.ts";
 import { type PeerInternals, productionInternals } from "../../packages/p2p/src/peer-internals.ts";
-import type { Member, PeerLogLine } from "../../packages/p2p/src/peer-network.ts";
-import type { PeerNetworkInit } from "../../packages/p2p/src/peer-network-init.ts";
+import type { Member, PeerLogLine, PeerNetworkInit } from "../../packages/p2p/src/peer-network.ts";
 
 /** One host of a test fleet: a real libp2p node on loopback, and everything that it was told. */
 export interface FleetHost {

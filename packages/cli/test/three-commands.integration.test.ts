@@ -103,5 +103,8 @@ it("three commands make a fleet of two hosts and a witness; all three vote, also
   await expect.poll(async () => (await diskOfH2()) !== before, patiently).toBe(true);
   await expect.poll(() => votersSeenBy("h2"), patiently).toEqual({ voters: ["h1", "h2", "w"], heard: 3 });
   const replay = await ground.berth("h4", "fleet", "join", first, "--host", "h4", "--wait", "5s", ...listen());
-  expect(replay).toMatchObject({ exitCode: 1, stderr: expect.stringMatching(/used already, by h2|nobody opens/) });
+  expect(replay).toMatchObject({
+    exitCode: 1,
+    stderr: expect.stringMatching(/used already, by h2|cannot reach the inviting host/),
+  });
 }, 180_000);

@@ -1,38 +1,45 @@
 import type { HostId, Message } from "@berth/claims";
-import { AgentError } from "@berth/runtime/agent-error";
+import { AgentError, reasonOf } from "@berth/runtime/agent-error";
 import { WallTicks } from "@berth/runtime/clock/wall-ticks";
 import { type AgentNotice, maxNoticeLength, type NoticeChannel } from "./agent-notice.ts";
-import { listenForFarewells } from "./discovery/farewell-listener.ts";
 import { LanDiscovery } from "./discovery/lan-discovery.ts";
+import { handleRemovalNotices } from "./discovery/removal-notice.ts";
 import { AwakeClock } from "./failure-detection/awake-clock.ts";
 import { EntryProofs } from "./gossip/entry-proofs.ts";
 import { MemberList } from "./identity/member-list.ts";
 import { Listeners } from "./listeners.ts";
 import { PeerEngine } from "./peer-engine.ts";
 import { type PeerInternals, productionInternals } from "./peer-internals.ts";
-import type { Member, MemberStatus, PeerCounter, PeerDown, PeerNetwork, PeerUp, SendOutcome } from "./peer-network.ts";
-import type { PeerNetworkInit } from "./peer-network-init.ts";
+import type {
+  Member,
+  MemberStatus,
+  PeerCounter,
+  PeerDown,
+  PeerNetwork,
+  PeerNetworkInit,
+  PeerUp,
+  SendOutcome,
+} from "./peer-network.ts";
 import { PeerTally } from "./peer-tally.ts";
 import { type PeerTiming, peerTiming } from "./peer-timing.ts";
 import { isAllowed, isKnownTo, priorityOf, splitMessage } from "./schemas/message-rules.ts";
 import { encodeFrame, frameBytesMax } from "./schemas/wire-codec.ts";
 import { Inbox } from "./transport/inbox.ts";
 import { createPeerNode, type PeerNode } from "./transport/libp2p-node.ts";
-import { listenFault } from "./transport/listen-fault.ts";
 import { featureOfNotice, isNoticeAllowed, nameOfNotice } from "./transport/notice-parts.ts";
 import type { PeerLinks } from "./transport/peer-links.ts";
 import { ProtocolNames } from "./transport/protocol-names.ts";
 
 /**
- * The fleet's other agents over libp2p; not started yet.
+ * The network is returned unstarted.
  *
- * @throws AgentError CONFIG_INVALID for a fleet id or member list that does not hold
+ * @throws AgentError CONFIG_INVALID for an invalid fleet id or member list
  */
 export function createPeerNetwork(init: PeerNetworkInit): PeerNetwork & NoticeChannel {
   return new Libp2pNetwork(init);
 }
 
-/** See {@link createPeerNetwork}; a class so that tests can look inside and change the internals. */
+/** Exported so that tests can inspect it and replace its internals. */
 export class Libp2pNetwork implements PeerNetwork, NoticeChannel {
   readonly self: HostId;
   readonly #init: PeerNetworkInit;
@@ -75,12 +82,12 @@ export class Libp2pNetwork implements PeerNetwork, NoticeChannel {
     return this.#engine?.node.getMultiaddrs().map((address) => address.toString().replace(/\/p2p\/[^/]+$/, "")) ?? [];
   }
 
-  /** libp2p itself, for tests that break something on purpose. Absent before `start`. */
+  /** For fault injection in tests. Absent before `start`. */
   get node(): PeerNode | undefined {
     return this.#engine?.node;
   }
 
-  /** The links to each member, for the same tests. */
+  /** For fault injection in tests. */
   get links(): PeerLinks | undefined {
     return this.#engine?.links;
   }
@@ -91,7 +98,7 @@ export class Libp2pNetwork implements PeerNetwork, NoticeChannel {
     const lan = this.#lanDiscovery();
     const node = await createPeerNode({
       ...{ init: this.#init, names: this.#names, guards, tally: this.#tally, members },
-      isTwin: (peerId, address) => this.#engine?.isTwin(peerId, address) === true,
+      isClone: (peerId, address) => this.#engine?.isClone(peerId, address) === true,
       ...(lan !== undefined && { lan }),
     });
     const engine = new PeerEngine(
@@ -115,7 +122,7 @@ export class Libp2pNetwork implements PeerNetwork, NoticeChannel {
           this.#ups.emit(event);
         },
         onDown: (event) => {
-          const others = event.reachableFrom.length === 0 ? "" : `; ${event.reachableFrom.join(", ")} hears it`;
+          const others = event.reachableFrom.length === 0 ? "" : `; reachable from ${event.reachableFrom.join(", ")}`;
           this.#tally.info("down", `${event.host} is down: ${event.reason}${others}`, event.host);
           this.#downs.emit(event);
         },
@@ -123,12 +130,15 @@ export class Libp2pNetwork implements PeerNetwork, NoticeChannel {
     );
     try {
       await engine.start();
-      const onNotice = (member: Member, notice: AgentNotice) => this.#acceptNotice(member, notice);
-      await listenForFarewells({ node, names: this.#names, members, tally: this.#tally, onNotice });
+      await handleRemovalNotices(node, this.#names, {
+        members,
+        tally: this.#tally,
+        onDocument: (member, document) => this.#acceptNotice(member, { kind: "members", document }),
+      });
       await node.start();
     } catch (error) {
       await node.stop();
-      const message = `cannot listen on ${this.#init.listen.join(", ")}: ${listenFault(error)}`;
+      const message = `cannot listen on ${this.#init.listen.join(", ")}: ${listenFailure(error)}`;
       throw new AgentError("OPERATION_FAILED", message);
     }
     engine.subscribe();
@@ -167,7 +177,7 @@ export class Libp2pNetwork implements PeerNetwork, NoticeChannel {
   broadcast(message: Message): SendOutcome {
     const engine = this.#engine;
     if (engine === undefined) return { kind: "dropped", reason: "not-started" };
-    // What an observer says would be refused and logged by every peer, once a second for ever.
+    // Every peer would refuse and log an observer's messages, once a second.
     if (!isAllowed(this.#members.selfRole, message)) return { kind: "dropped", reason: "not-entitled" };
     return engine.topic.publish(this.#proofs.signed(message));
   }
@@ -223,7 +233,7 @@ export class Libp2pNetwork implements PeerNetwork, NoticeChannel {
     return this.#tally.read();
   }
 
-  /** The list, with a word about each address in it that is none, unless the list before had the same. */
+  /** Logs each invalid address, unless the previous list had it too. */
   #listOf(members: readonly Member[], before?: MemberList): MemberList {
     const list = new MemberList({ host: this.self, peerId: this.peerId }, members);
     for (const [host, fault] of list.faults) {
@@ -273,7 +283,7 @@ export class Libp2pNetwork implements PeerNetwork, NoticeChannel {
     return link.sendNotice(text) ? { kind: "queued" } : { kind: "dropped", reason: "backlog" };
   }
 
-  /** A link remembers the member with whom it was opened; what that one may say is what the list says now. */
+  /** A link keeps the member as it was when the link opened; the current list decides the role. */
   #roleOf({ hostId, role }: Member): Member["role"] {
     return this.#members.host(hostId)?.role ?? role;
   }
@@ -284,7 +294,7 @@ export class Libp2pNetwork implements PeerNetwork, NoticeChannel {
     else this.#tally.warn("role-refused", `${hostId} is an observer and sent a notice (${notice.kind})`, hostId);
   }
 
-  /** The last look before the protocol sees a message. */
+  /** The final checks before the protocol sees a message. */
   #accept(member: Member, message: Message): void {
     const { hostId } = member;
     this.#tally.count("received");
@@ -296,4 +306,12 @@ export class Libp2pNetwork implements PeerNetwork, NoticeChannel {
       this.#inbox.take(hostId, message);
     }
   }
+}
+
+/** libp2p's own message names its settings, which mean nothing to an operator. */
+function listenFailure(error: unknown): string {
+  const reason = reasonOf(error);
+  if (reason.includes("EADDRINUSE")) return "another program has this port";
+  if (reason.includes("EADDRNOTAVAIL")) return "this host has no such address";
+  return reason.includes("EACCES") ? "ports below 1024 are for root" : reason;
 }

@@ -8,6 +8,7 @@ import type { LanDiscovery } from "./discovery/lan-discovery.ts";
 import { NameLookup } from "./discovery/name-lookup.ts";
 import type { AwakeClock } from "./failure-detection/awake-clock.ts";
 import { CloneGuard } from "./failure-detection/clone-guard.ts";
+import { PeerRecord } from "./failure-detection/peer-record.ts";
 import { SilenceWatch } from "./failure-detection/silence-watch.ts";
 import { cut } from "./failure-detection/silent-links.ts";
 import { Suspicions } from "./failure-detection/suspicions.ts";
@@ -16,9 +17,8 @@ import { GossipTopic, lacksOwnStream } from "./gossip/gossip-topic.ts";
 import type { MemberList } from "./identity/member-list.ts";
 import { reopenStream } from "./patches/gossipsub.ts";
 import type { PeerInternals } from "./peer-internals.ts";
-import { crowding, dialMs, negotiationMs, patienceMs } from "./peer-limits.ts";
+import { crowding, dialMs, greetingTimeoutMs, negotiationMs } from "./peer-limits.ts";
 import type { Member, MemberStatus, PeerDown, PeerUp } from "./peer-network.ts";
-import { PeerRecord } from "./peer-record.ts";
 import type { PeerTally } from "./peer-tally.ts";
 import type { PeerTiming } from "./peer-timing.ts";
 import type { Hello } from "./schemas/frame-schema.ts";
@@ -69,7 +69,7 @@ export class PeerEngine {
   readonly #guard: StreamGuard;
   readonly #suspicions: Suspicions;
   readonly #silence: SilenceWatch;
-  readonly #twins: CloneGuard;
+  readonly #clones: CloneGuard;
   readonly #names: NameLookup;
   #guardedMs = 0;
 
@@ -81,7 +81,7 @@ export class PeerEngine {
     const { guards } = parts.internals;
     this.links = this.#createLinks();
     this.#names = new NameLookup(parts.internals);
-    this.#twins = new CloneGuard({ ...parts, links: this.links, connections: (member) => this.#connections(member) });
+    this.#clones = new CloneGuard({ ...parts, links: this.links, connections: (member) => this.#connections(member) });
     this.#suspicions = new Suspicions({ ...parts, links: this.links, record: (host) => this.#records.get(host) });
     this.#silence = new SilenceWatch({
       ...{ clock, timing: parts.timing, links: this.links, suspicions: this.#suspicions, onDown: events.onDown },
@@ -142,15 +142,15 @@ export class PeerEngine {
     const now = this.#parts.clock.nowMs;
     return [...this.#records].map(([host, record]) => {
       const status = record.status(now, this.#suspicions.sinceMs(record, now), this.links.get(host));
-      const twins = this.#twins.twinsOf(record.member);
-      return twins === undefined ? status : { ...status, cloneAddresses: [twins.kept.at, twins.refused.at] };
+      const clones = this.#clones.clonesOf(record.member);
+      return clones === undefined ? status : { ...status, cloneAddresses: [clones.kept.at, clones.refused.at] };
     });
   }
 
   /** Whether a connection is of a second machine with the key of a member that is heard. */
-  isTwin(peerId: PeerId, address: Multiaddr): boolean {
+  isClone(peerId: PeerId, address: Multiaddr): boolean {
     const member = this.#parts.members().peer(peerId.toString());
-    return member !== undefined && this.#twins.refuses(member, address, this.#record(member).state === "up");
+    return member !== undefined && this.#clones.refuses(member, address, this.#record(member).state === "up");
   }
 
   /** Compares what is remembered with the list: new members are dialled, removed ones cut. */
@@ -188,7 +188,7 @@ export class PeerEngine {
     return new PeerLinks(
       {
         ...this.#parts,
-        greetMs: Math.max(patienceMs, dialMs * crowding(this.#parts.members().others.length)),
+        greetMs: Math.max(greetingTimeoutMs, dialMs * crowding(this.#parts.members().others.length)),
         beatPeersMax: this.#parts.internals.beatPeersMax,
         hello: () => this.#hello(),
       },
@@ -252,7 +252,7 @@ export class PeerEngine {
   #onGreeted(link: PeerLink, hello: Hello): void {
     const { member } = link;
     const record = this.#record(member);
-    this.#twins.greeted(link, hello, record);
+    this.#clones.greeted(link, hello, record);
     record.sequence.greet(hello);
     const event = record.up(this.#parts.clock.nowMs, hello.features, false);
     this.#dialler.succeeded(member);
@@ -284,7 +284,7 @@ export class PeerEngine {
 
   /** Not heard here, and heard by another host: what it says must come through others. */
   #isLinkBroken(record: PeerRecord, now: number): boolean {
-    return record.state !== "up" && record.heardBySince(this.#suspicions.sinceMs(record, now)).length > 0;
+    return record.state !== "up" && record.reachableFromSince(this.#suspicions.sinceMs(record, now)).length > 0;
   }
 
   #lackOf(member: Member): string | undefined {

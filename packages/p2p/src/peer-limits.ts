@@ -11,7 +11,7 @@ export const dialMostMs = 16_000;
 /** From an accepted socket to an encrypted, multiplexed connection: what a host needs that does other work for seconds. */
 export const upgradeMs = 8_000;
 /** What a peer may take to choose a protocol on a stream that it opened, and to greet. To wait costs nothing. */
-export const patienceMs = 8_000;
+export const greetingTimeoutMs = 8_000;
 /** Choosing a stream's protocol. libp2p allows 10 s, and opens gossip's streams one after another: one frozen peer holds up all. */
 export const negotiationMs = 2_000;
 /** What a ping of libp2p's own may take. */

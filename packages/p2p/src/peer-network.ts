@@ -1,4 +1,5 @@
 import type { HostId, Message } from "@berth/claims";
+import type { HostKey } from "./identity/host-key.ts";
 
 /** An `observer` receives and pulls gossip; whatever else it sends is ignored. */
 export type MemberRole = "voter" | "member" | "observer";
@@ -127,6 +128,24 @@ export interface PeerLogLine {
   readonly code: PeerCounter | "up" | "down" | "started" | "stopped";
   readonly text: string;
   readonly host?: HostId;
+}
+
+export interface PeerNetworkInit {
+  /** Part of every protocol name: at most 64 letters, digits, dots, dashes and underscores. */
+  readonly fleet: string;
+  readonly self: HostId;
+  readonly key: HostKey;
+  /** With or without this host. */
+  readonly members: readonly Member[];
+  /** Multiaddrs, such as `/ip4/0.0.0.0/tcp/7946`. */
+  readonly listen: readonly string[];
+  /** T_fence of the fleet's profile. An unreachable peer is detected within half of it. */
+  readonly fenceMs: number;
+  /** The private-network key, from `loadNetworkKey`. */
+  readonly networkKey?: Uint8Array;
+  /** Also finds members' private addresses by multicast DNS. `missing`: only while members are unreachable. Off by default. */
+  readonly mdns?: boolean | "missing" | { readonly port: number; readonly always?: boolean };
+  readonly log?: (line: PeerLogLine) => void;
 }
 
 /**

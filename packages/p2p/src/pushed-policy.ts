@@ -1,22 +1,21 @@
 import type { HostId } from "@berth/claims";
 
 /**
- * A policy for the whole fleet, signed by the fleet key. It proves itself, so any member may pass it on. Of two, the one with the higher
- * number counts; of one number, the one for all hosts before the one for the first.
+ * A policy for the whole fleet, signed by the fleet key. Any member may forward it. The higher number wins; at equal
+ * numbers, the document for all hosts wins over the one for the canary.
  */
 export interface PolicyDocument {
-  /** Of this layout. */
   readonly format: 1;
   readonly fleet: string;
   /** Grows by one with each push. */
   readonly number: number;
-  /** Only this host takes it, to try it. Absent: all do. */
+  /** The canary: if set, only this host applies it. */
   readonly first?: HostId;
-  /** The policy file to begin with, within the bundle; null: each host reads its own files, as if nothing had ever been pushed. */
+  /** The main file within the bundle; null returns each host to its local policy. */
   readonly entry: string | null;
-  /** Files by their path from the policy's folder on, as JSON, gzip and base64. Empty without an entry. */
+  /** Files by path relative to the policy directory, as JSON, gzip and base64. Empty without an entry. */
   readonly bundle: string;
-  /** Hexadecimal sha-256 of entry and bundle: equal policies have equal ones. */
+  /** Hexadecimal sha-256 of entry and bundle. */
   readonly digest: string;
   /** Who pushed it, when (RFC 3339), and on which host. */
   readonly by: string;
@@ -28,25 +27,22 @@ export interface PolicyDocument {
   readonly signature: string;
 }
 
-/** What is signed. */
 export type PolicyDocumentBody = Omit<PolicyDocument, "signature">;
 
-/** What one host says of pushed policy. */
 export interface RolloutStatus {
-  /** The newest one that it has, and whether that is for one host only; 0 where it has none. */
+  /** Number of the host's newest document, or 0, and whether that is for a canary. */
   readonly newest: number;
   readonly isFirst: boolean;
-  /** Tells two of one number apart: the beginning of its signature. */
+  /** A prefix of its signature, to distinguish documents with the same number. */
   readonly mark: string;
-  /** The one that it follows; 0 where it never followed any. */
+  /** Number of the applied document, or 0. */
   readonly inForce: number;
-  /** Why it does not follow the newest one that is for it. */
+  /** Why the newest document for this host was not applied. */
   readonly refusal?: string;
 }
 
-/** What a host knows of pushed policy, for people. */
 export interface RolloutView {
   readonly newest?: Omit<PolicyDocument, "bundle" | "signature">;
-  /** By host, this one included. A host that is not here is of a release without pushed policy, or was never heard. */
+  /** Includes this host. A missing host was never reached, or its release has no pushed policy. */
   readonly hosts: ReadonlyMap<HostId, RolloutStatus>;
 }

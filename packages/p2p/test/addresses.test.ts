@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { faultOfAddress, hostNetworks, reachableAddresses } from "../src/discovery/addresses.ts";
 
 const address = (on: string, text: string, internal = false) => ({
-  ...{ on, address: text, internal },
+  ...{ interfaceName: on, address: text, internal },
   family: text.includes(":") ? "IPv6" : "IPv4",
 });
 const own = [

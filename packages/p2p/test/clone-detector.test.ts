@@ -16,14 +16,14 @@ describe("a host that greets", () => {
     const moved = { life: 102, at: "192.0.2.9" };
     const { watch, kinds } = greetings(first, first, restarted, restarted, moved, moved);
     expect(kinds).toEqual(["ordinary", "ordinary", "ordinary", "ordinary", "moved", "ordinary"]);
-    expect(watch.twinsOf("h2", 10)).toBeUndefined();
+    expect(watch.clonesOf("h2", 10)).toBeUndefined();
     expect(watch.refuses("h2", first.at, true, 10)).toBe(false);
   });
 
   it("is two when a run comes back that another one had replaced; the first is kept while it is heard", () => {
     const { watch, kinds } = greetings(first, copy, first);
-    expect(kinds).toEqual(["ordinary", "moved", "twins"]);
-    expect(watch.twinsOf("h2", 10)).toEqual({ kept: first, refused: copy });
+    expect(kinds).toEqual(["ordinary", "moved", "clones"]);
+    expect(watch.clonesOf("h2", 10)).toEqual({ kept: first, refused: copy });
     expect(watch.refuses("h2", copy.at, true, 10)).toBe(true);
     expect(watch.refuses("h2", first.at, true, 10)).toBe(false);
     expect(watch.refuses("h3", copy.at, true, 10)).toBe(false);
@@ -34,27 +34,27 @@ describe("a host that greets", () => {
   it("keeps its place when its agent is started anew beside the copy", () => {
     const { watch } = greetings(first, copy, first, { ...first, life: 200 });
     expect(watch.refuses("h2", copy.at, true, 10)).toBe(true);
-    expect(watch.twinsOf("h2", 10)?.kept.life).toBe(200);
+    expect(watch.clonesOf("h2", 10)?.kept.life).toBe(200);
   });
 
   it("is one machine where the copy comes back after the first has gone", () => {
     const { watch } = greetings(first, copy, first);
     expect(watch.greeted("h2", copy, false, 9).kind).toBe("ordinary");
-    expect(watch.twinsOf("h2", 10)).toBeUndefined();
+    expect(watch.clonesOf("h2", 10)).toBeUndefined();
     expect(watch.refuses("h2", copy.at, true, 10)).toBe(false);
   });
 
   it("is no longer told as two when the second machine has been quiet for two minutes", () => {
     const { watch } = greetings(first, copy, first);
-    expect(watch.twinsOf("h2", 100_000)).toBeDefined();
+    expect(watch.clonesOf("h2", 100_000)).toBeDefined();
     watch.refuses("h2", copy.at, true, 100_000);
-    expect(watch.twinsOf("h2", 219_999)).toBeDefined();
-    expect(watch.twinsOf("h2", 220_001)).toBeUndefined();
+    expect(watch.clonesOf("h2", 219_999)).toBeDefined();
+    expect(watch.clonesOf("h2", 220_001)).toBeUndefined();
   });
 
   it("is told as two from one address too, and neither is refused there", () => {
     const { watch, kinds } = greetings(first, { ...first, life: 90 }, first);
-    expect(kinds.at(-1)).toBe("twins");
+    expect(kinds.at(-1)).toBe("clones");
     expect(watch.refuses("h2", first.at, true, 10)).toBe(false);
   });
 });

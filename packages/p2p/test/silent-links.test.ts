@@ -4,8 +4,8 @@ import type { Connection } from "@libp2p/interface";
 import { multiaddr } from "@multiformats/multiaddr";
 import { describe, expect, it } from "vitest";
 import { type Arrival, arrivalAt, parseKernelAcks, readKernelAcks } from "../src/failure-detection/kernel-acks.ts";
+import { PeerRecord } from "../src/failure-detection/peer-record.ts";
 import { SilentLinks } from "../src/failure-detection/silent-links.ts";
-import { PeerRecord } from "../src/peer-record.ts";
 
 const table = `
   sl  local_address rem_address   st tx_queue rx_queue tr tm->when retrnsmt   uid  timeout inode

@@ -7,7 +7,7 @@ import { describe, expect, it } from "vitest";
 import { startFrozenHost } from "../../../test/support/hostile-host.ts";
 import { Fleet, type FleetHost, gossipHeard, hasGossip, startFleet } from "../../../test/support/peer-fleet.ts";
 import { createHostKey } from "../src/identity/host-key.ts";
-import type { PeerGuards } from "../src/peer-guards.ts";
+import type { PeerGuards } from "../src/peer-internals.ts";
 import { push } from "./peer-messages.ts";
 
 /** What a loss lasts for before it is called one. */

@@ -1,6 +1,6 @@
 import { expect, it } from "vitest";
+import { PeerRecord } from "../src/failure-detection/peer-record.ts";
 import { Suspicions } from "../src/failure-detection/suspicions.ts";
-import { PeerRecord } from "../src/peer-record.ts";
 import { PeerTally } from "../src/peer-tally.ts";
 import { peerTiming } from "../src/peer-timing.ts";
 import type { PeerLinks } from "../src/transport/peer-links.ts";

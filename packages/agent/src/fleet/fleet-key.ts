@@ -20,7 +20,7 @@ export interface FleetKey {
 /** Name of the key's file in the state directory of the hosts that may sign. */
 export const fleetKeyFile = "fleet.key";
 const kind: KeyFileKind = {
-  heading: "berth-fleet-key-1",
+  header: "berth-fleet-key-1",
   noun: "fleet key",
   remedy: "`berth fleet key import FILE` puts a copy in its place; without it no host can join or be removed",
 };

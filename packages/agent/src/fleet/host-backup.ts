@@ -103,8 +103,8 @@ export async function restoreHost(
 
 /** Files of the state folder by their path in it. */
 function partsOf(stateDir: string): readonly string[] {
-  const { fleet, members, tokens, networkKey, farewells } = fleetPaths(stateDir);
-  const named = [fleet, members, tokens, networkKey, farewells, keyCopiesPath(stateDir)];
+  const { fleet, members, tokens, networkKey, removalNotices } = fleetPaths(stateDir);
+  const named = [fleet, members, tokens, networkKey, removalNotices, keyCopiesPath(stateDir)];
   const kept = [join(stateDir, hostKeyFile), join(stateDir, fleetKeyFile), join(stateDir, auditFile)];
   const policy = join(pushedPolicyPath(stateDir), "documents");
   const pushed = existsSync(policy) ? readdirSync(policy).map((name) => join(policy, name)) : [];

@@ -22,9 +22,9 @@ export interface Invitation {
 export const tokenTtlMs = 24 * 3_600_000;
 
 /**
- * Makes a join token for this host's door, and returns it as one word, which is shown once and kept nowhere.
+ * Creates a token for joining through this host. Its text is shown once and never stored.
  *
- * @throws AgentError NOT_AUTHORISED without the fleet key; OPERATION_INVALID when the door has no address others could dial
+ * @throws AgentError NOT_AUTHORISED without the fleet key; OPERATION_INVALID when the join listener has no address others could dial
  */
 export async function invite(
   stateDir: string,
@@ -33,7 +33,7 @@ export async function invite(
   const { fleet, members, join } = openFleetHome(stateDir);
   fleetKeyOf(stateDir, members);
   if (join.advertise.length === 0) {
-    throw new AgentError("OPERATION_INVALID", "the door of this host has no address that others could dial", {
+    throw new AgentError("OPERATION_INVALID", "this host's join listener has no address that others could dial", {
       remedy: "found the fleet with --listen or --advertise and a fixed port",
     });
   }

@@ -59,7 +59,7 @@ export async function leaveFleet(stateDir: string, nowMs: number): Promise<strin
       paths.networkKey,
       join(stateDir, fleetKeyFile),
       keyCopiesPath(stateDir),
-      paths.farewells,
+      paths.removalNotices,
       pushedPolicyPath(stateDir),
     ];
     // Without an agent the hook would refuse those names for ever; and the epochs of definitions mean nothing in another fleet.

@@ -1,4 +1,4 @@
-/** Coming into a fleet by a token: the way in, every host that is refused, and what strangers do to the door. */
+/** Coming into a fleet by a token: the way in, every host that is refused, and what strangers do to the join listener. */
 import { readFileSync, rmSync, writeFileSync } from "node:fs";
 import { connect, type Socket } from "node:net";
 import { join } from "node:path";
@@ -9,7 +9,7 @@ import { describe, expect, it } from "vitest";
 import { startBare } from "../../../../test/support/hostile-host.ts";
 import { openFleetHome } from "../../src/fleet/fleet-home.ts";
 import { joinFleet, rekeyHost } from "../../src/fleet/join-fleet.ts";
-import { JoinListener } from "../../src/fleet/join-listener.ts";
+import { listenForJoins } from "../../src/fleet/join-listener.ts";
 import { readTokens, revokeTokens } from "../../src/fleet/token-book.ts";
 import { formatToken, parseToken } from "../../src/fleet/token-text.ts";
 import { openRecordStore } from "../../src/store/open-record-store.ts";
@@ -55,7 +55,7 @@ describe("joining", () => {
     expect(openFleetHome(stateDir).members).toEqual(first.keeper.members);
   });
 
-  it("lets two hosts in that knock at the same moment, each with its own token", async () => {
+  it("lets two hosts in that join at the same moment, each with its own token", async () => {
     await using ground = new FleetGround();
     const first = await startFounder(ground);
     const tokens = [await ground.token(first.stateDir), await ground.token(first.stateDir)];
@@ -154,7 +154,7 @@ describe("a host's own key", () => {
 });
 
 describe("a token", () => {
-  it("works once: of two hosts that knock with it at the same moment one comes in", async () => {
+  it("works once: of two hosts that use it at the same moment one comes in", async () => {
     await using ground = new FleetGround();
     const first = await startFounder(ground);
     const token = await ground.token(first.stateDir);
@@ -194,9 +194,9 @@ describe("a token", () => {
       /does not know the token/,
     ],
     [
-      "of another fleet at this fleet's door",
+      "of another fleet at this fleet's join listener",
       async (g, { stateDir }) => formatToken({ ...parseToken(await g.token(stateDir)), fleet: "red" }),
-      /no door to fleet red/,
+      /does not accept joins to fleet red/,
     ],
     [
       "whose fleet key is another",
@@ -227,22 +227,22 @@ describe("a token", () => {
   });
 });
 
-describe("the door", () => {
+describe("the join listener", () => {
   it("is open only while tokens are", async () => {
     await using ground = new FleetGround();
     const first = await startFounder(ground);
-    expect(first.keeper.doorAddresses).toEqual([]);
+    expect(first.keeper.joinAddresses).toEqual([]);
     await ground.token(first.stateDir);
-    await expect.poll(() => first.keeper.doorAddresses, soon).toEqual(first.home.join.advertise);
+    await expect.poll(() => first.keeper.joinAddresses, soon).toEqual(first.home.join.advertise);
     await revokeTokens(first.stateDir, { nowMs: Date.now() });
-    await expect.poll(() => first.keeper.doorAddresses, soon).toEqual([]);
+    await expect.poll(() => first.keeper.joinAddresses, soon).toEqual([]);
   });
 
-  /** A stranger with a conversation open at the door. */
-  async function knockAt(ground: FleetGround) {
+  /** A stranger with an exchange open at the join listener. */
+  async function openExchange(ground: FleetGround) {
     const first = await startFounder(ground);
     const token = parseToken(await ground.token(first.stateDir));
-    await expect.poll(() => first.keeper.doorAddresses.length, soon).toBe(1);
+    await expect.poll(() => first.keeper.joinAddresses.length, soon).toBe(1);
     const stranger = await startBare(await createHostKey());
     const connection = await stranger.dial(multiaddr(`${token.addresses[0]}/p2p/${token.inviter}`));
     const frames = lpStream(await connection.newStream("/berth/blue/join/1"));
@@ -251,15 +251,17 @@ describe("the door", () => {
   }
 
   it.each<[string, Uint8Array, "oversize" | "malformed"]>([
-    ["more bytes than a knock may have", new Uint8Array(9_000).fill(32), "oversize"],
+    ["more bytes than a request may have", new Uint8Array(9_000).fill(32), "oversize"],
     ["what is no JSON", Buffer.from("hello"), "malformed"],
-    ["a knock with a key too many", Buffer.from('{"t":"knock","evil":1}'), "malformed"],
+    ["a request with a key too many", Buffer.from('{"t":"knock","evil":1}'), "malformed"],
   ])("counts a stranger who sends %s, and goes on", async (_title, bytes, counter) => {
     await using ground = new FleetGround();
-    const { first, stranger, frames } = await knockAt(ground);
+    const { first, stranger, frames } = await openExchange(ground);
     await frames.write(bytes);
     await expect.poll(() => first.network.counters()[counter], soon).toBe(1);
-    expect(first.peerLog.some(({ code, text }) => code === counter && text.includes("at the door"))).toBe(true);
+    expect(first.peerLog.some(({ code, text }) => code === counter && text.includes("invalid join request"))).toBe(
+      true,
+    );
     await stranger.stop();
     expect((await ground.join(await ground.token(first.stateDir), "h2")).self).toBe("h2");
   });
@@ -268,28 +270,27 @@ describe("the door", () => {
     await using ground = new FleetGround();
     const { stateDir, fleet, members, founding } = await ground.found("h1");
     const told: string[] = [];
-    const door = new JoinListener({
-      ...{ stateDir, fleet, key: await loadHostKey(stateDir), listen: ["/ip4/127.0.0.1/tcp/0"], patienceMs: 300 },
+    const listener = await listenForJoins({
+      ...{ stateDir, fleet, key: await loadHostKey(stateDir), listen: ["/ip4/127.0.0.1/tcp/0"], timeoutMs: 300 },
       ...{ fleetKey: () => members.fleetKey, config: () => founding, onJoined: () => {} },
       report: (counter) => told.push(counter),
     });
-    await door.start();
     const stranger = await startBare(await createHostKey());
-    const connection = await stranger.dial(multiaddr(door.addresses[0]));
+    const connection = await stranger.dial(multiaddr(listener.addresses[0]));
     const frames = lpStream(await connection.newStream("/berth/blue/join/1"));
     await frames.read();
     await expect.poll(() => told, soon).toEqual(["slow-reader"]);
     await expect.poll(() => connection.status, soon).not.toBe("open");
     await stranger.stop();
-    await door.stop();
+    await listener.stop();
   });
 
   it("survives a crowd that connects and says nothing, and lets a host in after it", async () => {
     await using ground = new FleetGround();
     const first = await startFounder(ground);
     const token = await ground.token(first.stateDir);
-    await expect.poll(() => first.keeper.doorAddresses.length, soon).toBe(1);
-    const [, host = "", port = ""] = /ip4\/([\d.]+)\/tcp\/(\d+)/.exec(first.keeper.doorAddresses[0] ?? "") ?? [];
+    await expect.poll(() => first.keeper.joinAddresses.length, soon).toBe(1);
+    const [, host = "", port = ""] = /ip4\/([\d.]+)\/tcp\/(\d+)/.exec(first.keeper.joinAddresses[0] ?? "") ?? [];
     const before = process.memoryUsage().rss;
     const sockets: Socket[] = Array.from({ length: 300 }, () => connect(Number(port), host).on("error", () => {}));
     await expect.poll(() => first.network.counters().refused, soon).toBeGreaterThan(200);

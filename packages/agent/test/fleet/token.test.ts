@@ -6,7 +6,7 @@ import fc from "fast-check";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
 import {
   createToken,
-  isDoorNeeded,
+  isJoinExpected,
   judgeSecret,
   markUsed,
   readTokens,
@@ -86,7 +86,7 @@ describe("the book of tokens", () => {
     expect(text).not.toContain(secret);
   });
 
-  it("opens the door once, for one host, who may ask again because it did not hear the answer", async () => {
+  it("admits one host once, who may ask again because it did not hear the answer", async () => {
     const { secret, record } = await make();
     expect(judgeSecret(readTokens(folder), secret, h2, 10)).toEqual({ kind: "granted", token: record });
     writeTokens(folder, markUsed(readTokens(folder), record.id, h2, 10), 10);
@@ -125,13 +125,13 @@ describe("the book of tokens", () => {
     await expect(revokeTokens(folder, { id: "none", nowMs: 7 })).rejects.toMatchObject({ code: "NOT_FOUND" });
   });
 
-  it("needs the door open while a token is, and a little after its use", async () => {
+  it("needs the join listener while a token is open, and a little after its use", async () => {
     const { record } = await make({ ttlMs: 3_600_000 });
-    expect(isDoorNeeded(readTokens(folder), 10)).toBe(true);
+    expect(isJoinExpected(readTokens(folder), 10)).toBe(true);
     const used = markUsed(readTokens(folder), record.id, h2, 10);
-    expect(isDoorNeeded(used, 20)).toBe(true);
-    expect(isDoorNeeded(used, 200_000)).toBe(false);
-    expect(isDoorNeeded(readTokens(folder), 3_600_000)).toBe(false);
+    expect(isJoinExpected(used, 20)).toBe(true);
+    expect(isJoinExpected(used, 200_000)).toBe(false);
+    expect(isJoinExpected(readTokens(folder), 3_600_000)).toBe(false);
   });
 
   it("forgets what is long over", async () => {

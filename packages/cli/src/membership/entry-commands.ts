@@ -164,5 +164,5 @@ A fleet of two hosts with a witness:
   berth fleet init --tokens 2          on the first host; prints two tokens
   berth fleet join                     on the second host; asks for a token
   berth witness                        on a third machine, such as the storage server
-Where systemd has berth-agent.service, the agent is started too. Tokens go to stdout, everything else to stderr. The door for joining hosts is open only while tokens are.
+Where systemd has berth-agent.service, the agent is started too. Tokens go to stdout, everything else to stderr. The join listener runs only while tokens are open.
 `;

@@ -1,44 +1,40 @@
 /**
- * Addresses as they stand in member lists and tokens. Listening on every address (`0.0.0.0`) says nothing to others, so it is
- * replaced by the machine's own; what cannot be reached from outside (port 0: any port) is left out.
+ * Addresses in member lists and tokens. A wildcard (`0.0.0.0`) is replaced by the machine's own addresses; port 0 is left out.
  */
 import { networkInterfaces } from "node:os";
 import { AgentError, reasonOf } from "@berth/runtime/agent-error";
 import { multiaddr } from "@multiformats/multiaddr";
 
-/** Port of the peers; the door for joining hosts is the next one. */
+/** The join listener uses the next port. */
 export const defaultPort = 7946;
 
-/** Where a host listens unless told otherwise. */
 export const defaultListen: readonly string[] = [`/ip4/0.0.0.0/tcp/${defaultPort}`];
 
-/** What the machine's interfaces have, as `os.networkInterfaces` tells it. */
+/** From `os.networkInterfaces`. */
 export interface OwnAddress {
-  /** Name of the interface, such as `eth0`. */
-  readonly on: string;
+  readonly interfaceName: string;
   readonly family: string;
   readonly address: string;
   readonly internal: boolean;
 }
 
 /**
- * Networks inside the machine: libvirt's own, those of containers, and the ends that guests hang on. The address of libvirt's
- * default network is the same on every host, so others would dial themselves there. A bridge such as `br0` is how a host with
- * bridged guests is reached, and is none of them.
+ * Host-internal interfaces of libvirt, containers and guests. libvirt's default network has the same address on every host, so
+ * peers would dial themselves. A bridge such as `br0` is how a host with bridged guests is reached, and is not listed.
  */
-const insideMachine = /^(virbr|vnet|docker|br-[0-9a-f]{12}$|veth|lxcbr|lxdbr|podman|cni)/;
+const hostInternal = /^(virbr|vnet|docker|br-[0-9a-f]{12}$|veth|lxcbr|lxdbr|podman|cni)/;
 
 /** Addresses at which others reach what listens here. */
 export function reachableAddresses(listen: readonly string[], own: readonly OwnAddress[] = ownAddresses()): string[] {
   const found = listen.flatMap((address) => {
-    const parts = portPattern.exec(address);
-    if (parts === null) return [address];
-    const [, version, where, port] = parts;
+    const match = portPattern.exec(address);
+    if (match === null) return [address];
+    const [, version, where, port] = match;
     if (port === "0") return [];
     if (where !== "0.0.0.0" && where !== "::") return [address];
     const family = version === "4" ? "IPv4" : "IPv6";
     return own
-      .filter((one) => one.family === family && !one.internal && !insideMachine.test(one.on))
+      .filter((one) => one.family === family && !one.internal && !hostInternal.test(one.interfaceName))
       .filter((one) => !one.address.startsWith("fe80:"))
       .map((one) => `/ip${version}/${one.address}/tcp/${port}`);
   });
@@ -48,8 +44,10 @@ export function reachableAddresses(listen: readonly string[], own: readonly OwnA
 /** An own IPv4 address on each network that other hosts may be on; loopback's where there is none. */
 export function hostNetworks(own: readonly OwnAddress[] = ownAddresses()): string[] {
   const all = own.filter(({ family }) => family === "IPv4");
-  const outside = all.filter(({ internal, on }) => !internal && !insideMachine.test(on));
-  const first = new Map((outside.length > 0 ? outside : all).toReversed().map(({ on, address }) => [on, address]));
+  const outside = all.filter(({ internal, interfaceName }) => !internal && !hostInternal.test(interfaceName));
+  const first = new Map(
+    (outside.length > 0 ? outside : all).toReversed().map((one) => [one.interfaceName, one.address]),
+  );
   return [...first.values()];
 }
 
@@ -61,33 +59,32 @@ export function withNextPort(addresses: readonly string[]): string[] {
   });
 }
 
-/** Parts of what TCP can dial elsewhere. multiaddr also knows paths in this machine's own file system, and much that no agent speaks. */
+/** multiaddr also accepts Unix socket paths and many transports that no agent supports. */
 const dialled = /^(ip4|ip6|ip6zone\/ip6|dns|dns4|dns6)\/tcp$/;
 
 /**
- * Why a text is no address that can be dialled or listened on; undefined when it is one. One rule for what an operator writes and
- * for what other hosts say.
+ * Why an address cannot be dialled or listened on; undefined if it is valid. Applies to operators' and peers' input alike.
  */
 export function faultOfAddress(address: string): string | undefined {
-  let parts: string;
+  let protocols: string;
   try {
-    parts = multiaddr(address)
+    protocols = multiaddr(address)
       .getComponents()
       .map(({ name }) => name)
       .join("/");
   } catch (error) {
     return `"${address}" is not an address: ${reasonOf(error)}`;
   }
-  if (!parts.endsWith("tcp")) return `"${address}" does not end in a TCP port`;
-  return dialled.test(parts) ? undefined : `"${address}" is not an IP address or DNS name with a TCP port`;
+  if (!protocols.endsWith("tcp")) return `"${address}" does not end in a TCP port`;
+  return dialled.test(protocols) ? undefined : `"${address}" is not an IP address or DNS name with a TCP port`;
 }
 
-/** The first of {@link faultOfAddress}; undefined when all are addresses. */
+/** The first error, if any. */
 export function faultOfAddresses(addresses: readonly string[]): string | undefined {
   return addresses.map(faultOfAddress).find((fault) => fault !== undefined);
 }
 
-/** Refuses what libp2p would not listen on or dial; `of` says whose they are. @throws AgentError CONFIG_INVALID */
+/** `of` names the setting in the message. @throws AgentError CONFIG_INVALID */
 export function checkAddresses(addresses: readonly string[], of?: string): void {
   const fault = faultOfAddresses(addresses);
   if (fault === undefined) return;
@@ -99,7 +96,7 @@ export function checkAddresses(addresses: readonly string[], of?: string): void 
 const portPattern = /^\/ip([46])\/([^/]+)\/tcp\/(\d+)$/;
 
 function ownAddresses(): OwnAddress[] {
-  return Object.entries(networkInterfaces()).flatMap(([on, addresses]) =>
-    (addresses ?? []).map(({ family, address, internal }) => ({ on, family, address, internal })),
+  return Object.entries(networkInterfaces()).flatMap(([interfaceName, addresses]) =>
+    (addresses ?? []).map(({ family, address, internal }) => ({ interfaceName, family, address, internal })),
   );
 }

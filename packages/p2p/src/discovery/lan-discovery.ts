@@ -143,8 +143,8 @@ export class LanSwitch {
       this.#sinceMs = nowMs;
     }
     const rank = ["off", "answers", "asks"];
-    const patienceMs = rank.indexOf(wish) > rank.indexOf(this.#mode) ? beginsAfterMs : endsAfterMs;
-    if (wish === this.#mode || nowMs - this.#sinceMs < patienceMs) return undefined;
+    const delayMs = rank.indexOf(wish) > rank.indexOf(this.#mode) ? beginsAfterMs : endsAfterMs;
+    if (wish === this.#mode || nowMs - this.#sinceMs < delayMs) return undefined;
     this.#mode = wish;
     return wish;
   }

@@ -7,7 +7,7 @@ import type { Member } from "../peer-network.ts";
 import { defaultPort, hostNetworks } from "./addresses.ts";
 
 /** A member is silent for so long before its name is looked up. Milliseconds: an ordinary restart is over by then. */
-const patienceMs = 5_000;
+const delayMs = 5_000;
 /** Between two look-ups of one name. Milliseconds. */
 const againMs = 30_000;
 
@@ -67,7 +67,7 @@ export class NameLookup {
 }
 
 function isDue(known: Known | undefined, nowMs: number): boolean {
-  return known !== undefined && nowMs - known.silentSinceMs >= patienceMs && nowMs - known.askedMs >= againMs;
+  return known !== undefined && nowMs - known.silentSinceMs >= delayMs && nowMs - known.askedMs >= againMs;
 }
 
 /** Debian gives a host's own name to 127.0.1.1, and a copied `/etc/hosts` another host's. */

@@ -16,7 +16,7 @@ export interface Greeting {
 }
 
 /** Two runs of one host at the same time. */
-export interface Twins {
+export interface Clones {
   readonly kept: Greeting;
   readonly refused: Greeting;
 }
@@ -25,7 +25,7 @@ export interface Twins {
 export type GreetingVerdict =
   | { readonly kind: "ordinary" }
   | { readonly kind: "moved"; readonly former: Greeting }
-  | { readonly kind: "twins"; readonly twins: Twins };
+  | { readonly kind: "clones"; readonly clones: Clones };
 
 /** Runs that are remembered of one host. */
 const runsMost = 8;
@@ -33,13 +33,13 @@ const runsMost = 8;
 const toldMs = 120_000;
 
 /** Whom the rules for connections ask: whether a connection is of a second machine with the key of a member that is heard. */
-export type CloneQuestion = (peerId: PeerId, address: Multiaddr) => boolean;
+export type ClonePredicate = (peerId: PeerId, address: Multiaddr) => boolean;
 
 interface Known {
   /** In the order in which they came for the first time. */
   runs: readonly Greeting[];
   current: Greeting;
-  twins?: Twins;
+  clones?: Clones;
   seenMs: number;
 }
 
@@ -57,34 +57,34 @@ export class CloneDetector {
     const { current, runs } = known;
     known.current = greeting;
     if (current.life === greeting.life) return { kind: "ordinary" };
-    if (!isFormerHeard) delete known.twins;
+    if (!isFormerHeard) delete known.clones;
     if (runs.some(({ life }) => life === greeting.life)) {
       if (!isFormerHeard) return { kind: "ordinary" };
       const isFirst =
         runs.findIndex(({ life }) => life === greeting.life) < runs.findIndex(({ life }) => life === current.life);
-      known.twins = isFirst ? { kept: greeting, refused: current } : { kept: current, refused: greeting };
+      known.clones = isFirst ? { kept: greeting, refused: current } : { kept: current, refused: greeting };
       known.seenMs = nowMs;
-      return { kind: "twins", twins: known.twins };
+      return { kind: "clones", clones: known.clones };
     }
     known.runs = [...runs, greeting].slice(-runsMost);
     // The kept machine's agent was started anew.
-    if (known.twins?.kept.at === greeting.at) known.twins = { ...known.twins, kept: greeting };
+    if (known.clones?.kept.at === greeting.at) known.clones = { ...known.clones, kept: greeting };
     return current.at === greeting.at || !isFormerHeard ? { kind: "ordinary" } : { kind: "moved", former: current };
   }
 
   /** Whether a connection in this host's name is of the second machine. `isHeard`: the first one is heard. */
   refuses(host: HostId, at: string, isHeard: boolean, nowMs: number): boolean {
     const known = this.#known.get(host);
-    if (known?.twins === undefined || !isHeard) return false;
-    const { kept, refused } = known.twins;
+    if (known?.clones === undefined || !isHeard) return false;
+    const { kept, refused } = known.clones;
     if (refused.at !== at || kept.at === at || known.current.at !== kept.at) return false;
     known.seenMs = nowMs;
     return true;
   }
 
   /** The two machines, while there are signs of both. */
-  twinsOf(host: HostId, nowMs: number): Twins | undefined {
+  clonesOf(host: HostId, nowMs: number): Clones | undefined {
     const known = this.#known.get(host);
-    return known !== undefined && nowMs - known.seenMs < toldMs ? known.twins : undefined;
+    return known !== undefined && nowMs - known.seenMs < toldMs ? known.clones : undefined;
   }
 }

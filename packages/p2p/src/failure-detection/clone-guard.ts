@@ -2,14 +2,14 @@ import type { Connection } from "@libp2p/interface";
 import { type Multiaddr, multiaddr } from "@multiformats/multiaddr";
 import { dialMs } from "../peer-limits.ts";
 import type { Member } from "../peer-network.ts";
-import type { PeerRecord } from "../peer-record.ts";
 import type { PeerTally } from "../peer-tally.ts";
 import type { Hello } from "../schemas/frame-schema.ts";
 import type { PeerNode } from "../transport/libp2p-node.ts";
 import type { PeerLink } from "../transport/peer-link.ts";
 import type { PeerLinks } from "../transport/peer-links.ts";
 import type { AwakeClock } from "./awake-clock.ts";
-import { CloneDetector, type Twins } from "./clone-detector.ts";
+import { CloneDetector, type Clones } from "./clone-detector.ts";
+import type { PeerRecord } from "./peer-record.ts";
 import { cut } from "./silent-links.ts";
 
 /** A run that was heard within this time was alive when another one greeted, ms. @default 5 s: more than the pause between two heartbeats */
@@ -40,8 +40,8 @@ export class CloneGuard {
     const isFormerHeard = record.state === "up" && record.silentMs(now) < aliveMs;
     const verdict = this.#watch.greeted(member.hostId, { life, at: hostOf(connection.remoteAddr) }, isFormerHeard, now);
     if (verdict.kind === "moved") void this.#askFormer(member, verdict.former.at);
-    if (verdict.kind !== "twins") return;
-    const { kept, refused } = verdict.twins;
+    if (verdict.kind !== "clones") return;
+    const { kept, refused } = verdict.clones;
     tally.warn(
       "cloned",
       `two machines have the key of ${member.hostId}: at ${kept.at} and at ${refused.at}`,
@@ -57,8 +57,8 @@ export class CloneGuard {
     return this.#watch.refuses(hostId, hostOf(address), isHeard, this.#parts.clock.nowMs);
   }
 
-  twinsOf({ hostId }: Member): Twins | undefined {
-    return this.#watch.twinsOf(hostId, this.#parts.clock.nowMs);
+  clonesOf({ hostId }: Member): Clones | undefined {
+    return this.#watch.clonesOf(hostId, this.#parts.clock.nowMs);
   }
 
   /** A host that this one dials would else wait for ever behind its copy, which has its place. */

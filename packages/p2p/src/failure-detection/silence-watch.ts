@@ -1,9 +1,9 @@
 import type { Connection } from "@libp2p/interface";
 import type { Member, PeerDown } from "../peer-network.ts";
-import type { PeerRecord } from "../peer-record.ts";
 import type { PeerTiming } from "../peer-timing.ts";
 import type { PeerLinks } from "../transport/peer-links.ts";
 import type { AwakeClock } from "./awake-clock.ts";
+import type { PeerRecord } from "./peer-record.ts";
 import { SilentLinks } from "./silent-links.ts";
 import type { Suspicions } from "./suspicions.ts";
 

@@ -1,9 +1,9 @@
 import { AgentError } from "@berth/runtime/agent-error";
 import type { Connection } from "@libp2p/interface";
 import type { Member } from "../peer-network.ts";
-import type { PeerRecord } from "../peer-record.ts";
 import type { PeerTiming } from "../peer-timing.ts";
 import { type Arrival, arrivalAt, type KernelAcks, readKernelAcks } from "./kernel-acks.ts";
+import type { PeerRecord } from "./peer-record.ts";
 
 const silence = "cut for its silence";
 
@@ -64,7 +64,7 @@ function isBroken(arrival: Arrival | undefined): boolean {
   return arrival === undefined || arrival === "repeated";
 }
 
-/** Ends connections at once, without a farewell. */
+/** Aborts connections without a graceful close. */
 export function cut(connections: readonly Connection[], why: string): void {
   for (const connection of connections) connection.abort(new AgentError("ABORTED", why));
 }

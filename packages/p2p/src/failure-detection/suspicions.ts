@@ -7,12 +7,12 @@
  * none of it decides about guests: only a lease's end does. (SWIM, Das et al. 2002, and Lifeguard for what it takes from it.)
  */
 import type { HostId } from "@berth/claims";
-import type { PeerRecord } from "../peer-record.ts";
 import type { PeerTally } from "../peer-tally.ts";
 import { type PeerTiming, suspicionMs } from "../peer-timing.ts";
 import type { Probe, ProbeReply } from "../schemas/frame-schema.ts";
 import type { PeerLink } from "../transport/peer-link.ts";
 import type { PeerLinks } from "../transport/peer-links.ts";
+import type { PeerRecord } from "./peer-record.ts";
 
 /** Others that are asked about one peer: one of them may be cut off as well. */
 const witnessesMax = 3;

@@ -4,7 +4,7 @@ import { type Message as PublishedMessage, TopicValidatorResult } from "@libp2p/
 import type { Connection, PeerId } from "@libp2p/interface";
 import type { MemberList } from "../identity/member-list.ts";
 import { alignHeartbeat, takeOverScoreDecay } from "../patches/gossipsub.ts";
-import type { PeerGuards } from "../peer-guards.ts";
+import type { PeerGuards } from "../peer-internals.ts";
 import type { Member, SendOutcome } from "../peer-network.ts";
 import type { PeerTally } from "../peer-tally.ts";
 import { batchSchema, type GossipBatch, type GossipPosition } from "../schemas/frame-schema.ts";

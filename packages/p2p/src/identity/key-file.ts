@@ -14,13 +14,12 @@ import {
 import { dirname } from "node:path";
 import { AgentError } from "@berth/runtime/agent-error";
 
-/** What tells one kind of key file from another. */
 export interface KeyFileKind {
-  /** First word of the file, such as `berth-host-key-1`. */
-  readonly heading: string;
-  /** As a sentence has it: `host key`. */
+  /** First field of the file, such as `berth-host-key-1`. */
+  readonly header: string;
+  /** For messages, such as `host key`. */
   readonly noun: string;
-  /** What to do about a damaged one. */
+  /** For a corrupt file. */
   readonly remedy: string;
 }
 
@@ -28,8 +27,7 @@ export interface KeyFileKind {
 const rawBytes = 64;
 
 /**
- * The key in a file of its own, or undefined where there is none. A file that is damaged, or that others may read, is
- * refused: a new key in its place would be another host.
+ * Undefined if the file does not exist. One that is corrupt or readable by others is refused.
  *
  * @throws AgentError STATE_FILE_CORRUPT
  */
@@ -38,15 +36,15 @@ export function readKeyFile(path: string, kind: KeyFileKind): Uint8Array | undef
   if (text === undefined) return undefined;
   const [head, body, sum, ...rest] = text.trimEnd().split(" ");
   const raw = Buffer.from(body ?? "", "base64");
-  if (head !== kind.heading || rest.length > 0 || raw.length !== rawBytes || sum !== checksum(raw)) {
+  if (head !== kind.header || rest.length > 0 || raw.length !== rawBytes || sum !== checksum(raw)) {
     throw new AgentError("STATE_FILE_CORRUPT", `${path} is not a whole ${kind.noun}`, { remedy: kind.remedy });
   }
   return raw;
 }
 
-/** Writes a key where there is none; one that is there already stays. Written beside it and linked: never half a key. */
+/** Atomic. An existing key is left in place. */
 export function createKeyFile(path: string, kind: KeyFileKind, raw: Uint8Array): void {
-  const temporary = writeBeside(path, kind, raw);
+  const temporary = writeTemporary(path, kind, raw);
   try {
     linkSync(temporary, path);
   } catch (error) {
@@ -54,27 +52,25 @@ export function createKeyFile(path: string, kind: KeyFileKind, raw: Uint8Array):
   } finally {
     rmSync(temporary, { force: true });
   }
-  syncFolder(dirname(path));
+  syncDirectory(dirname(path));
 }
 
-/** Writes a key in the place of another. */
 export function replaceKeyFile(path: string, kind: KeyFileKind, raw: Uint8Array): void {
-  renameSync(writeBeside(path, kind, raw), path);
-  syncFolder(dirname(path));
+  renameSync(writeTemporary(path, kind, raw), path);
+  syncDirectory(dirname(path));
 }
 
-/** Takes a key away, if it is there. */
 export function removeKeyFile(path: string): void {
   rmSync(path, { force: true });
-  syncFolder(dirname(path));
+  syncDirectory(dirname(path));
 }
 
-function writeBeside(path: string, { heading }: KeyFileKind, raw: Uint8Array): string {
+function writeTemporary(path: string, { header }: KeyFileKind, raw: Uint8Array): string {
   mkdirSync(dirname(path), { recursive: true, mode: 0o700 });
   const temporary = `${path}.${process.pid}.new`;
   const file = openSync(temporary, "w", 0o600);
   try {
-    writeSync(file, `${heading} ${Buffer.from(raw).toString("base64")} ${checksum(raw)}\n`);
+    writeSync(file, `${header} ${Buffer.from(raw).toString("base64")} ${checksum(raw)}\n`);
     fsyncSync(file);
   } finally {
     closeSync(file);
@@ -107,11 +103,11 @@ function checksum(raw: Uint8Array): string {
   return createHash("sha256").update(raw).digest("hex").slice(0, 16);
 }
 
-function syncFolder(path: string): void {
-  const folder = openSync(path, "r");
+function syncDirectory(path: string): void {
+  const directory = openSync(path, "r");
   try {
-    fsyncSync(folder);
+    fsyncSync(directory);
   } finally {
-    closeSync(folder);
+    closeSync(directory);
   }
 }

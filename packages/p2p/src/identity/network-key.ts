@@ -5,8 +5,7 @@ import { AgentError } from "@berth/runtime/agent-error";
 const shape = /^\/key\/swarm\/psk\/1\.0\.0\/\n\/base16\/\n[0-9a-f]{64}\n?$/;
 
 /**
- * The private-network key of a fleet (libp2p's `/key/swarm/psk/1.0.0/` text): a second ring around the member list. Who does not
- * have it cannot even begin a handshake.
+ * The private-network key of a fleet (libp2p's `/key/swarm/psk/1.0.0/` text). A host without it cannot start a handshake.
  *
  * @throws AgentError CONFIG_INVALID
  */
@@ -21,7 +20,6 @@ export function loadNetworkKey(path: string): Uint8Array {
   return Buffer.from(text.trimEnd());
 }
 
-/** A new private-network key, as it is written to a file. */
 export function createNetworkKey(): string {
   return `/key/swarm/psk/1.0.0/\n/base16/\n${randomBytes(32).toString("hex")}\n`;
 }

@@ -1,20 +1,19 @@
-/** Schemas of the fleet's files and of what hosts tell each other about the fleet. */
 import { z } from "zod";
 import { faultOfAddresses } from "../discovery/addresses.ts";
 import type { FleetMember, JoinEndpoint, MemberDocument } from "../member-document.ts";
 import { count, counter, hostId, id } from "./common-schema.ts";
 import { configurationSchema } from "./message-schema.ts";
 
-/** Members of one fleet at most: gossip to all was measured with 200. */
+/** Gossip was measured with 200. */
 export const membersMax = 512;
 
-/** Names that may stand in a protocol's name, in a file's name and in a table: fleets and hosts. */
+/** Fleet and host names, which appear in protocol names, file names and tables. */
 export const plainName = /^[A-Za-z0-9][A-Za-z0-9._-]{0,63}$/;
 
 const address = z.string().startsWith("/").max(256);
-/** A few addresses: one for each network of a host. What is signed or stored may hold one that cannot be dialled, and is read all the same. */
+/** Lenient: a signed or stored list must stay readable even if it has an invalid address. */
 export const addressesSchema = z.array(address).max(16);
-/** The same as another host says them of itself: what cannot be dialled must not get onto the list. */
+/** Strict: an invalid address that a host reports for itself must not get onto the list. */
 export const reportedAddressesSchema = addressesSchema.superRefine((addresses, context) => {
   const message = faultOfAddresses(addresses);
   if (message !== undefined) context.addIssue({ code: "custom", message });
@@ -22,8 +21,7 @@ export const reportedAddressesSchema = addressesSchema.superRefine((addresses, c
 const publicKey = z.string().length(44);
 const signature = z.string().length(88);
 
-/** One member. */
-export const memberSchema: z.ZodType<FleetMember> = z.strictObject({
+const memberSchema: z.ZodType<FleetMember> = z.strictObject({
   hostId,
   peerId: z.string().min(1).max(128),
   addresses: addressesSchema,
@@ -32,7 +30,6 @@ export const memberSchema: z.ZodType<FleetMember> = z.strictObject({
   hypervisor: z.boolean(),
 });
 
-/** The signed list. */
 export const memberDocumentSchema: z.ZodType<MemberDocument> = z.strictObject({
   fleet: z.string().regex(plainName),
   number: counter,
@@ -45,12 +42,11 @@ export const memberDocumentSchema: z.ZodType<MemberDocument> = z.strictObject({
 
 /** What `fleet.json` holds. */
 export interface FleetFile {
-  /** Of this file's layout. */
   readonly version: 1;
   readonly fleet: string;
   readonly self: string;
   readonly hypervisor: boolean;
-  /** The fleet's key as this host knows it since it joined, or since it last followed a rotation. */
+  /** Pinned when this host joined, and updated by each rotation. */
   readonly fleetKey: string;
   readonly founding: z.infer<typeof configurationSchema>;
   readonly listen: readonly string[];
@@ -59,7 +55,6 @@ export interface FleetFile {
   readonly join: JoinEndpoint;
 }
 
-/** Schema of `fleet.json`. */
 export const fleetFileSchema: z.ZodType<FleetFile> = z.strictObject({
   version: z.literal(1),
   fleet: z.string().regex(plainName),

@@ -1,13 +1,11 @@
-/** What other hosts say about pushed policy, and the files in which this host keeps it. */
 import { z } from "zod";
 import type { PolicyDocument, RolloutStatus } from "../pushed-policy.ts";
 import { counter, hostId, text } from "./common-schema.ts";
 import { plainName } from "./fleet-schema.ts";
 
-/** Characters of a bundle: with the rest of its document it fits into one notice. Policy text shrinks to a fifth and less. */
+/** Leaves room for the rest of the document in one notice. Policy compresses to a fifth or less. */
 export const bundleCharsMax = 500_000;
 
-/** A signed policy. */
 export const policyDocumentSchema: z.ZodType<PolicyDocument> = z.strictObject({
   format: z.literal(1),
   fleet: z.string().regex(plainName),
@@ -23,7 +21,6 @@ export const policyDocumentSchema: z.ZodType<PolicyDocument> = z.strictObject({
   signature: z.string().length(88),
 });
 
-/** A host's word about it. */
 export const rolloutStatusSchema: z.ZodType<RolloutStatus> = z.strictObject({
   newest: counter,
   isFirst: z.boolean(),

@@ -4,14 +4,14 @@ import type { Libp2p } from "@libp2p/interface";
 import { preSharedKey } from "@libp2p/pnet";
 import { createLibp2p } from "libp2p";
 import type { LanDiscovery } from "../discovery/lan-discovery.ts";
-import type { CloneQuestion } from "../failure-detection/clone-detector.ts";
+import type { ClonePredicate } from "../failure-detection/clone-detector.ts";
 import { narrowMesh } from "../gossip/mesh-width.ts";
 import type { MemberList } from "../identity/member-list.ts";
 import { patchedNoise } from "../patches/noise.ts";
 import { patchedYamux } from "../patches/yamux.ts";
-import type { PeerGuards } from "../peer-guards.ts";
+import type { PeerGuards } from "../peer-internals.ts";
 import * as limits from "../peer-limits.ts";
-import type { PeerNetworkInit } from "../peer-network-init.ts";
+import type { PeerNetworkInit } from "../peer-network.ts";
 import type { PeerTally } from "../peer-tally.ts";
 import { peerTiming } from "../peer-timing.ts";
 import { connectionRules } from "./connection-rules.ts";
@@ -29,7 +29,7 @@ export interface PeerNodeParts {
   readonly guards: PeerGuards;
   readonly tally: PeerTally;
   readonly members: () => MemberList;
-  readonly isTwin: CloneQuestion;
+  readonly isClone: ClonePredicate;
   readonly lan?: LanDiscovery;
 }
 
@@ -66,7 +66,7 @@ export function createPeerNode(parts: PeerNodeParts): Promise<PeerNode> {
         },
       }),
     ],
-    connectionGater: connectionRules(members, tally, parts.isTwin),
+    connectionGater: connectionRules(members, tally, parts.isClone),
     connectionManager: connectionLimits(memberCount, guards),
     // A second net below our own heartbeats, slow enough to cost nothing: each ping is a stream of its own. By default it takes a host
     // that is busy for five seconds, this one included, for a reason to cut all its links.
@@ -103,7 +103,7 @@ function connectionLimits(memberCount: number, guards: PeerGuards) {
     maxParallelDials: 16,
     inboundUpgradeTimeout: Math.max(limits.upgradeMs, meetingMs),
     outboundStreamProtocolNegotiationTimeout: guards.negotiationMs * crowding,
-    inboundStreamProtocolNegotiationTimeout: Math.max(limits.patienceMs, meetingMs),
+    inboundStreamProtocolNegotiationTimeout: Math.max(limits.greetingTimeoutMs, meetingMs),
     // Our own loop gives up sooner, by a clock that stands still while this process does.
     dialTimeout: limits.dialMostMs * crowding,
     addressDialTimeout: limits.dialMostMs * crowding,

@@ -54,8 +54,8 @@ export class ProtocolNames {
     return `/${this.#root}/pulls/${major}`;
   }
 
-  /** How a host that was removed while it was away hears of it. */
-  get farewell(): string {
+  /** Notifies a host that was removed while it was unreachable. */
+  get removal(): string {
     return `/${this.#root}/farewell/1`;
   }
 

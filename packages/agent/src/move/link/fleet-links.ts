@@ -1,12 +1,11 @@
 import type { KeyObject } from "node:crypto";
 import type { HostId } from "@berth/claims";
 import type { Obstacle } from "@berth/drivers/guest-mover";
-import { publicKeyOf } from "@berth/p2p/identity/ed25519";
+import { publicKeyOfPeer } from "@berth/p2p/identity/host-key";
 import type { MemberStatus, PeerNetwork } from "@berth/p2p/peer-network";
 import { randomId } from "@berth/p2p/requests";
 import { AgentError, reasonOf } from "@berth/runtime/agent-error";
 import type { MoveSettings } from "@berth/runtime/config/move-settings";
-import { peerIdFromString } from "@libp2p/peer-id";
 import type { Door } from "../move-calls.ts";
 import type { MoveExchange } from "../move-exchange.ts";
 import type { Passage } from "./link-ends.ts";
@@ -99,9 +98,9 @@ export class FleetLinks {
 
   #keyOf(host: HostId): KeyObject {
     const peer = this.#peer(host);
-    const raw = peer && peerIdFromString(peer.member.peerId).publicKey?.raw;
-    if (raw === undefined) throw new AgentError("NOT_AUTHORISED", `${host} is not on the member list`);
-    return publicKeyOf(raw);
+    const key = peer && publicKeyOfPeer(peer.member.peerId);
+    if (key === undefined) throw new AgentError("NOT_AUTHORISED", `${host} is not on the member list`);
+    return key;
   }
 }
 

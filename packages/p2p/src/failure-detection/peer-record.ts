@@ -1,7 +1,7 @@
 import type { HostId } from "@berth/claims";
-import { GossipSequence } from "./gossip/gossip-sequence.ts";
-import type { Member, MemberStatus, PeerDown, PeerUp } from "./peer-network.ts";
-import { ByteAllowance, directRate } from "./transport/byte-allowance.ts";
+import { GossipSequence } from "../gossip/gossip-sequence.ts";
+import type { Member, MemberStatus, PeerDown, PeerUp } from "../peer-network.ts";
+import { ByteAllowance, directRate } from "../transport/byte-allowance.ts";
 
 /** What is remembered of one member between its connections. All times are of the awake clock. */
 export class PeerRecord {
@@ -60,7 +60,7 @@ export class PeerRecord {
   }
 
   /** Who has heard it since then. */
-  heardBySince(sinceMs: number): HostId[] {
+  reachableFromSince(sinceMs: number): HostId[] {
     return [...this.#reachableFrom].filter(([, atMs]) => atMs >= sinceMs).map(([host]) => host);
   }
 
@@ -91,7 +91,7 @@ export class PeerRecord {
     this.#enter("down", nowMs);
     this.suspectedMs = undefined;
     this.keptMs = Number.NEGATIVE_INFINITY;
-    const reachableFrom = this.heardBySince(sinceMs);
+    const reachableFrom = this.reachableFromSince(sinceMs);
     return { kind: "down", host: this.#member.hostId, reason, lastSeenAgeMs: this.silentMs(nowMs), reachableFrom };
   }
 
@@ -115,7 +115,7 @@ export class PeerRecord {
       features: this.#features,
       queuedBytes: link?.queuedBytes ?? 0,
       ...(this.suspectedMs !== undefined && { suspectedMs: nowMs - this.suspectedMs }),
-      reachableFrom: this.heardBySince(sinceMs),
+      reachableFrom: this.reachableFromSince(sinceMs),
     };
     return status;
   }

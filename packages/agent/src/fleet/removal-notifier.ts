@@ -1,0 +1,121 @@
+import { faultOfAddress } from "@berth/p2p/discovery/addresses";
+import { sendRemovalNotice } from "@berth/p2p/discovery/removal-notice";
+import type { HostKey } from "@berth/p2p/identity/host-key";
+import type { MemberDocument } from "@berth/p2p/member-document";
+import { hostId } from "@berth/p2p/schemas/common-schema";
+import { addressesSchema } from "@berth/p2p/schemas/fleet-schema";
+import { reasonOf } from "@berth/runtime/agent-error";
+import { z } from "zod";
+import { readJson, writeJson } from "./fleet-files.ts";
+
+/** Doubled after each failed attempt. Short, because a removed host is often just starting. */
+const firstPauseMs = 5_000;
+/** An attempt costs 20 ms of CPU time. */
+const maxPauseMs = 60_000;
+const retentionMs = 30 * 86_400_000;
+/** Beyond this the oldest entry is dropped. */
+const maxEntries = 64;
+
+const entrySchema = z.strictObject({
+  host: hostId,
+  peerId: z.string().min(1).max(128),
+  addresses: addressesSchema,
+  removedMs: z.number(),
+});
+const fileSchema = z.array(entrySchema).max(maxEntries);
+type Entry = z.infer<typeof entrySchema>;
+
+export interface RemovalNotifierOptions {
+  readonly path: string;
+  readonly key: HostKey;
+  readonly networkKey?: Uint8Array;
+  readonly members: () => MemberDocument;
+  readonly log: { info(code: string, text: string): void; warn(code: string, text: string): void };
+  /** Wall clock, ms. @default Date.now */
+  readonly nowMs?: () => number;
+}
+
+/**
+ * A host that was removed while unreachable cannot tell that from a partition. The host that signed the removal remembers its
+ * addresses and retries sending it the member list.
+ */
+export class RemovalNotifier {
+  readonly #options: RemovalNotifierOptions;
+  readonly #pauses = new Map<string, { readonly nextMs: number; readonly pauseMs: number }>();
+  readonly #ended = new AbortController();
+  #entries: readonly Entry[];
+  #sending: Promise<void> | undefined;
+
+  constructor(options: RemovalNotifierOptions) {
+    this.#options = options;
+    this.#entries = this.#read();
+  }
+
+  /** Queues the hosts that were removed while down. A host that only changed its key is still a member. */
+  changed(before: MemberDocument, after: MemberDocument, isUp: (host: string) => boolean): void {
+    const nowMs = this.#nowMs();
+    const gone = before.members.filter(({ hostId: host }) => {
+      return !isUp(host) && after.members.every((member) => member.hostId !== host);
+    });
+    const entries = gone.flatMap(({ hostId: host, peerId, addresses: listed }) => {
+      const addresses = listed.filter((address) => faultOfAddress(address) === undefined);
+      return addresses.length === 0 ? [] : [{ host, peerId, addresses, removedMs: nowMs }];
+    });
+    if (entries.length === 0) return;
+    this.#save([...this.#entries, ...entries].slice(-maxEntries));
+  }
+
+  /** Notifies the hosts that are due, one at a time. `nowMs` is monotonic. */
+  tick(nowMs: number): void {
+    if (this.#sending !== undefined || this.#entries.length === 0) return;
+    const { members } = this.#options.members();
+    const oldestMs = this.#nowMs() - retentionMs;
+    const waiting = this.#entries.filter(({ host, peerId, removedMs }) => {
+      return removedMs > oldestMs && members.every((member) => member.hostId !== host && member.peerId !== peerId);
+    });
+    if (waiting.length < this.#entries.length) this.#save(waiting);
+    const due = waiting.find(({ peerId }) => (this.#pauses.get(peerId)?.nextMs ?? 0) <= nowMs);
+    if (due === undefined) return;
+    this.#sending = this.#notify(due, nowMs).finally(() => {
+      this.#sending = undefined;
+    });
+  }
+
+  async stop(): Promise<void> {
+    this.#ended.abort();
+    await this.#sending;
+  }
+
+  async #notify({ host, peerId, addresses }: Entry, nowMs: number): Promise<void> {
+    const { key, networkKey, log, members } = this.#options;
+    const before = this.#pauses.get(peerId)?.pauseMs ?? firstPauseMs / 2;
+    const pauseMs = Math.min(maxPauseMs, 2 * before);
+    this.#pauses.set(peerId, { nextMs: nowMs + pauseMs, pauseMs });
+    const target = { key, networkKey, peerId, addresses, signal: this.#ended.signal };
+    if (!(await sendRemovalNotice(target, members()).catch(() => false))) return;
+    this.#save(this.#entries.filter((one) => one.peerId !== peerId));
+    log.info("FLEET_FAREWELL", `${host} has acknowledged its removal from the fleet`);
+  }
+
+  #nowMs(): number {
+    return (this.#options.nowMs ?? Date.now)();
+  }
+
+  #read(): readonly Entry[] {
+    try {
+      return readJson(this.#options.path, fileSchema) ?? [];
+    } catch (error) {
+      this.#options.log.warn("FLEET_FAREWELL", `cannot read the pending removal notices: ${reasonOf(error)}`);
+      return [];
+    }
+  }
+
+  #save(entries: readonly Entry[]): void {
+    this.#entries = entries;
+    try {
+      writeJson(this.#options.path, entries);
+    } catch (error) {
+      this.#options.log.warn("FLEET_FAREWELL", `cannot save the pending removal notices: ${reasonOf(error)}`);
+    }
+  }
+}
