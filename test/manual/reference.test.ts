@@ -4,6 +4,7 @@ import { fileURLToPath } from "node:url";
 import { metricDescriptions } from "@berth/agent/api/agent-metrics";
 import { type FindingCode, findingRules, manualSection } from "@berth/agent/api/findings/findings";
 import { fileSchema } from "@berth/runtime/config/config-file";
+import { storageBackends } from "@berth/storage";
 import { expect, it } from "vitest";
 import { commandReference } from "./command-reference.ts";
 
@@ -76,4 +77,14 @@ it("docs/configuration.md says of each key which values it takes", async () => {
     return [code(key), cells[0] ?? "", valuesOf(shapes[key] ?? {}), ...cells.slice(-2)];
   });
   await expect(withTable(page, ["key", "variable", "values", "default", "meaning"], rows)).toMatchFileSnapshot(path);
+});
+
+it("docs/storage.md has every storage back end", async () => {
+  const path = pathOf("storage.md");
+  const titles = ["Storage", "Shared", "Locks out a second writer", "Writes can land late", "Notes"];
+  const rows = storageBackends.map(({ title, shared, locksReachPeers, writesOutliveQemu, notes }) => {
+    const hazards = [locksReachPeers ? "Yes" : "No", writesOutliveQemu ? "**Yes**" : "No"];
+    return [title, ...(shared ? ["Yes", ...hazards] : ["No", "-", "-"]), notes];
+  });
+  await expect(withTable(readFileSync(path, "utf8"), titles, rows)).toMatchFileSnapshot(path);
 });

@@ -5,8 +5,8 @@ import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { defaultAgentConfig } from "@berth/runtime/config/agent-config";
 import { defaultConfig } from "@berth/runtime/config/berth-config";
-import { parseMounts } from "@berth/storage/mounts";
 import { expect, onTestFinished, test } from "vitest";
+import { fakeHost } from "../../../test/support/fake-disk-host.ts";
 import { examine } from "../src/doctor/examine.ts";
 import type { CheckedHost } from "../src/doctor/host-check.ts";
 import { storageOf } from "../src/doctor/protection.ts";
@@ -115,13 +115,15 @@ test("each guest is named with what protects it", async () => {
 });
 
 test.each([
-  ["nfs4 nas:/guests rw,local_lock=none", "ok", "is shared"],
+  ["nfs4 nas:/guests rw,local_lock=none", "ok", "is shared, and its locks keep"],
+  ["nfs nas:/guests rw", "ok", "its locks may not keep"],
+  ["wekafs x rw", "warning", "is unknown, so it counts as shared"],
   ["nfs nas:/guests rw,nolock", "warning", "do not see QEMU's locks"],
   ["ext4 /dev/sdb rw", "warning", "/srv/berth-none/db1.img is not there"],
 ])("a disk on %s is %s: %s", (mounted, health, text) => {
   const xml = "<domain><devices><disk type='file'><source file='/srv/berth-none/db1.img'/></disk></devices></domain>";
   const plain = guestPromise("db1");
   const guest = { ...plain, resources: { spec: { xml, position: plain.position } } };
-  const mounts = parseMounts(`1 0 8:1 / / rw - ext4 /dev/sda rw\n2 1 0:9 / /srv rw - ${mounted}`);
-  expect(storageOf([guest], mounts)).toMatchObject([{ health, text: expect.stringContaining(text) }]);
+  const host = fakeHost([`/ /srv rw - ${mounted}`]);
+  expect(storageOf([guest], host)).toMatchObject([{ health, text: expect.stringContaining(text) }]);
 });

@@ -54,11 +54,6 @@ export function holderElapsedMs(since: Now, now: Now): number {
   return Math.max(now.bootMs - since.bootMs, now.monoMs - since.monoMs);
 }
 
-/** Elapsed since an earlier reading as a voter counts it: the smaller of the two, in milliseconds. */
-export function voterElapsedMs(since: Now, now: Now): number {
-  return Math.min(now.bootMs - since.bootMs, now.monoMs - since.monoMs);
-}
-
 /**
  * Whether the two clocks of this machine may be used together (protocol, step 3: refuse to start where they disagree).
  * Sleep makes boot-time run ahead, never behind; before the first sleep they must agree.

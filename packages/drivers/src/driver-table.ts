@@ -1,41 +1,43 @@
 /**
- * The hypervisors that Berth works with, one row for each `environment_type` of a guest. A type without a row does not compile.
- * Everything is loaded only when it is used: a short command, and the dead-man, should not read code that they do not need.
+ * One driver for each `environment_type` of a guest; a type without a row does not compile.
+ * Drivers are imported on first use, so that short commands and the dead-man start quickly.
  */
 import { join } from "node:path";
 import { type CloudType, type GuestType, guestTypes } from "@berth/model";
 import { AgentError } from "@berth/runtime/agent-error";
 import { type BerthConfig, uriOf } from "@berth/runtime/config/berth-config";
 import type { FenceDriver } from "./fence-driver.ts";
+import type { GuestMover } from "./guest-mover.ts";
 import type { Hypervisor } from "./hypervisor.ts";
 import type { ProcessPlaces } from "./libvirt/guest-process.ts";
+import { PoolVolumes } from "./pool-volumes.ts";
 import { isControlDomain, isOwnXen } from "./xen/control-domain.ts";
 
-/** Opens the connection behind a URI. @throws AgentError HYPERVISOR_UNREACHABLE */
+/** @throws AgentError HYPERVISOR_UNREACHABLE */
 export type HypervisorOpener = (uri: string, config: BerthConfig) => Promise<Hypervisor>;
 
-/** What the dead-man opens its hand on a hypervisor with. */
 export interface FenceDriverInit {
-  /** Connection to QEMU's guests, or `embedded:///`. */
+  /** The URI for QEMU's guests, or `embedded:///`. */
   readonly uri: string;
-  /** Folder of the embedded hypervisor's state. */
+  /** Contains the embedded hypervisor's state. */
   readonly stateDir: string;
   readonly places: ProcessPlaces;
 }
 
-/** How Berth works with one hypervisor. */
+/** A hypervisor's capabilities. An absent member is not supported. */
 export interface HypervisorDriver {
-  /** What observes its guests and carries out steps. */
   readonly open: HypervisorOpener;
-  /** The version of libvirt that serves this URI, for hard classes. Absent where it is not on this host. @throws AgentError HYPERVISOR_UNREACHABLE */
+  /** Returns the version of libvirt behind a URI, for hard classes. @throws AgentError HYPERVISOR_UNREACHABLE */
   readonly probe?: (uri: string) => Promise<string>;
   /**
-   * The dead-man's hand, which stops guests when the lease of their host ends. Without one they outlive the lease if the agent dies.
-   * @param rest the hand on the guests of the rows before, to which it passes on what is not its own
+   * Stops guests when their host's lease expires. Without it they outlive the lease if the agent dies.
+   * @param rest the fencing driver of the preceding rows, to which it delegates other guests
    */
   readonly fence?: (init: FenceDriverInit, rest: FenceDriver) => Promise<FenceDriver>;
-  /** Whether that hand reaches the guests behind a URI. @default it does */
-  readonly reaches?: (uri: string) => boolean;
+  /** Whether `fence` covers the guests behind a URI. @default true */
+  readonly fences?: (uri: string) => boolean;
+  /** Live migration. @throws AgentError HYPERVISOR_UNREACHABLE */
+  readonly migrate?: (hypervisor: Hypervisor, guest: string, runDir: string) => Promise<GuestMover>;
 }
 
 const libvirt = {
@@ -47,8 +49,8 @@ const cloud = (type: CloudType): HypervisorDriver => ({
   open: async (uri, config) => (await import("./ec2/open-cloud.ts")).openCloud(type, uri, config),
 });
 
-/** Serves every type where the configuration says `embedded`. */
-export const embeddedDriver = {
+/** Serves every type if the configuration says `embedded`. */
+const embedded = {
   open: async (_uri, { stateDir }) => {
     const { EmbeddedHypervisor } = await import("./embedded/embedded-hypervisor.ts");
     const { StateStore } = await import("./embedded/state-store.ts");
@@ -56,14 +58,17 @@ export const embeddedDriver = {
   },
   fence: async ({ stateDir }) =>
     (await import("./embedded/embedded-fence-driver.ts")).openEmbeddedFenceDriver(stateDir),
-} satisfies Partial<HypervisorDriver>;
+  migrate: async (hypervisor, guest, runDir) =>
+    new (await import("./embedded/embedded-mover.ts")).EmbeddedMover(hypervisor, guest, runDir),
+} satisfies HypervisorDriver;
 
-/** The table. */
-export const adapters = {
+export const drivers = {
   kvm: {
     ...libvirt,
     fence: async ({ uri, places }) =>
       (await import("./libvirt/libvirt-fence-driver.ts")).openLibvirtFenceDriver(uri, places),
+    migrate: async ({ uri }, guest) =>
+      (await import("./libvirt/migration/libvirt-mover.ts")).openLibvirtMover(uri, guest),
   },
   test: libvirt,
   xen: {
@@ -75,7 +80,7 @@ export const adapters = {
     },
     fence: async (_init, rest) =>
       isControlDomain() ? new (await import("./xen/xen-fence-driver.ts")).XenFenceDriver({ rest }) : rest,
-    reaches: isOwnXen,
+    fences: isOwnXen,
   },
   esx: { open: async (uri) => (await import("./esx/vsphere-hypervisor.ts")).openVsphere(uri) },
   vbox: libvirt,
@@ -95,24 +100,60 @@ export const adapters = {
   eucalyptus: cloud("eucalyptus"),
 } satisfies Readonly<Record<GuestType, HypervisorDriver>>;
 
-/** Whether a URI is that of the hypervisor in this process. */
-export function isEmbedded(uri: string): boolean {
+function isEmbedded(uri: string): boolean {
   return uri.startsWith("embedded:");
+}
+
+/** The driver that serves a type with this configuration. */
+export function driverOf(type: GuestType, config: BerthConfig): HypervisorDriver {
+  return isEmbedded(uriOf(type, config) ?? "") ? embedded : drivers[type];
+}
+
+function driverAt(uri: string, config: BerthConfig): HypervisorDriver {
+  if (isEmbedded(uri)) return embedded;
+  const type = guestTypes.find((candidate) => uriOf(candidate, config) === uri);
+  if (type === undefined) throw new AgentError("HYPERVISOR_UNREACHABLE", `no type of guest is configured for ${uri}`);
+  return drivers[type];
+}
+
+export const openHypervisor: HypervisorOpener = async (uri, config) => driverAt(uri, config).open(uri, config);
+
+/** @throws AgentError HYPERVISOR_UNREACHABLE, OPERATION_INVALID */
+export async function openGuestMover(
+  hypervisor: Hypervisor,
+  guest: string,
+  runDir: string,
+  config: BerthConfig,
+): Promise<GuestMover> {
+  const { migrate } = driverAt(hypervisor.uri, config);
+  if (migrate === undefined)
+    throw new AgentError("OPERATION_INVALID", `${hypervisor.uri} does not support live migration`);
+  return migrate(hypervisor, guest, runDir);
 }
 
 /** Whether the dead-man can stop the guests behind a URI. */
 export function isFenced(uri: string, config: BerthConfig): boolean {
   return guestTypes.some((type) => {
-    const { fence, reaches }: HypervisorDriver = adapters[type];
-    return fence !== undefined && uriOf(type, config) === uri && (reaches?.(uri) ?? true);
+    const { fence, fences }: HypervisorDriver = drivers[type];
+    return fence !== undefined && uriOf(type, config) === uri && (fences?.(uri) ?? true);
   });
 }
 
-/** Opens a URI with the adapter of the type that it is configured for. @throws AgentError HYPERVISOR_UNREACHABLE */
-export const openHypervisor: HypervisorOpener = async (uri, config) => {
-  if (isEmbedded(uri)) return embeddedDriver.open(uri, config);
-  const type = guestTypes.find((candidate) => uriOf(candidate, config) === uri);
-  if (type === undefined) throw new AgentError("HYPERVISOR_UNREACHABLE", `no type of guest is configured for ${uri}`);
-  const adapter: HypervisorDriver = adapters[type];
-  return adapter.open(uri, config);
-};
+/** One fencing driver for all guests of this host. It connects in the background. */
+export async function openFenceDriver(init: FenceDriverInit): Promise<FenceDriver> {
+  if (isEmbedded(init.uri)) return embedded.fence(init);
+  const { kvm, ...others } = drivers;
+  let driver = await kvm.fence(init);
+  for (const { fence } of Object.values<HypervisorDriver>(others)) driver = (await fence?.(init, driver)) ?? driver;
+  return driver;
+}
+
+/** The storage pools of the libvirtd that runs QEMU's guests. Empty until refreshed. */
+export function poolVolumes(config: BerthConfig): PoolVolumes {
+  const uri = uriOf("kvm", config);
+  return new PoolVolumes(async (signal) =>
+    uri === undefined || isEmbedded(uri)
+      ? new Map()
+      : (await import("./libvirt/storage-pools.ts")).readStoragePools(uri, signal),
+  );
+}

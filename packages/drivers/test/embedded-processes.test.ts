@@ -8,13 +8,13 @@ import { createInterface } from "node:readline";
 import { afterEach, beforeEach, describe, expect, it, onTestFinished } from "vitest";
 import { stepOf } from "../../../test/support/drivers/contract-host.ts";
 import { inWords } from "../../../test/support/drivers/domain-words.ts";
+import { openFenceDriver } from "../src/driver-table.ts";
 import { EmbeddedHypervisor } from "../src/embedded/embedded-hypervisor.ts";
 import { readExecutions } from "../src/embedded/execution-journal.ts";
 import { executionIntervals, executionOverlaps } from "../src/embedded/execution-overlap.ts";
 import { bootNetworks, cutPower } from "../src/embedded/power.ts";
 import { StateStore } from "../src/embedded/state-store.ts";
 import type { LifecycleEvent } from "../src/hypervisor.ts";
-import { openFenceDriver } from "../src/open-fence-driver.ts";
 
 let folder: string;
 let path: string;

@@ -1,11 +1,7 @@
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { mkdirSync, mkdtempSync, rmSync, symlinkSync } from "node:fs";
 import { type AddressInfo, connect, createServer, type Socket } from "node:net";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
-import { liesElsewhere, openFiles } from "@berth/storage/open-files";
-import { connectionsOf, destroyConnections, tcpConnections, whyNotDestroyed } from "@berth/storage/storage-connections";
+import { connectionsOf, destroyConnections, openFiles, probeConnectionDestroy, tcpConnections } from "@berth/storage";
 import { expect, test, vi } from "vitest";
 import { isAlive, processAt } from "../src/libvirt/guest-process.ts";
 
@@ -24,7 +20,7 @@ test.each(["127.0.0.1", "::1"])(
       remote.endsWith(`:${port}`),
     );
     expect(ours).toHaveLength(1);
-    if ((await whyNotDestroyed()) === undefined) {
+    if ((await probeConnectionDestroy()) === undefined) {
       expect(await destroyConnections(ours)).toBe(1);
       expect((await ended)[0]).toMatchObject({ code: "ECONNABORTED" });
       expect(await destroyConnections(ours)).toBe(0);
@@ -54,21 +50,4 @@ ctypes.CDLL(None).syscall(93 if platform.machine() == "aarch64" else 60, 0)`;
   child.kill("SIGKILL");
   await once(child, "exit");
   expect(isAlive(before)).toBe(false);
-});
-
-test("a block device lies elsewhere when it, or one that it is made of, is reached over the network", () => {
-  const sysfs = mkdtempSync(join(tmpdir(), "berth-sysfs-"));
-  const device = (name: string, path: string, ...parts: readonly string[]) => {
-    mkdirSync(join(sysfs, path, "slaves"), { recursive: true });
-    for (const part of parts) symlinkSync(join(sysfs, part), join(sysfs, path, "slaves", part));
-    symlinkSync(join(sysfs, path), join(sysfs, name));
-  };
-  device("8:0", "devices/pci0000:00/ata1/host0/block/sda");
-  device("8:16", "devices/platform/host3/session1/target3:0:0/block/sdb");
-  device("43:0", "devices/virtual/block/nbd0");
-  device("253:0", "devices/virtual/block/dm-0", "8:0");
-  device("253:1", "devices/virtual/block/dm-1", "8:0", "8:16");
-  const elsewhere = ["8:0", "8:16", "43:0", "253:0", "253:1"].filter((name) => liesElsewhere(join(sysfs, name)));
-  expect(elsewhere).toEqual(["8:16", "43:0", "253:1"]);
-  rmSync(sysfs, { recursive: true });
 });

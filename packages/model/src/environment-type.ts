@@ -10,8 +10,6 @@ export const networkTypes = ["xen_net", "kvm_net", "esx_net", "test_net", "zone_
 export type GuestType = (typeof guestTypes)[number];
 export type NetworkType = (typeof networkTypes)[number];
 export type CloudType = (typeof cloudTypes)[number];
-/** Everything that `environment_type` may say. */
-export type EnvironmentType = GuestType | NetworkType;
 
 /** States that a promise may ask for, CFEngine's spelling. */
 export const environmentStates = ["create", "delete", "running", "suspended", "down"] as const;

@@ -38,8 +38,5 @@ export const requestKeys = [
   "UserData",
 ] as const;
 
-/** One of {@link requestKeys}. */
-export type RequestKey = (typeof requestKeys)[number];
-
 /** Parameters that keep a promise at one instance, and are Berth's to set. */
 export const ownKeys: readonly string[] = ["ClientToken", "DryRun", "MaxCount", "MinCount"];

@@ -1,22 +1,21 @@
 /**
- * The operator's `disk_fence`: a command that keeps a host from a guest's disks, run on the new owner before the guest starts. Exit code 0 says that the host
- * no longer reaches them; anything else keeps the guest off, with the command's own words.
+ * The operator's `disk_fence`: a command that keeps a host from a guest's disks, run on the new owner before the guest starts. Exit code 0 means that the host
+ * no longer reaches them; anything else keeps the guest off.
  */
-import { execFile } from "node:child_process";
+import { type ExecFileException, execFile } from "node:child_process";
 import type { GuestId, HostId } from "@berth/claims";
 import { AgentError } from "@berth/runtime/agent-error";
 
-/** The protocol gives an act up after 60 s. @default 50 s: a power switch that is slow, and tried twice, has answered */
+/** Below the protocol's 60 s for an action, and enough for two attempts at a slow power switch. */
 export const diskFenceMs = 50_000;
-/** Of its words so much is told. */
-const toldMost = 300;
-const outputMost = 1024 * 1024;
+const reportedCharsMax = 300;
+const outputBytesMax = 1024 * 1024;
 
 /**
  * Runs `COMMAND HOST GUEST`, without a shell.
  *
- * @param command as the configuration has it: the file and its first arguments, with blanks between
- * @throws AgentError OPERATION_FAILED with what the command said last
+ * @param command the executable and its first arguments, separated by spaces
+ * @throws AgentError OPERATION_FAILED with the end of the command's output
  */
 export function runDiskFence(
   command: string,
@@ -26,24 +25,25 @@ export function runDiskFence(
 ): Promise<void> {
   const [file = "", ...args] = command.split(/ +/);
   const { promise, resolve, reject } = Promise.withResolvers<void>();
-  const options = { timeout: timeoutMs, killSignal: "SIGKILL", maxBuffer: outputMost } as const;
-  const child = execFile(file, [...args, host, guest], options, (error, output, complaint) => {
+  const options = { timeout: timeoutMs, killSignal: "SIGKILL", maxBuffer: outputBytesMax } as const;
+  const child = execFile(file, [...args, host, guest], options, (error, output, stderr) => {
     if (error === null) resolve();
-    else reject(new AgentError("OPERATION_FAILED", `${file} ${whyNot(error, timeoutMs)}${told(complaint, output)}`));
+    else
+      reject(
+        new AgentError("OPERATION_FAILED", `${file} ${describeExit(error, timeoutMs)}${outputTail(stderr, output)}`),
+      );
   });
   child.stdin?.end();
   return promise;
 }
 
-function whyNot(error: Parameters<NonNullable<Parameters<typeof execFile>[3]>>[0], timeoutMs: number): string {
-  if (error === null) return "";
+function describeExit(error: ExecFileException, timeoutMs: number): string {
   if (error.killed === true) return `did not end within ${timeoutMs / 1_000} s`;
   if (typeof error.code === "number") return `ended with exit code ${error.code}`;
   return error.signal ? `was ended by ${error.signal}` : `cannot be run (${error.code ?? error.message})`;
 }
 
-/** What it complained of, or else what it said; the end of that, where an error usually stands. */
-function told(...texts: readonly string[]): string {
-  const words = texts.map((text) => text.replaceAll(/\s+/g, " ").trim()).find((text) => text !== "");
-  return words === undefined ? "" : `: ${words.slice(-toldMost)}`;
+function outputTail(...texts: readonly string[]): string {
+  const output = texts.map((text) => text.replaceAll(/\s+/g, " ").trim()).find((text) => text !== "");
+  return output === undefined ? "" : `: ${output.slice(-reportedCharsMax)}`;
 }

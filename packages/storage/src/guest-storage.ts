@@ -1,44 +1,42 @@
-/** What is known of each guest's way to its storage, noted while all is well: after its process has ended the kernel tells no more whose it was. */
 import type { GuestId, ProcessIdentity } from "@berth/claims";
-import { hasKernelStorage, openFiles } from "./open-files.ts";
-import { connectionsOf, destroyConnections, type Ends, tcpConnections } from "./storage-connections.ts";
+import { openFiles, writesOutliveProcess } from "./open-files.ts";
+import { connectionsOf, destroyConnections, type Endpoints, tcpConnections } from "./tcp-connections.ts";
 
-interface Noted {
-  readonly connections: readonly Ends[];
-  readonly kernel: boolean;
+interface StorageUse {
+  readonly connections: readonly Endpoints[];
+  readonly writesOutlive: boolean;
 }
 
-/** The storage of one host's guests. */
+/** Records how each guest reaches its storage while it runs: once its process has ended, the kernel no longer shows that. */
 export class GuestStorage {
-  readonly #noted = new Map<GuestId, Noted>();
-  /** Those to be severed in this turn of the event loop: one call of `ss` serves them all. */
-  #severing: Map<GuestId, readonly Ends[]> | undefined;
-  #table: ReadonlyMap<string, Ends> = new Map();
+  readonly #recorded = new Map<GuestId, StorageUse>();
+  /** Batched per turn of the event loop, so that one call of `ss` serves all guests. */
+  #severing: Map<GuestId, readonly Endpoints[]> | undefined;
+  #table: ReadonlyMap<string, Endpoints> = new Map();
 
-  /** Looks at living processes; of one that has ended the last note stays. */
-  note(guests: ReadonlyMap<GuestId, ProcessIdentity>): void {
+  /** The last record of a process that has ended is kept. */
+  record(guests: ReadonlyMap<GuestId, ProcessIdentity>): void {
     if (guests.size === 0) return;
     const all = tcpConnections();
     for (const [guest, { pid }] of guests) {
       const files = openFiles(pid);
-      if (files.length === 0) continue;
-      this.#noted.set(guest, { connections: connectionsOf(files, all), kernel: hasKernelStorage(pid, files) });
+      const writesOutlive = writesOutliveProcess(pid, files);
+      if (files.length === 0 || writesOutlive === undefined) continue;
+      this.#recorded.set(guest, { connections: connectionsOf(files, all), writesOutlive });
     }
   }
 
-  /** Whether requests of this guest outlive its process. */
-  isKernels(guest: GuestId): boolean {
-    return this.#noted.get(guest)?.kernel ?? false;
+  writesOutliveQemu(guest: GuestId): boolean {
+    return this.#recorded.get(guest)?.writesOutlive ?? false;
   }
 
-  /** Forgets all but these. */
-  keep(guests: ReadonlySet<GuestId>): void {
-    for (const guest of this.#noted.keys()) if (!guests.has(guest)) this.#noted.delete(guest);
+  retain(guests: ReadonlySet<GuestId>): void {
+    for (const guest of this.#recorded.keys()) if (!guests.has(guest)) this.#recorded.delete(guest);
   }
 
-  /** Destroys the connections of a guest, those noted before included. */
+  /** Destroys the connections of a guest, including those recorded earlier. */
   sever(guest: GuestId, process: ProcessIdentity | undefined): void {
-    const known = this.#noted.get(guest);
+    const known = this.#recorded.get(guest);
     if (this.#severing === undefined) {
       this.#severing = new Map();
       this.#table = tcpConnections();
@@ -47,17 +45,17 @@ export class GuestStorage {
     const files =
       process === undefined || (known !== undefined && this.#table.size === 0) ? [] : openFiles(process.pid);
     const now = connectionsOf(files, this.#table);
-    const kernel = known?.kernel ?? (process !== undefined && hasKernelStorage(process.pid, files));
+    const writesOutlive = known?.writesOutlive ?? (process && writesOutliveProcess(process.pid, files)) ?? false;
     const all = [...(known?.connections ?? []), ...now];
     const connections = [...new Map(all.map((ends) => [JSON.stringify(ends), ends])).values()];
-    this.#noted.set(guest, { connections, kernel });
+    this.#recorded.set(guest, { connections, writesOutlive });
     this.#severing.set(guest, connections);
   }
 
   #severAll(): void {
     const connections = [...(this.#severing?.values() ?? [])].flat();
     this.#severing = undefined;
-    // What it cannot do was found out at the start and is told in the status; the kill follows in any case.
+    // A host that cannot do this reports it at start-up. The kill follows in any case.
     if (connections.length > 0) void destroyConnections(connections);
   }
 }

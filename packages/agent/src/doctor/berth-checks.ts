@@ -6,7 +6,7 @@ import { defaultListen } from "@berth/p2p/discovery/addresses";
 import { AgentError } from "@berth/runtime/agent-error";
 import { readDiskSpace, spaceProblem } from "@berth/runtime/state/disk-space";
 import { readTextOrUndefined } from "@berth/runtime/state/read-text";
-import { isShared, placeOfPath, readMounts } from "@berth/storage/mounts";
+import { diskHost, isRemoteMount, locatePath } from "@berth/storage";
 import { agentClient } from "../api/client.ts";
 import { type CheckedHost, type CheckResult, failure, type HostCheck, ok, warning } from "./host-check.ts";
 
@@ -15,13 +15,13 @@ const volatile: ReadonlySet<string> = new Set(["tmpfs", "ramfs"]);
 async function state({ config, root }: CheckedHost): Promise<readonly CheckResult[]> {
   const folder = join(root, config.stateDir);
   if (!existsSync(folder)) return ok(`${config.stateDir} is made with the fleet`);
-  const mount = placeOfPath(folder, readMounts())?.mount;
+  const mount = locatePath(folder, diskHost())?.mount;
   if (mount !== undefined && volatile.has(mount.type))
     return failure(
       `${config.stateDir} lies in memory (${mount.type}): this host's key and its vote are lost with the power`,
       "move it to a disk: `state_dir` in the configuration",
     );
-  if (mount !== undefined && isShared(mount))
+  if (mount !== undefined && isRemoteMount(mount))
     return failure(
       `${config.stateDir} lies on storage that other hosts reach (${mount.source}): what stops this host may stop its vote`,
       "move it to a disk of this host: `state_dir` in the configuration",

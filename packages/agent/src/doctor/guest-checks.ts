@@ -2,8 +2,8 @@
 import { existsSync } from "node:fs";
 import { type Diagnostic, hypervisorOf } from "@berth/model";
 import { typesToAsk } from "@berth/runtime/config/berth-config";
-import { readMounts } from "@berth/storage/mounts";
 import { BerthHost } from "../pass/converge.ts";
+import { diskHostFor } from "../policy/disk-host.ts";
 import { identityFindings } from "../policy/identity-findings.ts";
 import { loadPolicy } from "../policy/policy-load.ts";
 import { storageFindings } from "../policy/storage-findings.ts";
@@ -36,10 +36,11 @@ async function policy(host: CheckedHost): Promise<readonly CheckResult[]> {
     );
   const load = await loadPolicy({ files: [policyPath], config, classes: [] });
   const { promises, sources } = load;
+  const disks = await diskHostFor(promises, config);
   const findings = [
     ...load.diagnostics,
-    ...identityFindings(promises, sources),
-    ...storageFindings(promises, agent, isMember, sources),
+    ...identityFindings(promises, disks, sources),
+    ...storageFindings(promises, agent, isMember, disks, sources),
   ];
   const bad = findings.filter(({ severity }) => severity !== "info");
   const guests = promises.filter((promise) => promise.kind === "guest");
@@ -48,7 +49,7 @@ async function policy(host: CheckedHost): Promise<readonly CheckResult[]> {
   const kept = guests.filter(({ state }) => state !== "delete");
   return [
     ...(bad.length === 0 ? fine : bad.map((finding) => resultOf(finding, policyPath))),
-    ...storageOf(kept, readMounts()).map((result) => ({ ...result, part: "storage" })),
+    ...storageOf(kept, disks).map((result) => ({ ...result, part: "storage" })),
     ...protectionOf(kept, host).map((result) => ({ ...result, part: "protection" })),
   ];
 }

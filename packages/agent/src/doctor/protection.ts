@@ -1,7 +1,7 @@
 /** What keeps each promised guest from running twice, and whether its storage helps with that. */
 import { existsSync } from "node:fs";
 import { type GuestPromise, isManagedType } from "@berth/model";
-import { isShared, type Mount, placeOfPath } from "@berth/storage/mounts";
+import { classifyDisk, type DiskHost } from "@berth/storage";
 import { listed } from "../api/findings/finding.ts";
 import { promisedDefinition } from "../policy/promised-definition.ts";
 import { guestRule } from "../policy/promised-guests.ts";
@@ -26,29 +26,45 @@ export function protectionOf(
   return [...alike].flatMap(([how, group]) => ok(`${namesOf(group)}: ${isMember ? "" : "in a fleet "}${how}`));
 }
 
-/** One line for each file system with disks of guests. What a server gives is not touched: that may hang. */
-export function storageOf(guests: readonly GuestPromise[], mounts: readonly Mount[]): readonly CheckResult[] {
+/** One line for each file system with disks of guests, and for each other back end. Remote storage is not touched: it may hang. */
+export function storageOf(guests: readonly GuestPromise[], host: DiskHost): readonly CheckResult[] {
   const disks = guests
     .filter(({ hostHolds }) => hostHolds)
-    .flatMap((guest) => promisedDefinition(guest).disks.map((disk) => ({ ...disk, guest, name: guest.name })))
-    .filter(({ type, exclusive }) => type === "file" && exclusive);
-  return [...Map.groupBy(disks, ({ place }) => placeOfPath(place, mounts)?.mount)].flatMap(([mount, group]) => {
-    if (mount === undefined) return [];
-    const what = `${namesOf(group)}: ${mount.point} (${mount.type})`;
-    if (mount.localLocks !== undefined) {
-      const text = `${what} is mounted with ${mount.localLocks}: other hosts do not see QEMU's locks of disks`;
-      return warning(text, `mount ${mount.point} without ${mount.localLocks}`);
-    }
-    if (isShared(mount)) return ok(`${what} is shared, and no mount option keeps its locks on this host`);
-    const missing = group.find(({ place }) => !existsSync(place));
-    if (missing !== undefined) return warning(`${missing.name}: ${missing.place} is not there`, "mount its storage");
-    const roaming = group.filter(({ guest }) => guest.hostClass === "any" || guest.hostClass.includes("|"));
-    if (roaming.length === 0) return ok(`${what} is this host's own`);
-    return warning(
-      `${namesOf(roaming)}: ${mount.point} (${mount.type}) is this host's own, so no other host has their disks`,
-      "put them on storage that the hosts share, or name this host in `environment_host`",
-    );
-  });
+    .flatMap((guest) => promisedDefinition(guest).disks.map((disk) => ({ disk, guest, name: guest.name })))
+    .filter(({ disk }) => disk.exclusive)
+    .map((use) => ({ ...use, ...classifyDisk(use.disk, host) }));
+  return [...Map.groupBy(disks, ({ location, backend }) => location.file?.mount ?? backend).values()].flatMap(
+    (group) => {
+      const [first] = group;
+      if (first === undefined) return [];
+      const { backend, location, disk } = first;
+      const mount = location.file?.mount;
+      const where = mount === undefined ? `${backend.name} storage` : `${mount.point} (${mount.type})`;
+      const what = `${namesOf(group)}: ${where}`;
+      if (mount?.localLocks !== undefined) {
+        const text = `${what} is mounted with ${mount.localLocks}: other hosts do not see QEMU's locks of disks`;
+        return warning(text, `mount ${mount.point} without ${mount.localLocks}`);
+      }
+      if (backend.name === "unknown")
+        return warning(
+          `${namesOf(group)}: the storage of ${disk.place} is unknown, so it counts as shared`,
+          "if it is missing or unreadable, start its pool, attach it or correct the path",
+        );
+      if (backend.shared)
+        return ok(
+          `${what} is shared, and its locks ${backend.locksReachPeers ? "keep" : "may not keep"} a second writer out`,
+        );
+      const missing = group.find(({ location: { file } }) => file !== undefined && !existsSync(file.local));
+      if (missing !== undefined)
+        return warning(`${missing.name}: ${missing.disk.place} is not there`, "mount its storage");
+      const roaming = group.filter(({ guest }) => guest.hostClass === "any" || guest.hostClass.includes("|"));
+      if (roaming.length === 0) return ok(`${what} is this host's own`);
+      return warning(
+        `${namesOf(roaming)}: ${where} is this host's own, so no other host has their disks`,
+        "put them on storage that the hosts share, or name this host in `environment_host`",
+      );
+    },
+  );
 }
 
 function namesOf(guests: readonly { readonly name: string }[]): string {

@@ -5,7 +5,7 @@
 
 import type { GossipEntry, GuestId, HostId, PromisedGuest } from "@berth/claims";
 import { childNamed, guestDisks, normalUuid, parseXml, textOf } from "@berth/domain-xml";
-import { type DiskHost, diskIdentity } from "@berth/storage/disk-identity";
+import { classifyDisk, type DiskHost } from "@berth/storage";
 
 /** What a start would use. */
 export interface StartIdentity {
@@ -34,7 +34,7 @@ export function startIdentity(xml: string, host: DiskHost): StartIdentity {
   const disks = guestDisks(parse.root).filter(({ exclusive }) => exclusive);
   return {
     uuid: uuid === undefined ? undefined : normalUuid(textOf(uuid)),
-    disks: disks.flatMap((disk) => diskIdentity(disk, host).name ?? []),
+    disks: disks.flatMap((disk) => classifyDisk(disk, host).identity ?? []),
   };
 }
 

@@ -1,7 +1,6 @@
 import type { GuestId } from "@berth/claims";
 import { reasonOf } from "@berth/runtime/agent-error";
-import { diskHost } from "@berth/storage/disk-identity";
-import { readMounts } from "@berth/storage/mounts";
+import { diskHost } from "@berth/storage";
 import type { HookVerdict } from "../api/running-agent.ts";
 import type { OwnStarts } from "../guests/own-starts.ts";
 import type { HostContext } from "../host/host-context.ts";
@@ -59,7 +58,7 @@ function judgeStart(knowledge: HookKnowledge, guest: GuestId, xml: string): Hook
       sentence: `a move of ${guest} is not settled: its disks here may be incomplete or stale`,
     };
   const sentence = identityConflict({
-    ...{ guest, self: home.self, ...startIdentity(xml, diskHost(readMounts())) },
+    ...{ guest, self: home.self, ...startIdentity(xml, diskHost(policy.resolveVolume)) },
     promised: [...policy.guests.values()],
     ownerOf: (other) => ownership.guest(other)?.claim?.owner ?? undefined,
     gossip: ownership.gossip().map(({ entry }) => entry),

@@ -1,4 +1,4 @@
-import { adapters, type HypervisorDriver } from "@berth/drivers/driver-table";
+import { drivers, type HypervisorDriver } from "@berth/drivers/driver-table";
 import { type GuestType, guestTypes, isCloudType } from "@berth/model";
 import { AgentError } from "@berth/runtime/agent-error";
 import { type BerthConfig, uriOf } from "@berth/runtime/config/berth-config";
@@ -23,10 +23,10 @@ async function probe(
   type: GuestType,
   uri: string | undefined,
 ): Promise<{ type: GuestType; libvirtVersion: string } | undefined> {
-  const adapter: HypervisorDriver = adapters[type];
-  if (adapter.probe === undefined || uri === undefined || /^[a-z+]+:\/\/[^/]/.test(uri)) return undefined;
+  const driver: HypervisorDriver = drivers[type];
+  if (driver.probe === undefined || uri === undefined || /^[a-z+]+:\/\/[^/]/.test(uri)) return undefined;
   try {
-    return { type, libvirtVersion: await adapter.probe(uri) };
+    return { type, libvirtVersion: await driver.probe(uri) };
   } catch (error) {
     if (error instanceof AgentError) return undefined;
     throw error;

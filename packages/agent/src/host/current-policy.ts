@@ -1,5 +1,6 @@
 import type { GuestId, Mode, PromisedGuest } from "@berth/claims";
 import { type GuestPromise, isManagedType } from "@berth/model";
+import type { VolumeResolver } from "@berth/storage";
 import type { PolicyInForce } from "./policy-in-force.ts";
 
 /** Written by the policy service only. */
@@ -18,6 +19,8 @@ export class PolicyState {
   promises: ReadonlyMap<GuestId, GuestPromise> = new Map();
   /** Every guest that the policy names, wherever it may run, as last submitted to the protocol. */
   guests: ReadonlyMap<GuestId, PromisedGuest> = new Map();
+  /** By the storage pools as last read. */
+  resolveVolume: VolumeResolver | undefined;
 
   /** Undefined for a guest that the policy does not name. */
   modeOf(guest: GuestId): Mode | undefined {

@@ -1,8 +1,8 @@
 import type { GuestId, HostId } from "@berth/claims";
+import { driverOf, openGuestMover } from "@berth/drivers/driver-table";
 import type { GuestMover } from "@berth/drivers/guest-mover";
-import { movesLive, openGuestMover } from "@berth/drivers/open-guest-mover";
 import { type GuestPromise, isManagedType } from "@berth/model";
-import { type BerthConfig, uriOf } from "@berth/runtime/config/berth-config";
+import type { BerthConfig } from "@berth/runtime/config/berth-config";
 import type { HostHypervisors } from "../guests/host-hypervisors.ts";
 import type { OwnStarts } from "../guests/own-starts.ts";
 import type { HostContext } from "../host/host-context.ts";
@@ -30,11 +30,11 @@ export interface MoveParts extends MoveSurroundings {
 
 /** Whether the promise's hypervisor supports live migration. */
 export function isMovable(promise: GuestPromise | undefined, config: BerthConfig): boolean {
-  return promise !== undefined && !isManagedType(promise.type) && movesLive(uriOf(promise.type, config) ?? "");
+  return promise !== undefined && !isManagedType(promise.type) && driverOf(promise.type, config).migrate !== undefined;
 }
 
-export async function openMover({ hypervisors, agent }: MoveSurroundings, guest: GuestId): Promise<GuestMover> {
-  return openGuestMover(await hypervisors.of(guest), guest, agent.runDir);
+export async function openMover({ config, hypervisors, agent }: MoveSurroundings, guest: GuestId): Promise<GuestMover> {
+  return openGuestMover(await hypervisors.of(guest), guest, agent.runDir, config);
 }
 
 /** Does `work` with a mover that lasts as long. */

@@ -5,7 +5,7 @@
 import { domainSize, guestDisks, guestUuid, parseXml } from "@berth/domain-xml";
 import { type GuestPromise, isActive, isManagedType, type ObservedDomain } from "@berth/model";
 import { canBeBuilt } from "@berth/planner";
-import { type DiskHost, diskIdentity } from "@berth/storage/disk-identity";
+import { classifyDisk, type DiskHost } from "@berth/storage";
 import { promisedDefinition } from "./promised-definition.ts";
 import type { GuestMeans } from "./promised-guests.ts";
 
@@ -30,6 +30,8 @@ interface NamedDisks {
   readonly names: readonly string[];
   readonly travelled: string | undefined;
   readonly againMs: number;
+  /** Set if a disk is a pool volume. */
+  readonly pools: Pick<DiskHost, "resolveVolume"> | undefined;
 }
 
 const namedDisks = new WeakMap<GuestPromise, NamedDisks>();
@@ -69,15 +71,18 @@ export function guestMeans(promise: GuestPromise, context: MeansContext): GuestM
 function diskNames(promise: GuestPromise, travelled: string | undefined, host: DiskHost): readonly string[] {
   const before = namedDisks.get(promise);
   const nowMs = performance.now();
-  if (before !== undefined && before.travelled === travelled && nowMs < before.againMs) return before.names;
+  const poolsChanged = before?.pools !== undefined && before.pools.resolveVolume !== host.resolveVolume;
+  if (before !== undefined && before.travelled === travelled && nowMs < before.againMs && !poolsChanged)
+    return before.names;
   const { isStated, disks: promised } = promisedDefinition(promise);
   const parse = isStated || travelled === undefined ? undefined : parseXml(travelled);
   const disks = (parse?.ok === true ? guestDisks(parse.root) : promised).filter(({ exclusive }) => exclusive);
-  const names = disks.flatMap((disk) => diskIdentity(disk, host).name ?? []);
+  const names = disks.flatMap((disk) => classifyDisk(disk, host).identity ?? []);
   // Not all at one moment.
   const againMs =
     names.length === disks.length ? Number.POSITIVE_INFINITY : nowMs + missingAgainMs * (1 + Math.random());
-  namedDisks.set(promise, { names, travelled, againMs });
+  const pools = disks.some(({ type }) => type === "volume") ? { resolveVolume: host.resolveVolume } : undefined;
+  namedDisks.set(promise, { names, travelled, againMs, pools });
   return names;
 }
 

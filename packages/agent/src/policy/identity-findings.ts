@@ -17,11 +17,9 @@ import {
   type GuestPromise,
   type SourcePosition,
 } from "@berth/model";
-import { type DiskHost, diskHost, diskIdentity } from "@berth/storage/disk-identity";
-import { readMounts } from "@berth/storage/mounts";
+import { classifyDisk, type DiskHost } from "@berth/storage";
 import { promisedDefinition } from "./promised-definition.ts";
 
-/** Codes of {@link identityFindings}. */
 export const identityFindingCodes: ReadonlySet<string> = new Set(["GUEST_UUID_TWICE", "GUEST_DISK_TWICE"]);
 
 /** A UUID or a disk, and the guest that it is promised to. */
@@ -42,8 +40,8 @@ interface Use {
  */
 export function identityFindings(
   promises: readonly EnvironmentPromise[],
+  host: DiskHost,
   sources: ReadonlyMap<string, string> = new Map(),
-  host: DiskHost = diskHost(readMounts()),
 ): readonly Diagnostic[] {
   const guests = promises.filter((one): one is GuestPromise => one.kind === "guest" && one.state !== "delete");
   const uuids = guests.flatMap((promise) => uuidUse(promise) ?? []);
@@ -103,8 +101,8 @@ function diskUses(promise: GuestPromise, host: DiskHost): readonly Use[] {
 
 /** What has no name of its own on this host, such as a file that is not there yet, is compared as it is written. */
 function diskUse(disk: GuestDisk, host: DiskHost): Pick<Use, "what" | "key" | "isLocal"> {
-  const { name, kind } = diskIdentity(disk, host);
+  const { identity, backend } = classifyDisk(disk, host);
   const written = [disk.type, disk.protocol, disk.servers[0], disk.place].join(" ");
   const what = `disk that both write on, ${disk.place}`;
-  return { what, key: name ?? written, isLocal: kind === "local" };
+  return { what, key: identity ?? written, isLocal: !backend.shared };
 }

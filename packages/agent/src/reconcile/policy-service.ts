@@ -1,11 +1,11 @@
 import { existsSync } from "node:fs";
 import type { PromisedGuest } from "@berth/claims";
+import { poolVolumes } from "@berth/drivers/driver-table";
 import { type Diagnostic, formatPosition, hypervisorOf } from "@berth/model";
 import { reasonOf } from "@berth/runtime/agent-error";
 import { managedGuestUuid } from "@berth/runtime/config/managed-place";
 import { mapInTurns } from "@berth/runtime/process/in-turns";
-import { diskHost } from "@berth/storage/disk-identity";
-import { readMounts } from "@berth/storage/mounts";
+import { diskHost } from "@berth/storage";
 import type { DefinitionStore } from "../definitions/definition-store.ts";
 import { fleetFindingCodes, fleetFindings } from "../fleet/fleet-findings.ts";
 import type { HostHypervisors } from "../guests/host-hypervisors.ts";
@@ -50,6 +50,7 @@ export class PolicyService implements Service {
   readonly tickMs = 500;
   readonly #deps: Dependencies;
   readonly #loader: PolicyLoader;
+  readonly #pools: ReturnType<typeof poolVolumes>;
   #submitted = "";
   /** The names on disk; undefined at first, because an earlier run may have left others. */
   #persistedNames: string | undefined;
@@ -65,6 +66,7 @@ export class PolicyService implements Service {
   constructor(dependencies: Dependencies) {
     this.#deps = dependencies;
     this.#loader = new PolicyLoader(dependencies.config);
+    this.#pools = poolVolumes(dependencies.config);
   }
 
   async start(): Promise<void> {
@@ -79,6 +81,7 @@ export class PolicyService implements Service {
 
   stop(): void {
     clearTimeout(this.#timer);
+    this.#pools.close();
   }
 
   /** Loads the policy if any of its inputs has changed. Concurrent calls share one load. */
@@ -135,11 +138,22 @@ export class PolicyService implements Service {
     if (loaded !== undefined) {
       policy.inForce = loaded;
       this.#logChange(before, loaded);
+      await this.#refreshPools();
       await this.#warmCaches(loaded);
       this.submit();
       if (loaded.generation !== before.generation) events.emit("policy-changed");
-    } else if (this.#needsRetry) this.submit();
+    } else if ((await this.#refreshPools()) || this.#needsRetry) this.submit();
     return policy.inForce;
+  }
+
+  /** Disk identities and findings depend on the storage pools too. Returns whether those have changed. */
+  async #refreshPools(): Promise<boolean> {
+    const { policy } = this.#deps;
+    const usesKvm = [...policy.inForce.promises, ...policy.inForce.guarded].some(({ type }) => type === "kvm");
+    if (!usesKvm || !(await this.#pools.refresh())) return false;
+    policy.resolveVolume = this.#pools.resolver;
+    this.#conflicts = undefined;
+    return true;
   }
 
   /** Spread over many turns: in one stretch this takes a slow host longer than its lease. */
@@ -158,7 +172,7 @@ export class PolicyService implements Service {
       looked: !home.hypervisor || domains.observation !== undefined,
       domains: domains.byName,
       travelled: (guest) => definitionStore.get(guest),
-      disks: diskHost(readMounts()),
+      disks: diskHost(this.#pools.resolver),
       identitySeed: config.identitySeed,
       managedUuid: (guest) => managedGuestUuid(guest, config),
     };
@@ -174,7 +188,11 @@ export class PolicyService implements Service {
   /** Errors for a pushed policy, but only warnings for one in force: the claims keep the second guest from starting. */
   #conflictsOf(promises: PolicyInForce["promises"]): readonly Diagnostic[] {
     if (this.#conflicts?.promises !== promises) {
-      const findings = [...identityFindings(promises), ...storageFindings(promises, this.#deps.agent, true)];
+      const host = diskHost(this.#pools.resolver);
+      const findings = [
+        ...identityFindings(promises, host),
+        ...storageFindings(promises, this.#deps.agent, true, host),
+      ];
       this.#conflicts = { promises, findings: findings.map((finding) => ({ ...finding, severity: "warning" })) };
     }
     return this.#conflicts.findings;

@@ -15,6 +15,7 @@ import { FileWatch } from "../fleet/file-watch.ts";
 import { lockFleetFiles } from "../fleet/fleet-files.ts";
 import type { HostContext, Membership } from "../host/host-context.ts";
 import { type NoticeHandlers, retainMembers, type Service } from "../host/service.ts";
+import { diskHostFor } from "../policy/disk-host.ts";
 import { identityFindings } from "../policy/identity-findings.ts";
 import { loadPolicy } from "../policy/policy-load.ts";
 import { storageFindings } from "../policy/storage-findings.ts";
@@ -215,7 +216,8 @@ export class RolloutKeeper implements Service {
   async #problemOf(policyPath: string): Promise<string | undefined> {
     const { config, agent } = this.#deps;
     const load = await loadPolicy({ files: [], config: { ...config, policyPath }, othersWait: true });
-    const shared = [...identityFindings(load.promises), ...storageFindings(load.promises, agent, true)];
+    const disks = await diskHostFor(load.promises, config);
+    const shared = [...identityFindings(load.promises, disks), ...storageFindings(load.promises, agent, true, disks)];
     const error = [...load.diagnostics, ...shared].find(
       ({ severity, harms }) => severity === "error" && harms !== "promise",
     );

@@ -1,5 +1,6 @@
 import type { GossipEntry, PromisedGuest } from "@berth/claims";
 import { describe, expect, test } from "vitest";
+import { fakeHost } from "../../../../test/support/fake-disk-host.ts";
 import { type IdentityQuestion, identityConflict, startIdentity } from "../../src/hook/hook-identity.ts";
 
 const uuid = "11111111-2222-4333-8444-555555555555";
@@ -50,7 +51,7 @@ describe("a guest that policy does not name", () => {
 });
 
 test("a start's UUID and own disks are read from libvirt's XML, and bad XML says nothing", () => {
-  const host = { mounts: [], fileId: () => undefined, deviceId: () => undefined, isLocalDevice: () => false };
+  const host = fakeHost();
   const xml = `<domain><uuid>${uuid.toUpperCase()}</uuid><devices>
     <disk type='network'><source protocol='rbd' name='a/b'/></disk>
     <disk type='network'><source protocol='rbd' name='a/c'/><readonly/></disk></devices></domain>`;

@@ -1,12 +1,11 @@
 import type { GuestPromise } from "@berth/model";
-import { parseMounts } from "@berth/storage/mounts";
 import { describe, expect, test } from "vitest";
+import { fakeHost } from "../../../../test/support/fake-disk-host.ts";
 import { identityFindings } from "../../src/policy/identity-findings.ts";
 import { guestPromise } from "../guest-promise.ts";
 
 const uuids = ["11111111-2222-4333-8444-555555555555", "11111111-2222-4333-8444-666666666666"] as const;
-const mounts = parseMounts("1 1 0:1 / / rw - ext4 /dev/sda1 rw\n2 1 0:2 / /nas rw - nfs4 nas:/vm rw");
-const host = { mounts, fileId: () => undefined, deviceId: () => undefined, isLocalDevice: () => false };
+const host = { ...fakeHost(["/ /nas rw - nfs4 nas:/vm rw"]), fileId: () => undefined };
 
 function guest(name: string, uuid: string, disk: string, more: Partial<GuestPromise> = {}): GuestPromise {
   const xml = `<domain>\n<uuid>${uuid}</uuid>\n<devices><disk><source file='${disk}'/></disk></devices></domain>`;
@@ -14,15 +13,11 @@ function guest(name: string, uuid: string, disk: string, more: Partial<GuestProm
   return guestPromise(name, { resources: { spec }, ...more });
 }
 
-const codes = (...promises: GuestPromise[]) => identityFindings(promises, undefined, host).map(({ code }) => code);
+const codes = (...promises: GuestPromise[]) => identityFindings(promises, host).map(({ code }) => code);
 
 describe("what two guests cannot share", () => {
   test("is an error that names both places", () => {
-    const findings = identityFindings(
-      [guest("a", uuids[0], "/d"), guest("b", uuids[0].toUpperCase(), "/d")],
-      undefined,
-      host,
-    );
+    const findings = identityFindings([guest("a", uuids[0], "/d"), guest("b", uuids[0].toUpperCase(), "/d")], host);
     expect(findings).toMatchObject([
       {
         severity: "error",
@@ -44,7 +39,7 @@ describe("what two guests cannot share", () => {
     const at = (line: number) => ({ position: { file: "p.cf", line, column: 3 } });
     const [first, second] = [guest("a", uuids[0], "/d", at(1)), guest("b", uuids[0], "/e", at(2))];
     const shared = { ...second, resources: first.resources };
-    const [finding] = identityFindings([first, shared], undefined, host);
+    const [finding] = identityFindings([first, shared], host);
     expect(finding).toMatchObject({ position: { line: 2 }, related: [{ position: { line: 1 } }] });
   });
 

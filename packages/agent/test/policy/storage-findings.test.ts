@@ -1,26 +1,17 @@
 import { defaultAgentConfig } from "@berth/runtime/config/agent-config";
-import { parseMounts } from "@berth/storage/mounts";
 import { describe, expect, test } from "vitest";
+import { fakeHost } from "../../../../test/support/fake-disk-host.ts";
 import { storageFindings } from "../../src/policy/storage-findings.ts";
 import { guestPromise } from "../guest-promise.ts";
 
-const mounts = parseMounts(
-  [
-    "1 1 0:1 / / rw - ext4 /dev/sda1 rw",
-    "2 1 0:2 / /nfs4 rw - nfs4 nas:/vm rw",
-    "3 1 0:3 / /nfs3 rw - nfs nas:/vm rw",
-    "4 1 0:4 / /gfs rw - gfs2 /dev/mapper/san rw",
-  ].join("\n"),
-);
 const host = {
-  mounts,
-  fileId: () => undefined,
-  deviceId: () => "id",
-  isLocalDevice: (path: string) => path === "/dev/sdb",
+  ...fakeHost(["/ /nfs4 rw - nfs4 nas:/vm rw", "/ /nfs3 rw - nfs nas:/vm rw", "/ /gfs rw - gfs2 /dev/mapper/san rw"]),
+  blockDevice: (path: string) => ({ id: "id", layers: [path === "/dev/sdb" ? "/pci/sdb" : "/host3/session1/sdc"] }),
 };
 
 const file = (path: string) => `type='file'><source file='${path}'/>`;
 const device = (path: string) => `type='block'><source dev='${path}'/>`;
+const volume = "type='volume'><source pool='missing' volume='d'/>";
 const rbd = "type='network'><source protocol='rbd' name='a/b'/>";
 
 function codes(
@@ -31,14 +22,12 @@ function codes(
   const spec = { xml, position: { file: "p.cf", line: 1, column: 1 } };
   const agent = { ...defaultAgentConfig(), watchdog, diskFence };
   const promise = guestPromise("db1", { resources: { spec }, meta });
-  return storageFindings([promise], agent, isMember, undefined, host).map(
-    ({ severity, code }) => `${severity} ${code}`,
-  );
+  return storageFindings([promise], agent, isMember, host).map(({ severity, code }) => `${severity} ${code}`);
 }
 
 describe("what storage cannot give", () => {
   test("is said where the kernel goes on sending, unless a watchdog resets the host", () => {
-    for (const disk of [file("/nfs3/d"), file("/gfs/d"), device("/dev/mapper/lun")]) {
+    for (const disk of [file("/nfs4/d"), file("/nfs3/d"), file("/gfs/d"), volume, device("/dev/mapper/lun")]) {
       expect(codes(disk)).toEqual(["warning DISK_NO_FENCE"]);
       expect(codes(disk, { watchdog: "/dev/watchdog" })).toEqual([]);
       expect(codes(disk, { diskFence: "wait" })).toEqual([]);
@@ -50,14 +39,14 @@ describe("what storage cannot give", () => {
     expect(codes(file("/nfs3/d"), { diskFence: "/no/such/fence" })).toEqual(["error DISK_FENCE_UNUSABLE"]);
   });
 
-  test("is nothing to warn of for a disk of this host, and where the server refuses a host that is gone", () => {
-    for (const disk of [file("/d"), file("/nfs4/d"), device("/dev/sdb"), rbd]) expect(codes(disk)).toEqual([]);
+  test("is nothing to warn of for a disk of this host, and where writes end with QEMU", () => {
+    for (const disk of [file("/d"), device("/dev/sdb"), rbd]) expect(codes(disk)).toEqual([]);
   });
 
   test("is an error for a cache that ignores flushes, on a disk that other hosts reach", () => {
     const unsafe = { cache: "unsafe" };
     expect([codes(file("/nfs4/d"), unsafe), codes(rbd, unsafe)]).toEqual([
-      ["error DISK_UNSAFE_CACHE"],
+      ["error DISK_UNSAFE_CACHE", "warning DISK_NO_FENCE"],
       ["error DISK_UNSAFE_CACHE"],
     ]);
     expect([codes(file("/d"), unsafe), codes(rbd, { ...unsafe, meta: ["mode=gossip"] })]).toEqual([[], []]);

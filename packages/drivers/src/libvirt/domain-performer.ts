@@ -1,7 +1,6 @@
 import type { DomainStep } from "@berth/planner";
 import { AgentError } from "@berth/runtime/agent-error";
-import { openFiles } from "@berth/storage/open-files";
-import { connectionsOf, destroyConnections, tcpConnections } from "@berth/storage/storage-connections";
+import { connectionsOf, destroyConnections, openFiles, tcpConnections } from "@berth/storage";
 import type { Connection, Domain, DomainState } from "node-libvirt";
 import type { DomainStops } from "./domain-stops.ts";
 import { guestProcess } from "./guest-process.ts";

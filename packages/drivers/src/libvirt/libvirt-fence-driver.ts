@@ -1,8 +1,7 @@
 /** The hand for libvirt's guests: suspends and looks through libvirt, knows and kills processes without it. */
 import type { CallOutcome, DeadManObservation, GuestId, ProcessIdentity } from "@berth/claims";
 import { settledWithin } from "@berth/runtime/process/settled-within";
-import { GuestStorage } from "@berth/storage/guest-storage";
-import { whyNotDestroyed } from "@berth/storage/storage-connections";
+import { GuestStorage, probeConnectionDestroy } from "@berth/storage";
 import type { FenceDriver, LookedFor, NamedGuest } from "../fence-driver.ts";
 import { pollGuests } from "./guest-poll.ts";
 import {
@@ -50,7 +49,7 @@ class LibvirtFenceDriver implements FenceDriver {
 
   /** Finds out, and has said in the status, what this machine cannot do. */
   async tryOut(): Promise<void> {
-    const reason = await whyNotDestroyed();
+    const reason = await probeConnectionDestroy();
     if (reason === undefined) return;
     const effect = "a guest whose network storage hangs is killed, and its last writes may come late";
     this.#degraded = [`connections to storage cannot be cut (${reason}): ${effect}`];
@@ -59,7 +58,7 @@ class LibvirtFenceDriver implements FenceDriver {
   async look(guests: readonly LookedFor[]): Promise<readonly DeadManObservation[]> {
     await settledWithin(suspendPatienceMs, ...this.#suspending.values());
     const observed = pollGuests(guests, await this.#libvirt.activeDomains(), this.#places);
-    return observed.map((o) => (this.#storage.isKernels(o.guest) ? { ...o, kernelStorage: true } : o));
+    return observed.map((o) => (this.#storage.writesOutliveQemu(o.guest) ? { ...o, kernelStorage: true } : o));
   }
 
   suspend(named: NamedGuest): Promise<CallOutcome> {
@@ -79,12 +78,12 @@ class LibvirtFenceDriver implements FenceDriver {
   }
 
   note(guests: readonly LookedFor[]): void {
-    this.#storage.keep(new Set(guests.map(({ guest }) => guest)));
+    this.#storage.retain(new Set(guests.map(({ guest }) => guest)));
     const living = guests.flatMap((named) => {
       const process = guestProcess(named, this.#places);
       return process === undefined ? [] : ([[named.guest, process]] as const);
     });
-    this.#storage.note(new Map(living));
+    this.#storage.record(new Map(living));
   }
 
   sever(named: NamedGuest): void {

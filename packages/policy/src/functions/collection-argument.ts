@@ -1,5 +1,5 @@
 import { type FractionDigits, isJsonArray, type JsonValue, jsonScalarText, parseJson } from "../evaluate/json-value.ts";
-import { list, type PolicyValue } from "../evaluate/policy-value.ts";
+import type { PolicyValue } from "../evaluate/policy-value.ts";
 import { wholeListReference } from "../evaluate/text-template.ts";
 import type { ArrayElement } from "../evaluate/variable-table.ts";
 import type { Argument, FunctionContext } from "./function-types.ts";
@@ -72,9 +72,4 @@ export function itemsOfArgument(
 export function jsonOfArgument(argument: Argument | undefined, context: FunctionContext): JsonValue | undefined {
   const collection = collectionOf(argument, context);
   return collection === undefined ? undefined : jsonOf(collection);
-}
-
-/** A list result. */
-export function listResult(items: readonly string[]): PolicyValue {
-  return list(items);
 }

@@ -3,8 +3,7 @@ import { access, constants, lstat, stat, statfs } from "node:fs/promises";
 import { dirname } from "node:path";
 import type { Obstacle, RunningDisk } from "@berth/drivers/guest-mover";
 import { AgentError } from "@berth/runtime/agent-error";
-import { diskHost, diskIdentity } from "@berth/storage/disk-identity";
-import { readMounts } from "@berth/storage/mounts";
+import { classifyDisk, diskHost } from "@berth/storage";
 import type { Image, OfferedDisk } from "../move-calls.ts";
 
 /** Undefined where nothing is there. Throws what else the file system throws. */
@@ -14,15 +13,12 @@ export async function imageAt(path: string): Promise<Image | undefined> {
   });
   if (status === undefined) return undefined;
   const type = status.isBlockDevice() ? "block" : "file";
-  const { name, kind } = diskIdentity(
-    { type, place: path, servers: [], exclusive: true, offset: -1 },
-    diskHost(readMounts()),
-  );
+  const { identity, backend } = classifyDisk({ type, place: path, servers: [] }, diskHost());
   const sizes = { bytes: Number(status.size), usedBytes: 512 * Number(status.blocks) };
   return {
     path,
-    name,
-    local: kind === "local",
+    name: identity,
+    local: !backend.shared,
     isFile: (await lstat(path)).isFile(),
     inode: `${status.ino}`,
     ...sizes,

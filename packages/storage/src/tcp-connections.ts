@@ -1,28 +1,26 @@
 /**
- * TCP connections, noted while their process lives and destroyed with all that the kernel has still to send on them. Without that a write that
- * was under way when the network failed is delivered when it is back, long after its process, onto what another host has written since.
- *
- * The kernel takes the order by netlink, which Node does not speak; `ss` of iproute2 does.
+ * Destroys TCP connections together with their unsent data. Otherwise a write that was in flight when the network failed is delivered
+ * when it recovers, on top of what another host has written since. This needs netlink, which Node lacks, hence `ss` of iproute2.
  */
 import { execFile } from "node:child_process";
-import { readFileSync } from "node:fs";
 import { type AddressInfo, connect, createServer } from "node:net";
+import { readAttribute } from "./kernel-files.ts";
 import type { OpenFile } from "./open-files.ts";
 
-/** Both ends of one connection, as `ss` takes them. */
-export interface Ends {
+/** In the syntax of `ss`. */
+export interface Endpoints {
   readonly local: string;
   readonly remote: string;
 }
 
 /** The connections of this network namespace by the inode of their socket. */
-export function tcpConnections(): ReadonlyMap<string, Ends> {
-  const found = new Map<string, Ends>();
+export function tcpConnections(): ReadonlyMap<string, Endpoints> {
+  const found = new Map<string, Endpoints>();
   for (const family of ["tcp", "tcp6"]) {
-    for (const line of readTable(family)) {
+    for (const line of readAttribute(`/proc/net/${family}`)?.split("\n").slice(1) ?? []) {
       const [, local, remote, state, , , , , , inode] = line.trim().split(/\s+/);
       if (local === undefined || remote === undefined || inode === undefined || state === listening) continue;
-      found.set(inode, { local: readable(local), remote: readable(remote) });
+      found.set(inode, { local: formatEndpoint(local), remote: formatEndpoint(remote) });
     }
   }
   return found;
@@ -30,8 +28,7 @@ export function tcpConnections(): ReadonlyMap<string, Ends> {
 
 const listening = "0A";
 
-/** Those of one process. */
-export function connectionsOf(files: readonly OpenFile[], all: ReadonlyMap<string, Ends>): readonly Ends[] {
+export function connectionsOf(files: readonly OpenFile[], all: ReadonlyMap<string, Endpoints>): readonly Endpoints[] {
   return files.flatMap(({ target }) => {
     const inode = /^socket:\[(\d+)\]$/.exec(target)?.[1];
     const ends = inode === undefined ? undefined : all.get(inode);
@@ -39,15 +36,15 @@ export function connectionsOf(files: readonly OpenFile[], all: ReadonlyMap<strin
   });
 }
 
-/** Connections in one call of `ss`: its filter becomes a program for the kernel, which takes no long ones. */
-const atOnce = 32;
+/** Connections in one call of `ss`: its filter becomes a program for the kernel, which limits its length. */
+const batchSize = 32;
 
 /** Destroys connections, whatever state they are in. Resolves to how many there were, or to why it is impossible. */
-export async function destroyConnections(connections: readonly Ends[]): Promise<number | string> {
+export async function destroyConnections(connections: readonly Endpoints[]): Promise<number | string> {
   let destroyed = 0;
-  for (let first = 0; first < connections.length; first += atOnce) {
+  for (let first = 0; first < connections.length; first += batchSize) {
     const filter = connections
-      .slice(first, first + atOnce)
+      .slice(first, first + batchSize)
       .map(({ local, remote }) => `( src ${local} and dst ${remote} )`)
       .join(" or ");
     const outcome = await runSs(["-K", "-H", "-t", "-n", filter]);
@@ -57,28 +54,28 @@ export async function destroyConnections(connections: readonly Ends[]): Promise<
   return destroyed;
 }
 
-/** What the dead-man waits for `ss`: it takes some milliseconds. */
-const ssPatienceMs = 2_000;
+/** `ss` normally takes a few milliseconds. */
+const ssTimeoutMs = 2_000;
 
 function runSs(args: readonly string[]): Promise<number | string> {
   return new Promise((resolve) => {
-    execFile("ss", args, { timeout: ssPatienceMs }, (error, output, complaint) => {
-      if (error === null && complaint === "") resolve(output.split("\n").filter((line) => line !== "").length);
+    execFile("ss", args, { timeout: ssTimeoutMs }, (error, output, stderr) => {
+      if (error === null && stderr === "") resolve(output.split("\n").filter((line) => line !== "").length);
       else
         resolve(
           (error as NodeJS.ErrnoException | null)?.code === "ENOENT"
             ? "ss is not installed"
-            : complaint.trim() || String(error),
+            : stderr.trim() || String(error),
         );
     });
   });
 }
 
 /**
- * Tries it on a connection of this process's own. A kernel without INET_DIAG_DESTROY does not refuse, it does nothing.
+ * Destroys a loopback connection as a test: a kernel without INET_DIAG_DESTROY ignores the request silently.
  * @returns why connections cannot be destroyed; undefined where they can
  */
-export async function whyNotDestroyed(): Promise<string | undefined> {
+export async function probeConnectionDestroy(): Promise<string | undefined> {
   const server = createServer((socket) => socket.on("error", () => {}));
   try {
     await new Promise<void>((resolve, reject) => server.once("error", reject).listen(0, "127.0.0.1", resolve));
@@ -98,16 +95,8 @@ export async function whyNotDestroyed(): Promise<string | undefined> {
   }
 }
 
-function readTable(family: string): readonly string[] {
-  try {
-    return readFileSync(`/proc/net/${family}`, "utf8").split("\n").slice(1);
-  } catch {
-    return [];
-  }
-}
-
-/** `0100007F:1F90` is 127.0.0.1:8080: words in this machine's order of bytes, the port in the network's. */
-function readable(end: string): string {
+/** `0100007F:1F90` is 127.0.0.1:8080: 32-bit words in host byte order, then the port. */
+function formatEndpoint(end: string): string {
   const [address = "", port = ""] = end.split(":");
   const bytes = (address.match(/.{8}/g) ?? []).flatMap((word) => (word.match(/../g) ?? []).reverse());
   const number = Number.parseInt(port, 16);

@@ -1,23 +1,18 @@
-import { mkdtempSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
+import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { guestDisks, parseXml } from "@berth/domain-xml";
-import { describe, expect, test } from "vitest";
-import { type DiskHost, diskHost, diskIdentity } from "../src/disk-identity.ts";
-import { parseMounts, placeOfPath, readMounts } from "../src/mounts.ts";
+import { describe, expect, onTestFinished, test } from "vitest";
+import { fakeHost } from "../../../test/support/fake-disk-host.ts";
+import { describeBlockDevice } from "../src/block-device.ts";
+import { classifyDisk, type DiskHost, diskHost, locatePath } from "../src/index.ts";
 
-const mountinfo = (lines: readonly string[]) =>
-  parseMounts(lines.map((line, index) => `${index} 1 0:${index} ${line}`).join("\n"));
-const root = "/ / rw - ext4 /dev/sda1 rw";
+const hostWith = (...mounts: string[]) => fakeHost(mounts);
 
-/** A host with these mounts whose local files and devices are told apart by their paths. */
-function hostWith(...lines: string[]): DiskHost {
-  return {
-    mounts: mountinfo([root, ...lines]),
-    fileId: (path) => `ino of ${path}`,
-    deviceId: (path) => `id of ${path}`,
-    isLocalDevice: () => false,
-  };
+function temporaryDirectory(): string {
+  const directory = mkdtempSync(join(tmpdir(), "berth-disk-"));
+  onTestFinished(() => rmSync(directory, { recursive: true }));
+  return directory;
 }
 
 function disksOf(...disks: string[]) {
@@ -28,7 +23,7 @@ function disksOf(...disks: string[]) {
 
 function nameOf(host: DiskHost, disk: string): string | undefined {
   const [found] = disksOf(disk);
-  return found === undefined ? undefined : diskIdentity(found, host).name;
+  return found === undefined ? undefined : classifyDisk(found, host).identity;
 }
 
 const file = (path: string) => `<disk type='file'><source file='${path}'/></disk>`;
@@ -51,7 +46,7 @@ describe("the disks of a definition", () => {
 });
 
 describe("a disk's name", () => {
-  test("is one on all hosts that mount a server's folder, wherever and however deep", () => {
+  test("is one on all hosts that mount a server's directory, wherever and however deep", () => {
     const one = hostWith("/ /srv/vm rw - nfs4 nas:/export/vm rw");
     const other = hostWith("/ /mnt/my\\040disks rw - nfs4 NAS:/ rw");
     expect(nameOf(one, file("/srv/vm/g.img"))).toBeDefined();
@@ -79,26 +74,68 @@ describe("a disk's name", () => {
   });
 });
 
-test("a link is followed to a server's folder, and nothing is asked of the server", () => {
-  const mounts = mountinfo([root, "/ /mnt/nas rw - nfs4 nas:/vm rw"]);
+test("a link is followed to a server's directory, and nothing is asked of the server", () => {
   const asked: string[] = [];
-  const place = placeOfPath("/var/images/a/g.img", mounts, (path) => {
+  const readLink = (path: string) => {
     asked.push(path);
     return path === "/var/images" ? "../mnt/nas" : undefined;
-  });
+  };
+  const place = locatePath("/var/images/a/g.img", { ...hostWith("/ /mnt/nas rw - nfs4 nas:/vm rw"), readLink });
   expect(place).toMatchObject({ local: "/mnt/nas/a/g.img", path: "/a/g.img", mount: { source: "nas:/vm" } });
   expect(asked.filter((path) => path.startsWith("/mnt/nas"))).toEqual([]);
 });
 
 test("two paths of one real file are one disk, and two files are two", () => {
-  const folder = mkdtempSync(join(tmpdir(), "berth-disk-"));
-  const [disk, link, other] = ["disk", "link", "other"].map((name) => join(folder, name)) as [string, string, string];
+  const directory = temporaryDirectory();
+  const [disk, link, other] = ["disk", "link", "other"].map((name) => join(directory, name)) as [
+    string,
+    string,
+    string,
+  ];
   writeFileSync(disk, "");
   writeFileSync(other, "");
   symlinkSync("disk", link);
-  const host = diskHost(readMounts());
+  const host = diskHost();
   expect(nameOf(host, file(link))).toBe(nameOf(host, file(disk)));
   expect(nameOf(host, file(disk))).not.toBe(nameOf(host, file(other)));
-  expect(nameOf(host, file(join(folder, "none")))).toBeUndefined();
-  rmSync(folder, { recursive: true });
+  expect(nameOf(host, file(join(directory, "none")))).toBeUndefined();
+});
+
+test("a path that cannot be read is unknown", () => {
+  const directory = temporaryDirectory();
+  symlinkSync("loop", join(directory, "loop"));
+  for (const type of ["file", "block"]) {
+    for (const name of ["loop", "x".repeat(300), "nul\0"]) {
+      const found = classifyDisk({ type, place: join(directory, name), servers: [] }, diskHost());
+      expect([found.backend.name, found.identity]).toEqual(["unknown", undefined]);
+    }
+  }
+});
+
+test("sysfs gives a block device's ID and every layer below it", () => {
+  const sysfs = temporaryDirectory();
+  const add = (path: string, files: Record<string, string> = {}, links: Record<string, string> = {}) => {
+    for (const name of ["slaves", "dm", "device"]) mkdirSync(join(sysfs, path, name), { recursive: true });
+    for (const [name, text] of Object.entries(files)) writeFileSync(join(sysfs, path, name), `${text}\n`);
+    for (const [name, target] of Object.entries(links)) symlinkSync(join(sysfs, target), join(sysfs, path, name));
+  };
+  add("session1/sdb", { "device/wwid": "naa.1" });
+  add("session1/sdb/sdb2", { partition: "2" });
+  add("drbd0", {}, { "slaves/sdb2": "session1/sdb/sdb2" });
+  add("dm-0", { "dm/uuid": "mpath-36" }, { "slaves/drbd0": "drbd0" });
+  add("dm-1", { "dm/uuid": "LVM-x" }, { "slaves/sdz": "removed" });
+  add("nvme-fabrics/nvme3");
+  add("nvme-subsys0", {}, { nvme3: "nvme-fabrics/nvme3" });
+  add("nvme-subsys0/nvme0n1", { wwid: "eui.7" });
+  symlinkSync("session1/sdb/sdb2", join(sysfs, "8:18"));
+  const read = (path: string) => {
+    const { id, layers } = describeBlockDevice(join(sysfs, path));
+    return [id, layers?.map((layer) => layer.slice(sysfs.length + 1))];
+  };
+  expect(["8:18", "dm-0", "dm-1", "nvme-subsys0/nvme0n1"].map(read)).toEqual([
+    ["naa.1-part2", ["session1/sdb"]],
+    ["36", ["dm-0", "drbd0", "session1/sdb"]],
+    ["LVM-x", undefined],
+    ["eui.7", ["nvme-subsys0/nvme0n1", "nvme-fabrics/nvme3"]],
+  ]);
 });

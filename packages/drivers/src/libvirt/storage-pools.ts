@@ -1,0 +1,89 @@
+/** Translates `<disk type='volume'>` to the file, device or network disk behind it. Source: libvirt.org/formatstorage.html */
+import { addAbortListener } from "node:events";
+import { join } from "node:path";
+import { attributeOf, childNamed, childrenNamed, descend, newElement, parseXml, textOf } from "@berth/domain-xml";
+import type { DiskSource } from "@berth/storage";
+import { type Connection, connect, type StoragePool } from "node-libvirt";
+import type { PoolLayout } from "../pool-volumes.ts";
+import { isAnswer, libvirtFailure, unreachable } from "./libvirt-failure.ts";
+
+/**
+ * A call on a pool blocks while that pool's storage hangs, and occupies one of libvirtd's workers even after its client has given up.
+ * So this waits as long as a timer can, and the caller does not send another meanwhile.
+ */
+const deadlineMs = 2 ** 31 - 1;
+
+/** The active pools by name. Reads only what libvirtd has in memory. @throws AgentError */
+export async function readStoragePools(uri: string, signal: AbortSignal): Promise<ReadonlyMap<string, PoolLayout>> {
+  const connection = await connect(uri, { readOnly: true, deadlineMs, signal }).catch((error: unknown) => {
+    throw unreachable(uri, error);
+  });
+  using _abort = addAbortListener(signal, () => void connection.close());
+  try {
+    const layouts = new Map<string, PoolLayout>();
+    for (const pool of await connection.pools.list({ active: true })) {
+      const layout = await readPool(connection, pool).catch((error: unknown) => {
+        // The pool was stopped meanwhile.
+        if (!isAnswer(error)) throw error;
+      });
+      if (layout !== undefined) layouts.set(pool.name, layout);
+    }
+    return layouts;
+  } catch (error) {
+    throw libvirtFailure(error);
+  } finally {
+    await connection.close();
+  }
+}
+
+async function readPool({ pools, volumes }: Connection, pool: StoragePool): Promise<PoolLayout | undefined> {
+  return poolLayout(await pools.xml(pool), async () => {
+    const listed = await volumes.list(pool);
+    return Promise.all(listed.map(async (volume) => [volume.name, await volumes.path(volume)] as const));
+  });
+}
+
+/** @param listVolumes names and paths; called only for pools where the path does not follow from the name */
+export async function poolLayout(
+  xml: string,
+  listVolumes: () => Promise<readonly (readonly [name: string, path: string])[]>,
+): Promise<PoolLayout | undefined> {
+  const parsed = parseXml(xml);
+  if (!parsed.ok) return undefined;
+  const { root } = parsed;
+  const text = (...path: [string, string]) => textOf(descend(root, ...path) ?? newElement(""));
+  const source = childNamed(root, "source") ?? root;
+  const servers = childrenNamed(source, "host").map((host) => attributeOf(host, "name") ?? "");
+  const each = async (sourceOf: (name: string, path: string) => DiskSource) => ({
+    volumes: Object.fromEntries((await listVolumes()).map(([name, path]) => [name, sourceOf(name, path)])),
+  });
+  switch (attributeOf(root, "type")) {
+    case "dir":
+    case "fs":
+    case "netfs":
+    case "vstorage":
+      return { parent: { type: "file", place: text("target", "path"), servers: [] } };
+    case "logical":
+      return { parent: { type: "block", place: join("/dev", text("source", "name")), servers: [] } };
+    case "rbd":
+      return { parent: { type: "network", protocol: "rbd", place: text("source", "name"), servers } };
+    case "disk":
+    case "iscsi":
+    case "scsi":
+    case "mpath":
+    case "zfs":
+      return each((_, place) => ({ type: "block", place, servers: [] }));
+    case "iscsi-direct": {
+      // A volume is named `unit:0:0:LUN`.
+      const target = attributeOf(childNamed(source, "device") ?? source, "path");
+      return each((name) => ({
+        type: "network",
+        protocol: "iscsi",
+        place: `${target}/${name.split(":").at(-1)}`,
+        servers,
+      }));
+    }
+    default:
+      return undefined;
+  }
+}

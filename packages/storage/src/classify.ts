@@ -1,0 +1,80 @@
+import { hash } from "node:crypto";
+import { lstatSync, readlinkSync, statSync } from "node:fs";
+import type { DiskLocation, DiskSource, StorageBackend, StorageProbe } from "./backend.ts";
+import { backendOf, isRemoteMount } from "./backend-table.ts";
+import { readBlockDevice } from "./block-device.ts";
+import { attempt, readAttribute } from "./kernel-files.ts";
+import { type Mount, type ResolvedPath, readMounts, resolvePath } from "./mounts.ts";
+
+/** Translates `pool/volume` to the file, device or network disk behind it. Undefined if that is not known. */
+export type VolumeResolver = (volume: string) => DiskSource | undefined;
+
+export interface DiskHost extends StorageProbe {
+  readonly mounts: readonly Mount[];
+  /** Undefined if the path is no symbolic link. */
+  readonly readLink: (path: string) => string | undefined;
+  readonly resolveVolume?: VolumeResolver | undefined;
+}
+
+export interface ClassifiedDisk {
+  readonly backend: StorageBackend;
+  readonly location: DiskLocation;
+  /** The same on all hosts that reach the disk, and the key of its claim. Undefined if the disk has none. */
+  readonly identity: string | undefined;
+}
+
+/** Never throws: a disk that cannot be inspected belongs to the `unknown` back end. */
+export function classifyDisk(disk: DiskSource, host: DiskHost): ClassifiedDisk {
+  const classify = (location: DiskLocation) => {
+    const backend = backendOf(location);
+    const identity = backend.identity(location, host);
+    // Truncated, because thousands of them are sent to the voters.
+    return { backend, location, identity: identity && hash("sha256", identity, "base64url").slice(0, 22) };
+  };
+  return attempt(() => classify(locate(disk, host))) ?? classify({});
+}
+
+function locate(disk: DiskSource, host: DiskHost): DiskLocation {
+  const source = disk.type === "volume" ? host.resolveVolume?.(disk.place) : disk;
+  switch (source?.type) {
+    case "file":
+    case "dir": {
+      const file = locatePath(source.place, host);
+      return file?.mount.type === "devtmpfs" ? { device: host.blockDevice(file.local) } : { file };
+    }
+    case "block":
+      return { device: host.blockDevice(source.place) };
+    case "nvme":
+      return { device: { id: undefined, layers: [`/sys/bus/pci/devices/${source.place}`] } };
+    case "network":
+      return { network: source };
+    default:
+      return {};
+  }
+}
+
+/** Follows symbolic links without touching a remote mount. */
+export function locatePath(path: string, { mounts, readLink }: DiskHost): ResolvedPath | undefined {
+  return resolvePath(path, mounts, readLink, isRemoteMount);
+}
+
+/** This host. Mounts and links are cached, so make a new one for each batch of disks. */
+export function diskHost(resolveVolume?: VolumeResolver): DiskHost {
+  const links = new Map<string, string | undefined>();
+  const readLink = (path: string) => {
+    if (!links.has(path)) links.set(path, linkTarget(path));
+    return links.get(path);
+  };
+  return { mounts: readMounts(), readLink, fileId, blockDevice: readBlockDevice, resolveVolume };
+}
+
+function linkTarget(path: string): string | undefined {
+  return attempt(() => (lstatSync(path, { throwIfNoEntry: false })?.isSymbolicLink() ? readlinkSync(path) : undefined));
+}
+
+/** Inodes are reused, hence the birth time. A cloned host has the same of both, hence the machine's UUID. */
+function fileId(path: string): string | undefined {
+  const status = statSync(path, { throwIfNoEntry: false, bigint: true });
+  if (status === undefined || status.birthtimeNs <= 0n) return undefined;
+  return `${readAttribute("/sys/class/dmi/id/product_uuid") ?? ""} ${status.ino} ${status.birthtimeNs}`;
+}

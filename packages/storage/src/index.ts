@@ -1,0 +1,15 @@
+export type { DiskSource, StorageBackend } from "./backend.ts";
+export { isRemoteMount, storageBackends } from "./backend-table.ts";
+export {
+  type ClassifiedDisk,
+  classifyDisk,
+  type DiskHost,
+  diskHost,
+  locatePath,
+  type VolumeResolver,
+} from "./classify.ts";
+export { runDiskFence } from "./fence-command.ts";
+export { GuestStorage } from "./guest-storage.ts";
+export { type Mount, parseMounts } from "./mounts.ts";
+export { openFiles } from "./open-files.ts";
+export { connectionsOf, destroyConnections, probeConnectionDestroy, tcpConnections } from "./tcp-connections.ts";

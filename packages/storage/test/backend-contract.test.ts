@@ -1,0 +1,127 @@
+import { hash } from "node:crypto";
+import { describe, expect, test } from "vitest";
+import { fakeHost } from "../../../test/support/fake-disk-host.ts";
+import { classifyDisk, type DiskHost, type DiskSource, storageBackends } from "../src/index.ts";
+
+/** `identity` is the string that release 0.2.0 hashes for the disk named `a`. Hosts of both releases must agree on it. */
+interface Sample {
+  readonly label: string;
+  readonly host: DiskHost;
+  readonly disk: (name: string) => DiskSource;
+  readonly identity: string | undefined;
+}
+
+const file = (type: string, source: string, identity: string | undefined): Sample => ({
+  label: type,
+  host: fakeHost([`/ /srv rw - ${type} ${source} rw`]),
+  disk: (name) => ({ type: "file", place: `/srv/${name}`, servers: [] }),
+  identity,
+});
+const device = (...layers: string[]): Sample => ({
+  label: layers.join(" on "),
+  host: fakeHost(
+    [],
+    layers.map((layer) => `/sys/devices/${layer}`),
+  ),
+  disk: (name) => ({ type: "block", place: `/dev/${name}`, servers: [] }),
+  identity: "device id of /dev/a",
+});
+const network = (protocol: string, identity: string): Sample => ({
+  label: protocol,
+  host: fakeHost(),
+  disk: (name) => ({ type: "network", protocol, place: `vms/${name}`, servers: ["nas:1"] }),
+  identity,
+});
+const other = (type: string): Sample => ({
+  label: `type='${type}'`,
+  host: fakeHost(),
+  disk: (name) => ({ type, place: `tank/${name}`, servers: [] }),
+  identity: undefined,
+});
+
+const [sata, iscsi, lvm] = ["pci0000:00/ata1/block/sda", "platform/host3/session1/block/sdb", "virtual/block/dm-0"];
+const subsystem = "virtual/nvme-subsystem/nvme-subsys0/nvme0n1";
+
+/** For each back end: shared, locks reach other hosts, writes outlive QEMU; and disks that it must detect. */
+const expected: Readonly<Record<string, readonly [facts: readonly boolean[], ...Sample[]]>> = {
+  nfs4: [[true, true, true], file("nfs4", "NAS:/vm/", "nas:/vm/a")],
+  nfs3: [[true, false, true], file("nfs", "nas:/vm", "nas:/vm/a")],
+  "network-fs": [
+    [true, false, true],
+    ...["ceph", "cifs", "beegfs", "virtiofs", "fuse", "fuse.juicefs"].map((type) => file(type, "Share", "share/a")),
+    file("autofs", "/etc/auto.net", undefined),
+  ],
+  "cluster-fs": [[true, false, true], ...["gfs2", "ocfs2"].map((type) => file(type, "/dev/X", "id of /dev/X/a"))],
+  "local-file": [
+    [false, false, false],
+    ...["ext4", "xfs", "zfs", "tmpfs", "overlay"].map((type) => file(type, "x", "file inode of /srv/a")),
+  ],
+  drbd: [[true, false, true], device("virtual/block/drbd0", sata), device(lvm, "virtual/block/drbd0", iscsi)],
+  san: [
+    [true, false, true],
+    device(iscsi),
+    device(lvm, sata, iscsi),
+    device("pci0000:00/host5/rport-5:0-1/block/sdc"),
+    device("virtual/nvme-fabrics/ctl/nvme0/nvme0n1"),
+    device(subsystem, "virtual/nvme-fabrics/ctl/nvme0"),
+    device("virtual/block/nbd0"),
+    device("rbd/0/block/rbd0"),
+  ],
+  "local-device": [
+    [false, false, false],
+    device(sata),
+    device(lvm, "virtual/block/md0", sata),
+    device(subsystem, "pci0000:00/nvme/nvme0"),
+    other("nvme"),
+  ],
+  rbd: [[true, false, false], network("rbd", "rbd vms/a")],
+  "qemu-network": [
+    [true, false, false],
+    network("iscsi", "iscsi vms/a"),
+    network("nfs", "nas:1:vms/a"),
+    network("nbd", "nbd nas:1 vms/a"),
+  ],
+  unknown: [
+    [true, false, true],
+    file("wekafs", "x", "file inode of /srv/a"),
+    device("virtual/block/etherd!e0.0"),
+    device(lvm, "virtual/block/loop0"),
+    other("volume"),
+    other("vhostuser"),
+  ],
+};
+
+test("the contract covers every back end", () => {
+  expect(storageBackends.map(({ name }) => name)).toEqual(Object.keys(expected));
+});
+
+describe.each(storageBackends)("$name", (backend) => {
+  const [facts, ...samples] = expected[backend.name] ?? [];
+
+  test("states what its storage guarantees", () => {
+    expect([backend.shared, backend.locksReachPeers, backend.writesOutliveQemu]).toEqual(facts);
+  });
+
+  describe.each(samples)("$label", ({ host, disk, identity }) => {
+    test("is detected, and keeps its released identity", () => {
+      const found = classifyDisk(disk("a"), host);
+      expect(found.backend.name).toBe(backend.name);
+      expect(found.identity).toBe(identity && hash("sha256", identity, "base64url").slice(0, 22));
+      if (identity !== undefined) expect(classifyDisk(disk("b"), host).identity).not.toBe(found.identity);
+    });
+
+    test("is classified alike as a pool volume", () => {
+      const volume = { type: "volume", place: "tank/a", servers: [] };
+      expect(classifyDisk(volume, { ...host, resolveVolume: () => disk("a") })).toEqual(classifyDisk(disk("a"), host));
+    });
+
+    test("becomes unknown or is unaffected when the host's storage fails", () => {
+      const fail = () => {
+        throw Object.assign(new Error("input/output error"), { code: "EIO" });
+      };
+      const found = classifyDisk(disk("a"), { ...host, fileId: fail, blockDevice: fail });
+      const unknown = { backend: storageBackends.at(-1), location: {}, identity: undefined };
+      expect([unknown, classifyDisk(disk("a"), host)]).toContainEqual(found);
+    });
+  });
+});
