@@ -1,6 +1,6 @@
 import { availableParallelism } from "node:os";
 import { defineConfig, type TestProjectInlineConfiguration } from "vitest/config";
-import { FleetsFirst } from "./test/setup/fleets-first.ts";
+import { LongestFirst } from "./test/setup/longest-first.ts";
 import { taggedPrerequisites, unmet } from "./test/setup/prerequisites.ts";
 import { excludedFrom, suites } from "./test/setup/suites.ts";
 import { SummaryReporter } from "./test/setup/summary-reporter.ts";
@@ -13,14 +13,21 @@ const unit = { isolate: false, maxWorkers: "100%", testTimeout: 30_000 };
 /** Each file has its own namespaces, directories and addresses. But a fleet that shares a CPU with another loses leases. */
 const withDaemons = { maxWorkers: Math.min(2, availableParallelism()), testTimeout: 120_000, hookTimeout: 120_000 };
 
-/** One project for each suite of test/setup/suites.ts; they run one after the other. */
+/** Groups run one after the other. The system tier shares its workers with the extended suites, many of which have one file. */
+function groupOrder(name: string, serial = false): number {
+  if (name === "unit") return 0;
+  if (name === "integration") return 1;
+  return serial ? 3 : 2;
+}
+
+/** One project for each suite of test/setup/suites.ts. */
 const projects = Object.entries(suites).map(
-  ([name, { files, serial }], groupOrder): TestProjectInlineConfiguration => ({
+  ([name, { files, serial }]): TestProjectInlineConfiguration => ({
     test: {
       name,
       include: [...files],
       exclude: ["**/node_modules/**", ...excludedFrom(name)],
-      sequence: { groupOrder },
+      sequence: { groupOrder: groupOrder(name, serial) },
       tags: [...unmetByTag].map(([tag, problem]) => ({ name: tag, ...(problem !== undefined && { skip: true }) })),
       expect: { poll: { timeout: 20_000 } },
       ...(name === "unit" ? unit : withDaemons),
@@ -31,7 +38,7 @@ const projects = Object.entries(suites).map(
 );
 
 export default defineConfig(({ mode }) => {
-  const durationsFile = process.env.TEST_DURATIONS;
+  const durationsFile = process.env.TEST_DURATIONS || undefined;
   const summary = new SummaryReporter({ strict: mode === "strict", unmetBySuite, unmetByTag, durationsFile });
-  return { test: { projects, reporters: ["default", summary], sequence: { sequencer: FleetsFirst } } };
+  return { test: { projects, reporters: ["default", summary], sequence: { sequencer: LongestFirst } } };
 });
