@@ -46,7 +46,8 @@ async function sendOver(sending: Maker, receiving: Maker, messages: readonly Uin
     return { pieces, errors };
   } finally {
     vi.unstubAllGlobals();
-    await Promise.all([here.close(), there.close()]);
+    // An end that still waits for its buffer to drain rejects when the other one closes first.
+    await Promise.allSettled([here.close(), there.close()]);
   }
 }
 
