@@ -1,7 +1,7 @@
 import { chownSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, it, vi } from "vitest";
-import { virshMigrate } from "../move/moving-fleet.ts";
+import { berth, virshMigrate } from "../move/moving-fleet.ts";
 import { Fleet } from "../support/fleet/fleet.ts";
 import type { FleetHost } from "../support/fleet/fleet-host.ts";
 import { tinyGuestXml } from "../support/tiny-guest.ts";
@@ -107,4 +107,13 @@ describe("a copy of a guest that ends", () => {
     await host.createByHand(xml);
     expect(await host.libvirtd.virsh("domstate", "g")).toBe("running");
   });
+});
+
+it("says in the status that a host without the hook endangers shared disks, until it has it", async () => {
+  await using fleet = await Fleet.start({ hosts: 1, guests: [], hook: false });
+  const host = fleet.host("h1");
+  const status = async () => (await berth(host, "status")).stdout.replaceAll(/\s+/g, " ");
+  await expect.poll(status).toMatch(/h1: libvirt's hook is missing.*set Berth up again/);
+  host.setHook(true);
+  await expect.poll(status).not.toMatch(/hook is missing/);
 });

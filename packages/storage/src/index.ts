@@ -8,6 +8,7 @@ export {
   locatePath,
   type VolumeResolver,
 } from "./classify.ts";
+export { diskOwnerProblem, qemuHooks } from "./disk-owner.ts";
 export { runDiskFence } from "./fence-command.ts";
 export { GuestStorage } from "./guest-storage.ts";
 export { type Mount, parseMounts } from "./mounts.ts";

@@ -6,7 +6,7 @@ import { defaultListen } from "@berth/p2p/discovery/addresses";
 import { AgentError } from "@berth/runtime/agent-error";
 import { readDiskSpace, spaceProblem } from "@berth/runtime/state/disk-space";
 import { readTextOrUndefined } from "@berth/runtime/state/read-text";
-import { diskHost, isRemoteMount, locatePath } from "@berth/storage";
+import { diskHost, isRemoteMount, locatePath, qemuHooks } from "@berth/storage";
 import { agentClient } from "../api/client.ts";
 import { type CheckedHost, type CheckResult, failure, type HostCheck, ok, warning } from "./host-check.ts";
 
@@ -56,10 +56,8 @@ async function whyNotFree(address: string): Promise<string | undefined> {
   return promise;
 }
 
-const hooks = ["/etc/libvirt/hooks/qemu.d/50-berth", "/etc/libvirt/hooks/qemu"];
-
 async function hook({ root, isMember }: CheckedHost): Promise<readonly CheckResult[]> {
-  const found = hooks.find((path) => readTextOrUndefined(join(root, path))?.includes("berth") === true);
+  const found = qemuHooks.find((path) => readTextOrUndefined(join(root, path))?.includes("berth") === true);
   if (found !== undefined) return ok(found);
   if (!isMember) return ok("none is there, and without a fleet none is needed");
   return failure(

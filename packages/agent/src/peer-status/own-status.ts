@@ -1,5 +1,6 @@
 import { availableParallelism, totalmem } from "node:os";
 import type { HostHealth } from "@berth/p2p/agent-notice";
+import { diskOwnerProblem } from "@berth/storage";
 import { KeyCopyWatch } from "../fleet/key-copies.ts";
 import type { HostHypervisors } from "../guests/host-hypervisors.ts";
 import type { DiskSpaceMonitor } from "../health/disk-space-monitor.ts";
@@ -18,7 +19,7 @@ import type { RollbackDetector } from "./rollback-detector.ts";
 export interface StatusSources extends Pick<HostContext, "home" | "network" | "policy" | "domains" | "ownership"> {
   readonly store: Pick<RecordStore, "diskId" | "commit">;
   readonly membership: Membership;
-  readonly hypervisors: Pick<HostHypervisors, "types">;
+  readonly hypervisors: Pick<HostHypervisors, "types" | "uris">;
   readonly reconciler: Pick<Reconciler, "lastReport">;
   readonly health: Pick<HealthMonitor, "degraded">;
   readonly guestHealth: Pick<GuestHealth, "latest" | "refresh" | "startFailures">;
@@ -72,10 +73,12 @@ export class OwnStatus {
 
   problems(): NoticeOf<"troubles"> {
     const { home, policy, network, store, membership, guestHealth, diskSpace, rollbacks } = this.#sources;
+    const runsQemu = home.hypervisor && this.#sources.hypervisors.uris.includes("qemu:///system");
     const host = [
       diskSpace.space?.problem,
       this.#keyCopies.trouble(membership.members),
       home.hypervisor ? lostNameProblem(home.self, policy.inForce) : undefined,
+      runsQemu ? diskOwnerProblem() : undefined,
       ...clonedHosts(network.members()).map(({ text }) => text),
       ...rollbacks.problems,
     ].filter((problem) => problem !== undefined);

@@ -17,7 +17,7 @@ function host(fleetSize = 2) {
     ownership: { standing: () => ({ config: { number: 1, profile: { name: "lan" } } }) },
     store: { diskId: "disk", commit: 7 },
     membership: { members: { members } },
-    hypervisors: { types: ["kvm"] },
+    hypervisors: { types: ["kvm"], uris: [] },
     reconciler: { lastReport: { promises: [] as object[] } },
     health: { degraded: [] },
     guestHealth: { latest: {}, refresh: () => {}, startFailures: new Map<string, string>() },
