@@ -19,8 +19,7 @@ import { openRecordStore } from "@berth/agent/store/open-record-store";
 import { type Act, createHost, type DurableRecord, type GuestObservation, type PromisedGuest } from "@berth/claims";
 import { loadHostKey } from "@berth/p2p/identity/host-key";
 import { createPeerNetwork } from "@berth/p2p/libp2p-network";
-import { readBootId } from "@berth/runtime/clock/boot-id";
-import { openHostClock } from "@berth/runtime/clock/host-clock";
+import { openHostClock, readBootId } from "@berth/runtime/clock/host-clock";
 import type { ClaimRun, ClaimTimes } from "./fleet-claim.ts";
 import { until } from "./fleet-peer-hosts.ts";
 

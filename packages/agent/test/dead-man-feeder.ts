@@ -4,8 +4,7 @@
  */
 import { argv } from "node:process";
 import { after } from "@berth/claims";
-import { readBootId } from "@berth/runtime/clock/boot-id";
-import { openHostClock } from "@berth/runtime/clock/host-clock";
+import { openHostClock, readBootId } from "@berth/runtime/clock/host-clock";
 import { openDeadManLink } from "../src/dead-man/file-link.ts";
 
 const [runDir = "", fenceMs = "", guests = "[]"] = argv.slice(2);

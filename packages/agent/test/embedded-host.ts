@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { EmbeddedHypervisor } from "@berth/drivers/embedded/embedded-hypervisor";
-import { StateStore } from "@berth/drivers/embedded/state-store";
+import { StateStore } from "@berth/drivers/embedded/index";
 import { stepOf } from "../../../test/support/drivers/contract-host.ts";
 import type { MatrixHost } from "./state-matrix.ts";
 

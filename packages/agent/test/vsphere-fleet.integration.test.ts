@@ -2,7 +2,7 @@ import { join } from "node:path";
 import { textOf } from "@berth/domain-xml";
 import type { HypervisorOpener } from "@berth/drivers/driver-table";
 import { EmbeddedHypervisor } from "@berth/drivers/embedded/embedded-hypervisor";
-import { StateStore } from "@berth/drivers/embedded/state-store";
+import { StateStore } from "@berth/drivers/embedded/index";
 import { openVsphere } from "@berth/drivers/esx/vsphere-hypervisor";
 import { VsphereSession } from "@berth/drivers/esx/vsphere-session";
 import { readTarget } from "@berth/drivers/esx/vsphere-target";

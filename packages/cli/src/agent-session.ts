@@ -6,7 +6,7 @@ import type { Command } from "commander";
 import { CliError } from "./cli-error.ts";
 import { exitCodes } from "./exit-code.ts";
 import { fleetSign, signOf } from "./fleet-sign.ts";
-import { readAgentPlaces } from "./host-config.ts";
+import { readAgentPaths } from "./host-config.ts";
 import type { HostOptions } from "./options.ts";
 import type { Session } from "./session.ts";
 
@@ -69,7 +69,7 @@ async function look(
   options: AgentOptions & HostOptions,
   session: Session,
 ): Promise<{ readonly socketPath: string; readonly isInFleet: boolean }> {
-  const { socketPath, stateDir } = await readAgentPlaces(options, session);
+  const { socketPath, stateDir } = await readAgentPaths(options, session);
   // What this user may not see may be there all the same: then the agent itself shall say that he may not.
   return { socketPath, isInFleet: signOf(socketPath) !== "absent" || fleetSign(stateDir) !== "absent" };
 }

@@ -29,12 +29,12 @@ export async function readDaemonConfig(
 }
 
 /** Where this host's agent is, from the same sources. @throws as above */
-export async function readAgentPlaces(
+export async function readAgentPaths(
   options: HostOptions,
   session: Session,
 ): Promise<{ readonly socketPath: string; readonly stateDir: string }> {
   const reader = await import("@berth/runtime/config/config-reader");
-  return await reader.readAgentPlaces(await configInit(options, session));
+  return await reader.readAgentPaths(await configInit(options, session));
 }
 
 async function configInit(options: HostOptions, session: Session): Promise<ConfigInit> {

@@ -1,10 +1,7 @@
 import type { CallOutcome, DeadManObservation, ProcessIdentity } from "@berth/claims";
-import type { FenceDriver, LookedFor, NamedGuest } from "./fence-driver.ts";
+import type { FenceDriver, NamedGuest, TrackedGuest } from "./fence-driver.ts";
 
-/**
- * The dead-man's hands on several hypervisors as one. A guest belongs to the hand that says so at this moment, and otherwise to the
- * first one, which looks for it wherever it can.
- */
+/** Routes each guest to the driver that has it now, and otherwise to the first one. */
 export class CombinedFenceDriver implements FenceDriver {
   readonly #first: FenceDriver;
   readonly #others: readonly FenceDriver[];
@@ -22,48 +19,48 @@ export class CombinedFenceDriver implements FenceDriver {
     return this.#all.flatMap(({ degraded }) => degraded);
   }
 
-  async look(guests: readonly LookedFor[]): Promise<readonly DeadManObservation[]> {
-    const looks = [...this.#byHand(guests)].map(([hand, own]) => hand.look(own));
-    return (await Promise.all(looks)).flat();
+  async poll(guests: readonly TrackedGuest[]): Promise<readonly DeadManObservation[]> {
+    const polls = [...this.#byDriver(guests)].map(([driver, own]) => driver.poll(own));
+    return (await Promise.all(polls)).flat();
   }
 
   suspend(guest: NamedGuest): Promise<CallOutcome> {
-    return this.#handOf(guest).suspend(guest);
+    return this.#driverOf(guest).suspend(guest);
   }
 
-  letGo(guest: NamedGuest): Promise<CallOutcome> {
-    return this.#handOf(guest).letGo(guest);
+  releaseDisks(guest: NamedGuest): Promise<CallOutcome> {
+    return this.#driverOf(guest).releaseDisks(guest);
   }
 
-  takeDisks(guest: NamedGuest, staysPaused: boolean): Promise<CallOutcome> {
-    return this.#handOf(guest).takeDisks(guest, staysPaused);
+  reacquireDisks(guest: NamedGuest, staysPaused: boolean): Promise<CallOutcome> {
+    return this.#driverOf(guest).reacquireDisks(guest, staysPaused);
   }
 
-  note(guests: readonly LookedFor[]): void {
-    for (const hand of this.#all) hand.note(guests.filter((guest) => this.#handOf(guest) === hand));
+  recordStorage(guests: readonly TrackedGuest[]): void {
+    for (const driver of this.#all) driver.recordStorage(guests.filter((guest) => this.#driverOf(guest) === driver));
   }
 
   sever(guest: NamedGuest): void {
-    this.#handOf(guest).sever(guest);
+    this.#driverOf(guest).sever(guest);
   }
 
   kill(guest: NamedGuest, recorded: ProcessIdentity | undefined): CallOutcome {
-    return this.#handOf(guest).kill(guest, recorded);
+    return this.#driverOf(guest).kill(guest, recorded);
   }
 
   async close(): Promise<void> {
-    await Promise.all(this.#all.map((hand) => hand.close()));
+    await Promise.all(this.#all.map((driver) => driver.close()));
   }
 
   get #all(): readonly FenceDriver[] {
     return [this.#first, ...this.#others];
   }
 
-  #handOf(guest: NamedGuest): FenceDriver {
-    return this.#others.find((hand) => hand.has?.(guest) === true) ?? this.#first;
+  #driverOf(guest: NamedGuest): FenceDriver {
+    return this.#others.find((driver) => driver.has?.(guest) === true) ?? this.#first;
   }
 
-  #byHand(guests: readonly LookedFor[]): ReadonlyMap<FenceDriver, readonly LookedFor[]> {
-    return Map.groupBy(guests, (guest) => this.#handOf(guest));
+  #byDriver(guests: readonly TrackedGuest[]): ReadonlyMap<FenceDriver, readonly TrackedGuest[]> {
+    return Map.groupBy(guests, (guest) => this.#driverOf(guest));
   }
 }

@@ -9,7 +9,7 @@ import { type BerthConfig, uriOf } from "@berth/runtime/config/berth-config";
 import type { FenceDriver } from "./fence-driver.ts";
 import type { GuestMover } from "./guest-mover.ts";
 import type { Hypervisor } from "./hypervisor.ts";
-import type { ProcessPlaces } from "./libvirt/guest-process.ts";
+import type { ProcessPaths } from "./libvirt/guest-process.ts";
 import { PoolVolumes } from "./pool-volumes.ts";
 import { isControlDomain, isOwnXen } from "./xen/control-domain.ts";
 
@@ -21,7 +21,7 @@ export interface FenceDriverInit {
   readonly uri: string;
   /** Contains the embedded hypervisor's state. */
   readonly stateDir: string;
-  readonly places: ProcessPlaces;
+  readonly places: ProcessPaths;
 }
 
 /** A hypervisor's capabilities. An absent member is not supported. */

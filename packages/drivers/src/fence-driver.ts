@@ -1,41 +1,43 @@
-/** What the dead-man can do to guests. One for each kind of hypervisor; none of them may wait for the agent. */
 import type { CallOutcome, DeadManObservation, GuestId, ProcessIdentity } from "@berth/claims";
 
-/** What names a guest on a hypervisor's command line; an empty UUID is not known. */
+/** Identifies a guest on a hypervisor's command line. The UUID is empty if unknown. */
 export interface NamedGuest {
   readonly guest: GuestId;
   readonly uuid: string;
 }
 
-/** A guest and the process that was last known to be its. */
-export interface LookedFor extends NamedGuest {
+/** A guest and its last known process. */
+export interface TrackedGuest extends NamedGuest {
   readonly process?: ProcessIdentity;
 }
 
-/** The dead-man's hand. Nothing here throws; what fails is tried again at the next poll. */
+/**
+ * Pauses or kills guests for the dead-man when the lease expires. Never throws and never waits for the agent; a failed call is
+ * repeated at the next poll.
+ */
 export interface FenceDriver {
-  /** Whether guests can be suspended, as far as the last try showed. Without that they can only be killed. */
+  /** Whether the hypervisor answered the last call. If not, guests can only be killed. */
   readonly up: boolean;
-  /** What this machine cannot do for guests, in sentences. Empty until it was tried, soon after the start. */
+  /** Messages about what this host cannot do for its guests. Empty until probed, shortly after start-up. */
   readonly degraded: readonly string[];
-  /** Whether this guest is certainly one of this hand's, told at once. A hand without it looks for every guest. */
+  /** Whether the guest certainly belongs to this driver. A driver without this method is asked about every guest. */
   has?(guest: NamedGuest): boolean;
-  /** What is true of each guest now, in a fraction of K1. */
-  look(guests: readonly LookedFor[]): Promise<readonly DeadManObservation[]>;
-  /** Done: the hypervisor has answered that the guest is stopped, so nothing is under way to its disks. */
+  /** Returns each guest's state within a fraction of K1. */
+  poll(guests: readonly TrackedGuest[]): Promise<readonly DeadManObservation[]>;
+  /** Done means that the guest is stopped and has no I/O in flight. */
   suspend(guest: NamedGuest): Promise<CallOutcome>;
-  /** Of a suspended guest: it gives up its disks' locks and stays in memory. Done also where it had none. */
-  letGo(guest: NamedGuest): Promise<CallOutcome>;
+  /** Makes a suspended guest release its disk locks and stay in memory. Also done if it had none. */
+  releaseDisks(guest: NamedGuest): Promise<CallOutcome>;
   /**
-   * Under a lease again, of a guest that let go: done once it has its disks. A resume gives them back; a guest that `staysPaused` gets them by this
-   * call. Failed while it is still to be resumed.
+   * Done once a guest that released its disks has them again. A resume reacquires them, and this fails until then; for a guest that
+   * `staysPaused`, this call does.
    */
-  takeDisks(guest: NamedGuest, staysPaused: boolean): Promise<CallOutcome>;
-  /** Notes how living guests reach their storage. To be called now and then while all is well. */
-  note(guests: readonly LookedFor[]): void;
+  reacquireDisks(guest: NamedGuest, staysPaused: boolean): Promise<CallOutcome>;
+  /** Records how running guests reach their storage. Call it periodically while the lease is valid. */
+  recordStorage(guests: readonly TrackedGuest[]): void;
   /** Destroys its connections to storage, also those that a killed process has left to the kernel. */
   sever(guest: NamedGuest): void;
-  /** At once and without libvirt: `recorded` is the process that was last known to be the guest's. */
+  /** Immediate, and independent of libvirt. `recorded` is the guest's last known process. */
   kill(guest: NamedGuest, recorded: ProcessIdentity | undefined): "done" | "failed";
   close(): Promise<void>;
 }

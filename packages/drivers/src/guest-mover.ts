@@ -1,4 +1,4 @@
-/** Why a guest cannot move while it runs, and what would change that. */
+/** Why a guest cannot be migrated live. */
 export interface Obstacle {
   readonly why: string;
   readonly remedy: string;
@@ -6,7 +6,7 @@ export interface Obstacle {
 
 /** One disk or medium of a running guest. */
 export interface RunningDisk {
-  /** As the guest has it: `vda`. */
+  /** The guest's device name, such as `vda`. */
   readonly target: string;
   /** Of the file or device. Disks that the hypervisor reaches over the network are not listed. */
   readonly path: string;
@@ -15,7 +15,7 @@ export interface RunningDisk {
   readonly access: "read" | "write" | "shared";
   readonly encrypted: boolean;
   readonly capacityBytes: number;
-  /** Images below it, topmost first. */
+  /** The backing chain, topmost first. */
   readonly backing: readonly string[];
 }
 
@@ -29,10 +29,10 @@ export interface RunningGuest {
 }
 
 /** What both ends of one migration must agree on. */
-export interface MigrationTerms {
+export interface MigrationOptions {
   /** Targets of the disks that are copied. */
   readonly copied: readonly string[];
-  /** Both hosts have a disk that the hypervisor takes for this host's alone. */
+  /** A disk is shared although the hypervisor considers it local (`VIR_MIGRATE_UNSAFE`). The name is part of the wire protocol. */
   readonly vouched: boolean;
   /** MiB/s; 0 is no limit. */
   readonly bandwidth: number;
@@ -45,67 +45,65 @@ export interface MigrationTerms {
 export type MigrationSockets = Readonly<Record<"memory" | "disks", string>>;
 
 /** Bytes of one kind. Memory that the guest changes is sent again, so `sent` may pass `total`. */
-export interface Amount {
+export interface TransferBytes {
   readonly total: number;
   readonly left: number;
   readonly sent: number;
 }
 
-/** How far a migration is. */
 export interface MigrationProgress {
-  readonly memory: Amount;
-  readonly disks: Amount;
+  readonly memory: TransferBytes;
+  readonly disks: TransferBytes;
   /** How much auto-converge slows the guest down. */
   readonly throttlePercent: number;
 }
 
-/** The source's end. Cookies are the hypervisor's own words to the other end. */
-export interface Sending {
+/** The source's side of a migration. Cookies are opaque data for the other side's hypervisor. */
+export interface OutgoingMigration {
   readonly xml: string;
   readonly cookie: string;
-  /** Resolves when the guest stands still here. Where it rejects, the guest runs on. */
+  /** Resolves when the guest is paused here. If it rejects, the guest keeps running. */
   send(cookie: string): Promise<{ readonly cookie: string; readonly postCopy: boolean }>;
   startPostCopy(): Promise<void>;
   /** In post-copy: the link has failed, and the hypervisor would wait for another one for ever. */
-  isCut(): Promise<boolean>;
+  isPostCopyBroken(): Promise<boolean>;
   /** Ends the copy here. */
   confirm(cookie: string): Promise<void>;
-  /** After `send`: the guest runs on here. */
-  takeBack(): Promise<void>;
+  /** Cancels after `send`: the guest resumes here. */
+  cancel(): Promise<void>;
 }
 
-/** The destination's end. */
-export interface Receiving {
+export interface IncomingMigration {
   readonly cookie: string;
-  /** Resolves when the copy is whole. It stays paused unless `run`: then it executes at once, as post-copy needs. */
+  /** Resolves when the copy is complete. It stays paused unless `run` is set, as post-copy requires. */
   finish(cookie: string, run: boolean): Promise<string>;
 }
 
-/** One guest at one hypervisor, for the time of a check or a move. Methods throw what the hypervisor says. */
+/** Live migration of one guest at one hypervisor. Methods throw the hypervisor's errors. */
 export interface GuestMover {
   describe(): Promise<RunningGuest>;
   /** What ties the guest to this host. */
-  obstacleToLeave(): Promise<Obstacle | undefined>;
+  sourceObstacle(): Promise<Obstacle | undefined>;
   /** What this host lacks for a guest that runs as `xml` says, disks aside. */
-  obstacleToCome(xml: string): Promise<Obstacle | undefined>;
-  /** Makes their folder. */
+  destinationObstacle(xml: string): Promise<Obstacle | undefined>;
+  /** Creates the sockets' directory. */
   sockets(): Promise<MigrationSockets>;
   /** An empty disk of that size and format. Fails where the path is taken. */
   makeDisk(disk: RunningDisk): Promise<void>;
-  begin(terms: MigrationTerms): Promise<Sending>;
-  prepare(terms: MigrationTerms, offer: MigrationOffer): Promise<Receiving>;
-  /** Of whichever migration leads away from here; undefined while there is none. */
+  begin(terms: MigrationOptions): Promise<OutgoingMigration>;
+  prepare(terms: MigrationOptions, offer: MigrationOffer): Promise<IncomingMigration>;
+  /** Of any outgoing migration; undefined if there is none. */
   progress(): Promise<MigrationProgress | undefined>;
   /** Whether the guest's process here has ended because it migrated. */
   hasLeft(): Promise<boolean>;
   abort(): Promise<void>;
   /** Ends the copy here, if there is one. */
   destroy(): Promise<void>;
-  /** A copy that has not arrived whole ends with it. */
+  /** Also destroys an incomplete incoming copy. */
   close(): Promise<void>;
 }
 
-/** What the destination makes its copy of. */
+/** What the destination creates its copy from. */
 export interface MigrationOffer {
   readonly xml: string;
   readonly cookie: string;

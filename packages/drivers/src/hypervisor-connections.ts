@@ -4,10 +4,7 @@ import { type BerthConfig, uriOf } from "@berth/runtime/config/berth-config";
 import { type HypervisorOpener, openHypervisor } from "./driver-table.ts";
 import type { Hypervisor } from "./hypervisor.ts";
 
-/**
- * The connections of this host, opened when first needed and kept. Types that share a URI share its connection; one
- * that was lost is opened anew the next time it is asked for.
- */
+/** Opens connections on first use and keeps them. Types with the same URI share one; a lost one is reopened on its next use. */
 export class HypervisorConnections {
   readonly #config: BerthConfig;
   readonly #open: HypervisorOpener;
@@ -41,7 +38,7 @@ export class HypervisorConnections {
     return opening;
   }
 
-  /** Gives a connection up without waiting for its farewell: the next one who asks gets a fresh one. */
+  /** Drops a connection without waiting for it to close. The next `get` opens a new one. */
   retire(uri: string): void {
     const known = this.#byUri.get(uri);
     this.#byUri.delete(uri);

@@ -4,40 +4,39 @@ import type { Step } from "@berth/planner";
 /** Which of libvirt's two definitions of an active domain or network: what runs now, or what the next start uses. */
 export type XmlView = "active" | "inactive";
 
-/** How XML is read. */
 export interface XmlOptions {
-  /** Names whose text has to be as of the last look, however brief: not every change of a definition is announced. @default none */
+  /** Names whose XML must be no older than the last poll: not every change of a definition raises an event. @default none */
   readonly fresh?: ReadonlySet<string>;
 }
 
 /** XML texts by name. A name that vanished meanwhile is in neither map. */
 export interface XmlAnswers {
   readonly texts: ReadonlyMap<string, string>;
-  /** The hypervisor's own reason for each name that it would not tell. */
+  /** The hypervisor's error for each name that it refused. */
   readonly refused: ReadonlyMap<string, string>;
-  /** Names whose passwords and cookies are left out of the text, for no connection that may see them could be had. @default none */
-  readonly untold?: ReadonlySet<string>;
+  /** Names whose XML lacks its passwords and cookies, because no privileged connection was available. @default none */
+  readonly redacted?: ReadonlySet<string>;
 }
 
-/** A definition in the hypervisor's own words, or its reason why it takes no such definition. */
+/** A definition as the hypervisor normalises it, or its reason for rejecting it. */
 export type ReadDefinition = { readonly xml: string } | { readonly refused: string };
 
 /** How many steps are worth doing at the same moment. */
 export interface StepConcurrency {
-  /** Starts and every other change: bound by processors. */
+  /** Starts and all other changes, which are CPU-bound. */
   readonly changes: number;
   /** Stops: they wait, for the guest or for libvirt's polling, and cost next to nothing. */
   readonly stops: number;
 }
 
-/** What a look should cost and tell; see {@link Hypervisor.observe}. */
+/** See {@link Hypervisor.observe}. */
 export interface PollOptions {
   readonly sizes?: boolean;
-  readonly unasked?: boolean;
+  readonly skipMonitor?: boolean;
   readonly brief?: boolean;
 }
 
-/** A domain's life changed, by Berth's hand or another's. */
+/** Raised for changes by Berth and by others. */
 export interface LifecycleEvent {
   readonly domain: string;
   readonly uuid: string;
@@ -53,10 +52,7 @@ export interface LifecycleEvent {
     | "crashed";
 }
 
-/**
- * One hypervisor connection. Every adapter (libvirt, embedded) passes the contract suite in
- * `packages/agent/test/hypervisor-contract.ts`.
- */
+/** One hypervisor connection. Every driver passes the contract suite in `packages/agent/test/hypervisor-contract.ts`. */
 export interface Hypervisor {
   /** The URI that was opened, for messages. */
   readonly uri: string;
@@ -64,12 +60,11 @@ export interface Hypervisor {
   /** False once the connection is lost: every call then fails, and a new connection must be opened. */
   readonly alive: boolean;
   /**
-   * All domains and networks, promised or not, in a number of calls that does not grow with the guests. Sizes that the
-   * bulk call does not carry are 0, for unknown; `sizes` asks each domain for them, for a table that a person reads.
+   * All domains and networks, promised or not, in a constant number of calls. Sizes that the bulk call lacks are 0, for unknown.
    *
-   * `unasked`: no guest's own process is asked anything, so that one which hangs cannot hold up the look; sizes are then
-   * unknown. `brief` is that, for looking often: who is there and in which state is as of now, everything else may be as the
-   * last whole look found it.
+   * `sizes` queries each domain for them. `skipMonitor` queries no guest's process, so that one which hangs cannot block the poll;
+   * sizes are then unknown. `brief` does the same, for frequent polls: only presence and state are current, the rest may be from the
+   * last full poll.
    */
   observe(options?: PollOptions): Promise<Observation>;
   /**
@@ -79,18 +74,15 @@ export interface Hypervisor {
   domainXml(names: readonly string[], view: XmlView, options?: XmlOptions): Promise<XmlAnswers>;
   /** The XML of the named networks, as for domains. */
   networkXml(names: readonly string[], view: XmlView, options?: XmlOptions): Promise<XmlAnswers>;
-  /**
-   * How the hypervisor reads the XML of a domain or network: what it would tell of it, were it defined. Nothing of it stays, but a hypervisor
-   * that can only be asked by defining it is changed for a moment.
-   */
+  /** The XML that the hypervisor would return for this domain or network if it were defined. Some drivers define it briefly to find out. */
   readDefinition(xml: string): Promise<ReadDefinition>;
   /** Those of the absolute paths that exist as files or volumes. */
   existingVolumes(paths: readonly string[]): Promise<ReadonlySet<string>>;
-  /** How large the disks at these absolute paths look to a guest, in bytes. Those of which it is not known are left out. */
+  /** Virtual sizes of the disks at these absolute paths. Unknown ones are omitted. */
   volumeBytes(paths: readonly string[]): Promise<ReadonlyMap<string, number>>;
   /** Those of the disk images at these absolute paths that boot with UEFI only. One that cannot be read is not among them. */
   efiImages(paths: readonly string[]): Promise<ReadonlySet<string>>;
-  /** The disks for whose errors a domain is paused, for a person to read. Absent where the hypervisor does not tell. */
+  /** Describes the disks whose I/O errors have paused a domain. Absent if the hypervisor does not report them. */
   failedDisks?(name: string): Promise<readonly string[]>;
   /** libvirt's host capabilities XML. */
   capabilitiesXml(): Promise<string>;
@@ -103,7 +95,7 @@ export interface Hypervisor {
    * @throws AgentError NOT_FOUND, OPERATION_INVALID, XML_INVALID, OPERATION_FAILED, HYPERVISOR_LOST, ABORTED
    */
   perform(step: Step, signal?: AbortSignal, mayBegin?: () => void): Promise<void>;
-  /** Calls back for each change of a domain's life until the returned function is called. */
+  /** Returns a function that unsubscribes. */
   onLifecycle(listener: (event: LifecycleEvent) => void): Promise<() => void>;
   close(): Promise<void>;
 }

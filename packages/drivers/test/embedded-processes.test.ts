@@ -101,31 +101,31 @@ describe("a state file that several processes share", () => {
   });
 });
 
-describe("the dead-man's hand on embedded guests", () => {
+describe("the fencing driver for embedded guests", () => {
   it("suspends a guest, and says what is true of each", async () => {
     await runningGuest("web");
-    const hand = await openDriver();
+    const driver = await openDriver();
     const guests = ["web", "absent"].map((guest) => ({ guest, uuid: "" }));
-    expect(await hand.look(guests)).toEqual([
+    expect(await driver.poll(guests)).toEqual([
       { guest: "web", state: "running" },
       { guest: "absent", state: "off" },
     ]);
-    expect(await hand.suspend({ guest: "web", uuid: "" })).toBe("done");
-    expect(await hand.look(guests)).toMatchObject([{ state: "paused" }, { state: "off" }]);
-    expect(hand.up).toBe(true);
+    expect(await driver.suspend({ guest: "web", uuid: "" })).toBe("done");
+    expect(await driver.poll(guests)).toMatchObject([{ state: "paused" }, { state: "off" }]);
+    expect(driver.up).toBe(true);
   });
 
   it("fails to suspend in time, and kills all the same, while a frozen process has the lock", async () => {
     const hypervisor = await runningGuest("web");
     const holder = await frozenLockHolder();
-    const hand = await openDriver();
+    const driver = await openDriver();
     const began = performance.now();
-    expect(await hand.suspend({ guest: "web", uuid: "" })).toBe("failed");
+    expect(await driver.suspend({ guest: "web", uuid: "" })).toBe("failed");
     // Any other process waits ten seconds for the lock.
     expect(performance.now() - began).toBeLessThan(5_000);
-    expect(hand.up).toBe(false);
-    expect(hand.kill({ guest: "web", uuid: "" }, undefined)).toBe("done");
-    expect(await hand.look([{ guest: "web", uuid: "" }])).toMatchObject([{ state: "off" }]);
+    expect(driver.up).toBe(false);
+    expect(driver.kill({ guest: "web", uuid: "" }, undefined)).toBe("done");
+    expect(await driver.poll([{ guest: "web", uuid: "" }])).toMatchObject([{ state: "off" }]);
     // What the frozen one meant to write no longer wakes the run that was killed.
     holder.kill("SIGKILL");
     await once(holder, "exit");
@@ -157,10 +157,10 @@ describe("a simulated power cut", () => {
 describe("the journal of executions", () => {
   it("has every interval in which a guest executed, whichever process began and ended it", async () => {
     const hypervisor = await runningGuest("web");
-    const hand = await openDriver();
-    await hand.suspend({ guest: "web", uuid: "" });
+    const driver = await openDriver();
+    await driver.suspend({ guest: "web", uuid: "" });
     await hypervisor.perform(stepOf({ kind: "resume-domain", domain: "web" }));
-    hand.kill({ guest: "web", uuid: "" }, undefined);
+    driver.kill({ guest: "web", uuid: "" }, undefined);
     await hypervisor.perform(start("web"));
     await cutPower(new StateStore(path));
     const { entries, nextByte } = readExecutions(path);

@@ -50,19 +50,19 @@ test("what Linux can spare counts as free unless its share is fixed", () => {
   expect(memory("placeholder")).toEqual({ freeKib: 6024, totalKib: 6024 + 32_768 });
 });
 
-describe("the dead-man's hand on Xen", () => {
+describe("the fencing driver for Xen", () => {
   const web1 = { guest: "web1", uuid };
-  const handWith = (run: RunXl) =>
+  const driverWith = (run: RunXl) =>
     new XenFenceDriver({ rest: openContainerFenceDriver("/no/groups"), xl: new Xl({ run }) });
   const refusing = (failed: boolean) =>
-    handWith(async ([word]) =>
+    driverWith(async ([word]) =>
       word === "list" ? printed(list(line("web1", 1, "r-----"))) : { failed, out: "", complaints: "libxl: error: no" },
     );
 
   test("takes no guest for off while xl fails, and says so", async () => {
-    const hand = handWith(async () => ({ failed: true, out: "", complaints: "cannot init xl context" }));
-    expect(await hand.look([web1])).toEqual([{ guest: "web1", state: "unknown" }]);
-    expect(hand.degraded).toEqual([expect.stringContaining("cannot init xl context")]);
+    const driver = driverWith(async () => ({ failed: true, out: "", complaints: "cannot init xl context" }));
+    expect(await driver.poll([web1])).toEqual([{ guest: "web1", state: "unknown" }]);
+    expect(driver.degraded).toEqual([expect.stringContaining("cannot init xl context")]);
   });
 
   test("knows a pause that failed, although xl ends with 0", async () => {
@@ -70,7 +70,7 @@ describe("the dead-man's hand on Xen", () => {
   });
 
   test("tells of a kill that failed at the next one", async () => {
-    const hand = refusing(true);
-    await expect.poll(() => hand.kill(web1, undefined)).toBe("failed");
+    const driver = refusing(true);
+    await expect.poll(() => driver.kill(web1, undefined)).toBe("failed");
   });
 });

@@ -42,7 +42,7 @@ export interface ComparisonRequest {
   readonly applied: AppliedDefinition | undefined;
   readonly reading: DefinitionReading | undefined;
   /** Passwords and cookies are left out of what the hypervisor tells. */
-  readonly untold: boolean;
+  readonly redacted: boolean;
 }
 
 /** The definition with policy in it, and what that changes. */
@@ -56,7 +56,7 @@ export interface ComparedDefinition extends DefinitionEdit {
 
 /** Compares as the table in docs/architecture.md has it. */
 export function compareDefinition(request: ComparisonRequest): ComparedDefinition {
-  if (!request.untold) return compare(request);
+  if (!request.redacted) return compare(request);
   const { wanted, inactive, active } = request;
   return compare({
     ...request,
@@ -83,10 +83,10 @@ function compare(request: ComparisonRequest): ComparedDefinition {
   return { ...carried, differences: [...restored.differences, ...carried.differences] };
 }
 
-function read(xml: string | undefined, { untold }: ComparisonRequest): XmlElement | undefined {
+function read(xml: string | undefined, { redacted }: ComparisonRequest): XmlElement | undefined {
   const parse = xml === undefined ? undefined : parseXml(xml);
   if (parse?.ok !== true) return undefined;
-  return untold ? withoutSecretParts(parse.root) : parse.root;
+  return redacted ? withoutSecretParts(parse.root) : parse.root;
 }
 
 /** What the user changed, put into what is there. On another machine no device keeps its place: there the operator's changes are carried over instead. */

@@ -34,7 +34,7 @@ export interface GuestTexts {
   /** What runs now; `undefined` for a guest that is off. */
   readonly active: string | undefined;
   /** Passwords and cookies are left out of them. */
-  readonly untold: boolean;
+  readonly redacted: boolean;
   readonly applied: AppliedDefinition | undefined;
   readonly reading: DefinitionReading | undefined;
 }
@@ -62,13 +62,13 @@ export function compareGuest(
   volume: string | undefined,
   cache: ComparisonCache = new ComparisonCache(),
 ): GuestComparison {
-  const { inactive, active = "", untold, applied, reading } = texts;
+  const { inactive, active = "", redacted, applied, reading } = texts;
   if (inactive === undefined) return vanished(promise.name);
   const stated = promise.resources.spec?.problem ?? statedText(promise);
   const known = [applied?.stated, applied?.applied, reading?.now, reading?.before, reading?.refused].map(
     (text) => text ?? "",
   );
-  const parts = [stated, inactive, active, domain.uuid, volume ?? "", untold ? "untold" : "", ...known];
+  const parts = [stated, inactive, active, domain.uuid, volume ?? "", redacted ? "untold" : "", ...known];
   return cache.remember(`domain ${promise.name}`, parts, () =>
     compare(promise, domain, { ...texts, inactive }, volume),
   );
@@ -94,7 +94,7 @@ export function statedText(promise: EnvironmentPromise): string {
 function compare(
   promise: GuestPromise,
   domain: ObservedDomain,
-  { inactive, active, untold, applied, reading }: GuestTexts & { readonly inactive: string },
+  { inactive, active, redacted, applied, reading }: GuestTexts & { readonly inactive: string },
   volume: string | undefined,
 ): GuestComparison {
   const observed = observedRoot(inactive);
@@ -110,7 +110,7 @@ function compare(
   if (conflict !== undefined) return { ok: false, failure: conflict };
   if (reading?.refused !== undefined) return { ok: false, failure: notTaken(promise.name, reading.refused) };
   const stated = statedText(promise);
-  const texts = { inactive: observed, inactiveXml: inactive, active: now, applied, reading, untold };
+  const texts = { inactive: observed, inactiveXml: inactive, active: now, applied, reading, redacted };
   const edit = compareDefinition({ stated, wanted, complete, ...texts });
   const usesVolume = volume !== undefined && usesDisk(observed, volume);
   const otherwise = edit.otherwise === undefined ? {} : { otherwiseXml: writeXml(edit.otherwise) };

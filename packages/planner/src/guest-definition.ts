@@ -107,7 +107,7 @@ function textsOf(name: string, { domains, definitions }: FetchedXml): GuestTexts
   return {
     inactive: domains.inactive.get(name),
     active: domains.active.get(name),
-    untold: domains.untold?.has(name) === true,
+    redacted: domains.redacted?.has(name) === true,
     applied: definitions?.domains.applied.get(name),
     reading: definitions?.domains.readings.get(name),
   };

@@ -273,7 +273,7 @@ function compareTexts(promise: NetworkPromise, uuid: string, texts: NetworkTexts
   }
   const stated = statedText(promise);
   const roots = { inactive: observed.root, inactiveXml: inactive, active: active === "" ? undefined : now.root };
-  const edit = compareDefinition({ stated, wanted, complete: true, ...roots, applied, reading, untold: false });
+  const edit = compareDefinition({ stated, wanted, complete: true, ...roots, applied, reading, redacted: false });
   const mergedXml = xmlToDefine(edit);
   const last = lastSettled(stated, inactive, mergedXml, applied);
   const from = applied?.running?.definition ?? last;

@@ -60,7 +60,7 @@ export interface XmlTexts {
   /** The hypervisor's reason by name, where it is there and its XML was not told. @default none */
   readonly refused?: ReadonlyMap<string, string>;
   /** Names whose passwords and cookies are left out: no definition can be made of these texts without losing them. @default none */
-  readonly untold?: ReadonlySet<string>;
+  readonly redacted?: ReadonlySet<string>;
 }
 
 /** The answer to {@link NeededXml}. */

@@ -1,6 +1,6 @@
 /** Stable codes of {@link AgentError}; the messages are free to change. */
 export type AgentErrorCode =
-  /** A configuration file cannot be read or says something that does not hold. */
+  /** A configuration file is unreadable or invalid. */
   | "CONFIG_INVALID"
   /** No hypervisor of this type can be reached; the message carries libvirt's own reason. */
   | "HYPERVISOR_UNREACHABLE"
@@ -14,27 +14,27 @@ export type AgentErrorCode =
   | "XML_INVALID"
   /** The hypervisor refused or failed for another reason, stated in the message. */
   | "OPERATION_FAILED"
-  /** The hypervisor does not make this change to the guest as it is now: it waits, and nothing has failed. */
+  /** The change cannot be applied in the guest's current state. It is deferred, not failed. */
   | "CHANGE_WAITS"
   /** The step was given up because its signal was aborted. */
   | "ABORTED"
-  /** A state file does not hold what Berth wrote there. It is left as it is. */
+  /** A state file is corrupt. It is left untouched. */
   | "STATE_FILE_CORRUPT"
-  /** The system refuses to read or write a state file: permissions, a path that is no folder, a full disk. */
+  /** A state file cannot be read or written: permissions, a wrong path, a full disk. */
   | "STATE_FILE_UNAVAILABLE"
   /** A state file is in use by another process. */
   | "STATE_FILE_LOCKED"
-  /** The store of the protocol's records is damaged: what it still holds may be an older state, so nothing of it is used. */
+  /** The protocol's store is damaged. What remains may be an older state, so none of it is used. */
   | "STORE_CORRUPT"
-  /** The store is whole, and a copy that may lack what was promised since. */
+  /** The store is intact, but was rolled back or restored, and may lack later promises. */
   | "STORE_SET_BACK"
   /** Another process has the store open. */
   | "STORE_LOCKED"
-  /** The store cannot be read or written here: permissions, a full or failing disk. Nothing is said of its content. */
+  /** The store cannot be read or written: permissions, a full or failing disk. Its content may be intact. */
   | "STORE_UNAVAILABLE"
   /** The store was written by a release with another layout. */
   | "STORE_SCHEMA"
-  /** A batch did not reach the disk for certain; the process must end and open the store anew. */
+  /** A batch may not have reached the disk; the process must exit and reopen the store. */
   | "STORE_WRITE_FAILED"
   /** The store was closed before this call. */
   | "STORE_CLOSED"
@@ -45,21 +45,21 @@ export type AgentErrorCode =
   /** This host belongs to no fleet, or to one already. */
   | "FLEET_ABSENT"
   | "FLEET_EXISTS"
-  /** A member list, token or fleet file does not hold: signature, number, shape. */
+  /** A member list, token or fleet file has an invalid signature, serial number or format. */
   | "FLEET_INVALID"
   /** The token was used, revoked, has expired, or belongs to another fleet. */
   | "TOKEN_REFUSED"
   /** No agent answers at the agent's socket. */
   | "AGENT_UNREACHABLE"
-  /** It would break a hold, or a hold could not keep its word. */
+  /** The operation would violate a hold, or a hold could not be guaranteed. */
   | "REFUSED"
   /** The agent refuses this caller. */
   | "NOT_AUTHORISED";
 
-/** The one class that I/O failures of this package throw. */
+/** The error class for I/O failures in the agent and the packages below it. */
 export class AgentError extends Error {
   readonly code: AgentErrorCode;
-  /** One clause in the imperative: what the reader can do. Absent where Berth does not know. */
+  /** What the operator can do, as an imperative clause. */
   readonly remedy?: string;
 
   constructor(
@@ -74,7 +74,7 @@ export class AgentError extends Error {
   }
 }
 
-/** What a person should read of anything that was thrown: the message, with the cause's where it adds something. */
+/** The message of anything thrown, followed by its cause's if that adds something. */
 export function reasonOf(error: unknown): string {
   if (!(error instanceof Error)) return String(error);
   const cause = error.cause instanceof Error ? error.cause.message : undefined;

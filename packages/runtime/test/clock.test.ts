@@ -1,7 +1,6 @@
 import { uptime } from "node:os";
 import { describe, expect, it } from "vitest";
-import { readBootId } from "../src/clock/boot-id.ts";
-import { type ClockReadings, openHostClock } from "../src/clock/host-clock.ts";
+import { type ClockReadings, openHostClock, readBootId } from "../src/clock/host-clock.ts";
 import { LoopLag } from "../src/clock/loop-lag.ts";
 
 const monoMs = () => Number(process.hrtime.bigint()) / 1e6;

@@ -3,7 +3,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { defaultConfig, uriOf } from "../src/config/berth-config.ts";
-import { readAgentConfig, readAgentPlaces, readConfig } from "../src/config/config-reader.ts";
+import { readAgentConfig, readAgentPaths, readConfig } from "../src/config/config-reader.ts";
 import { parseUriSetting } from "../src/config/config-sources.ts";
 
 let folder: string;
@@ -179,15 +179,15 @@ test.each([
   ['{ "run\\u005fdir": "/run/b" }', "/run/b/agent.sock", "/var/lib/berth"],
 ])("the agent is found where the whole configuration has it: %j", async (text, socketPath, stateDir) => {
   writeFileSync(file, text);
-  expect(await readAgentPlaces({ file, env: {} })).toEqual({ socketPath, stateDir });
+  expect(await readAgentPaths({ file, env: {} })).toEqual({ socketPath, stateDir });
   const { agent, config } = await readAgentConfig({ file, env: {} });
   expect({ socketPath: agent.socketPath, stateDir: config.stateDir }).toEqual({ socketPath, stateDir });
 });
 
 test("the agent is found by the environment too, and beside a file that is wrong elsewhere", async () => {
   writeFileSync(file, "classes: 7\n");
-  const places = await readAgentPlaces({ file, env: { BERTH_RUN_DIR: "/run/b", BERTH_STATE_DIR: "/srv/b" } });
+  const places = await readAgentPaths({ file, env: { BERTH_RUN_DIR: "/run/b", BERTH_STATE_DIR: "/srv/b" } });
   expect(places).toEqual({ socketPath: "/run/b/agent.sock", stateDir: "/srv/b" });
   writeFileSync(file, "run_dir: 7\n");
-  await expect(readAgentPlaces({ file, env: {} })).rejects.toMatchObject({ code: "CONFIG_INVALID" });
+  await expect(readAgentPaths({ file, env: {} })).rejects.toMatchObject({ code: "CONFIG_INVALID" });
 });

@@ -88,7 +88,7 @@ it("the host's own processor moves to an equal host; one that the host cannot of
   await movesLive("own-cpu");
   const mover = await openLibvirtMover(h2.libvirtd.qemuUri(), "own-cpu");
   const xml = (await mover.describe()).xml.replace("</cpu>", "<feature policy='require' name='avx512er'/></cpu>");
-  expect(await mover.obstacleToCome(xml)).toMatchObject({ remedy: expect.stringContaining("CPU model") });
+  expect(await mover.destinationObstacle(xml)).toMatchObject({ remedy: expect.stringContaining("CPU model") });
   await mover.close();
 });
 

@@ -66,7 +66,7 @@ export function describeXenWays(booted: () => { readonly shells: Shells; readonl
       const hand = new XenFenceDriver({ rest: openContainerFenceDriver(folder), xl: xlOf(booted().shells) });
       // xl would take this name for the host itself.
       const named = { guest: "0", uuid: "" };
-      const seen = async () => (await hand.look([named]))[0]?.state;
+      const seen = async () => (await hand.poll([named]))[0]?.state;
       const withoutLibvirt = async (work: () => Promise<void>) => {
         await inside("kill -STOP $(cat /run/libvirtd.pid)");
         await work().finally(() => inside("kill -CONT $(cat /run/libvirtd.pid)"));

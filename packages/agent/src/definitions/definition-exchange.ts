@@ -205,7 +205,9 @@ export class DefinitionExchange implements Service {
       ),
     );
     // One whose passwords could not be read is not told: the next owner would start the guest without them.
-    return new Map(answers.flatMap(({ texts, untold }) => [...texts].filter(([name]) => untold?.has(name) !== true)));
+    return new Map(
+      answers.flatMap(({ texts, redacted }) => [...texts].filter(([name]) => redacted?.has(name) !== true)),
+    );
   }
 
   #answer(from: HostId, guests: readonly GuestId[]): void {

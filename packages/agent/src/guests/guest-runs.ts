@@ -1,6 +1,6 @@
 import { readFileSync } from "node:fs";
 import { uptime } from "node:os";
-import { guestProcess, isAlive, type ProcessPlaces } from "@berth/drivers/libvirt/guest-process";
+import { guestProcess, isAlive, type ProcessPaths } from "@berth/drivers/libvirt/guest-process";
 import type { ObservedDomain } from "@berth/model";
 import type { GuestRun } from "./guest-observations.ts";
 
@@ -27,11 +27,11 @@ const searches = 3;
  * thousand of them at each look would cost more than everything else. A lifecycle event makes it forget.
  */
 export class GuestRuns {
-  readonly #places: ProcessPlaces;
+  readonly #places: ProcessPaths;
   readonly #nowMs: () => number;
   readonly #known = new Map<string, KnownRun>();
 
-  constructor(components: { readonly places?: ProcessPlaces; readonly nowMs: () => number }) {
+  constructor(components: { readonly places?: ProcessPaths; readonly nowMs: () => number }) {
     this.#places = components.places ?? {};
     this.#nowMs = components.nowMs;
   }

@@ -1,5 +1,5 @@
 import type { HostEvent, Now } from "@berth/claims";
-import type { HostClock } from "@berth/runtime/clock/clock";
+import type { HostClock } from "@berth/runtime/clock/host-clock";
 import type { DeadManHeartbeat, DeadManLink, DeadManSign } from "../dead-man/dead-man-link.ts";
 
 /** Reads the dead-man's heartbeat, for the protocol and for status. */

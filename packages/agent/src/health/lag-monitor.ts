@@ -30,7 +30,7 @@ export class LagMonitor implements Service {
 
   tick(): void {
     const { clock, ownership, eventLog } = this.#context;
-    this.#saver.look();
+    this.#saver.sample();
     const stallMs = this.#lag.takeMaximumMs();
     const { bootMs } = clock.now();
     if (bootMs - this.#worstAtMs > reportMs) this.#worstMs = 0;

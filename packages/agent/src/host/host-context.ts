@@ -4,7 +4,7 @@ import type { LifecycleEvent } from "@berth/drivers/hypervisor";
 import type { NoticeChannel } from "@berth/p2p/agent-notice";
 import type { FleetHome, MemberDocument } from "@berth/p2p/member-document";
 import type { PeerNetwork } from "@berth/p2p/peer-network";
-import type { HostClock } from "@berth/runtime/clock/clock";
+import type { HostClock } from "@berth/runtime/clock/host-clock";
 import type { AgentConfig } from "@berth/runtime/config/agent-config";
 import type { BerthConfig } from "@berth/runtime/config/berth-config";
 import type { EventLog } from "../events/event-log.ts";

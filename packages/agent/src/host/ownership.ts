@@ -1,5 +1,5 @@
 import type { GuestId, Host, HostId } from "@berth/claims";
-import type { HostClock } from "@berth/runtime/clock/clock";
+import type { HostClock } from "@berth/runtime/clock/host-clock";
 
 /** A read-only view of the ownership protocol, as of the moment of each call. */
 export class Ownership {

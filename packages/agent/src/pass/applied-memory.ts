@@ -13,7 +13,7 @@ export interface AppliedRequest {
   readonly items: readonly PromisePlan[];
   readonly results: ReadonlyMap<PromisePlan, ItemResult>;
   /** Names of guests whose passwords were not told: their definitions are not what is there. */
-  readonly untold: ReadonlySet<string>;
+  readonly redacted: ReadonlySet<string>;
   readonly observation: Observation;
   readonly definitions: { readonly domains: DefinitionKnowledge; readonly networks: DefinitionKnowledge };
   /** Definitions for the next start, from before the pass. */
@@ -82,10 +82,10 @@ function knownOf({ definitions }: AppliedRequest, { promise }: PromisePlan): App
 }
 
 /** Whether the definition is what the plan wanted. A guest that does not start has its new definition all the same. */
-function isSettled(item: PromisePlan, { results, untold }: AppliedRequest): boolean {
+function isSettled(item: PromisePlan, { results, redacted }: AppliedRequest): boolean {
   const result = results.get(item);
   if (item.inForce === undefined || item.withheld !== undefined || item.failure !== undefined) return false;
-  if (untold.has(item.promise.name) || (item.steps.length > 0 && result === undefined)) return false;
+  if (redacted.has(item.promise.name) || (item.steps.length > 0 && result === undefined)) return false;
   const done = new Set(result?.steps.flatMap(({ step, result: end }) => (end === "done" ? [step] : [])));
   return item.steps.every((step) => !step.kind.startsWith("define-") || done.has(step));
 }
@@ -105,8 +105,8 @@ async function readBack(request: AppliedRequest, settled: readonly PromisePlan[]
   ]);
   return new Map(
     defined.flatMap((item) => {
-      const { texts, untold } = item.promise.kind === "guest" ? guests : networks;
-      const xml = untold?.has(item.promise.name) === true ? undefined : texts.get(item.promise.name);
+      const { texts, redacted } = item.promise.kind === "guest" ? guests : networks;
+      const xml = redacted?.has(item.promise.name) === true ? undefined : texts.get(item.promise.name);
       return xml === undefined ? [] : [[item, xml] as const];
     }),
   );

@@ -85,7 +85,7 @@ async function readPlace(
     notes: [
       ...refused.map(([name, reason]) => `${name} is left out: ${reason}`),
       ...needed.filter((network) => !kept.includes(network)).map(leftOutNote),
-      ...[...(guests.untold ?? [])].map(
+      ...[...(guests.redacted ?? [])].map(
         (name) => `${name}: the passwords of its displays and disks cannot be read; write them into the policy.`,
       ),
     ],

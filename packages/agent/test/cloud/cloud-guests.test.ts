@@ -39,7 +39,7 @@ async function pass(line: GuestLine, dryRun = false, differences: Partial<BerthC
   const openHypervisor = async (uri: string, { clouds }: BerthConfig) => {
     const settings = clouds.ec2 ?? {};
     const client = await openCloudClient("ec2", uri, settings);
-    return new CloudHypervisor({ client }, { uri, seed: config.identitySeed, settings, lookMs: 5 });
+    return new CloudHypervisor({ client }, { uri, seed: config.identitySeed, settings, pollMs: 5 });
   };
   await using host = new BerthHost({ config, openHypervisor });
   return host.converge({ files: [file], ignoreLocks: true, dryRun });

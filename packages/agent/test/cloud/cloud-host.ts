@@ -11,7 +11,7 @@ export async function cloudHost(): Promise<MatrixHost> {
   const open = async () =>
     new CloudHypervisor(
       { client: await openCloudClient("ec2", cloud.endpoint, {}), drafts },
-      { uri: cloud.endpoint, seed: "", settings: {}, lookMs: 5 },
+      { uri: cloud.endpoint, seed: "", settings: {}, pollMs: 5 },
     );
   return {
     open,

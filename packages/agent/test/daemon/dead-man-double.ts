@@ -1,5 +1,5 @@
 import { uptime } from "node:os";
-import { readBootId } from "@berth/runtime/clock/boot-id";
+import { readBootId } from "@berth/runtime/clock/host-clock";
 import type { DeadManHeartbeat } from "../../src/dead-man/dead-man-link.ts";
 import { deadManPaths } from "../../src/dead-man/file-link.ts";
 import { replaceTmpfsFile } from "../../src/dead-man/tmpfs-file.ts";

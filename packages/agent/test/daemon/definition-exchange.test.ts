@@ -131,7 +131,7 @@ describe("definitions of guests that are owned here", () => {
   });
 
   test("are not while their passwords cannot be read: the host that takes the guest over would start it without them", async () => {
-    const answers = { texts: new Map([["db1", xml]]), refused: new Map(), untold: new Set(["db1"]) };
+    const answers = { texts: new Map([["db1", xml]]), refused: new Map(), redacted: new Set(["db1"]) };
     expect(await toldOf(answers)).toEqual({ told: [], kept: undefined });
   });
 });

@@ -2,7 +2,7 @@ import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { EmbeddedHypervisor } from "@berth/drivers/embedded/embedded-hypervisor";
-import { StateStore } from "@berth/drivers/embedded/state-store";
+import { StateStore } from "@berth/drivers/embedded/index";
 import { processAt } from "@berth/drivers/libvirt/guest-process";
 import { AgentError } from "@berth/runtime/agent-error";
 import { afterEach, describe, expect, test } from "vitest";

@@ -1,7 +1,7 @@
 import { join } from "node:path";
 import type { HypervisorOpener } from "@berth/drivers/driver-table";
 import { EmbeddedHypervisor } from "@berth/drivers/embedded/embedded-hypervisor";
-import { StateStore } from "@berth/drivers/embedded/state-store";
+import { StateStore } from "@berth/drivers/embedded/index";
 import { AgentError } from "@berth/runtime/agent-error";
 import { expect, test } from "vitest";
 import { statusItem } from "../../src/api/views/status-item.ts";

@@ -3,7 +3,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { HostView } from "@berth/claims";
 import { EmbeddedHypervisor } from "@berth/drivers/embedded/embedded-hypervisor";
-import { StateStore } from "@berth/drivers/embedded/state-store";
+import { StateStore } from "@berth/drivers/embedded/index";
 import type { XmlAnswers, XmlView } from "@berth/drivers/hypervisor";
 import { HypervisorConnections } from "@berth/drivers/hypervisor-connections";
 import type { Observation } from "@berth/model";

@@ -11,12 +11,12 @@ import { type PrivateLibvirtd, startContainerLibvirtd } from "../../../../test/s
 import { containerXml } from "../container-host.ts";
 
 let libvirtd: PrivateLibvirtd;
-let hand: FenceDriver;
+let driver: FenceDriver;
 const named = (guest: string) => ({ guest, uuid: "" });
 
 beforeAll(async () => {
   libvirtd = await startContainerLibvirtd();
-  hand = openContainerFenceDriver(libvirtd.outsidePath("/sys/fs/cgroup"));
+  driver = openContainerFenceDriver(libvirtd.outsidePath("/sys/fs/cgroup"));
 });
 afterAll(() => libvirtd?.stop());
 
@@ -38,9 +38,9 @@ async function stateOf(hypervisor: ContainerHypervisor, name: string): Promise<s
 }
 
 async function seen(guest: string): Promise<string | undefined> {
-  // The hand keeps what it found for one turn of the event loop.
+  // The driver keeps what it found for one turn of the event loop.
   await nextTurn();
-  return (await hand.look([named(guest)]))[0]?.state;
+  return (await driver.poll([named(guest)]))[0]?.state;
 }
 
 it("a container whose end libvirt has missed is off, and libvirt is put right before the next start", async () => {
@@ -52,7 +52,7 @@ it("a container whose end libvirt has missed is off, and libvirt is put right be
   vi.spyOn(libvirt, "observe").mockResolvedValue(before);
   const performed = vi.spyOn(libvirt, "perform");
   expect(await stateOf(hypervisor, "brief")).toBe("running");
-  hand.kill(named("brief"), undefined);
+  driver.kill(named("brief"), undefined);
   await expect.poll(() => stateOf(hypervisor, "brief")).toBe("shutoff");
   const blind = new ContainerHypervisor({ libvirt, cgroupRoot: libvirtd.outsidePath("/no/groups") });
   expect(await stateOf(blind, "brief"), "where no group was ever seen, libvirt is believed").toBe("running");
@@ -73,14 +73,14 @@ it("a container that libvirt cannot ask to shut down yet is asked again before a
   await hypervisor.close();
 });
 
-describe("the dead-man's hand on containers", () => {
+describe("the fencing driver for containers", () => {
   it("stops one without libvirtd, and the agent sees that and lets it go on", async () => {
     await (await started("web1")).close();
     await libvirtd.stopDaemon("SIGKILL");
-    expect(hand.has?.(named("web1"))).toBe(true);
-    expect(hand.has?.(named("web"))).toBe(false);
+    expect(driver.has?.(named("web1"))).toBe(true);
+    expect(driver.has?.(named("web"))).toBe(false);
     expect(await seen("web1")).toBe("running");
-    expect(await hand.suspend(named("web1"))).toBe("done");
+    expect(await driver.suspend(named("web1"))).toBe("done");
     expect(await seen("web1")).toBe("paused");
     await libvirtd.startDaemon();
     const hypervisor = await open();
@@ -93,8 +93,8 @@ describe("the dead-man's hand on containers", () => {
 
   it("ends one that is paused, whose processes would else wait for ever", async () => {
     const hypervisor = await started("web2");
-    await hand.suspend(named("web2"));
-    expect(hand.kill(named("web2"), undefined)).toBe("done");
+    await driver.suspend(named("web2"));
+    expect(driver.kill(named("web2"), undefined)).toBe("done");
     await expect.poll(() => seen("web2")).toBe("off");
     await expect.poll(() => stateOf(hypervisor, "web2")).toBe("shutoff");
     await hypervisor.close();

@@ -1,7 +1,7 @@
 /** Asks one agent again and again what it knows. An agent that does not answer is what the simulation is about: no error. */
 
 import type { AgentClient } from "@berth/agent/api/client";
-import { monotonicMs } from "@berth/drivers/embedded/execution-journal";
+import { monotonicMs } from "@berth/drivers/embedded/index";
 import { AgentError } from "@berth/runtime/agent-error";
 import type { AgentWord } from "./simulation-status.ts";
 

@@ -2,7 +2,7 @@
 import { mkdirSync, writeFileSync } from "node:fs";
 import { makeFleet } from "@berth/agent/fleet/make-fleet";
 import { profiles } from "@berth/claims";
-import { embeddedOptionsPath } from "@berth/drivers/embedded/embedded-options";
+import { embeddedOptionsPath } from "@berth/drivers/embedded/index";
 import { CliError } from "../cli-error.ts";
 import type { SimulatedNetwork } from "./simulated-network.ts";
 import { placesOf, type SimulationPlan } from "./simulation-plan.ts";

@@ -2,12 +2,14 @@
  * What the hypervisors did, from their journals: one clock for all hosts, so that "at most one executes" is measured and not
  * asked for. The agents have no part in it.
  */
-import { type ExecutionEntry, monotonicMs, readExecutions } from "@berth/drivers/embedded/execution-journal";
 import {
+  type ExecutionEntry,
   type ExecutionInterval,
   executionIntervals,
   executionOverlaps,
-} from "@berth/drivers/embedded/execution-overlap";
+  monotonicMs,
+  readExecutions,
+} from "@berth/drivers/embedded/index";
 import type { OverlapStatus } from "./simulation-status.ts";
 
 /** One entry of a host's journal. */

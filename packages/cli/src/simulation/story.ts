@@ -1,5 +1,5 @@
 /** What happened, in words, on one time axis: commands, what the hypervisors did, and what the agents said. */
-import { monotonicMs } from "@berth/drivers/embedded/execution-journal";
+import { monotonicMs } from "@berth/drivers/embedded/index";
 import type { AgentTold } from "./agent-watch.ts";
 import type { Recorded } from "./recorder.ts";
 import type { StoryLine } from "./simulation-status.ts";

@@ -1,4 +1,4 @@
-/** EC2's calls as this adapter needs them: all pages of an answer, retries where the documentation asks for them, errors in words. */
+/** EC2's calls as this driver needs them: all pages of an answer, retries where the documentation asks for them, readable errors. */
 import type {
   EC2Client,
   EC2ClientConfig,

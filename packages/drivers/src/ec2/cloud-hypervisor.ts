@@ -1,4 +1,4 @@
-/** A region of EC2, or of a cloud that speaks like it, as a hypervisor: its guests are instances, and it has no networks of ours. */
+/** A region of EC2 or of a compatible cloud. Its guests are instances; it has no managed networks. */
 import { guestUuid } from "@berth/domain-xml";
 import type { Observation, ObservedDomain } from "@berth/model";
 import { type InstanceRequest, parseRequest, type Step } from "@berth/planner";
@@ -10,20 +10,18 @@ import { InstanceList, type KnownInstance } from "./instance-list.ts";
 import { InstanceSteps, severalText, stateOf } from "./instance-steps.ts";
 import { RequestResolver } from "./request-resolver.ts";
 
-/** What it works with. */
 export interface CloudHypervisorComponents {
   readonly client: CloudClient;
   /** Shared by connections that are to see each other's definitions without an instance. @default its own */
   readonly drafts?: Map<string, InstanceRequest>;
 }
 
-/** Where it is, and whose guests it looks for. */
 export interface CloudHypervisorInit {
   readonly uri: string;
   readonly seed: string;
   readonly settings: CloudSettings;
-  /** @default 3 s: a state takes some ten seconds to change, and looking is throttled */
-  readonly lookMs?: number;
+  /** @default 3 s: a state change takes about ten seconds, and polling is rate-limited */
+  readonly pollMs?: number;
 }
 
 const nothingTold: XmlAnswers = { texts: new Map(), refused: new Map() };
@@ -32,7 +30,7 @@ const nothingTold: XmlAnswers = { texts: new Map(), refused: new Map() };
 export class CloudHypervisor implements Hypervisor {
   readonly uri: string;
   readonly alive = true;
-  /** EC2 fills a bucket of requests for each account and kind of call; few at a time seldom empty it. */
+  /** EC2 rate-limits each account and kind of call; low concurrency rarely reaches the limit. */
   readonly concurrency = { changes: 4, stops: 8 };
   readonly #client: CloudClient;
   readonly #list: InstanceList;
@@ -43,7 +41,7 @@ export class CloudHypervisor implements Hypervisor {
   readonly #listeners = new Set<(event: LifecycleEvent) => void>();
   /** Memory by type. */
   readonly #mebibytes = new Map<string, number>();
-  /** As of the last look, which a pass begins with. */
+  /** As of the last poll, with which every convergence run begins. */
   #seen: ReadonlyMap<string, readonly KnownInstance[]> = new Map();
 
   constructor({ client, drafts = new Map() }: CloudHypervisorComponents, init: CloudHypervisorInit) {
@@ -53,8 +51,8 @@ export class CloudHypervisor implements Hypervisor {
     this.#seed = init.seed;
     this.#list = new InstanceList({ client }, init);
     this.#resolver = new RequestResolver({ client }, init.settings);
-    const parts = { client, drafts, list: this.#list, resolver: this.#resolver };
-    this.#steps = new InstanceSteps(parts, { seed: init.seed, lookMs: init.lookMs ?? 3_000 });
+    const deps = { client, drafts, list: this.#list, resolver: this.#resolver };
+    this.#steps = new InstanceSteps(deps, { seed: init.seed, pollMs: init.pollMs ?? 3_000 });
   }
 
   async observe({ sizes = false }: PollOptions = {}): Promise<Observation> {
@@ -65,7 +63,7 @@ export class CloudHypervisor implements Hypervisor {
     return { domains: [...there, ...drafts.map((name) => this.#domain(name, undefined))], networks: [] };
   }
 
-  /** What an instance is, in the words of a request for one. */
+  /** Describes an instance as the request that would create it. */
   async domainXml(names: readonly string[]): Promise<XmlAnswers> {
     const texts = new Map<string, string>();
     const refused = new Map<string, string>();
@@ -118,7 +116,7 @@ export class CloudHypervisor implements Hypervisor {
   efiImages = async () => new Set<string>();
   capabilitiesXml = async () => "<capabilities/>";
 
-  /** An instance is only told with the name of its type. */
+  /** EC2 reports only the name of an instance type, not its memory. */
   async #learnSizes(): Promise<void> {
     const names = [...this.#seen.values()].flat().flatMap(({ InstanceType }) => InstanceType ?? []);
     const unknown = [...new Set(names)].filter((name) => !this.#mebibytes.has(name));

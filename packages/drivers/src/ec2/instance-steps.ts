@@ -21,7 +21,7 @@ export interface InstanceStepsComponents {
 export interface InstanceStepsInit {
   readonly seed: string;
   /** Between two looks at an instance that is on its way to another state. */
-  readonly lookMs: number;
+  readonly pollMs: number;
 }
 
 /** An instance that is still on its way after this long is left to the next pass. @default 10 minutes: EC2 ends a guest that does not stop by itself */
@@ -197,7 +197,7 @@ export class InstanceSteps {
       if (performance.now() > endMs) {
         throw new AgentError("OPERATION_FAILED", `${name} is not ${wanted} after ${patienceMs / 60_000} minutes`);
       }
-      await wait(this.#init.lookMs, undefined, signal === undefined ? {} : { signal }).catch((cause: unknown) => {
+      await wait(this.#init.pollMs, undefined, signal === undefined ? {} : { signal }).catch((cause: unknown) => {
         throw new AgentError("ABORTED", `${name} is still on its way to ${wanted}`, { cause });
       });
     }

@@ -18,7 +18,6 @@ export async function openCloud(type: CloudType, uri: string, config: BerthConfi
   );
 }
 
-/** The client alone. Nothing is called yet. */
 export async function openCloudClient(type: CloudType, uri: string, settings: CloudSettings): Promise<CloudClient> {
   const endpoint = endpointOf(type, uri);
   const sdk = await loadSdk(type);

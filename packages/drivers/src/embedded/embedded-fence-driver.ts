@@ -1,5 +1,5 @@
 /**
- * The hand for the embedded hypervisor's guests. It shares the state file with the agent, which may be frozen at any
+ * The fencing driver for the embedded hypervisor's guests. It shares the state file with the agent, which may be frozen at any
  * moment: a suspend has little patience with the file's lock, and a kill takes no lock at all.
  */
 import { join } from "node:path";
@@ -14,7 +14,7 @@ import { StateStore } from "./state-store.ts";
 /** A lock that is held longer is held by a process that does not run. @default 300 ms: over before K1 */
 const lockWaitMs = 300;
 
-/** Opens the hand on the state file of one folder; the file may come later. */
+/** The state file may be created later. */
 export function openEmbeddedFenceDriver(stateDir: string): FenceDriver {
   return new EmbeddedFenceDriver({ store: new StateStore(join(stateDir, "embedded.json"), { lockWaitMs }) });
 }
@@ -33,7 +33,7 @@ class EmbeddedFenceDriver implements FenceDriver {
 
   readonly degraded = [];
 
-  async look(guests: readonly NamedGuest[]): Promise<readonly DeadManObservation[]> {
+  async poll(guests: readonly NamedGuest[]): Promise<readonly DeadManObservation[]> {
     return guests.map((named) => ({ guest: named.guest, state: this.#stateOf(named) }));
   }
 
@@ -52,16 +52,16 @@ class EmbeddedFenceDriver implements FenceDriver {
   }
 
   /** Guests of this hypervisor lock nothing. */
-  async letGo(): Promise<"done" | "failed"> {
+  async releaseDisks(): Promise<"done" | "failed"> {
     return "done";
   }
 
-  async takeDisks(): Promise<"done" | "failed"> {
+  async reacquireDisks(): Promise<"done" | "failed"> {
     return "done";
   }
 
   /** They have no storage of their own either. */
-  note(): void {}
+  recordStorage(): void {}
 
   sever(): void {}
 

@@ -23,7 +23,6 @@ import { applyNetworkStep } from "./network-steps.ts";
 import type { StateStore } from "./state-store.ts";
 import { knownDomains, lifecycleDifferences, watchStateFile } from "./state-watch.ts";
 
-/** What the embedded hypervisor is made of. */
 export interface EmbeddedComponents {
   /** Where the state is kept; shared by every process that opens the same file. */
   readonly store: StateStore;
@@ -128,7 +127,7 @@ export class EmbeddedHypervisor implements Hypervisor {
       if (step.kind === "resume-domain" || step.kind === "wake-domain") mayBegin();
       done = apply(state, step);
     });
-    if (done !== undefined) this.#tellOwn(done);
+    if (done !== undefined) this.#emitOwn(done);
   }
 
   async onLifecycle(listener: (event: LifecycleEvent) => void): Promise<() => void> {
@@ -146,7 +145,7 @@ export class EmbeddedHypervisor implements Hypervisor {
     if (this.#unwatch === undefined) {
       this.#compared = this.#store.read();
       this.#known = knownDomains(this.#compared);
-      this.#unwatch = watchStateFile(this.#store.path, () => this.#tellForeign());
+      this.#unwatch = watchStateFile(this.#store.path, () => this.#emitForeign());
     }
     return () => {
       this.#listeners.delete(listener);
@@ -159,16 +158,16 @@ export class EmbeddedHypervisor implements Hypervisor {
     this.#unwatch = undefined;
   }
 
-  /** A step of this process is told by its kind, and at once; the watch then finds nothing new in it. */
-  #tellOwn({ name, before, after, change }: DomainChange): void {
+  /** Reports this process's own step immediately, so that the file watch finds nothing new. */
+  #emitOwn({ name, before, after, change }: DomainChange): void {
     if (after === undefined) this.#known.delete(name);
     else this.#known.set(name, after);
     const uuid = (after ?? before)?.uuid;
-    if (change !== undefined && uuid !== undefined) this.#tell({ domain: name, uuid, change });
+    if (change !== undefined && uuid !== undefined) this.#emit({ domain: name, uuid, change });
   }
 
-  /** What other processes did since the last look. A file that cannot be read now is told at the next question for it. */
-  #tellForeign(): void {
+  /** Reports other processes' changes since the last poll. A read error surfaces at the next query. */
+  #emitForeign(): void {
     let state: EmbeddedState;
     try {
       state = this.#store.read();
@@ -176,16 +175,16 @@ export class EmbeddedHypervisor implements Hypervisor {
       if (error instanceof AgentError) return;
       throw error;
     }
-    // Another process's change makes another state; without one there are a thousand guests to look at for nothing.
+    // Only another process's change yields a new state object; this skips comparing all guests.
     if (state === this.#compared) return;
     this.#compared = state;
     const now = knownDomains(state);
     const events = lifecycleDifferences(this.#known, now);
     this.#known = now;
-    for (const event of events) this.#tell(event);
+    for (const event of events) this.#emit(event);
   }
 
-  #tell(event: LifecycleEvent): void {
+  #emit(event: LifecycleEvent): void {
     for (const listener of this.#listeners) listener(event);
   }
 

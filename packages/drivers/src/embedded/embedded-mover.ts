@@ -8,14 +8,14 @@ import { setTimeout as delay } from "node:timers/promises";
 import { AgentError } from "@berth/runtime/agent-error";
 import type {
   GuestMover,
+  IncomingMigration,
   MigrationOffer,
+  MigrationOptions,
   MigrationProgress,
   MigrationSockets,
-  MigrationTerms,
   Obstacle,
-  Receiving,
+  OutgoingMigration,
   RunningGuest,
-  Sending,
 } from "../guest-mover.ts";
 import type { Hypervisor } from "../hypervisor.ts";
 import { readDomainDefinition } from "./domain-definition.ts";
@@ -48,12 +48,12 @@ export class EmbeddedMover implements GuestMover {
     return { xml, definition, memoryBytes: 1024 * this.#read(xml).memoryKib.maximum, disks: [] };
   }
 
-  async obstacleToLeave(): Promise<Obstacle | undefined> {
+  async sourceObstacle(): Promise<Obstacle | undefined> {
     if (!(await this.describe()).xml.includes("<hostdev")) return undefined;
     return { why: "it has a device of its host", remedy: "take that from the guest first" };
   }
 
-  async obstacleToCome(xml: string): Promise<Obstacle | undefined> {
+  async destinationObstacle(xml: string): Promise<Obstacle | undefined> {
     const active = (await this.#hypervisor.observe()).networks.filter(({ active }) => active).map(({ name }) => name);
     const missing = this.#read(xml).networks.find((name) => !active.includes(name));
     if (missing === undefined) return undefined;
@@ -69,7 +69,7 @@ export class EmbeddedMover implements GuestMover {
     throw new AgentError("OPERATION_INVALID", "the embedded hypervisor takes no real disk");
   }
 
-  async begin({ bandwidth }: MigrationTerms): Promise<Sending> {
+  async begin({ bandwidth }: MigrationOptions): Promise<OutgoingMigration> {
     const { xml, memoryBytes } = await this.describe();
     const send = async () => {
       const socket = connect((await this.sockets()).memory);
@@ -84,9 +84,9 @@ export class EmbeddedMover implements GuestMover {
         this.#hurries = true;
       },
       // All is sent before the guest stops.
-      isCut: async () => false,
+      isPostCopyBroken: async () => false,
       confirm: () => this.destroy(),
-      takeBack: () => this.#hypervisor.perform({ kind: "resume-domain", ...this.#step }),
+      cancel: () => this.#hypervisor.perform({ kind: "resume-domain", ...this.#step }),
     };
   }
 
@@ -100,7 +100,7 @@ export class EmbeddedMover implements GuestMover {
     }
   }
 
-  async prepare(_terms: MigrationTerms, { xml, definition }: MigrationOffer): Promise<Receiving> {
+  async prepare(_terms: MigrationOptions, { xml, definition }: MigrationOffer): Promise<IncomingMigration> {
     const received = Promise.withResolvers<number>();
     this.#server = createServer((socket) => {
       socket

@@ -6,11 +6,10 @@ import { AgentError, reasonOf } from "@berth/runtime/agent-error";
 export interface EmbeddedOptions {
   /** How long a start takes, ms. @default 0; a real guest takes some hundred */
   readonly startMs: number;
-  /** Whether it is written down when each guest executed (`execution-journal.ts`). @default false */
+  /** Whether to record when each guest executed (`execution-journal.ts`). @default false */
   readonly journal: boolean;
 }
 
-/** Where the options of a state file stand. */
 export function embeddedOptionsPath(statePath: string): string {
   return join(dirname(statePath), "embedded-options.json");
 }

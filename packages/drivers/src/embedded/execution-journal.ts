@@ -18,12 +18,10 @@ export interface ExecutionEntry {
   readonly change: "executes" | "suspended" | "stopped" | "killed";
 }
 
-/** Where the journal of a state file stands. */
 export function executionJournalPath(statePath: string): string {
   return `${statePath}.journal`;
 }
 
-/** The clock of the journal. */
 export function monotonicMs(): number {
   return Number(process.hrtime.bigint() / 1000n) / 1000;
 }
@@ -49,13 +47,13 @@ export function activeRuns(state: EmbeddedState): ReadonlyMap<string, ActiveRun>
 
 type Change = Omit<ExecutionEntry, "ms">;
 
-/** What is to be written down before a change of the state is, and what after it. */
+/** The entries to append before a state change is persisted, and those to append after it. */
 export interface ExecutionChanges {
   readonly begins: readonly Change[];
   readonly ends: readonly Change[];
 }
 
-/** What begins and what ends between two states. The end of a run that was suspended is told as well. */
+/** The runs that begin and end between two states, including the end of a suspended run. */
 export function executionChanges(
   before: ReadonlyMap<string, ActiveRun>,
   after: ReadonlyMap<string, ActiveRun>,

@@ -40,7 +40,7 @@ export class StateStore {
   #waiting: PendingChange[] = [];
   #flushing: Promise<void> | undefined;
 
-  /** @param init `lockWaitMs`: patience with another process that holds the lock. @default that of `acquireFileLock` */
+  /** @param init `lockWaitMs`: how long to wait for the lock. @default that of `acquireFileLock` */
   constructor(path: string, init: { readonly lockWaitMs?: number } = {}) {
     this.path = path;
     this.#lockWaitMs = init.lockWaitMs;
@@ -58,7 +58,7 @@ export class StateStore {
    */
   read(): EmbeddedState {
     try {
-      // The kills are looked at first: one that comes between the two looks is found by the next call.
+      // Kills are read first: one that arrives between the two reads is found by the next call.
       const killStamp = stampOf(killedRunsPath(this.path));
       const known = this.#state;
       if (known !== undefined && killStamp === this.#killStamp && stampOf(this.path) === this.#stamp) return known;
@@ -121,13 +121,13 @@ export class StateStore {
       if (applied.length > 0) this.#write(state, before);
       for (const change of applied) change.resolve();
     } catch (error) {
-      // What is in memory is ahead of the disk now: read it anew next time.
+      // Memory is ahead of the disk now, so reload next time.
       this.#state = undefined;
       for (const change of batch) change.reject(stateFileError(this.path, error));
     }
   }
 
-  /** @param before - the runs before the change, where they are to be written down */
+  /** @param before the runs before the change, if executions are recorded */
   #write(state: EmbeddedState, before: ReadonlyMap<string, ActiveRun> | undefined): void {
     if (before === undefined) {
       this.#stamp = writeStateFile(this.path, state);

@@ -25,7 +25,7 @@ import { readTarget } from "./vsphere-target.ts";
 
 type StepOf<Kind extends Step["kind"]> = Extract<Step, { readonly kind: Kind }>;
 
-/** Looks at a guest that was asked to shut down. @default 1 s: an operating system takes several to stop */
+/** The poll interval during a shutdown, which takes several seconds. */
 const stopLookMs = 1000;
 
 /** Logs in. @throws AgentError HYPERVISOR_UNREACHABLE */
@@ -95,7 +95,7 @@ class VsphereHypervisor implements Hypervisor {
     return { texts: new Map(texts), refused: new Map() };
   }
 
-  /** In the words that {@link domainXml} would have for it. */
+  /** In the form that {@link domainXml} would return. */
   async readDefinition(xml: string): Promise<ReadDefinition> {
     try {
       const root = readRoot(xml);
@@ -126,7 +126,7 @@ class VsphereHypervisor implements Hypervisor {
   }
 
   async perform(step: Step, signal?: AbortSignal, mayBegin: () => void = () => {}): Promise<void> {
-    // What was changed beside a state needs a whole look to be seen.
+    // Changes other than of state show only in a full poll.
     this.#seen = undefined;
     switch (step.kind) {
       case "define-domain":
@@ -150,7 +150,7 @@ class VsphereHypervisor implements Hypervisor {
     }
   }
 
-  /** The server tells of nothing by itself in a way that every guest's state could rest on: it is looked at in each pass. */
+  /** vSphere's events are not reliable enough for guest state, so every convergence run polls. */
   async onLifecycle(): Promise<() => void> {
     return () => {};
   }
@@ -236,7 +236,7 @@ class VsphereHypervisor implements Hypervisor {
     await this.#powerOff(guest);
   }
 
-  /** False where nothing in the guest could hear: VMware Tools are not there. */
+  /** False if VMware Tools are not running. */
   async #ask({ object }: ListedGuest): Promise<boolean> {
     try {
       await this.#session.call("ShutdownGuest", object);

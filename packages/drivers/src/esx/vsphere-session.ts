@@ -1,8 +1,4 @@
-/**
- * Calls of VMware's web services API, over one login. A login that the server forgot, as after half an hour without a call, is made anew.
- *
- * Source: vSphere Web Services API reference
- */
+/** A session with the vSphere Web Services API. It logs in again when it has expired, as it does after half an hour without a call. */
 import { setTimeout as delay } from "node:timers/promises";
 import {
   attributeOf,
@@ -36,10 +32,9 @@ export interface ObjectProperties {
   readonly properties: ReadonlyMap<string, XmlElement>;
 }
 
-/** Milliseconds between two looks at a task: short ones are seen at once, long ones cost little. */
-const taskLooksMs = [20, 50, 100, 200, 500, 1000] as const;
+/** Poll intervals for a task: short tasks finish promptly, long ones cost little. */
+const taskPollsMs = [20, 50, 100, 200, 500, 1000] as const;
 
-/** A login to one server. */
 export class VsphereSession {
   readonly target: VsphereTarget;
   readonly #transport: VsphereTransport;
@@ -96,13 +91,13 @@ export class VsphereSession {
   ): Promise<XmlElement | undefined> {
     const begun = await this.call(method, on, parameters);
     const task = objectIn(childNamed(begun, "returnval") ?? begun);
-    for (let look = 0; ; look += 1) {
+    for (let poll = 0; ; poll += 1) {
       const [found] = await this.retrieve([task], "Task", ["info.state", "info.error", "info.result"]);
       const state = textOf(found?.properties.get("info.state") ?? newElement("none"));
       if (state === "success") return found?.properties.get("info.result");
       const error = found?.properties.get("info.error");
       if (state === "error") throw error === undefined ? new VsphereFault(method, "") : faultOfTask(error);
-      await delay(taskLooksMs[Math.min(look, taskLooksMs.length - 1)]);
+      await delay(taskPollsMs[Math.min(poll, taskPollsMs.length - 1)]);
     }
   }
 
@@ -121,7 +116,7 @@ export class VsphereSession {
         return await read();
       } catch (error) {
         if (!(error instanceof VsphereFault) || error.fault !== "ManagedObjectNotFound") throw error;
-        // The list went with its login, or a guest while it was told.
+        // The view expired with its session, or a guest was deleted during the query.
         this.#views.clear();
         return read();
       }
@@ -255,12 +250,10 @@ function throughView(view: ManagedObject): XmlElement {
   return newElement("objectSet", {}, [reference("obj", view), newElement("skip", {}, ["true"]), traversal]);
 }
 
-/** An element that names an object. */
 export function reference(name: string, { type, id }: ManagedObject): XmlElement {
   return newElement(name, { type }, [id]);
 }
 
-/** The object that an element names. */
 export function objectIn(element: XmlElement): ManagedObject {
   return { type: attributeOf(element, "type") ?? "", id: textOf(element) };
 }

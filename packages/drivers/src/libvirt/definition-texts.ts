@@ -21,7 +21,7 @@ export interface DefinitionTextsParts {
   readonly cache: XmlCache;
   readonly last: () => LastPoll;
   /** Whether events tell when a text has changed: without them none is kept. */
-  readonly hearsEvents: () => boolean;
+  readonly receivesEvents: () => boolean;
 }
 
 /** Where the XML of one kind of thing comes from. */
@@ -30,21 +30,21 @@ interface XmlSource<Handle> {
   readonly fingerprint: (name: string) => string;
   readonly read: (handle: Handle) => Promise<string>;
   /** Whether secrets were left out when it was last read. */
-  readonly isUntold: (handle: Handle) => boolean;
+  readonly isRedacted: (handle: Handle) => boolean;
 }
 
 /** Where what was read goes. */
 interface ReadTexts {
   readonly texts: Map<string, string>;
   readonly refused: Map<string, string>;
-  readonly untold: Set<string>;
+  readonly redacted: Set<string>;
 }
 
 /** The definitions of one hypervisor's domains and networks, kept while nothing changes them. Throws libvirt's own errors. */
 export class DefinitionTexts {
   readonly #parts: DefinitionTextsParts;
   /** Definitions, by UUID and view, whose secrets could not be read. */
-  readonly #untold = new Set<string>();
+  readonly #redacted = new Set<string>();
   #activeReads = 0;
 
   constructor(parts: DefinitionTextsParts) {
@@ -58,7 +58,7 @@ export class DefinitionTexts {
       find: (name) => domainHandles.get(name) ?? reads.domains.lookupByName(name),
       fingerprint: (name) => fingerprintOf(domains.get(name)),
       read: (domain) => this.#readDomain(domain, view),
-      isUntold: ({ uuid }) => this.#untold.has(`${uuid} ${view}`),
+      isRedacted: ({ uuid }) => this.#redacted.has(`${uuid} ${view}`),
     });
   }
 
@@ -70,7 +70,7 @@ export class DefinitionTexts {
       // What runs counts the interfaces on it, and no event tells when one comes or goes: never the same twice.
       fingerprint: () => (view === "active" ? String(++this.#activeReads) : ""),
       read: (network) => this.#readNetwork(network, view),
-      isUntold: () => false,
+      isRedacted: () => false,
     });
   }
 
@@ -83,12 +83,12 @@ export class DefinitionTexts {
     const { reads, changes, cache } = this.#parts;
     const inactive = view === "inactive";
     const name = `${domain.uuid} ${view}`;
-    this.#untold.delete(name);
+    this.#redacted.delete(name);
     const xml = await reads.domains.xml(domain, { inactive });
     if (!mayHaveSecrets(xml)) return xml;
     const performers = await changes.open().catch(() => undefined);
     if (performers !== undefined) return performers.connection.domains.xml(domain, { inactive, secure: true });
-    this.#untold.add(name);
+    this.#redacted.add(name);
     cache.invalidate(domain.uuid);
     return xml;
   }
@@ -114,7 +114,7 @@ export class DefinitionTexts {
     { fresh }: XmlOptions,
     source: XmlSource<Handle>,
   ): Promise<XmlAnswers> {
-    const [texts, refused, untold] = [new Map<string, string>(), new Map<string, string>(), new Set<string>()];
+    const [texts, refused, redacted] = [new Map<string, string>(), new Map<string, string>(), new Set<string>()];
     const reading: Promise<void>[] = [];
     for (const name of names) {
       const handle = source.find(name);
@@ -123,25 +123,25 @@ export class DefinitionTexts {
       const known = "uuid" in handle ? this.#parts.cache.get(handle.uuid, view, fingerprint, isFresh) : undefined;
       const found = { ...source, find: () => handle, fingerprint: () => fingerprint };
       if (known !== undefined) texts.set(name, known);
-      else reading.push(this.#readInto({ texts, refused, untold }, name, view, found));
+      else reading.push(this.#readInto({ texts, refused, redacted }, name, view, found));
     }
     await Promise.all(reading);
-    return { texts, refused, untold };
+    return { texts, refused, redacted };
   }
 
   async #readInto<Handle extends { readonly uuid: string }>(
-    { texts, refused, untold }: ReadTexts,
+    { texts, refused, redacted }: ReadTexts,
     name: string,
     view: XmlView,
     source: XmlSource<Handle>,
   ): Promise<void> {
-    const { cache, hearsEvents } = this.#parts;
+    const { cache, receivesEvents } = this.#parts;
     try {
       const handle = await source.find(name);
       const read = () => source.read(handle);
-      const xml = hearsEvents() ? await cache.read(handle.uuid, view, source.fingerprint(name), read) : await read();
+      const xml = receivesEvents() ? await cache.read(handle.uuid, view, source.fingerprint(name), read) : await read();
       texts.set(name, xml);
-      if (source.isUntold(handle)) untold.add(name);
+      if (source.isRedacted(handle)) redacted.add(name);
     } catch (error) {
       if (!isAnswer(error)) throw error;
       if (!isLibvirtCode(error, "VIR_ERR_NO_DOMAIN", "VIR_ERR_NO_NETWORK")) refused.set(name, error.message);

@@ -1,7 +1,7 @@
 /** What is true of each guest, from processes and from libvirt: the process is the fact, libvirt says if it is paused. */
 import type { DeadManObservation, GuestId, ProcessIdentity } from "@berth/claims";
-import type { LookedFor } from "../fence-driver.ts";
-import { findGuestProcesses, guestProcess, isAlive, type ProcessPlaces } from "./guest-process.ts";
+import type { TrackedGuest } from "../fence-driver.ts";
+import { findGuestProcesses, guestProcess, isAlive, type ProcessPaths } from "./guest-process.ts";
 import type { DomainReading } from "./libvirt-power.ts";
 
 /**
@@ -9,9 +9,9 @@ import type { DomainReading } from "./libvirt-power.ts";
  * only if no process of the machine is its, and `unknown` otherwise.
  */
 export function pollGuests(
-  guests: readonly LookedFor[],
+  guests: readonly TrackedGuest[],
   domains: readonly DomainReading[] | undefined,
-  places: ProcessPlaces = {},
+  places: ProcessPaths = {},
 ): readonly DeadManObservation[] {
   const living = new Map(guests.flatMap((guest) => livingEntry(guest, places)));
   if (domains === undefined) {
@@ -21,19 +21,19 @@ export function pollGuests(
   return guests.map((guest) => observe(guest, living.get(guest.guest), domains));
 }
 
-function livingEntry(guest: LookedFor, places: ProcessPlaces): [GuestId, ProcessIdentity][] {
+function livingEntry(guest: TrackedGuest, places: ProcessPaths): [GuestId, ProcessIdentity][] {
   const { process: known } = guest;
   const process = known !== undefined && isAlive(known) ? known : guestProcess(guest, places);
   return process === undefined ? [] : [[guest.guest, process]];
 }
 
 function observe(
-  { guest, uuid }: LookedFor,
+  { guest, uuid }: TrackedGuest,
   process: ProcessIdentity | undefined,
   domains: readonly DomainReading[] | undefined,
 ): DeadManObservation {
   const domain = domains?.find((d) => (uuid === "" ? d.name === guest : d.uuid === uuid));
-  // Without a process of its own (other drivers than QEMU) libvirt's word is all there is.
+  // Guests of drivers other than QEMU have no process, so only libvirt's state counts.
   const state = domain?.state ?? (process === undefined ? "off" : "unknown");
   return process === undefined ? { guest, state } : { guest, state, process };
 }

@@ -7,8 +7,7 @@ import { join } from "node:path";
 import type { GuestId, ProcessIdentity } from "@berth/claims";
 import type { NamedGuest } from "../fence-driver.ts";
 
-/** Where things are looked for. */
-export interface ProcessPlaces {
+export interface ProcessPaths {
   /** libvirt's pid files of QEMU guests. @default "/run/libvirt/qemu" */
   readonly pidDirectory?: string;
   /** Where cgroup v2 is mounted. @default "/sys/fs/cgroup" */
@@ -35,7 +34,7 @@ function isEnded(stat: string): boolean {
   return /^[ZX]/.test(stat.slice(stat.lastIndexOf(")") + 2));
 }
 
-/** Folder of a thread that has not ended. */
+/** The procfs directory of a thread that has not ended. */
 function livingThread(pid: number): string | undefined {
   return threadsOf(pid).find((thread) => {
     const stat = readOrUndefined(`${thread}/stat`);
@@ -70,7 +69,7 @@ export function isAlive(process: ProcessIdentity): boolean {
  * The hypervisor process of a guest by libvirt's pid file, believed only if its command line names the guest: a pid file
  * that outlived its process may hold any process's pid. With its cgroup where libvirt made one for the guest.
  */
-export function guestProcess(named: NamedGuest, places: ProcessPlaces = {}): ProcessIdentity | undefined {
+export function guestProcess(named: NamedGuest, places: ProcessPaths = {}): ProcessIdentity | undefined {
   const file = join(places.pidDirectory ?? "/run/libvirt/qemu", `${named.guest}.pid`);
   const pid = Number(readOrUndefined(file)?.trim() || Number.NaN);
   return Number.isSafeInteger(pid) ? identify(pid, named) : undefined;
@@ -91,8 +90,8 @@ export function readCommandLines(): CommandLines {
 }
 
 /**
- * The same without pid files: looks at every process of the machine. For when neither libvirt nor its files answer.
- * @param lines read a moment ago, where more than one guest is looked for by itself. @default read now
+ * Scans all processes, for when neither libvirt nor its pid files are available.
+ * @param lines a recent scan to reuse
  */
 export function findGuestProcesses(
   guests: readonly NamedGuest[],
@@ -109,10 +108,10 @@ export function findGuestProcesses(
 }
 
 /**
- * SIGKILL to exactly this process, and to everything else in the guest's own cgroup. Between the look at the start time
- * and the signal lie some microseconds in which the pid would have to be freed, and given out again, to hit another.
+ * Sends SIGKILL to this process and to the guest's own cgroup. Hitting another process would take a PID reuse within the
+ * microseconds between checking the start time and sending the signal.
  */
-export function killProcess(target: ProcessIdentity, places: ProcessPlaces = {}): KillOutcome {
+export function killProcess(target: ProcessIdentity, places: ProcessPaths = {}): KillOutcome {
   if (!isAlive(target)) return "gone";
   const cgroup = guestCgroup(target.pid);
   try {
@@ -125,11 +124,11 @@ export function killProcess(target: ProcessIdentity, places: ProcessPlaces = {})
 }
 
 /** Kernels before 5.14, and hosts with cgroup v1 only, have no such file: then SIGKILL of the process was all. */
-function killCgroup(folder: string): void {
+function killCgroup(directory: string): void {
   try {
-    writeFileSync(join(folder, "cgroup.kill"), "1", { flag: "r+" });
+    writeFileSync(join(directory, "cgroup.kill"), "1", { flag: "r+" });
   } catch {
-    // The process itself has its signal already; whether it ended is looked at next.
+    // The process has been signalled already; the next poll shows whether it ended.
   }
 }
 

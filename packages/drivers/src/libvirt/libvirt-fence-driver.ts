@@ -1,40 +1,39 @@
-/** The hand for libvirt's guests: suspends and looks through libvirt, knows and kills processes without it. */
+/** Suspends and polls guests through libvirt; finds and kills their processes without it. */
 import type { CallOutcome, DeadManObservation, GuestId, ProcessIdentity } from "@berth/claims";
 import { settledWithin } from "@berth/runtime/process/settled-within";
 import { GuestStorage, probeConnectionDestroy } from "@berth/storage";
-import type { FenceDriver, LookedFor, NamedGuest } from "../fence-driver.ts";
+import type { FenceDriver, NamedGuest, TrackedGuest } from "../fence-driver.ts";
 import { pollGuests } from "./guest-poll.ts";
 import {
   type CommandLines,
   findGuestProcesses,
   guestProcess,
   killProcess,
-  type ProcessPlaces,
+  type ProcessPaths,
   programOf,
   readCommandLines,
 } from "./guest-process.ts";
 import { type LibvirtPower, openLibvirtPower } from "./libvirt-power.ts";
 
-/** A look waits this long for suspends under way, so that it sees what they did. A suspend takes 3 ms. */
-const suspendPatienceMs = 60;
+/** A poll waits this long for pending suspends, so that it sees their effect. A suspend takes 3 ms. */
+const suspendWaitMs = 60;
 
-/** Opens the hand on one connection URI. */
-export function openLibvirtFenceDriver(uri: string, places: ProcessPlaces): FenceDriver {
-  const hand = new LibvirtFenceDriver({ libvirt: openLibvirtPower(uri) }, { places });
-  void hand.tryOut();
-  return hand;
+export function openLibvirtFenceDriver(uri: string, places: ProcessPaths): FenceDriver {
+  const driver = new LibvirtFenceDriver({ libvirt: openLibvirtPower(uri) }, { places });
+  void driver.probe();
+  return driver;
 }
 
 class LibvirtFenceDriver implements FenceDriver {
   readonly #libvirt: LibvirtPower;
-  readonly #places: ProcessPlaces;
+  readonly #places: ProcessPaths;
   readonly #storage = new GuestStorage();
   readonly #suspending = new Map<GuestId, Promise<CallOutcome>>();
   #degraded: readonly string[] = [];
   /** Of this turn of the event loop: a host's guests are killed in one, and each may have to be looked for. */
   #commandLines: CommandLines | undefined;
 
-  constructor(components: { readonly libvirt: LibvirtPower }, init: { readonly places: ProcessPlaces }) {
+  constructor(components: { readonly libvirt: LibvirtPower }, init: { readonly places: ProcessPaths }) {
     this.#libvirt = components.libvirt;
     this.#places = init.places;
   }
@@ -47,16 +46,16 @@ class LibvirtFenceDriver implements FenceDriver {
     return this.#degraded;
   }
 
-  /** Finds out, and has said in the status, what this machine cannot do. */
-  async tryOut(): Promise<void> {
+  /** Finds out what this host cannot do, for the status. */
+  async probe(): Promise<void> {
     const reason = await probeConnectionDestroy();
     if (reason === undefined) return;
     const effect = "a guest whose network storage hangs is killed, and its last writes may come late";
     this.#degraded = [`connections to storage cannot be cut (${reason}): ${effect}`];
   }
 
-  async look(guests: readonly LookedFor[]): Promise<readonly DeadManObservation[]> {
-    await settledWithin(suspendPatienceMs, ...this.#suspending.values());
+  async poll(guests: readonly TrackedGuest[]): Promise<readonly DeadManObservation[]> {
+    await settledWithin(suspendWaitMs, ...this.#suspending.values());
     const observed = pollGuests(guests, await this.#libvirt.activeDomains(), this.#places);
     return observed.map((o) => (this.#storage.writesOutliveQemu(o.guest) ? { ...o, kernelStorage: true } : o));
   }
@@ -69,15 +68,15 @@ class LibvirtFenceDriver implements FenceDriver {
     return done;
   }
 
-  letGo(named: NamedGuest): Promise<CallOutcome> {
-    return this.#libvirt.letGo(named, this.#programOf(named));
+  releaseDisks(named: NamedGuest): Promise<CallOutcome> {
+    return this.#libvirt.releaseDisks(named, this.#programOf(named));
   }
 
-  takeDisks(named: NamedGuest, staysPaused: boolean): Promise<CallOutcome> {
-    return this.#libvirt.takeDisks(named, this.#programOf(named), staysPaused);
+  reacquireDisks(named: NamedGuest, staysPaused: boolean): Promise<CallOutcome> {
+    return this.#libvirt.reacquireDisks(named, this.#programOf(named), staysPaused);
   }
 
-  note(guests: readonly LookedFor[]): void {
+  recordStorage(guests: readonly TrackedGuest[]): void {
     this.#storage.retain(new Set(guests.map(({ guest }) => guest)));
     const living = guests.flatMap((named) => {
       const process = guestProcess(named, this.#places);

@@ -24,7 +24,7 @@ import { observeConnection, observeStates, withSizes } from "./libvirt-observati
 import { volumeCapacity, volumeExists } from "./volume-performer.ts";
 import { XmlCache } from "./xml-cache.ts";
 
-/** Whole looks after which all XML is read anew. @default 12: every six minutes at a pass every 30 s, for what sent no event */
+/** Full polls after which all XML is reread, for changes that raised no event: every six minutes by default. */
 const passesUntilRefresh = 12;
 
 /**
@@ -49,7 +49,7 @@ export async function openLibvirtHypervisor(uri: string): Promise<Hypervisor> {
   return hypervisor;
 }
 
-/** Steps after which a brief look tells the truth. */
+/** Steps whose effect a brief poll shows. */
 const statesOnly: ReadonlySet<Step["kind"]> = new Set([
   "resume-domain",
   "wake-domain",
@@ -59,9 +59,8 @@ const statesOnly: ReadonlySet<Step["kind"]> = new Set([
 ]);
 
 /**
- * A hypervisor behind libvirtd. Observing goes over a connection that libvirtd itself holds to reading; a second one
- * that may change things is opened by the first step, so that a long change never delays a look. A dry run opens it only
- * to read the definition of a guest with a display, whose password libvirt tells to no other.
+ * A hypervisor behind libvirtd. Polls use a read-only connection. The first step opens a second, writable one, so that a long change
+ * never delays a poll. A dry run opens that only to read the display password of a guest.
  */
 class LibvirtHypervisor implements Hypervisor {
   readonly uri: string;
@@ -74,9 +73,9 @@ class LibvirtHypervisor implements Hypervisor {
   readonly #texts: DefinitionTexts;
   readonly #listeners = new Set<(event: LifecycleEvent) => void>();
   #alive = true;
-  #hearsEvents = false;
+  #receivesEvents = false;
   #observed = new Map<string, ObservedDomain>();
-  /** As the last whole look found them; undefined before it. */
+  /** From the last full poll; undefined before it. */
   #networks: readonly ObservedNetwork[] | undefined;
   #domainHandles: ReadonlyMap<string, Domain> = new Map();
   #networkHandles: ReadonlyMap<string, Network> = new Map();
@@ -96,7 +95,7 @@ class LibvirtHypervisor implements Hypervisor {
         domainHandles: this.#domainHandles,
         networkHandles: this.#networkHandles,
       }),
-      hearsEvents: () => this.#hearsEvents,
+      receivesEvents: () => this.#receivesEvents,
     });
     void this.#reads.closed.then(() => {
       this.#alive = false;
@@ -111,9 +110,9 @@ class LibvirtHypervisor implements Hypervisor {
   /** Subscribes to events; a driver that has none is read without a cache. */
   async listen(): Promise<void> {
     try {
-      await this.#reads.domains.onLifecycle((event) => this.#heard(event));
+      await this.#reads.domains.onLifecycle((event) => this.#onEvent(event));
       await this.#reads.networks.onLifecycle(({ network }) => this.#cache.invalidate(network.uuid));
-      this.#hearsEvents = true;
+      this.#receivesEvents = true;
     } catch (error) {
       if (!isLibvirtCode(error, "VIR_ERR_NO_SUPPORT", "VIR_ERR_OPERATION_UNSUPPORTED")) throw error;
     }
@@ -121,7 +120,7 @@ class LibvirtHypervisor implements Hypervisor {
 
   observe(options: PollOptions = {}): Promise<Observation> {
     return this.#translated(async () => {
-      this.#cache.beginLook();
+      this.#cache.beginPoll();
       const brief = options.brief === true ? await this.#observeBriefly() : undefined;
       if (brief !== undefined) return brief;
       this.#cache.beginPass();
@@ -136,7 +135,7 @@ class LibvirtHypervisor implements Hypervisor {
     });
   }
 
-  /** Only after a whole look, and only while no domain came that it has not seen. */
+  /** Possible only after a full poll, and while no new domain has appeared. */
   async #observeBriefly(): Promise<Observation | undefined> {
     if (this.#networks === undefined) return undefined;
     const found = await observeStates(this.#reads, this.#observed, this.#halts);
@@ -211,7 +210,7 @@ class LibvirtHypervisor implements Hypervisor {
     await Promise.all([this.#reads.close(), this.#changes.close()]);
   }
 
-  #heard({ domain, event }: DomainLifecycleEvent): void {
+  #onEvent({ domain, event }: DomainLifecycleEvent): void {
     this.#cache.invalidate(domain.uuid);
     if (event === "stopped") this.#stops.stopped(domain.uuid);
     if (event === "stopped" || event === "resumed") this.#halts.forget(domain.uuid);
@@ -219,7 +218,7 @@ class LibvirtHypervisor implements Hypervisor {
     for (const listener of this.#listeners) listener({ domain: domain.name, uuid: domain.uuid, change: event });
   }
 
-  /** Our own changes do not wait for their event; what they changed beside a state needs a whole look to be seen. */
+  /** Our own changes do not wait for their event. Those other than of state show only in a full poll. */
   #forget(step: Step): void {
     if (!statesOnly.has(step.kind)) this.#networks = undefined;
     const handle = "network" in step ? this.#networkHandles.get(step.network) : this.#domainHandles.get(step.domain);
@@ -230,7 +229,7 @@ class LibvirtHypervisor implements Hypervisor {
     try {
       return await act();
     } catch (error) {
-      // The socket's own end may be told later: the next look must not take this connection for a living one.
+      // The socket's close event may come later, and the next poll must not reuse this connection.
       if (isLibvirtCode(error, "CONNECTION_LOST", "CONNECTION_CLOSED")) this.#alive = false;
       throw libvirtFailure(error);
     }

@@ -1,5 +1,5 @@
 /**
- * The dead-man's own hand on libvirt: what state the guests are in, suspend, and let go of disks. Everything has a short deadline and
+ * The dead-man's own connection to libvirt: what state the guests are in, suspend, and let go of disks. Everything has a short deadline and
  * fails as a value, because libvirt may hang exactly when it is needed; the kill does not come through here.
  */
 import type { CallOutcome, GuestId } from "@berth/claims";
@@ -31,9 +31,9 @@ export interface LibvirtPower {
   /** Done when QEMU has answered that the guest is stopped. */
   suspend(guest: NamedGuest): Promise<CallOutcome>;
   /** Done when the suspended guest holds none of its disks. @param program names its QEMU, which is asked once what it can do */
-  letGo(guest: NamedGuest, program: string): Promise<CallOutcome>;
+  releaseDisks(guest: NamedGuest, program: string): Promise<CallOutcome>;
   /** As `FenceDriver.takeDisks`. */
-  takeDisks(guest: NamedGuest, program: string, staysPaused: boolean): Promise<CallOutcome>;
+  reacquireDisks(guest: NamedGuest, program: string, staysPaused: boolean): Promise<CallOutcome>;
   close(): Promise<void>;
 }
 
@@ -117,11 +117,11 @@ class ManyConnections implements LibvirtPower {
     });
   }
 
-  letGo(guest: NamedGuest, program: string): Promise<CallOutcome> {
+  releaseDisks(guest: NamedGuest, program: string): Promise<CallOutcome> {
     return this.#ask(guest, program, releaseDisks);
   }
 
-  takeDisks(guest: NamedGuest, program: string, staysPaused: boolean): Promise<CallOutcome> {
+  reacquireDisks(guest: NamedGuest, program: string, staysPaused: boolean): Promise<CallOutcome> {
     return this.#ask(guest, program, (execute, way) => takeDisks(execute, way, staysPaused));
   }
 

@@ -26,7 +26,7 @@ export class XmlCache {
   }
 
   /** As {@link beginPass}, for brief ones too: a text that is read from now on is as of this look. */
-  beginLook(): void {
+  beginPoll(): void {
     this.#look += 1;
   }
 

@@ -1,11 +1,10 @@
-/** The dead-man's hand on containers. It needs no libvirtd: the kernel stops and ends them. */
+/** Fences containers without libvirtd: the kernel freezes and kills them. */
 import type { CallOutcome, DeadManObservation } from "@berth/claims";
 import type { FenceDriver, NamedGuest } from "../fence-driver.ts";
 import { processAt } from "../libvirt/guest-process.ts";
 import { containerOf, freeze } from "./container-freezer.ts";
 import { type ContainerGroup, findContainers, freezerState, killContainer } from "./container-groups.ts";
 
-/** Opens the hand on the containers of this machine. */
 export function openContainerFenceDriver(cgroupRoot: string | undefined): FenceDriver {
   return new ContainerFenceDriver({ cgroupRoot });
 }
@@ -25,7 +24,7 @@ class ContainerFenceDriver implements FenceDriver {
     return this.#groupOf(named) !== undefined;
   }
 
-  async look(guests: readonly NamedGuest[]): Promise<readonly DeadManObservation[]> {
+  async poll(guests: readonly NamedGuest[]): Promise<readonly DeadManObservation[]> {
     return guests.map((named) => {
       const { guest } = named;
       const group = this.#groupOf(named);
@@ -46,16 +45,16 @@ class ContainerFenceDriver implements FenceDriver {
   }
 
   /** A container locks no disk. */
-  async letGo(): Promise<CallOutcome> {
+  async releaseDisks(): Promise<CallOutcome> {
     return "done";
   }
 
-  async takeDisks(): Promise<CallOutcome> {
+  async reacquireDisks(): Promise<CallOutcome> {
     return "done";
   }
 
   /** Its files are the host's, and so are the host's ways to them. */
-  note(): void {}
+  recordStorage(): void {}
   sever(): void {}
 
   kill(named: NamedGuest): CallOutcome {

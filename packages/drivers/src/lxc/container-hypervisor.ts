@@ -29,7 +29,7 @@ export class ContainerHypervisor extends BehindLibvirt {
   readonly #cgroupRoot: string | undefined;
   /** The group of one of libvirt's containers was seen from here, so a missing one means something. */
   #seesGroups = false;
-  /** Containers that have ended, and that libvirt took for running at the last look. */
+  /** Containers that have ended, but that libvirt reported as running at the last poll. */
   #missed = new Set<string>();
 
   constructor({ libvirt, cgroupRoot }: ContainerHypervisorComponents) {

@@ -1,14 +1,14 @@
-/** The dead-man's hand on a host of Xen. Its guests are no processes: Xen itself pauses and ends them, also without libvirtd. */
+/** Fences Xen's guests, which are not processes: Xen itself pauses and destroys them, even without libvirtd. */
 import type { CallOutcome, DeadManObservation, GuestId, ProcessIdentity } from "@berth/claims";
 import { reasonOf } from "@berth/runtime/agent-error";
 import { settledWithin } from "@berth/runtime/process/settled-within";
-import type { FenceDriver, LookedFor, NamedGuest } from "../fence-driver.ts";
+import type { FenceDriver, NamedGuest, TrackedGuest } from "../fence-driver.ts";
 import { domainOf, type XenDomain, Xl } from "./xl.ts";
 
-/** A look waits so long for pauses under way, so that it sees what they did. None of them waits for a disk. */
+/** A poll waits this long for pending pauses, so that it sees their effect. None of them waits for a disk. */
 const pausePatienceMs = 1_000;
 
-/** Which guests Xen has cannot be told at once, so this hand is asked about all, and passes on those that Xen has not. */
+/** Listing Xen's guests takes time, so this driver receives all guests and delegates those that are not Xen's. */
 export class XenFenceDriver implements FenceDriver {
   readonly #xl: Xl;
   readonly #rest: FenceDriver;
@@ -34,11 +34,11 @@ export class XenFenceDriver implements FenceDriver {
     return [...own, ...this.#rest.degraded];
   }
 
-  async look(guests: readonly LookedFor[]): Promise<readonly DeadManObservation[]> {
+  async poll(guests: readonly TrackedGuest[]): Promise<readonly DeadManObservation[]> {
     await settledWithin(pausePatienceMs, ...this.#pausing);
     const domains = await this.#list();
     const own: DeadManObservation[] = [];
-    const others: LookedFor[] = [];
+    const others: TrackedGuest[] = [];
     for (const named of guests) {
       const domain = domainOf(domains ?? [], named.guest, named.uuid);
       // One that has stopped to be saved may go on, so it counts as running.
@@ -46,7 +46,7 @@ export class XenFenceDriver implements FenceDriver {
         own.push({ guest: named.guest, state: domain.state === "paused" ? "paused" : "running" });
       else others.push(named);
     }
-    const seen = others.length === 0 ? [] : await this.#rest.look(others);
+    const seen = others.length === 0 ? [] : await this.#rest.poll(others);
     if (domains !== undefined) return [...own, ...seen];
     return seen.map((one) => (one.state === "off" ? { ...one, state: "unknown" } : one));
   }
@@ -60,25 +60,25 @@ export class XenFenceDriver implements FenceDriver {
   }
 
   /** Xen locks no disk against other hosts. */
-  async letGo(named: NamedGuest): Promise<CallOutcome> {
-    return this.#known(named) === undefined ? this.#rest.letGo(named) : "done";
+  async releaseDisks(named: NamedGuest): Promise<CallOutcome> {
+    return this.#known(named) === undefined ? this.#rest.releaseDisks(named) : "done";
   }
 
-  async takeDisks(named: NamedGuest, staysPaused: boolean): Promise<CallOutcome> {
-    return this.#known(named) === undefined ? this.#rest.takeDisks(named, staysPaused) : "done";
+  async reacquireDisks(named: NamedGuest, staysPaused: boolean): Promise<CallOutcome> {
+    return this.#known(named) === undefined ? this.#rest.reacquireDisks(named, staysPaused) : "done";
   }
 
   /** Also tries `xl`, so that the status tells of a broken one before it is needed. */
-  note(guests: readonly LookedFor[]): void {
+  recordStorage(guests: readonly TrackedGuest[]): void {
     void this.#list();
-    this.#rest.note(guests);
+    this.#rest.recordStorage(guests);
   }
 
   sever(named: NamedGuest): void {
     this.#rest.sever(named);
   }
 
-  /** Only begins it, for no poll may wait: a look tells when the guest is gone, and the next kill whether this one failed. */
+  /** Asynchronous, because no poll may wait: a later poll shows that the guest is gone, and the next kill whether this one failed. */
   kill(named: NamedGuest, recorded: ProcessIdentity | undefined): CallOutcome {
     const { guest } = named;
     if (!this.#killing.has(guest)) {

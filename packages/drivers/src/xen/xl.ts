@@ -20,7 +20,7 @@ export interface XenDomain {
   readonly state: "running" | "paused" | "ended";
 }
 
-/** What the dead-man and the adapter ask of Xen. Each call throws AgentError OPERATION_FAILED. */
+/** What the dead-man and the driver ask of Xen. Each call throws AgentError OPERATION_FAILED. */
 export class Xl {
   readonly #run: RunXl;
   #last: Promise<unknown> = Promise.resolve();

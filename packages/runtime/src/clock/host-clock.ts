@@ -6,13 +6,21 @@
  * machine has slept since boot. That is no fault: deadlines are pairs of readings, one on each clock, so that only
  * differences on the same clock are ever formed.
  */
+import { readFileSync } from "node:fs";
 import { uptime } from "node:os";
 import { setTimeout as delay } from "node:timers/promises";
 import { clocksUsable, type Now } from "@berth/claims";
-import { AgentError } from "../agent-error.ts";
-import type { HostClock } from "./clock.ts";
+import { AgentError, reasonOf } from "../agent-error.ts";
 
-/** How the clocks are read; replaced in tests only, where a machine cannot be put to sleep. Milliseconds. */
+export interface HostClock {
+  /**
+   * Reads both clocks; call it once per event.
+   * @throws AgentError CLOCK_UNUSABLE if a clock went backwards: no deadline can be trusted, so the process must exit
+   */
+  now(): Now;
+}
+
+/** In milliseconds. Replaced only by tests, which cannot suspend the machine. */
 export interface ClockReadings {
   readonly bootMs: () => number;
   readonly monoMs: () => number;
@@ -29,10 +37,7 @@ const checkMs = 100;
 /** A sleep, or a stall of this process between its two readings, spoils a comparison; it hardly does so every time. */
 const attempts = 5;
 
-/**
- * Checks the clocks and hands them out. Takes a tenth of a second.
- * @throws AgentError CLOCK_UNUSABLE
- */
+/** Verifies the clocks first, which takes 100 ms. @throws AgentError CLOCK_UNUSABLE */
 export async function openHostClock(readings: ClockReadings = kernelReadings): Promise<HostClock> {
   const read = (): Now => ({ bootMs: readings.bootMs(), monoMs: readings.monoMs() });
   let first = read();
@@ -76,11 +81,22 @@ class CheckedClock implements HostClock {
         "CLOCK_UNUSABLE",
         `a clock went backwards: from ${before} (boot-time, monotonic) to ${after}`,
         {
-          remedy: "look into the host's time source; no deadline can be kept with it",
+          remedy: "check the host's time source; no deadline can be kept with it",
         },
       );
     }
     this.#last = now;
     return now;
+  }
+}
+
+const bootIdPath = "/proc/sys/kernel/random/boot_id";
+
+/** Changes with every boot (random(4)). @throws AgentError CLOCK_UNUSABLE */
+export function readBootId(path: string = bootIdPath): string {
+  try {
+    return readFileSync(path, "utf8").trim();
+  } catch (cause) {
+    throw new AgentError("CLOCK_UNUSABLE", `the boot id ${path} cannot be read: ${reasonOf(cause)}`, { cause });
   }
 }

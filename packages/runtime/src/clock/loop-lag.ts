@@ -1,14 +1,8 @@
-/**
- * How late this process's event loop is: a timer that notes by how much it came too late. A peer that seems silent may only
- * be waiting behind our own work, so the judge of others' silence takes this off the time that passed.
- */
+/** Measures event loop lag. The failure detector subtracts it, because a peer's heartbeat may be queued behind our own work. */
 
 import { WallTicks } from "./wall-ticks.ts";
 
-/**
- * How often the loop is looked at. A stall is taken for shorter than it was by at most this. @default 100 ms: a fifth of the
- * shortest stall that is told of (a quarter of the fastest profile's T_fence); twice as often cost a sixth of an idle agent's wake-ups
- */
+/** The sampling period, and the most by which a stall is underestimated: a fifth of the shortest stall that is reported. */
 export const lagPeriodMs = 100;
 
 /** Measures until `stop`. Does not keep the process alive. */
@@ -24,12 +18,12 @@ export class LoopLag {
     });
   }
 
-  /** Lateness in milliseconds of the last look, or of the one that is overdue now. */
+  /** The lag of the last sample, or of the one that is overdue now. */
   get latestMs(): number {
     return Math.max(this.#latestMs, this.#ticks.overdueMs);
   }
 
-  /** The largest lateness since the last call, in milliseconds. */
+  /** The largest lag since the previous call. */
   takeMaximumMs(): number {
     const maximum = Math.max(this.#maximumMs, this.latestMs);
     this.#maximumMs = 0;

@@ -1,20 +1,18 @@
 /**
- * A timer that comes on the multiples of its period, by the time of day.
+ * A periodic timer aligned to multiples of its period in wall-clock time.
  *
- * Waking up costs an idle process more than what it wakes up for. So the timers of one host come together, and as hosts keep their clocks
- * alike, those of a whole fleet do: heartbeats that are sent at one tick arrive together, and are read in one go. All of a
- * process hang on one timer of the system, for two that are due within the same millisecond wake it twice. Nothing
- * depends on the time of day being right: a clock that is set makes one pause shorter, or longer by a quarter.
+ * Wake-ups dominate an idle agent's CPU use. Alignment coalesces the timers of one host, and with synchronised clocks the heartbeats
+ * of a whole fleet. All instances share one system timer. Nothing depends on the wall clock being right: setting it shortens one
+ * interval, or lengthens it by a quarter.
  */
 
-/** What is due within this is done with what is due now. @default 5 ms: a quarter of the shortest period, which an early tick may be early */
-const togetherMs = 5;
+/** Ticks due within this window fire together: a quarter of the shortest period. */
+const coalesceMs = 5;
 
-/** One series of ticks, as the common timer sees it. */
 interface Ticking {
   /** By `performance.now`. */
   readonly dueMs: number;
-  /** Plans the next one and returns the work of this one. */
+  /** Schedules the next tick and returns the callback for this one. */
   take(): () => void;
 }
 
@@ -42,17 +40,17 @@ class CommonTimer {
   }
 
   #fire(): void {
-    const untilMs = performance.now() + togetherMs;
+    const untilMs = performance.now() + coalesceMs;
     const due = [...this.#waiting].filter(({ dueMs }) => dueMs <= untilMs);
-    const works = due.map((ticking) => [ticking, ticking.take()] as const);
+    const callbacks = due.map((ticking) => [ticking, ticking.take()] as const);
     // Before any work, which may throw.
     this.#arm();
-    for (const [ticking, work] of works) if (this.#waiting.has(ticking)) inItsOwnName(work);
+    for (const [ticking, work] of callbacks) if (this.#waiting.has(ticking)) runIsolated(work);
   }
 }
 
-/** What one throws ends the process as before, and is none of the others' business. */
-function inItsOwnName(work: () => void): void {
+/** An exception still ends the process, but does not keep the other callbacks from running. */
+function runIsolated(work: () => void): void {
   try {
     work();
   } catch (error) {
@@ -64,13 +62,12 @@ function inItsOwnName(work: () => void): void {
 
 const common = new CommonTimer();
 
-/** One series of ticks. */
 export class WallTicks implements Ticking {
   readonly #periodMs: number;
   readonly #onTick: (lateMs: number) => void;
   #dueMs = 0;
 
-  /** Ticks until `stop`, and does not keep the process alive. `onTick` is told how much too late it is called. */
+  /** Runs until `stop`, without keeping the process alive. `onTick` receives its lateness. */
   constructor(periodMs: number, onTick: (lateMs: number) => void) {
     this.#periodMs = periodMs;
     this.#onTick = onTick;
@@ -82,7 +79,6 @@ export class WallTicks implements Ticking {
     return this.#dueMs;
   }
 
-  /** How much the tick that is due is late already. Milliseconds. */
   get overdueMs(): number {
     return Math.max(0, performance.now() - this.#dueMs);
   }

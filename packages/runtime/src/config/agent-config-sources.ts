@@ -3,7 +3,7 @@ import { type AgentConfig, defaultAgentConfig } from "./agent-config.ts";
 import type { PartialAgentConfig } from "./agent-config-file.ts";
 import { diskFenceNeeds, diskFencePattern } from "./disk-fence.ts";
 
-/** One source after the other, later ones win; exceptions of guests add up. The socket follows the run directory. */
+/** Later sources win; per-guest rules accumulate. The socket's default follows the run directory. */
 export function resolveAgentConfig(sources: readonly PartialAgentConfig[]): AgentConfig {
   const last = <Key extends keyof PartialAgentConfig>(key: Key) =>
     sources.findLast((source) => source[key] !== undefined);
@@ -45,7 +45,7 @@ const variables: Readonly<Record<string, Reader>> = {
   BERTH_MEMORY_OVERCOMMIT: (text, name) => ({ memoryOvercommit: positive(name, text) }),
 };
 
-/** What the environment sets. @throws AgentError CONFIG_INVALID naming the variable */
+/** @throws AgentError CONFIG_INVALID naming the variable */
 export function environmentAgentConfig(env: Readonly<Record<string, string | undefined>>): PartialAgentConfig {
   let result: PartialAgentConfig = {};
   for (const [name, read] of Object.entries(variables)) {

@@ -3,21 +3,21 @@ import { defaultMoveSettings, type MoveSettings } from "./move-settings.ts";
 
 /** What the daemon needs beside {@link BerthConfig}; same sources, same ranks. */
 export interface AgentConfig {
-  /** tmpfs folder of the socket and the dead-man's files. @default /run/berth, as the systemd unit makes it */
+  /** tmpfs directory of the socket and the dead-man's files. @default /run/berth, as the systemd unit makes it */
   readonly runDir: string;
   /** @default `<runDir>/agent.sock` */
   readonly socketPath: string;
   /** Group that may use the socket; root always may. @default "": only the agent's own user */
   readonly socketGroup: string;
-  /** Group that may only look, by a second socket. @default "": there is no such socket */
+  /** Group with read-only access, through a second socket. @default "": no such socket */
   readonly observerGroup: string;
   /** Multiaddrs to listen on for peers; overrides what the fleet's files say. @default none */
   readonly listen: readonly string[];
   /** Where to dial a member, in place of what the signed list says: NAT, a second network, a simulated one. */
   readonly peerAddresses: Readonly<Record<HostId, readonly string[]>>;
-  /** Looks for members on the local network as well. @default missing: only while members are not heard */
+  /** Discovers members by mDNS too. @default missing: only while a member is unreachable */
   readonly mdns: boolean | "missing";
-  /** File of the private-network key, the second ring. @default "": none */
+  /** File with the private network's pre-shared key. @default "": none */
   readonly networkKeyFile: string;
   /** The watchdog device, such as /dev/watchdog. @default "": none, and status says so where it matters */
   readonly watchdog: string;
@@ -30,21 +30,24 @@ export interface AgentConfig {
   readonly httpListen: string;
   /** Names under which browsers and scrapers ask there, beside this host's own and its addresses. @default none */
   readonly httpNames: readonly string[];
-  /** Seconds between two passes when nothing happens. @default 30: drift without an event is repaired then */
+  /** Seconds between periodic convergence runs, which repair drift that raises no event. @default 30 */
   readonly passPeriodSeconds: number;
   /** Fleet defaults for guests, and exceptions by guest name. */
   readonly guestDefaults: GuestRule;
   readonly guestRules: Readonly<Record<string, Partial<GuestRule>>>;
   readonly logLevel: "debug" | "info" | "warn" | "error";
-  /** Carries out what operators on other members ask: drain, undrain, release. @default true: members are trusted with claims too */
+  /** Accepts drain, undrain and release from other members. @default true: members are trusted with claims too */
   readonly remoteOrders: boolean;
   /** Relative share of guests that this host takes. @default 1 */
   readonly weight: number;
   /** How much of this host's memory guests may be promised, as a factor. @default 1: none is promised twice */
   readonly memoryOvercommit: number;
-  /** For so many seconds after its boot a host leaves guests to owners that it has not heard since. @default 240: servers boot for minutes */
+  /**
+   * For this long after its boot, a host does not take over guests from owners it has not reached yet. @default 240: servers boot for
+   * minutes
+   */
   readonly powerUpWaitSeconds: number;
-  /** `auto`: this host sends guests away, live, when it has too many. @default manual */
+  /** `auto`: an overloaded host migrates guests away. @default manual */
   readonly balance: "manual" | "auto";
   readonly moves: MoveSettings;
 }
@@ -59,12 +62,11 @@ export interface GuestRule {
   readonly keep: "longest_running" | "newest_epoch";
 }
 
-/** The socket of those who may only look, named as libvirt names its own. */
+/** The read-only socket, named like libvirt's. */
 export function observerSocket(socketPath: string): string {
   return `${socketPath}-ro`;
 }
 
-/** What applies where nothing else is said; the reasons stand at each setting. */
 export function defaultAgentConfig(runDir = "/run/berth"): AgentConfig {
   return {
     runDir,

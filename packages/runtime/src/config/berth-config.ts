@@ -24,7 +24,7 @@ export interface BerthConfig {
   readonly classes: readonly string[];
   /** The policy that is used when no file is named. @default /etc/berth/policy/promises.cf, where packages put it */
   readonly policyPath: string;
-  /** Folder of locks and of the embedded hypervisor. @default /var/lib/berth, as the systemd unit makes it */
+  /** Directory of locks and of the embedded hypervisor. @default /var/lib/berth, as the systemd unit makes it */
   readonly stateDir: string;
   /** How long a guest may take to power off before it is destroyed. @default 60 s: longer than a usual Linux shutdown */
   readonly shutdownTimeoutMs: number;
@@ -43,7 +43,6 @@ export interface BerthConfig {
   readonly embedded: boolean;
 }
 
-/** What applies where no flag, variable or file says otherwise. */
 export const defaultConfig: BerthConfig = {
   uris: {},
   clouds: {},

@@ -17,7 +17,6 @@ const name = z.string().min(1).optional();
 const cloudShape = { region: name, profile: name, subnet: name, key: name };
 const cloud = z.object(cloudShape).strict().optional();
 
-/** Every key of a file. */
 export const fileSchema = z.strictObject({
   uris: z.partialRecord(z.enum(guestTypes), z.string().min(1)).optional(),
   clouds: z.object({ ec2: cloud, eucalyptus: cloud }).strict().optional(),

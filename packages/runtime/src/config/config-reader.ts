@@ -8,10 +8,8 @@ import { environmentAgentConfig, resolveAgentConfig } from "./agent-config-sourc
 import { type BerthConfig, defaultConfig } from "./berth-config.ts";
 import { environmentConfig, overlay, type PartialConfig } from "./config-sources.ts";
 
-/** Where the configuration is looked for when neither option nor variable names a file. */
 export const defaultConfigFile = "/etc/berth/config.yaml";
 
-/** Where {@link readConfig} finds its sources. */
 export interface ConfigInit {
   /** `--config`: must exist. @default /etc/berth/config.yaml, which may be absent */
   readonly file?: string;
@@ -42,15 +40,15 @@ export async function readAgentConfig(
   return { config: resolved(files, init), agent: resolveAgentConfig(sources) };
 }
 
-/** What a file must have in it to say where the agent is: one of these keys, or an escape, which could spell one. */
+/** Matches any file that may set these keys; an escape sequence could spell one. */
 const namesPlace = /\b(run_dir|state_dir|socket)\b|\\/;
 
 /**
- * Where the agent of this host is. A file that cannot say so is not parsed: that takes longer than the rest of a short command.
- *
+ * The agent's socket and state directory. Files that cannot set them are not parsed, which would dominate a short command's run
+ * time.
  * @throws AgentError CONFIG_INVALID
  */
-export async function readAgentPlaces(
+export async function readAgentPaths(
   init: ConfigInit,
 ): Promise<{ readonly socketPath: string; readonly stateDir: string }> {
   const texts = readTexts(init.file ?? init.env.BERTH_CONFIG);
@@ -60,11 +58,7 @@ export async function readAgentPlaces(
   return { socketPath: agent.socketPath, stateDir: resolved(files, init).stateDir };
 }
 
-/**
- * What holds where no file says anything: for one who must go on although the files are broken.
- *
- * @throws AgentError CONFIG_INVALID for the environment
- */
+/** For callers that must continue although the files are broken. @throws AgentError CONFIG_INVALID for the environment */
 export function configWithoutFiles({ env }: Pick<ConfigInit, "env">): {
   readonly config: BerthConfig;
   readonly agent: AgentConfig;
@@ -79,7 +73,6 @@ function resolved(files: readonly ReadFile[], init: ConfigInit): BerthConfig {
   return overlay(config, init.flags ?? {});
 }
 
-/** What one file sets. */
 interface ReadFile {
   readonly config: PartialConfig;
   readonly agent: PartialAgentConfig;
@@ -112,15 +105,15 @@ async function parseFiles(texts: readonly FileText[]): Promise<ReadFile[]> {
   return results.flatMap((result) => (result.ok ? [result] : []));
 }
 
-function listFragments(folder: string): string[] {
+function listFragments(directory: string): string[] {
   try {
-    return readdirSync(folder)
+    return readdirSync(directory)
       .filter((name) => name.endsWith(".yaml") && !name.startsWith("."))
       .sort()
-      .map((name) => join(folder, name));
+      .map((name) => join(directory, name));
   } catch (error) {
     if (isMissing(error)) return [];
-    throw new AgentError("CONFIG_INVALID", `${folder}: cannot be read`, { cause: error });
+    throw new AgentError("CONFIG_INVALID", `${directory}: cannot be read`, { cause: error });
   }
 }
 

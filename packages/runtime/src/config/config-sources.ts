@@ -52,7 +52,7 @@ const variables: Readonly<Record<string, Reader>> = {
   BERTH_EMBEDDED: (text) => ({ embedded: booleanOf("BERTH_EMBEDDED", text) }),
 };
 
-/** What the environment sets. @throws AgentError CONFIG_INVALID naming the variable */
+/** @throws AgentError CONFIG_INVALID naming the variable */
 export function environmentConfig(env: Readonly<Record<string, string | undefined>>): PartialConfig {
   let result: PartialConfig = {};
   for (const [name, read] of Object.entries(variables)) {

@@ -1,13 +1,11 @@
 import { accessSync, constants, statSync } from "node:fs";
 import type { PromisedGuest } from "@berth/claims";
 
-/** What a `disk_fence` may be; anything else is refused with {@link diskFenceNeeds}. */
 export const diskFencePattern = /^(?:none|wait|\/\S+(?: +\S+)*)$/;
 
-/** For the operator who wrote something else. */
 export const diskFenceNeeds = "one of none, wait, or a command with its absolute path is needed";
 
-/** What the protocol has to do about the disks of a guest that it takes over; undefined for nothing. */
+/** The protocol's form of the setting; undefined for `none`. */
 export function diskFenceOf(setting: string): PromisedGuest["diskFence"] {
   if (setting === "none") return undefined;
   return setting === "wait" ? "confirmed" : "command";

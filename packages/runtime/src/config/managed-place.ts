@@ -1,4 +1,4 @@
-/** Where this host manages guests: in which clouds, in which vSphere. All hosts of a fleet have to mean the same, or a promise would be two guests. */
+/** The clouds and the vSphere in which this host manages guests. All hosts must agree, or one promise would create two guests. */
 import { guestUuid } from "@berth/domain-xml";
 import { type CloudType, cloudTypes, type GuestType, managedTypes } from "@berth/model";
 import { type BerthConfig, uriOf } from "./berth-config.ts";
@@ -11,19 +11,18 @@ export function cloudPlace(type: CloudType, config: BerthConfig, env: Environmen
   return region === undefined ? (uriOf(type, config) ?? type) : `${type}:${region}`;
 }
 
-/** Where guests are that run on no host, by type. */
 export function managedPlaces(config: BerthConfig): ReadonlyMap<GuestType, string> {
   return new Map(
     managedTypes.map((type) => [type, type === "esx" ? (vspherePlace(config) ?? type) : cloudPlace(type, config)]),
   );
 }
 
-/** Server and datacenter. How a host logs in there is its own affair. */
+/** Server and datacenter, without the login parameters, which may differ between hosts. */
 function vspherePlace({ uris }: BerthConfig): string | undefined {
   return /^\w+:\/\/[^/?]+(?:\/[^/?]+)?/.exec(uris.esx ?? "")?.[0];
 }
 
-/** Differs between hosts that would look for the guest in different places, which other hosts so can see. */
+/** Differs between hosts that are configured for different endpoints, so that their peers notice. */
 export function managedGuestUuid(guest: string, config: BerthConfig, env: Environment = process.env): string {
   const places = cloudTypes.map((type) => [cloudPlace(type, config, env), config.uris[type] ?? env.AWS_ENDPOINT_URL]);
   const vsphere = vspherePlace(config);

@@ -1,12 +1,12 @@
-/** How one guest moves; a command may say otherwise than the configuration. */
+/** Live migration parameters; a command may override them. */
 export interface MoveTuning {
   /** MiB/s for the memory and for each disk. @default 0: no limit */
   readonly bandwidth: number;
-  /** The guest is stopped once the rest of its memory can be sent within this time. @default 300, as QEMU has it */
+  /** Maximum downtime. @default 300, as in QEMU */
   readonly maxPauseMs: number;
-  /** Slows down a guest that writes faster than the link carries. @default true: it loses nothing */
+  /** Throttles a guest that dirties memory faster than the link can carry it. @default true */
   readonly autoConverge: boolean;
-  /** Seconds of sending memory after which the rest follows the guest. @default 0, never: a failure from then on costs a boot */
+  /** Seconds after which to switch to post-copy. @default 0, never: a failure during post-copy restarts the guest */
   readonly postCopyAfter: number;
 }
 
@@ -20,7 +20,6 @@ export interface MoveSettings extends MoveTuning {
   readonly atShutdown: number;
 }
 
-/** The reasons stand at each setting. */
 export const defaultMoveSettings: MoveSettings = {
   bandwidth: 0,
   maxPauseMs: 300,

@@ -1,19 +1,17 @@
 /**
- * Text from outside comes as people and their editors save it: in UTF-8 or UTF-16, with or without a byte order mark, in
- * Windows-1252 or in what an XML declaration names. It is read here, once for all, so that a name is the same name whatever
- * file it stands in; bytes that cannot be told apart are refused with their place, never shown as replacement characters.
+ * Decodes user-supplied files: UTF-8 or UTF-16 with or without a byte order mark, Windows-1252, or the encoding of an XML
+ * declaration. Ambiguous bytes are rejected with their line, never turned into replacement characters.
  */
 import { isUtf8 } from "node:buffer";
 
-/** A text with the name of its encoding, or one phrase for a person that says what is wrong with the bytes and what helps. */
 export type DecodedText =
   | { readonly ok: true; readonly text: string; readonly encoding: string }
   | { readonly ok: false; readonly error: string };
 
-/** What `encoding` is for UTF-8 that begins with a byte order mark: some readers refuse it. */
+/** A separate `encoding`, because some consumers reject the byte order mark. */
 export const markedUtf8 = "UTF-8 with a byte order mark";
 
-/** Bytes that a text of any encoding may begin with, longest first: UTF-32 begins like UTF-16. */
+/** Longest first: UTF-32's byte order mark begins like UTF-16's. */
 const marks: readonly { readonly bytes: readonly number[]; readonly encoding: string }[] = [
   { bytes: [0xff, 0xfe, 0, 0], encoding: "UTF-32" },
   { bytes: [0, 0, 0xfe, 0xff], encoding: "UTF-32" },
@@ -22,7 +20,7 @@ const marks: readonly { readonly bytes: readonly number[]; readonly encoding: st
   { bytes: [0xfe, 0xff], encoding: "UTF-16BE" },
 ];
 
-/** Reads the bytes of a whole text. The mark at its beginning is no part of it; line ends stay as they are. */
+/** Strips the byte order mark and keeps line endings. */
 export function decodeText(bytes: Uint8Array): DecodedText {
   const mark = marks.find((each) => each.bytes.every((byte, index) => bytes[index] === byte));
   if (mark === undefined) return withoutMark(bytes);
@@ -32,7 +30,7 @@ export function decodeText(bytes: Uint8Array): DecodedText {
     : decodedAs(rest, mark.encoding);
 }
 
-/** The text with `\n` at every line end: Windows writes `\r\n`, old Macs wrote `\r`. */
+/** Converts CRLF and CR to LF. */
 export function withPlainLineEnds(text: string): string {
   return text.includes("\r") ? text.replace(/\r\n?/g, "\n") : text;
 }
@@ -92,7 +90,7 @@ function decodedAsWindows(bytes: Uint8Array): DecodedText {
   return { ok: false, error: `from line ${line} on it is neither UTF-8 nor Windows-1252 throughout; save it as UTF-8` };
 }
 
-/** Western words have one or two letters beyond ASCII side by side, and those never look like UTF-8. */
+/** Western European text has one or two letters beyond ASCII side by side, and those never look like UTF-8. */
 function hasForeignRuns(plain: string): boolean {
   const runs = plain.match(/[\x80-\xff]+/g) ?? [];
   const long = runs.filter((run) => run.length > 3).length;

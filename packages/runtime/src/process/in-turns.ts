@@ -1,7 +1,7 @@
-/** Longest that work goes on before everything else has its turn. @default 10 ms: a hundredth of what a lease allows to wait */
+/** The time slice: a hundredth of the delay that a lease tolerates. */
 const turnMs = 10;
 
-/** Runs work that offers pauses: in each turn of the event loop a little of it, so that nothing waits for all of it. */
+/** Runs a generator in time slices, yielding to the event loop between them. */
 export async function inTurns<Result>(work: Generator<unknown, Result>): Promise<Result> {
   let began = performance.now();
   for (;;) {
@@ -13,7 +13,6 @@ export async function inTurns<Result>(work: Generator<unknown, Result>): Promise
   }
 }
 
-/** The same for each of many things. */
 export function mapInTurns<Item, Result>(items: readonly Item[], each: (item: Item) => Result): Promise<Result[]> {
   function* all() {
     const results: Result[] = [];

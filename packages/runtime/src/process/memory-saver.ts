@@ -1,29 +1,28 @@
 /**
- * The launcher starts an agent in V8's mode that saves memory, a quarter of it, by collecting garbage more often. While the agent is short of
- * time its lease matters more, and the mode is off. V8 is made to have it switched while it runs.
+ * The launcher starts the agent in V8's memory saver mode, which saves a quarter of the memory by collecting garbage more often. The
+ * mode is switched off while the agent is busy, because its lease matters more.
  */
 import { setFlagsFromString } from "node:v8";
 
-/** From this share of its time at work an event loop counts as busy. An idle agent has a tenth of that. */
+/** The event loop utilisation that counts as busy; ten times an idle agent's. */
 const busyFrom = 0.2;
-/** Calm looks in a row after which memory is saved again. */
-const calmLooks = 15;
+/** Consecutive idle samples after which the mode is switched on again. */
+const idleSamples = 15;
 
-/** One for each process. */
 export class MemorySaver {
   readonly #turn: (isOn: boolean) => void;
   #before = performance.eventLoopUtilization();
-  #calm = calmLooks;
+  #calm = idleSamples;
 
   constructor(turn: (isOn: boolean) => void = turnInV8) {
     this.#turn = turn;
   }
 
   /** To be called about once a second. */
-  look(busyShare: number = this.#busyShare()): void {
-    const wasOn = this.#calm >= calmLooks;
+  sample(busyShare: number = this.#busyShare()): void {
+    const wasOn = this.#calm >= idleSamples;
     this.#calm = busyShare < busyFrom ? this.#calm + 1 : 0;
-    if (this.#calm >= calmLooks !== wasOn) this.#turn(!wasOn);
+    if (this.#calm >= idleSamples !== wasOn) this.#turn(!wasOn);
   }
 
   #busyShare(): number {

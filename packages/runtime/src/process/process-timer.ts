@@ -1,6 +1,6 @@
 import type { HoldTimer } from "@berth/claims";
 
-/** This process's own time, for what `claims` leaves to the place that it runs in. */
+/** The real timer for `claims`, which has none of its own. */
 export const processTimer: HoldTimer = {
   nowMs: () => performance.now(),
   after: (ms, work) => {

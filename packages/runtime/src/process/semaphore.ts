@@ -14,7 +14,7 @@ export class Semaphore {
       return await task();
     } finally {
       const next = this.#waiting.shift();
-      // The permit goes from hand to hand, so no task that came later can take it in between.
+      // The permit passes directly to the next waiter, so a later task cannot overtake it.
       if (next === undefined) this.#free += 1;
       else next();
     }

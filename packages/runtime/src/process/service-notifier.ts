@@ -1,8 +1,8 @@
 import { spawn } from "node:child_process";
 
 /**
- * Tells systemd that the agent is ready, lives, and stops. Node has no unix datagrams, so systemd's own program sends them;
- * the unit needs `NotifyAccess=all` (sd_notify(3), systemd-notify(1)). Without a service manager nothing is done.
+ * sd_notify(3). Node has no unix datagram sockets, so this runs systemd-notify(1), and the unit needs `NotifyAccess=all`. Does
+ * nothing without a service manager.
  */
 export class ServiceNotifier {
   readonly #socket: string | undefined;
@@ -15,17 +15,17 @@ export class ServiceNotifier {
   }
 
   ready(): void {
-    this.#tell("READY=1");
-    // Three times in the time that it may be silent: one that is lost is no alarm.
-    if (this.#watchdogMs > 0) this.#timer = setInterval(() => this.#tell("WATCHDOG=1"), this.#watchdogMs / 3).unref();
+    this.#notify("READY=1");
+    // Three pings per timeout, so that one may be lost.
+    if (this.#watchdogMs > 0) this.#timer = setInterval(() => this.#notify("WATCHDOG=1"), this.#watchdogMs / 3).unref();
   }
 
   stopping(): void {
     clearInterval(this.#timer);
-    this.#tell("STOPPING=1");
+    this.#notify("STOPPING=1");
   }
 
-  #tell(state: string): void {
+  #notify(state: string): void {
     if (this.#socket === undefined) return;
     const child = spawn("systemd-notify", [state], { stdio: "ignore" });
     // A host whose service manager is another one has no such program.

@@ -3,13 +3,12 @@ import { dirname } from "node:path";
 import { withReserve } from "./space-reserve.ts";
 
 /**
- * Replaces a file so that a reader, and the process that starts after a crash, sees the old text or the new one and nothing
- * between: written beside it, synced, renamed over it, and the folder synced so that the rename itself lasts.
- * On a full disk the reserve beside it makes room. One writer at a time (see `file-lock.ts`), so the name beside it is fixed and a killed writer leaves one file at most.
+ * Replaces a file atomically and durably: write, fsync, rename, fsync of the directory. On a full disk it draws on the space
+ * reserve. Callers must allow one writer at a time (see `file-lock.ts`), because the temporary file's name is fixed.
  */
 export function writeFileAtomically(path: string, text: string): void {
-  const folder = dirname(path);
-  mkdirSync(folder, { recursive: true, mode: 0o700 });
+  const directory = dirname(path);
+  mkdirSync(directory, { recursive: true, mode: 0o700 });
   const temporary = `${path}.new`;
   try {
     withReserve(path, () => writeDraft(temporary, text));
@@ -18,7 +17,7 @@ export function writeFileAtomically(path: string, text: string): void {
     rmSync(temporary, { force: true });
     throw error;
   }
-  syncFolder(folder);
+  syncDirectory(directory);
 }
 
 function writeDraft(path: string, text: string): void {
@@ -32,8 +31,8 @@ function writeDraft(path: string, text: string): void {
   }
 }
 
-function syncFolder(folder: string): void {
-  const handle = openSync(folder, "r");
+function syncDirectory(directory: string): void {
+  const handle = openSync(directory, "r");
   try {
     fsyncSync(handle);
   } finally {

@@ -1,15 +1,12 @@
-/**
- * A line that knows whether it is still what was written: eight hexadecimal digits of CRC-32, a space, the text. For
- * accidents (a flipped bit, half a write), not for enemies: one who can write these files can compute the sum too.
- */
+/** A line of eight hexadecimal digits of CRC-32, a space and the text. Detects corruption, not tampering. */
 import { crc32 } from "node:zlib";
 
-/** `text` with its sum before it. `context` is covered by the sum and not written, such as the key that it belongs to. */
+/** `context`, such as the record's key, is covered by the checksum but not written. */
 export function checksummedLine(text: string, context = ""): string {
   return `${sumOf(text, context)} ${text}`;
 }
 
-/** The text of a checked line, or undefined when line, sum or context are not those that were written. */
+/** Undefined if the checksum does not match the text and context. */
 export function readChecksummedLine(line: string, context = ""): string | undefined {
   const text = line.slice(9);
   return line[8] === " " && line.slice(0, 8) === sumOf(text, context) ? text : undefined;

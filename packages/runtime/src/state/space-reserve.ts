@@ -1,41 +1,36 @@
-/**
- * Room that is kept for Berth's own small files, so that they can be written on a full disk: a file beside them that gives up a piece each
- * time one of them finds no room. It is filled again when there is room.
- */
+/** Lets Berth write its small state files on a full disk: a reserve file beside them is truncated as needed, and refilled later. */
 import { statSync, truncateSync } from "node:fs";
 import { open } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { isNoSpace } from "./no-space.ts";
 
-/** Bytes of the whole reserve. @default 1 MiB: some hundred starts and changes on a disk that stays full */
+/** Enough for several hundred writes. */
 export const reserveBytes = 1_048_576;
-/** Bytes that are given up at once. @default 8 KiB: a small file and its name */
+/** Freed at a time: enough for a small file and its directory entry. */
 const pieceBytes = 8_192;
 
-/** Where the reserve of a folder lies. */
-export function reservePath(folder: string): string {
-  return join(folder, "room.reserve");
+export function reservePath(directory: string): string {
+  return join(directory, "room.reserve");
 }
 
-/** Writes the small file `path`; where the disk is full, in room of the reserve. Throws what `write` throws. */
+/** Retries `write` on a full disk, freeing part of the reserve beside `path` each time. */
 export function withReserve<T>(path: string, write: () => T): T {
   for (;;) {
     try {
       return write();
     } catch (error) {
-      if (!isNoSpace(error) || !givesUpPiece(reservePath(dirname(path)))) throw error;
+      if (!isNoSpace(error) || !shrinkReserve(reservePath(dirname(path)))) throw error;
     }
   }
 }
 
-/** Fills the reserve of a folder, unless it is full. Rejects with what the file system throws. */
-export async function fillReserve(folder: string): Promise<void> {
-  const path = reservePath(folder);
+export async function fillReserve(directory: string): Promise<void> {
+  const path = reservePath(directory);
   const size = sizeOf(path);
   if (size >= reserveBytes) return;
   const file = await open(path, size === 0 ? "w" : "r+", 0o600);
   try {
-    // Written and not merely made longer: a hole keeps no room.
+    // A sparse file would reserve nothing.
     await file.write(Buffer.alloc(reserveBytes - size), 0, reserveBytes - size, size);
     await file.sync();
   } finally {
@@ -43,7 +38,7 @@ export async function fillReserve(folder: string): Promise<void> {
   }
 }
 
-function givesUpPiece(path: string): boolean {
+function shrinkReserve(path: string): boolean {
   const size = sizeOf(path);
   if (size === 0) return false;
   truncateSync(path, Math.max(0, size - pieceBytes));

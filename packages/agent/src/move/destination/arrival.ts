@@ -1,5 +1,5 @@
 import type { GuestId, HostId } from "@berth/claims";
-import type { GuestMover, Receiving } from "@berth/drivers/guest-mover";
+import type { GuestMover, IncomingMigration } from "@berth/drivers/guest-mover";
 import { AgentError, reasonOf } from "@berth/runtime/agent-error";
 import { settledWithin } from "@berth/runtime/process/settled-within";
 import { imageAt } from "../disks/disk-images.ts";
@@ -22,7 +22,7 @@ export class Arrival {
   readonly #parts: MoveParts;
   readonly #made: string[] = [];
   #mover: GuestMover | undefined;
-  #receiving: Receiving | undefined;
+  #receiving: IncomingMigration | undefined;
   #preparing: Promise<unknown> | undefined;
   #postCopy: { readonly cookie: string; landing?: Promise<void> } | undefined;
   #ending: Promise<void> | undefined;

@@ -21,7 +21,7 @@ export async function examine(
     ways.find((way) => typeof way !== "string") ??
     (await folderObstacle(copied)) ??
     (await roomObstacle(copied)) ??
-    (xml === undefined ? undefined : await withMover(parts, guest, (mover) => mover.obstacleToCome(xml)));
+    (xml === undefined ? undefined : await withMover(parts, guest, (mover) => mover.destinationObstacle(xml)));
   // A local file of the same name is not the guest's disk.
   const lacksDisk = disks.some(
     ({ access, top }, index) => access !== "read" && ways[index] !== "there" && (top.local || !here.get(top.path)),

@@ -1,6 +1,6 @@
 /** A live move from its source, step by step. */
 import { setTimeout as delay } from "node:timers/promises";
-import type { GuestMover, Sending } from "@berth/drivers/guest-mover";
+import type { GuestMover, OutgoingMigration } from "@berth/drivers/guest-mover";
 import { AgentError } from "@berth/runtime/agent-error";
 import type { MoveTuning } from "@berth/runtime/config/move-settings";
 import type { Question } from "../move-calls.ts";
@@ -67,7 +67,7 @@ export async function sendGuest(
       .catch(() => mover.destroy());
   } catch (error) {
     const goesOn = !sent.postCopy && !departure.hasLeft && (await departure.isLeased());
-    await (goesOn ? sending.takeBack() : mover.destroy());
+    await (goesOn ? sending.cancel() : mover.destroy());
     throw error;
   }
 }
@@ -89,7 +89,7 @@ function termsOf(
 
 interface Course {
   readonly mover: GuestMover;
-  readonly sending: Sending;
+  readonly sending: OutgoingMigration;
   readonly postCopyAfter: number | undefined;
 }
 
@@ -116,7 +116,7 @@ async function steer(
 }
 
 /** In post-copy the process here serves memory until the destination has all. @returns the destination's last cookie */
-async function landed(departure: Departure, mover: GuestMover, sending: Sending): Promise<string> {
+async function landed(departure: Departure, mover: GuestMover, sending: OutgoingMigration): Promise<string> {
   const { parts, id, to } = departure;
   const pace = new Pace();
   for (; parts.links.isUp(to); await delay(watchMs)) {
@@ -125,7 +125,7 @@ async function landed(departure: Departure, mover: GuestMover, sending: Sending)
     departure.show({ ...reading?.item, phase: "post-copy" });
     const answer = await parts.exchange.ask(to, "landed", { id }).catch(() => undefined);
     if (answer?.cookie !== undefined) return answer.cookie;
-    if (answer?.over === true || reading?.hopeless !== undefined || (await sending.isCut())) break;
+    if (answer?.over === true || reading?.hopeless !== undefined || (await sending.isPostCopyBroken())) break;
   }
   throw new AgentError("OPERATION_FAILED", `the rest of its memory did not reach ${to} in post-copy: it boots anew`);
 }

@@ -31,7 +31,7 @@ export async function survey(parts: MoveParts, mover: GuestMover, guest: GuestId
   // libvirt would let the next question wait for that one.
   if (await mover.progress()) throw new AgentError("OPERATION_INVALID", "it is migrating already");
   const obstacle =
-    (await mover.obstacleToLeave()) ??
+    (await mover.sourceObstacle()) ??
     on(to, there.obstacle) ??
     on(self, await folderObstacle(copied)) ??
     (await links.tryOut(to, exchange));

@@ -3,15 +3,15 @@ import { domainSize, writeXml } from "@berth/domain-xml";
 import { type Connection, connect, type Domain, type MigrationFlags, type MigrationParameters } from "node-libvirt";
 import type {
   GuestMover,
+  IncomingMigration,
   MigrationOffer,
+  MigrationOptions,
   MigrationProgress,
   MigrationSockets,
-  MigrationTerms,
   Obstacle,
-  Receiving,
+  OutgoingMigration,
   RunningDisk,
   RunningGuest,
-  Sending,
 } from "../../guest-mover.ts";
 import { isLibvirtCode, unreachable } from "../libvirt-failure.ts";
 import { hostObstacle, refusal, withRealProcessor } from "./host-fit.ts";
@@ -55,12 +55,12 @@ class LibvirtMover implements GuestMover {
   }
 
   /** Without `changeProtection` the first phase only checks. Disks are judged with the destination. */
-  async obstacleToLeave(): Promise<Obstacle | undefined> {
+  async sourceObstacle(): Promise<Obstacle | undefined> {
     const checked = this.#libvirt.migration.begin(await this.#domain(), [], { live: true, unsafe: true });
     return refusal(checked, "take that from the guest first");
   }
 
-  obstacleToCome(xml: string): Promise<Obstacle | undefined> {
+  destinationObstacle(xml: string): Promise<Obstacle | undefined> {
     return hostObstacle(this.#libvirt, rootOf(xml));
   }
 
@@ -73,7 +73,7 @@ class LibvirtMover implements GuestMover {
     return makeEmptyDisk(this.#libvirt, disk);
   }
 
-  async begin(terms: MigrationTerms): Promise<Sending> {
+  async begin(terms: MigrationOptions): Promise<OutgoingMigration> {
     const { migration, domains } = this.#libvirt;
     const domain = await this.#domain();
     const parameters = parametersOf(terms, await this.sockets());
@@ -86,13 +86,13 @@ class LibvirtMover implements GuestMover {
         return { cookie, postCopy: terms.postCopy && (await domains.state(domain)).reason === "postcopy" };
       },
       startPostCopy: () => migration.startPostCopy(domain),
-      isCut: async () => (await domains.state(domain)).reason === "postcopy-failed",
+      isPostCopyBroken: async () => (await domains.state(domain)).reason === "postcopy-failed",
       confirm: (cookie) => migration.confirm(domain, parameters, cookie, flags, false),
-      takeBack: () => migration.confirm(domain, parameters, "", flags, true),
+      cancel: () => migration.confirm(domain, parameters, "", flags, true),
     };
   }
 
-  async prepare(terms: MigrationTerms, offer: MigrationOffer): Promise<Receiving> {
+  async prepare(terms: MigrationOptions, offer: MigrationOffer): Promise<IncomingMigration> {
     const { migration, domains } = this.#libvirt;
     // libvirt could do it in the last phase, but the guest stands still then.
     if (offer.definition !== undefined) {
@@ -153,14 +153,14 @@ async function unlessOff<Result>(call: () => Promise<Result>): Promise<Result | 
   }
 }
 
-function flagsOf({ copied, vouched, autoConverge, postCopy }: MigrationTerms): MigrationFlags {
+function flagsOf({ copied, vouched, autoConverge, postCopy }: MigrationOptions): MigrationFlags {
   const copyDisks = copied.length > 0;
   // Without synchronous writes a guest that writes faster than the link would never arrive.
   const disks = { copyDisks, synchronousWrites: copyDisks && autoConverge, unsafe: vouched };
   return { live: true, abortOnError: true, autoConverge, postCopy, ...disks };
 }
 
-function parametersOf({ copied, bandwidth }: MigrationTerms, sockets: MigrationSockets): MigrationParameters {
+function parametersOf({ copied, bandwidth }: MigrationOptions, sockets: MigrationSockets): MigrationParameters {
   return [
     ["migrate_uri", `unix://${sockets.memory}`],
     ...(bandwidth > 0 ? [["bandwidth", bandwidth] as const] : []),

@@ -1,0 +1,31 @@
+/**
+ * Backpressure for bulk work. Starting many guests at once on a host short of CPU delays the lease renewal; a lost lease pauses all
+ * guests, and resuming them delays the next renewal. So bulk work waits until the event loop is responsive.
+ */
+import { setTimeout as delay } from "node:timers/promises";
+
+const probeMs = 10;
+/** Acceptable lag: a few busy turns, and a tenth of what a lease tolerates. */
+const lateMs = 60;
+/** After this the work starts anyway: only progress ends the overload. */
+const waitMaxMs = 3_000;
+
+export class LoopBackpressure {
+  readonly #sleep: (ms: number) => Promise<unknown>;
+  readonly #nowMs: () => number;
+
+  constructor(components: { readonly sleep?: (ms: number) => Promise<unknown>; readonly nowMs?: () => number } = {}) {
+    this.#sleep = components.sleep ?? ((ms) => delay(ms));
+    this.#nowMs = components.nowMs ?? (() => performance.now());
+  }
+
+  /** Resolves once a timer fires on time, or after `limitMs`, but at most 3 s. */
+  async whenResponsive(limitMs: number = waitMaxMs): Promise<void> {
+    const sinceMs = this.#nowMs();
+    const timeoutMs = Math.min(waitMaxMs, limitMs);
+    for (let beganMs = sinceMs; beganMs - sinceMs < timeoutMs; beganMs = this.#nowMs()) {
+      await this.#sleep(probeMs);
+      if (this.#nowMs() - beganMs < probeMs + lateMs) return;
+    }
+  }
+}
