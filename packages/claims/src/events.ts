@@ -8,6 +8,7 @@ import type { Message } from "./messages.ts";
 import type { ArrivalEvent } from "./move/move-state.ts";
 import type { Act, DeadManFeed } from "./ready.ts";
 import type { DurableRecord } from "./records.ts";
+import type { StateVersion } from "./state-version.ts";
 import type { Configuration, FleetHost, GuestId, GuestObservation, HostId, PromisedGuest, Voter } from "./words.ts";
 
 /** First event of a life, exactly once. */
@@ -97,6 +98,22 @@ export type HostEvent =
       readonly ticket?: string;
       /** Of a move that failed: it cannot go live, however often it is tried. */
       readonly boots?: true;
+    }
+  /**
+   * This host has made a new record of an owned guest's state. `blocksResume`: the guest was just started paused on other data than the
+   * record before describes, and must not write before a majority knows.
+   */
+  | {
+      readonly kind: "recorded";
+      readonly guest: GuestId;
+      readonly version: StateVersion;
+      readonly blocksResume?: boolean;
+    }
+  /** All guests that `host`, which may be this one, cannot start; replaces the list before. */
+  | {
+      readonly kind: "readiness";
+      readonly host: HostId;
+      readonly obstacles: readonly { readonly guest: GuestId; readonly why: string }[];
     }
   /** The whole set of promised guests; replaces the one before. A guest no longer in it is left alone from then on. */
   | { readonly kind: "policy"; readonly guests: readonly PromisedGuest[] }

@@ -6,6 +6,8 @@
 import type { HostEvent, OperatorCommand, StartEvent } from "./events.ts";
 import { booksOf } from "./guests/bookkeeping.ts";
 import { buildFeed } from "./guests/feed.ts";
+import { onReadiness } from "./guests/readiness.ts";
+import { onRecorded } from "./guests/state-record.ts";
 import { isSwitchedOff } from "./hold/held-guests.ts";
 import type { GuestView, HeardEntry, Host, HostInit, HostStanding, HostView } from "./host.ts";
 import type { Life } from "./life.ts";
@@ -101,6 +103,12 @@ export class HostMachine implements Host {
       case "arrival":
       case "arrival-over":
         onArrival(guests.parts, event, now);
+        return;
+      case "recorded":
+        onRecorded(guests.parts, event, now);
+        return;
+      case "readiness":
+        onReadiness(guests.parts, event);
         return;
       case "policy":
         guests.onPolicy(event.guests, now);

@@ -10,6 +10,7 @@ import type { HoldOrder } from "./hold/hold-messages.ts";
 import type { GossipEntry } from "./messages.ts";
 import type { Books } from "./placement/books.ts";
 import type { Ready } from "./ready.ts";
+import type { StateVersion } from "./state-version.ts";
 import type { Now } from "./time.ts";
 import type { ClaimValue, Configuration, GuestId, HostId } from "./words.ts";
 
@@ -77,6 +78,8 @@ export interface GuestView {
   readonly phase: GuestPhase;
   /** A durable claim of this host's present incarnation. Running also needs the lease. */
   readonly owned: boolean;
+  /** Of an owned guest: the version of the state record that its claim names, and whether a majority has yet to confirm it. */
+  readonly record?: { readonly version: StateVersion; readonly isPending: boolean };
   /** The claim as far as this host knows. */
   readonly claim?: ClaimValue;
   /** One sentence: why it is (not) here. */

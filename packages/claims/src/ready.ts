@@ -7,8 +7,10 @@
  * dead-man knows of it. Batches are carried out in the order in which they were taken; only renewals and their answers may pass
  * the writes of claims (`loop/host-loop.ts`).
  */
+
 import type { Message } from "./messages.ts";
 import type { DurableRecord } from "./records.ts";
+import type { StateVersion } from "./state-version.ts";
 import type { Deadline } from "./time.ts";
 import type { GuestId, HostId, OnIsolated, ProcessIdentity } from "./words.ts";
 
@@ -24,7 +26,12 @@ export type Act = {
   readonly guest: GuestId;
   readonly why: string;
 } /** `restores`: memory that was saved here is as new as the disks and is used; otherwise it is dropped. @default false */ & (
-  | { readonly kind: "start-paused"; readonly restores?: true }
+  | {
+      readonly kind: "start-paused";
+      readonly restores?: true;
+      /** The start must fail unless this host has this state record or a newer one. */
+      readonly requires?: StateVersion;
+    }
   /** Not to be begun once `notAfter` has passed on either clock: report it as `too-late` instead. */
   | { readonly kind: "resume"; readonly notAfter: Deadline }
   | { readonly kind: "suspend" }

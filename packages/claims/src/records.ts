@@ -5,8 +5,10 @@
  * driver hands back every record that is left. Persisting means: on the disk (fsync), before anything of the same batch
  * is sent or done.
  */
+
 import type { HoldOrder, StoredLease } from "./hold/hold-messages.ts";
 import type { SnapshotPage } from "./messages.ts";
+import type { StateVersion } from "./state-version.ts";
 import type { Ballot, Configuration, GuestId, HostId, KnownHost, Mode, Register, VoterId } from "./words.ts";
 
 /** Who this host is to the voters. */
@@ -44,6 +46,8 @@ export interface ReleasedClaim {
   readonly next?: HostId;
   /** For the next owner, in place of a run's name: the ticket of a move that is complete, or that the guest crashes. */
   readonly word?: string;
+  /** Of the last state record made under the claim, which the voters may not have yet. */
+  readonly version?: StateVersion;
   /** As in {@link OwnedClaim}. */
   readonly registered?: number;
 }

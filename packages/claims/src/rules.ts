@@ -16,6 +16,7 @@ import { claimLeaseMs, grantMs } from "./profile.ts";
 import { isQuorum } from "./quorum.ts";
 import type { DeadManFeed, FeedGuest } from "./ready.ts";
 import type { DurableRecord } from "./records.ts";
+import type { StateVersion } from "./state-version.ts";
 import { bothPassed, eitherPassed } from "./time.ts";
 import type { Ballot, ClaimValue, Configuration, HostId, KnownHost, Profile, VoterId } from "./words.ts";
 
@@ -134,6 +135,20 @@ export const productionRules = Object.freeze({
   remembersUnfenced: (): boolean => true,
   /** Epochs grow with every change and never fall. */
   nextEpoch: (current: number): number => current + 1,
+
+  // A guest starts from the state it last wrote: protocol, step 16.
+
+  /** A claim keeps the state version that it finds in the register. */
+  inheritedVersion: (found: StateVersion | undefined): StateVersion | undefined => found,
+  /** A release writes the owner's newest version, which may not have reached the register yet. */
+  releasedVersion: (own: StateVersion | undefined, found: StateVersion | undefined): StateVersion | undefined =>
+    own ?? found,
+  /** A start requires the record that the claim names. */
+  requiredVersion: (claimed: StateVersion | undefined): StateVersion | undefined => claimed,
+  /** A guest that was started on other data than its record describes stays paused until a majority has the new version. */
+  awaitsRecord: (blocksResume: boolean): boolean => blocksResume,
+  /** A host that cannot start a guest does not claim it, and so fences nobody for it. */
+  claimsDespite: (obstacle: string | undefined): boolean => obstacle === undefined,
 
   // Guests on this host: protocol, steps 8, 10 and 12.
 

@@ -114,6 +114,7 @@ function circumstances({ hypervisor, balances = false }: HostInit, event: StartE
   return {
     hypervisor,
     hypervisorUp: hypervisor,
+    obstacles: new Map(),
     weight: 1,
     memoryFreeKib: hypervisor ? Number.MAX_SAFE_INTEGER : 0,
     memoryForGuestsKib: Number.MAX_SAFE_INTEGER,

@@ -2,6 +2,7 @@
 
 import { shutdownMsOf } from "./guests/acts.ts";
 import { type GuestState, isActive } from "./guests/state.ts";
+import { claimedVersion } from "./guests/state-record.ts";
 import { troubleOf } from "./guests/trouble.ts";
 import { isSwitchedOff } from "./hold/held-guests.ts";
 import type { GuestView, HostStanding, HostView } from "./host.ts";
@@ -17,11 +18,13 @@ export function guestView(g: GuestState): GuestView {
   const reason = failed ? `${g.reason}; its last start here failed: ${startProblem}` : g.reason;
   const expected = arrival !== undefined &&
     arrival.dropped === undefined && { arrival: { from: arrival.from, ticket: arrival.ticket } };
+  const version = claimedVersion(g);
   const view = {
     guest,
     phase,
     reason,
     owned: claim.is === "owned",
+    ...(version && { record: { version, isPending: g.unconfirmed !== undefined } }),
     ...expected,
     ...(claim.is === "owned" && g.runs.short > 1 && { crashes: g.runs.short }),
   };

@@ -30,7 +30,7 @@ export function onAcceptReply(claimant: Claiming, reply: AcceptReply, now: Now):
         claimant.finish(attempt, leader, { kind: "elsewhere", value: leader.value, retryAtMs: now.bootMs });
         continue;
       }
-      if (!everywhere) continue;
+      if (!everywhere && leader.intent.isUrgent !== true) continue;
     }
     claimant.finish(attempt, leader, { kind: "chosen", value: leader.value, everywhere });
   }

@@ -1,6 +1,8 @@
 /** Promises come in (protocol, step 7): take the highest accepted value of a majority, then decide what may be written. */
+
 import type { PrepareReply } from "../messages.ts";
 import { majority } from "../quorum.ts";
+import { stateVersionOf, withStateVersion } from "../state-version.ts";
 import type { Now } from "../time.ts";
 import { type Attempt, attemptKey } from "./attempt.ts";
 import type { Claiming } from "./claiming.ts";
@@ -103,7 +105,10 @@ function decideClaim(
     owner: self,
     inc: holder.identity.inc,
     epoch: rules.nextEpoch(current?.epoch ?? 0),
-    runId: withUnfenced(isVouched ? ticket : claimant.newRunId(), unfenced),
+    runId: withStateVersion(
+      withUnfenced(isVouched ? ticket : claimant.newRunId(), unfenced),
+      rules.inheritedVersion(stateVersionOf(current?.runId)),
+    ),
   };
   if (current === undefined || current.owner === null || !rules.needsFence(current, self, holder.identity.inc)) {
     accept(claimant, attempt, t, now);
@@ -157,7 +162,10 @@ function decideRelease(
         inc: 0,
         epoch: rules.nextEpoch(current?.epoch ?? intent.epoch),
         // A host that gives it up without a start has fenced no other for it.
-        runId: withUnfenced(intent.word ?? "", unfencedOf(current?.runId ?? "")),
+        runId: withStateVersion(
+          withUnfenced(intent.word ?? "", unfencedOf(current?.runId ?? "")),
+          rules.releasedVersion(intent.version, stateVersionOf(current?.runId)),
+        ),
         ...(next === undefined ? {} : { next }),
       };
   accept(claimant, attempt, t, now);

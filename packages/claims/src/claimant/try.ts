@@ -1,4 +1,5 @@
 /** What the claimant keeps of one guest that it is claiming, releasing or repairing, and how such a try can end. */
+import type { StateVersion } from "../state-version.ts";
 import type { Ballot, ClaimValue, GuestId, HostId, VoterId } from "../words.ts";
 import type { MarkId } from "./marks.ts";
 import type { Unfenced } from "./unfenced.ts";
@@ -18,14 +19,16 @@ export type Intent =
   /**
    * Repeat the claim that is ours, to repair lagging voters and to find out if it is not. Ends when every voter has it, or,
    * chosen all the same, when one was given the time to answer. `runId`: the run as its owner has it, with the hosts that are still to be fenced.
+   * `isUrgent`: it ends as soon as a majority has it.
    */
-  | { readonly kind: "refresh"; readonly runId?: string }
+  | { readonly kind: "refresh"; readonly runId?: string; readonly isUrgent?: boolean }
   /** Give it up; the guest is already forgotten here (protocol, step 10). */
   | {
       readonly kind: "release";
       readonly epoch: number;
       readonly next?: HostId | undefined;
       readonly word?: string | undefined;
+      readonly version?: StateVersion | undefined;
     };
 
 /** What one claim wants of further registers (`marks.ts`): hold a mark for a guest, or look at another guest that seems to hold some of them. */

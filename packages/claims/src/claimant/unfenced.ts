@@ -3,6 +3,7 @@
  * guest. They stand behind the run's name in the guest's register, so the next owner knows of them too should this one be lost before its first start.
  * An agent that does not know of them takes the whole text for a name.
  */
+import { stateVersionOf, withStateVersion } from "../state-version.ts";
 import type { ClaimValue, HostId } from "../words.ts";
 
 /** One such host. As a newer incarnation it has nothing under way any more. */
@@ -24,7 +25,7 @@ export function runName(runId: string): string {
 
 /** The hosts behind a run's name. */
 export function unfencedOf(runId: string): readonly Unfenced[] {
-  const [, ...hosts] = runId.split(mark);
+  const [, ...hosts] = withStateVersion(runId, undefined).split(mark);
   return hosts.map((text) => {
     const cut = text.lastIndexOf("@");
     return { host: text.slice(0, cut), inc: Number(text.slice(cut + 1)) };
@@ -33,7 +34,8 @@ export function unfencedOf(runId: string): readonly Unfenced[] {
 
 /** The same run with these hosts behind its name. */
 export function withUnfenced(runId: string, hosts: readonly Unfenced[]): string {
-  return [runName(runId), ...hosts.map(({ host, inc }) => `${host}@${inc}`)].join(mark);
+  const named = [runName(runId), ...hosts.map(({ host, inc }) => `${host}@${inc}`)].join(mark);
+  return withStateVersion(named, stateVersionOf(runId));
 }
 
 /**

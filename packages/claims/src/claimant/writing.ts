@@ -1,5 +1,7 @@
 /** What may be written: the owner before is gone for good, and all that belongs to a claim goes out together. */
+
 import { reachedByMajority } from "../quorum.ts";
+import { stateVersionOf, withStateVersion } from "../state-version.ts";
 import type { Now } from "../time.ts";
 import type { ClaimValue, GuestId } from "../words.ts";
 import type { Attempt } from "./attempt.ts";
@@ -88,7 +90,9 @@ export function accept(claimant: Claiming, attempt: Attempt, t: Try, now: Now): 
     claimant.fail(attempt, leader, tooManyUnfenced, now);
     return;
   }
-  const runId = isTicketVoid(leader, marks) ? claimant.newRunId() : leader.value.runId;
+  const runId = isTicketVoid(leader, marks)
+    ? withStateVersion(claimant.newRunId(), stateVersionOf(leader.value.runId))
+    : leader.value.runId;
   leader.value = { ...leader.value, runId: withUnfenced(runId, unfenced) };
   write(claimant, attempt, group);
 }

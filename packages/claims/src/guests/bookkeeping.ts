@@ -1,4 +1,5 @@
 /** The books of the fleet from what this host has heard: gossip, the voters' late lists, and its own plans that still stand. */
+
 import type { HostAdvert } from "../messages.ts";
 import type { BookedGuest, BookedHost, Books } from "../placement/books.ts";
 import { hostMarks } from "../placement/host-marks.ts";
@@ -6,6 +7,7 @@ import type { Now } from "../time.ts";
 import type { HostId, Wishes } from "../words.ts";
 import { hostAdvert } from "./adverts.ts";
 import { type GuestParts, memoryLeftKib } from "./parts.ts";
+import { obstaclesOf } from "./readiness.ts";
 import { type GuestState, ruling } from "./state.ts";
 
 /** Where memory is no limit a host says a number beyond all machines. */
@@ -28,7 +30,8 @@ export function booksOf(parts: GuestParts, now: Now, whereOf = (g: GuestState) =
     if (!isWanted && where.host === null) continue;
     const { guest, placementKey, memoryKib, wishes = noWishes } = promise;
     const isPinned = !isWanted || holds.ofGuest(guest) !== undefined;
-    guests.push({ guest, placementKey, memoryKib, wishes, isPinned, ...where });
+    const obstacles = obstaclesOf(parts, guest);
+    guests.push({ guest, placementKey, memoryKib, wishes, isPinned, ...where, ...(obstacles && { obstacles }) });
     if (where.isExpected !== true) promised.set(where.host, (promised.get(where.host) ?? 0) + memoryKib);
   }
   const adverts = new Map(gossip.store.hosts).set(self, {

@@ -14,6 +14,7 @@ export function become(parts: GuestParts, g: GuestState, claim: Claim): void {
   if (record !== undefined) parts.outbox.persist(record);
   g.claim = claim;
   if (claim.is !== "owned") {
+    g.unconfirmed = undefined;
     g.departure = undefined;
     g.heir = undefined;
     g.startWait = undefined;

@@ -3,6 +3,7 @@
  * that the plan gives it to says that it claims, listens for a better bid and starts. During a partition each side may run a copy, which
  * status says plainly; after the heal every host sorts the copies it hears of in the same order and all but the first go.
  */
+
 import { heldAway } from "../hold/held-guests.ts";
 import type { GuestAdvert } from "../messages.ts";
 import type { OwnedClaim } from "../records.ts";
@@ -16,6 +17,7 @@ import { isFresh } from "./copies.ts";
 import { evaluateOwned } from "./owned.ts";
 import { deadManAlive, type GuestParts, memoryLeftKib } from "./parts.ts";
 import { isOwnTurn, noteOccupied, noteVacant } from "./planning.ts";
+import { obstacleOn } from "./readiness.ts";
 import { type GuestState, isActive, say } from "./state.ts";
 import { tell } from "./stopping.ts";
 import { type Copy, survivor } from "./survivor-order.ts";
@@ -69,7 +71,8 @@ function evaluateAbsence(
 ): void {
   const { here } = parts;
   const best = survivor(g.guest, promise.keep, others);
-  const away = best === undefined ? heldAway(parts, g) : `runs on ${best.host}`;
+  const away =
+    best === undefined ? (heldAway(parts, g) ?? obstacleOn(parts, parts.self, g.guest)) : `runs on ${best.host}`;
   parts.wakeGuest(g, now.bootMs + lookMs);
   if (away !== undefined || promise.wanted === "down" || !promise.eligible || here.draining || !here.hypervisor) {
     g.knownSinceMs = now.bootMs;

@@ -1,10 +1,12 @@
 /** Where the guests go that leave this host in order. All that leave for one reason are planned together, so that they do not all name the same empty host. */
+
 import { planLeaving } from "../placement/plan.ts";
 import type { Now } from "../time.ts";
 import type { HostId } from "../words.ts";
 import { booksOf, isLate } from "./bookkeeping.ts";
 import type { GuestParts } from "./parts.ts";
 import { whereItGoes } from "./planning.ts";
+import { obstacleOn } from "./readiness.ts";
 import type { GuestState } from "./state.ts";
 
 /** An heir stays one while it is well and the guest is still leaving, which each guest's look says at least this often: an operator was shown it. */
@@ -20,9 +22,10 @@ export function heirOf(parts: GuestParts, g: GuestState, now: Now): HostId | und
   return host;
 }
 
-function stands(parts: GuestParts, { heir, promise }: GuestState, now: Now): boolean {
+function stands(parts: GuestParts, { guest, heir, promise }: GuestState, now: Now): boolean {
   if (heir === undefined || heir.untilMs <= now.bootMs) return false;
   if (heir.host === undefined) return true;
+  if (obstacleOn(parts, heir.host, guest) !== undefined) return false;
   const said = parts.gossip.store.hosts.get(heir.host);
   if (said?.matches.includes(promise?.placementKey ?? "") !== true || parts.holds.holdsHost(heir.host)) return false;
   return said.leased && said.hypervisor && !said.draining && !isLate(parts, heir.host, said);

@@ -51,6 +51,7 @@ function onChosen(
   }
   if (intent === "refresh") {
     const isCurrent = value.runId === (ownedClaim(g)?.runId ?? value.runId);
+    if (isCurrent) g.unconfirmed = undefined;
     if (!isCurrent) g.nextRefreshMs = now.bootMs;
     else if (everywhere) g.nextRefreshMs = refreshDueMs(now, refreshSettledMs);
     return;

@@ -16,6 +16,7 @@ import { noteDiskWell, staysPaused } from "./pauses.ts";
 import { awaitsText, forgetPause, runsText, seconds } from "./runs.ts";
 import { awaitsDependencies } from "./start-order.ts";
 import { type GuestState, isActive, say } from "./state.ts";
+import { claimedVersion } from "./state-record.ts";
 
 /** Owners repeat their claims this often while a voter of the set has not acknowledged them: it may lag. */
 export const refreshMs = 60_000;
@@ -46,6 +47,8 @@ export function evaluateOwned(parts: GuestParts, g: GuestState, promise: Promise
     return;
   }
   g.isolatedSinceMs = undefined;
+  // Also for a guest that is leaving: a migration or a shutdown may take minutes.
+  if (g.unconfirmed !== undefined) refresh(parts, g, now);
   if (leave(parts, g, promise, now)) return;
   if (leaveToLibvirt(parts, g, now)) return;
   refresh(parts, g, now);
@@ -95,7 +98,8 @@ function refresh(parts: GuestParts, g: GuestState, now: Now): void {
   if (g.nextRefreshMs <= now.bootMs) {
     g.nextRefreshMs = refreshDueMs(now, refreshMs);
     const runId = ownedClaim(g)?.runId;
-    parts.claimant.propose(g.guest, { kind: "refresh", ...(runId !== undefined && { runId }) });
+    const isUrgent = g.unconfirmed !== undefined;
+    parts.claimant.propose(g.guest, { kind: "refresh", isUrgent, ...(runId !== undefined && { runId }) });
   }
   parts.wakeGuest(g, g.nextRefreshMs);
 }
@@ -138,7 +142,8 @@ function start(parts: GuestParts, g: GuestState, promise: PromisedGuest, now: No
   const restores = parts.rules.restoresSaved(ownedClaim(g)?.saved === true);
   const why = restores ? "claimed by this host; it goes on from its saved memory" : "claimed by this host";
   if (!restores) forgetPause(parts, g);
-  begin(parts, g, { kind: "start-paused", why, ...(restores && { restores }) }, now);
+  const requires = parts.rules.requiredVersion(claimedVersion(g));
+  begin(parts, g, { kind: "start-paused", why, ...(restores && { restores }), ...(requires && { requires }) }, now);
 }
 
 /** Until when a start is put off for what the last ones came to; undefined where it may begin now. */
@@ -172,6 +177,10 @@ function resume(parts: GuestParts, g: GuestState, promise: PromisedGuest, now: N
   if (!parts.rules.mayResume({ leased, owned, deadManAlive: alive })) {
     parts.wakeGuest(g, now.bootMs + 500);
     say(g, "isolated", alive ? "paused: no lease" : "paused: the dead-man is silent");
+    return;
+  }
+  if (promise.mode === "quorum" && parts.rules.awaitsRecord(g.unconfirmed?.blocksResume === true)) {
+    say(g, "starting", "paused until a majority has recorded its disks");
     return;
   }
   // All guests of a host are resumed at once, which is what costs it the next lease where time is short.

@@ -72,6 +72,8 @@ export interface Circumstances {
   clearing: boolean;
   /** Since when every member has said that it has this host's own policy in force (boot-time); undefined while one has not. */
   samePolicySinceMs: number | undefined;
+  /** By host and guest: why that host cannot start it (`readiness.ts`). */
+  readonly obstacles: Map<HostId, ReadonlyMap<GuestId, string>>;
   /** Hosts that an operator called off, with their newest incarnation then. */
   readonly confirmedOff: Map<HostId, number>;
   /** Hosts to which a guest is moving. */

@@ -34,6 +34,8 @@ export interface GuestState {
   /** Not before this moment (boot-time) the registers are asked again. */
   nextTryMs: number;
   nextRefreshMs: number;
+  /** The claim names a state version that no majority is known to have yet. */
+  unconfirmed: { readonly blocksResume: boolean } | undefined;
   /** When the registers were last asked about an owner that does not confirm its claim (boot-time). */
   doubtedMs: number;
   /** When the voters were last asked for a claim because its owner was not heard of any more (boot-time). */
@@ -107,6 +109,7 @@ export function newGuestState(guest: GuestId): GuestState {
     counted: nothingCounted,
     nextTryMs: 0,
     nextRefreshMs: 0,
+    unconfirmed: undefined,
     doubtedMs: 0,
     silenceAskedMs: 0,
     act: undefined,

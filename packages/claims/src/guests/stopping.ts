@@ -3,6 +3,7 @@
  * claim is durably forgotten; only then the voters are told. Told first and forgotten later, a crash in between would
  * leave a host that believes it owns what another one runs.
  */
+
 import { reservedMs } from "../claimant/on-prepare-reply.ts";
 import type { Now } from "../time.ts";
 import { begin, force, isFree, shutdownMsOf } from "./acts.ts";
@@ -10,6 +11,7 @@ import { free, ownedClaim } from "./claim.ts";
 import { become } from "./claim-change.ts";
 import type { GuestParts } from "./parts.ts";
 import { type GuestState, isActive, ruling, say } from "./state.ts";
+import { claimedVersion } from "./state-record.ts";
 
 /** Why a guest goes, and to whom. */
 export interface Leaving {
@@ -62,11 +64,13 @@ export function giveUp(
   const owned = ownedClaim(g);
   if (owned === undefined) return;
   const { inc, epoch, registered } = owned;
+  const version = claimedVersion(g);
   const claim = {
     inc,
     epoch,
     ...(next === undefined ? {} : { next }),
     ...(word !== undefined && { word }),
+    ...(version !== undefined && { version }),
     ...(registered !== undefined && { registered }),
   };
   if (rules.forgetsBeforeTelling()) become(parts, g, { is: "released", claim });
@@ -101,7 +105,7 @@ export function tell(parts: GuestParts, g: GuestState, now: Now): void {
     parts.wakeGuest(g, g.nextTryMs);
     return;
   }
-  const { registered, next, word } = released;
+  const { registered, next, word, version } = released;
   const epoch = registered ?? released.epoch;
-  parts.claimant.propose(g.guest, { kind: "release", epoch, next, word });
+  parts.claimant.propose(g.guest, { kind: "release", epoch, next, word, version });
 }

@@ -33,6 +33,8 @@ export interface BookedGuest {
   readonly isExpected?: boolean;
   /** Hosts that are not asked for it. */
   readonly avoids?: readonly HostId[];
+  /** By host: why that host cannot start it. */
+  readonly obstacles?: Readonly<Record<HostId, string>>;
   /** It is neither moved for balance nor stopped for another guest. */
   readonly isPinned?: boolean;
 }

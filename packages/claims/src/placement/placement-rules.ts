@@ -50,6 +50,15 @@ export const conditions: readonly Condition[] = [
       ),
   },
   {
+    name: "ready",
+    holds: ({ of }, { obstacles }) => obstacles?.[of.host] === undefined,
+    whyNot: (rooms, { obstacles }) =>
+      some(
+        rooms.map(({ of }) => `on ${of.host}: ${obstacles?.[of.host]}`),
+        "; ",
+      ),
+  },
+  {
     name: "memory",
     holds: (room, { memoryKib }) => memoryKib === 0 || room.leftKib >= memoryKib,
     whyNot: (rooms, { memoryKib }) =>

@@ -1,0 +1,56 @@
+/**
+ * The version of a guest's state record: its definition, the disks it writes and its firmware state. The record itself travels between
+ * agents. Its version is part of the guest's register, so whoever wins a claim learns from a majority which record a start requires.
+ */
+import type { HostId } from "./words.ts";
+
+/** Ordered by `epoch`, then `serial`. */
+export interface StateVersion {
+  /** The claim under which the record was made. Never lower than its predecessor's, even after `reset-quorum`. */
+  readonly epoch: number;
+  readonly serial: number;
+  /** The host that made it, cut to {@link hostLengthMax}. */
+  readonly host: HostId;
+}
+
+/** Keeps a register's `runId` within the 512 characters that released agents accept. */
+const hostLengthMax = 40;
+
+/**
+ * The version follows the run's name, in the form of an unfenced host of incarnation 0. Agents of releases without state records
+ * fence nothing for such an entry and drop it when they write the register, which is right: they do not keep the record current.
+ */
+const pattern = /\t#(\d+)\.(\d+)\.([^\t]*)@0(?=\t|$)/;
+
+export function stateVersionOf(runId: string | undefined): StateVersion | undefined {
+  const [, epoch, serial, host] = pattern.exec(runId ?? "") ?? [];
+  return host === undefined ? undefined : { epoch: Number(epoch), serial: Number(serial), host };
+}
+
+export function withStateVersion(runId: string, version: StateVersion | undefined): string {
+  const rest = runId.replace(pattern, "");
+  return version === undefined ? rest : `${rest}\t#${version.epoch}.${version.serial}.${version.host}@0`;
+}
+
+export function compareStateVersions(a: StateVersion, b: StateVersion): number {
+  return a.epoch - b.epoch || a.serial - b.serial || Number(a.host > b.host) - Number(a.host < b.host);
+}
+
+/** The version of a new record of `host` under the claim of `epoch`, above all of `known`. */
+export function nextStateVersion(
+  host: HostId,
+  epoch: number,
+  ...known: readonly (StateVersion | undefined)[]
+): StateVersion {
+  const versions = known.filter((version) => version !== undefined);
+  return {
+    epoch: Math.max(epoch, ...versions.map((version) => version.epoch)),
+    serial: Math.max(0, ...versions.map((version) => version.serial)) + 1,
+    host: host.slice(0, hostLengthMax),
+  };
+}
+
+/** Whether a host whose newest record is `held` may start a guest whose register names `required`. */
+export function isRecordCurrent(held: StateVersion | undefined, required: StateVersion | undefined): boolean {
+  return required === undefined || (held !== undefined && compareStateVersions(held, required) >= 0);
+}
