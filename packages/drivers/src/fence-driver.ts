@@ -6,7 +6,6 @@ export interface NamedGuest {
   readonly uuid: string;
 }
 
-/** A guest and its last known process. */
 export interface TrackedGuest extends NamedGuest {
   readonly process?: ProcessIdentity;
 }

@@ -4,7 +4,6 @@ export interface Obstacle {
   readonly remedy: string;
 }
 
-/** One disk or medium of a running guest. */
 export interface RunningDisk {
   /** The guest's device name, such as `vda`. */
   readonly target: string;

@@ -63,17 +63,17 @@ export function describeXenWays(booted: () => { readonly shells: Shells; readonl
     });
 
     test("the dead-man pauses and ends a guest while libvirtd hangs, and only a lease lets it go on", async () => {
-      const hand = new XenFenceDriver({ rest: openContainerFenceDriver(folder), xl: xlOf(booted().shells) });
+      const driver = new XenFenceDriver({ rest: openContainerFenceDriver(folder), xl: xlOf(booted().shells) });
       // xl would take this name for the host itself.
       const named = { guest: "0", uuid: "" };
-      const seen = async () => (await hand.poll([named]))[0]?.state;
+      const seen = async () => (await driver.poll([named]))[0]?.state;
       const withoutLibvirt = async (work: () => Promise<void>) => {
         await inside("kill -STOP $(cat /run/libvirtd.pid)");
         await work().finally(() => inside("kill -CONT $(cat /run/libvirtd.pid)"));
       };
       await ground.arrange("0", "running");
       expect(await seen()).toBe("running");
-      await withoutLibvirt(async () => expect(await hand.suspend(named)).toBe("done"));
+      await withoutLibvirt(async () => expect(await driver.suspend(named)).toBe("done"));
       expect([await seen(), await stateOf("0")]).toEqual(["paused", "paused"]);
       // The agent's own pause comes on top.
       await ground.perform({ kind: "suspend-domain", domain: "0" });
@@ -88,7 +88,7 @@ export function describeXenWays(booted: () => { readonly shells: Shells; readonl
       await ground.hypervisor.perform(resume);
       expect(await seen()).toBe("running");
       await withoutLibvirt(async () => {
-        hand.kill(named, undefined);
+        driver.kill(named, undefined);
         await expect.poll(seen, patient).toBe("off");
       });
       await expect.poll(() => stateOf("0"), patient).toBe("off");

@@ -8,7 +8,6 @@ import type { Writable } from "node:stream";
 /** Bytes that may wait for the reader. @default 256 KiB: thousands of lines */
 const waitingMost = 256 * 1024;
 
-/** Returns the function that writes one line. */
 export function boundedLog(stream: Writable): (line: string) => void {
   let dropped = 0;
   stream.on("error", () => {});

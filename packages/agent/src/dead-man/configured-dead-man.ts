@@ -2,7 +2,6 @@ import type { AgentConfig } from "@berth/runtime/config/agent-config";
 import { type BerthConfig, uriOf } from "@berth/runtime/config/berth-config";
 import { type DeadManSettings, defaultDeadManSettings } from "./run-dead-man.ts";
 
-/** Where the configuration comes from. */
 export interface DeadManSources {
   readonly config: BerthConfig;
   readonly agent: AgentConfig;

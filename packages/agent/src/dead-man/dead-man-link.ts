@@ -1,6 +1,5 @@
 import type { DeadManFeed, GuestId, Now } from "@berth/claims";
 
-/** What the dead-man says of itself at every poll. */
 export interface DeadManHeartbeat {
   readonly pid: number;
   /** Grows by one with every poll; begins again with another `pid` when the dead-man was restarted. */

@@ -1,6 +1,6 @@
 import type { CallOutcome, FeedGuest, GuestId, Note } from "@berth/claims";
 
-/** `FenceDriver.takeDisks`. */
+/** `FenceDriver.reacquireDisks`. */
 type TakeDisks = (guest: GuestId, staysPaused: boolean) => Promise<CallOutcome>;
 
 /** Guests that let go of their disks while there was no lease, until they have them again. */

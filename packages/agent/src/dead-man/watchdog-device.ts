@@ -7,7 +7,6 @@
 import { closeSync, constants, openSync, readFileSync, writeSync } from "node:fs";
 import { basename, join } from "node:path";
 
-/** State as the heartbeat tells it. */
 export type WatchdogState = "fed" | "stopped" | "failed" | "absent";
 
 /** An open attempt that failed is repeated this often. */

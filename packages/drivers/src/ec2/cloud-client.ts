@@ -19,13 +19,11 @@ export type CloudSdk = typeof import("@aws-sdk/client-ec2");
 /** Called right before each attempt of a call that changes something; what it throws is thrown, and nothing is sent. */
 export type MayBegin = () => void;
 
-/** Values by the name of the filter. */
 export type Filters = Readonly<Record<string, readonly string[]>>;
 
 /** Throttled and broken calls are repeated, later each time. @default 5: the SDK's own three give up after a second */
 const maxAttempts = 5;
 
-/** What a client is made of. */
 export interface CloudClientComponents {
   readonly sdk: CloudSdk;
   readonly config: EC2ClientConfig;

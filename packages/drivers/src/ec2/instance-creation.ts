@@ -12,7 +12,6 @@ import type { CloudClient, MayBegin } from "./cloud-client.ts";
 import { codeOf } from "./cloud-failure.ts";
 import { guestMark, guestTag, type KnownInstance, tagOn } from "./instance-list.ts";
 
-/** Whose instance it is. */
 export interface InstanceOwner {
   readonly seed: string;
   readonly name: string;

@@ -12,7 +12,6 @@ export const guestTag = "berth:guest";
 /** On an instance that was stopped to be suspended. */
 export const suspendedTag = "berth:suspended";
 
-/** An instance that has an id. */
 export type KnownInstance = Instance & { readonly InstanceId: string };
 
 /** Everything that is still there; terminated ones stay in the lists for an hour. */
@@ -26,7 +25,6 @@ export function guestMark(seed: string, name: string): string {
   return `${seed}/${name}`;
 }
 
-/** The instances of one fleet in one region. */
 export class InstanceList {
   readonly #client: CloudClient;
   readonly #seed: string;
@@ -80,7 +78,6 @@ function escaped(text: string): string {
   return text.replace(/[*?\\]/g, "\\$&");
 }
 
-/** The value of a tag. */
 export function tagOn({ Tags = [] }: Instance, key: string): string | undefined {
   return Tags.find(({ Key }) => Key === key)?.Value;
 }

@@ -8,7 +8,6 @@ import { createInstance } from "./instance-creation.ts";
 import { type InstanceList, type KnownInstance, suspendedTag, tagOn } from "./instance-list.ts";
 import type { RequestResolver } from "./request-resolver.ts";
 
-/** What they work with. */
 export interface InstanceStepsComponents {
   readonly client: CloudClient;
   readonly list: InstanceList;
@@ -17,7 +16,6 @@ export interface InstanceStepsComponents {
   readonly drafts: Map<string, InstanceRequest>;
 }
 
-/** How long they wait. */
 export interface InstanceStepsInit {
   readonly seed: string;
   /** Between two looks at an instance that is on its way to another state. */
@@ -217,7 +215,6 @@ export class InstanceSteps {
   }
 }
 
-/** The states of an instance that matter to a step. */
 export type InstanceState = "running" | "stopping" | "stopped" | "suspended";
 
 /** One that begins to run is running: it costs money from then on. */

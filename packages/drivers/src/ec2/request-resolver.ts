@@ -20,7 +20,6 @@ interface DiskMapping {
   readonly Ebs?: Readonly<Record<string, unknown>>;
 }
 
-/** For one region. */
 export class RequestResolver {
   readonly #client: CloudClient;
   readonly #settings: CloudSettings;

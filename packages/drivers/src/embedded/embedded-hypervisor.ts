@@ -231,7 +231,6 @@ export class EmbeddedHypervisor implements Hypervisor {
   }
 }
 
-/** What one step did to one domain. */
 interface DomainChange {
   readonly name: string;
   readonly before: EmbeddedDomain | undefined;

@@ -24,7 +24,6 @@ import { readDomainDefinition } from "./domain-definition.ts";
 const linkSpeed = 1_100;
 const stepMs = 50;
 
-/** One guest of the embedded hypervisor on its way. */
 export class EmbeddedMover implements GuestMover {
   readonly #hypervisor: Hypervisor;
   readonly #runDir: string;

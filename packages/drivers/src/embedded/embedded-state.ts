@@ -11,7 +11,6 @@ export interface EmbeddedState {
   readonly volumes: Map<string, EmbeddedVolume>;
 }
 
-/** Processors and memory of one definition. */
 export interface EmbeddedSize {
   readonly vcpus: { readonly current: number; readonly maximum: number };
   readonly memoryKib: { readonly current: number; readonly maximum: number };
@@ -48,7 +47,6 @@ export interface EmbeddedNetwork {
   readonly activeXml?: string;
 }
 
-/** One disk that a guest was promised. */
 export interface EmbeddedVolume {
   readonly path: string;
   /** Absent: as large as the backing image. */
@@ -56,7 +54,6 @@ export interface EmbeddedVolume {
   readonly backing?: string;
 }
 
-/** No domains, networks or volumes. */
 export function emptyState(): EmbeddedState {
   return { domains: new Map(), networks: new Map(), volumes: new Map() };
 }

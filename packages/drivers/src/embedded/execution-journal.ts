@@ -33,13 +33,11 @@ export function appendExecutions(statePath: string, entries: readonly ExecutionE
   appendFileSync(executionJournalPath(statePath), text, { mode: 0o600 });
 }
 
-/** One run of a guest, and whether it executes. */
 export interface ActiveRun {
   readonly run: string;
   readonly executes: boolean;
 }
 
-/** The runs of a state, by guest. */
 export function activeRuns(state: EmbeddedState): ReadonlyMap<string, ActiveRun> {
   const active = [...state.domains.values()].filter((domain) => domain.active !== undefined);
   return new Map(active.map(({ name, run = name, state: s }) => [name, { run, executes: s === "running" }]));

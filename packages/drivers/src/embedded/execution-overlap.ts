@@ -10,7 +10,6 @@ export interface ExecutionInterval {
   readonly toMs?: number;
 }
 
-/** A guest on two hosts at once. */
 export interface ExecutionOverlap {
   readonly guest: string;
   readonly hosts: readonly [string, string];

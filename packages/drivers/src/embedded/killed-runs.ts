@@ -7,7 +7,6 @@ import { appendFileSync, readFileSync } from "node:fs";
 import { stopDomain } from "./domain-steps.ts";
 import type { EmbeddedState } from "./embedded-state.ts";
 
-/** Where the kills of a state file stand. */
 export function killedRunsPath(statePath: string): string {
   return `${statePath}.kills`;
 }

@@ -14,7 +14,6 @@ import {
 import { applyKills, killedRunsPath } from "./killed-runs.ts";
 import { type FileStamp, readStateFile, stampOf, writeStateFile } from "./state-file.ts";
 
-/** One change waiting to be applied and written. */
 interface PendingChange {
   readonly apply: (state: EmbeddedState) => void;
   readonly resolve: () => void;

@@ -11,9 +11,8 @@ import type { EmbeddedDomain, EmbeddedState } from "./embedded-state.ts";
 import { killedRunsPath } from "./killed-runs.ts";
 
 /** The kernel drops notices when too many come at once; a look in passing finds what was dropped. @default 1 s */
-const lookMs = 1_000;
+const pollMs = 1_000;
 
-/** What is known of each domain. */
 export type KnownDomains = ReadonlyMap<string, EmbeddedDomain>;
 
 /** A copy that later changes of the state do not reach. */
@@ -30,7 +29,7 @@ export function watchStateFile(path: string, onChange: () => void): () => void {
   });
   // A folder that is taken away under the watch: the timer goes on, and finds no guests there.
   watcher.on("error", () => watcher.close());
-  const ticks = new WallTicks(lookMs, onChange);
+  const ticks = new WallTicks(pollMs, onChange);
   return () => {
     ticks.stop();
     watcher.close();

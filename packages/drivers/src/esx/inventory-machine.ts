@@ -34,7 +34,6 @@ export interface InventoryController {
   readonly key: number;
 }
 
-/** The machine, and its devices as they were told. */
 export interface InventoryMachine {
   readonly machine: Machine;
   readonly controllers: readonly InventoryController[];
@@ -42,7 +41,6 @@ export interface InventoryMachine {
   readonly cards: ReadonlyMap<MachineCard, XmlElement>;
 }
 
-/** VMware's types of SCSI controllers. */
 export const scsiTypes: Readonly<Record<ScsiModel, string>> = {
   lsilogic: "VirtualLsiLogicController",
   lsisas1068: "VirtualLsiLogicSASController",
@@ -50,7 +48,6 @@ export const scsiTypes: Readonly<Record<ScsiModel, string>> = {
   vmpvscsi: "ParaVirtualSCSIController",
 };
 
-/** VMware's types of network cards. */
 export const cardTypes: Readonly<Record<CardModel, string>> = {
   vmxnet3: "VirtualVmxnet3",
   vmxnet2: "VirtualVmxnet2",
@@ -67,7 +64,6 @@ const busOf: Readonly<Record<string, DriveBus>> = {
 
 /** vSphere escapes these in names. */
 export const encodeName = (name: string) => name.replace(/[%/\\]/g, (sign) => `%${sign.charCodeAt(0).toString(16)}`);
-/** The name as people know it. */
 export const decodeName = (name: string) =>
   name.replace(/%(25|2f|5c)/gi, (_whole, code: string) => String.fromCharCode(Number.parseInt(code, 16)));
 

@@ -4,7 +4,6 @@ import { AgentError, reasonOf } from "@berth/runtime/agent-error";
 import { parse } from "yaml";
 import { z } from "zod";
 
-/** Who logs in. */
 export interface VsphereLogin {
   readonly user: string;
   readonly password: string;

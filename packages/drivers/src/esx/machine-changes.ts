@@ -53,7 +53,6 @@ function ownAddresses({ cards }: Machine, before: Machine | undefined): readonly
   });
 }
 
-/** Devices that come, go and change. */
 class DeviceChanges {
   readonly #wanted: Machine;
   readonly #now: InventoryMachine | undefined;

@@ -3,7 +3,6 @@ import { childNamed, elementsOf, newElement, textOf, type XmlElement } from "@be
 import { AgentError } from "@berth/runtime/agent-error";
 import { type ManagedObject, objectIn, reference, type VsphereSession } from "./vsphere-session.ts";
 
-/** The lists of all hosts of one connection. */
 export class StartWithHost {
   readonly #session: VsphereSession;
 

@@ -16,7 +16,6 @@ import { type ManagedObject, objectIn, type VsphereSession } from "./vsphere-ses
 /** Ports that a switch has at least; the host gives it more as guests need them. */
 const portsLeast = 128;
 
-/** The switches of one connection. */
 export class VirtualSwitches {
   readonly #session: VsphereSession;
   #system: Promise<ManagedObject | undefined> | undefined;

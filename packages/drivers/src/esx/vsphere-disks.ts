@@ -5,7 +5,6 @@ import { VsphereFault } from "./vsphere-faults.ts";
 import type { VspherePlaces } from "./vsphere-places.ts";
 import { reference, type VsphereSession } from "./vsphere-session.ts";
 
-/** The disks that one connection reaches. */
 export class VsphereDisks {
   readonly #session: VsphereSession;
   readonly #places: VspherePlaces;

@@ -2,7 +2,6 @@
 import { childNamed, elementsOf, textOf, type XmlElement } from "@berth/domain-xml";
 import { AgentError, type AgentErrorCode } from "@berth/runtime/agent-error";
 
-/** A call or task that the server refused. */
 export class VsphereFault extends AgentError {
   /** VMware's name of it, such as `InvalidPowerState`. */
   readonly fault: string;
@@ -36,14 +35,12 @@ function explain(fault: string): string {
   return text === undefined ? `vSphere refused: ${fault}` : text.includes(fault) ? text : `${text} (${fault})`;
 }
 
-/** The fault in the body of an answer. */
 export function faultOfAnswer(fault: XmlElement): VsphereFault {
   const detail = childNamed(fault, "detail");
   const [kind] = detail === undefined ? [] : elementsOf(detail);
   return new VsphereFault(typeOf(kind, "unknown fault"), textOf(childNamed(fault, "faultstring") ?? fault));
 }
 
-/** The fault that ended a task. */
 export function faultOfTask(error: XmlElement): VsphereFault {
   const text = childNamed(error, "localizedMessage");
   return new VsphereFault(typeOf(childNamed(error, "fault"), "unknown fault"), text === undefined ? "" : textOf(text));

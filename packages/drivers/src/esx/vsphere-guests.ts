@@ -8,7 +8,6 @@ import { VsphereFault } from "./vsphere-faults.ts";
 import type { VspherePlaces } from "./vsphere-places.ts";
 import { type ManagedObject, type ObjectProperties, reference, type VsphereSession } from "./vsphere-session.ts";
 
-/** One guest in a list. */
 export interface ListedGuest {
   readonly name: string;
   readonly uuid: string;
@@ -43,7 +42,6 @@ const onlyWhileOff: ReadonlySet<string> = new Set([
   "InvalidDeviceOperation",
 ]);
 
-/** The guests of one datacenter. */
 export class VsphereGuests {
   readonly #session: VsphereSession;
   readonly #places: VspherePlaces;

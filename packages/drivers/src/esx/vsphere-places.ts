@@ -21,7 +21,6 @@ interface DistributedGroup {
   readonly switchUuid: string;
 }
 
-/** The places of one connection. */
 export class VspherePlaces {
   readonly #session: VsphereSession;
   #datacenter: Promise<ObjectProperties> | undefined;

@@ -2,7 +2,6 @@
 import { readFileSync } from "node:fs";
 import { AgentError, reasonOf } from "@berth/runtime/agent-error";
 
-/** How the server shows that it is the right one. */
 export type VsphereTrust =
   /** Its certificate is signed by an authority of this machine, or by those in `authorities` (PEM). */
   | { readonly kind: "authority"; readonly authorities?: string }
@@ -10,7 +9,6 @@ export type VsphereTrust =
   | { readonly kind: "fingerprint"; readonly sha256: string }
   | { readonly kind: "unchecked" };
 
-/** A server, and where guests are made on it. */
 export interface VsphereTarget {
   readonly uri: string;
   readonly host: string;
@@ -23,7 +21,6 @@ export interface VsphereTarget {
   readonly compute?: string;
 }
 
-/** Where the login stands unless the URI names another file. */
 export const loginFileDefault = "/etc/berth/esx-login.yaml";
 
 /** `datastore` is for the disks of new guests, which the plan names. */

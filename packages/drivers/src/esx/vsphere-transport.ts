@@ -6,7 +6,6 @@ import { connect, type TLSSocket } from "node:tls";
 import { AgentError, reasonOf } from "@berth/runtime/agent-error";
 import type { VsphereTarget } from "./vsphere-target.ts";
 
-/** What came back. */
 export interface HttpAnswer {
   readonly status: number;
   readonly text: string;

@@ -7,15 +7,13 @@ import { isAnswer, isLibvirtCode, isUnknownFlag } from "./libvirt-failure.ts";
 import { fingerprintOf } from "./libvirt-observation.ts";
 import type { XmlCache } from "./xml-cache.ts";
 
-/** What the last look found, by name. */
 export interface LastPoll {
   readonly domains: ReadonlyMap<string, ObservedDomain>;
   readonly domainHandles: ReadonlyMap<string, Domain>;
   readonly networkHandles: ReadonlyMap<string, Network>;
 }
 
-/** What definitions are read with. */
-export interface DefinitionTextsParts {
+export interface DefinitionTextsDeps {
   readonly reads: Connection;
   readonly changes: LibvirtChanges;
   readonly cache: XmlCache;
@@ -24,7 +22,6 @@ export interface DefinitionTextsParts {
   readonly receivesEvents: () => boolean;
 }
 
-/** Where the XML of one kind of thing comes from. */
 interface XmlSource<Handle> {
   readonly find: (name: string) => Handle | Promise<Handle>;
   readonly fingerprint: (name: string) => string;
@@ -33,7 +30,6 @@ interface XmlSource<Handle> {
   readonly isRedacted: (handle: Handle) => boolean;
 }
 
-/** Where what was read goes. */
 interface ReadTexts {
   readonly texts: Map<string, string>;
   readonly refused: Map<string, string>;
@@ -42,12 +38,12 @@ interface ReadTexts {
 
 /** The definitions of one hypervisor's domains and networks, kept while nothing changes them. Throws libvirt's own errors. */
 export class DefinitionTexts {
-  readonly #parts: DefinitionTextsParts;
+  readonly #parts: DefinitionTextsDeps;
   /** Definitions, by UUID and view, whose secrets could not be read. */
   readonly #redacted = new Set<string>();
   #activeReads = 0;
 
-  constructor(parts: DefinitionTextsParts) {
+  constructor(parts: DefinitionTextsDeps) {
     this.#parts = parts;
   }
 

@@ -11,7 +11,6 @@ import { LibvirtError } from "node-libvirt";
 /** One command of the guest's QEMU; throws what it refuses. */
 export type Execute = (command: string, args?: object) => Promise<unknown>;
 
-/** The way that one QEMU has. */
 export type ReleaseWay = "set-active" | "save-devices" | "none";
 
 /** Asked once for each QEMU: it is fixed while the process lives. */

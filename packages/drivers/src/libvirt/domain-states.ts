@@ -2,7 +2,6 @@
 import type { Connection, Domain, DomainStats } from "node-libvirt";
 import { isLibvirtCode } from "./libvirt-failure.ts";
 
-/** A domain with its state. */
 export type DomainWithState = Pick<DomainStats, "domain" | "state">;
 
 /** Connections whose driver has refused bulk statistics: only those for QEMU and libvirt's test driver have them. */

@@ -44,7 +44,6 @@ export function unreachable(uri: string, error: unknown): AgentError {
   });
 }
 
-/** Whether libvirt answered with this one of its codes. */
 export function isLibvirtCode(error: unknown, ...wanted: readonly string[]): boolean {
   return error instanceof LibvirtError && wanted.includes(error.code);
 }

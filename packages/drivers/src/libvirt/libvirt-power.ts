@@ -14,7 +14,6 @@ import {
 import type { NamedGuest } from "../fence-driver.ts";
 import { type Execute, type ReleaseWay, releaseDisks, releaseWayOf, takeDisks } from "./disk-release.ts";
 
-/** What libvirt says of one active domain. */
 export interface DomainReading {
   readonly name: string;
   readonly uuid: string;
@@ -22,7 +21,6 @@ export interface DomainReading {
   readonly state: "running" | "paused" | "unknown";
 }
 
-/** What the dead-man asks of libvirt. */
 export interface LibvirtPower {
   /** Whether a connection is open and answered last time. */
   readonly up: boolean;
@@ -32,7 +30,7 @@ export interface LibvirtPower {
   suspend(guest: NamedGuest): Promise<CallOutcome>;
   /** Done when the suspended guest holds none of its disks. @param program names its QEMU, which is asked once what it can do */
   releaseDisks(guest: NamedGuest, program: string): Promise<CallOutcome>;
-  /** As `FenceDriver.takeDisks`. */
+  /** As `FenceDriver.reacquireDisks`. */
   reacquireDisks(guest: NamedGuest, program: string, staysPaused: boolean): Promise<CallOutcome>;
   close(): Promise<void>;
 }

@@ -68,7 +68,6 @@ type LiveKind =
 /** A step for which a running guest's own process is asked. */
 export type LiveStep = Extract<DomainStep, { readonly kind: LiveKind }>;
 
-/** Whether a running guest's own process is asked for the step. */
 export function isLiveStep(step: Step): step is LiveStep {
   return step.kind in calls;
 }

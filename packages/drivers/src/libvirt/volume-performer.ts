@@ -80,7 +80,6 @@ export class VolumePerformer {
   }
 }
 
-/** Whether a pool of libvirt knows a volume with this path. */
 export async function volumeExists(connection: Connection, path: string): Promise<boolean> {
   try {
     await connection.volumes.lookupByPath(path);

@@ -5,7 +5,7 @@ import { type ContainerGroup, findContainers, freezerState, setFrozen } from "./
 
 /** A process in a call to a disk that hangs stops only when that returns. @default 4 s: the dead-man kills long before */
 const freezeDeadlineMs = 4_000;
-const lookMs = 2;
+const pollMs = 2;
 
 /** What names a guest; an empty UUID is not known. */
 export interface NamedContainer {
@@ -13,7 +13,6 @@ export interface NamedContainer {
   readonly uuid: string;
 }
 
-/** The group of one guest among those that were found. */
 export function containerOf(
   { name, uuid }: NamedContainer,
   groups: readonly ContainerGroup[] = findContainers(),
@@ -28,7 +27,7 @@ export async function freeze(group: ContainerGroup): Promise<void> {
   while (freezerState(group) === "freezing") {
     if (performance.now() - since > freezeDeadlineMs)
       throw new AgentError("OPERATION_FAILED", `'${group.name}' has a process that does not stop: it waits for a disk`);
-    await delay(lookMs);
+    await delay(pollMs);
   }
 }
 

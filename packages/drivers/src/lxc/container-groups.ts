@@ -18,7 +18,6 @@ export interface ContainerGroup {
 /** `freezing`: asked to stop, and some process of it has not yet. */
 export type FreezerState = "thawed" | "freezing" | "frozen";
 
-/** Where control groups are mounted. */
 export const cgroupRootDefault = "/sys/fs/cgroup";
 
 /** A container's group, as systemd names it and as libvirt does without systemd. */
@@ -78,7 +77,6 @@ function processesOf(folder: string): readonly number[] {
   return [...own, ...foldersIn(folder).flatMap((name) => processesOf(join(folder, name)))];
 }
 
-/** What the kernel says of the whole group. */
 export function freezerState({ folder }: ContainerGroup): FreezerState {
   const first = textOf(join(folder, "freezer.state")).trim();
   if (first !== "") return first.toLowerCase() as FreezerState;

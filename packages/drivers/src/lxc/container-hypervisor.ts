@@ -15,7 +15,7 @@ type StepOf<Kind extends DomainStep["kind"]> = Extract<DomainStep, { readonly ki
 
 /** How long the processes of a container may take to end. @default 20 s: milliseconds, unless one waits for a disk */
 const endDeadlineMs = 20_000;
-const lookMs = 20;
+const pollMs = 20;
 const askAgainMs = 200;
 
 /** The libvirt connection of the driver, and where control groups are mounted. */
@@ -128,7 +128,7 @@ export class ContainerHypervisor extends BehindLibvirt {
   async #destroy(step: StepOf<"destroy-domain">): Promise<void> {
     const stopped = this.#groupOf(step.domain);
     if (stopped !== undefined && freezerState(stopped) !== "thawed") killContainer(stopped);
-    for (const endMs = performance.now() + endDeadlineMs; ; await delay(lookMs)) {
+    for (const endMs = performance.now() + endDeadlineMs; ; await delay(pollMs)) {
       // libvirt fails where processes end while it kills them, and does it at the next try.
       const refusal = await refusalOf(this.libvirt.perform(step));
       if (refusal !== undefined && refusal.code !== "OPERATION_FAILED") throw refusal;

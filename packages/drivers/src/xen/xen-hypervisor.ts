@@ -10,7 +10,6 @@ import { domainOf, type XenDomain, Xl } from "./xl.ts";
 /** While the same guests run, what Xen said of its memory is believed so long. */
 const memoryBelievedMs = 30_000;
 
-/** The hypervisor of type `xen`. */
 export class XenHypervisor extends BehindLibvirt {
   readonly #xl: Xl;
   readonly #steps: XenSteps;

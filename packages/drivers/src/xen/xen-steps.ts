@@ -10,7 +10,7 @@ import { domainOf, type XenDomain, type Xl } from "./xl.ts";
 type StepOf<Kind extends Step["kind"]> = Extract<Step, { readonly kind: Kind }>;
 
 /** How often Xen is asked whether a guest has gone. */
-const lookMs = 500;
+const pollMs = 500;
 /** libvirt may take so long to begin a destroy. @default 10 s: after an unheard `virsh shutdown` it would take 60 */
 const destroyPatienceMs = 10_000;
 /** So many looks may pass until libvirt learns of an end that was not its doing. */
@@ -65,7 +65,7 @@ export class XenSteps {
     if (asked?.state === "running") this.#ask(asked);
     let domain = asked;
     while (domain !== undefined && domain.state !== "paused" && performance.now() < endMs && !signal?.aborted) {
-      await delay(Math.min(lookMs, endMs - performance.now()), undefined, { signal }).catch(() => {});
+      await delay(Math.min(pollMs, endMs - performance.now()), undefined, { signal }).catch(() => {});
       domain = await this.#find(step);
     }
     if (domain !== undefined && (step.askOnly === true || signal?.aborted === true))
@@ -82,7 +82,7 @@ export class XenSteps {
     let refusal = await byLibvirt;
     if (failure !== undefined && (await this.#find(step)) !== undefined) throw failure;
     for (let looks = 0; refusal?.code === "OPERATION_FAILED" && looks < learningLooks; looks += 1) {
-      await delay(lookMs);
+      await delay(pollMs);
       refusal = await refusalOf(this.#libvirt.perform(step));
     }
     if (refusal !== undefined) throw refusal;

@@ -10,7 +10,6 @@ export type RunXl = (
   signal?: AbortSignal,
 ) => Promise<{ readonly failed: boolean; readonly out: string; readonly complaints: string }>;
 
-/** A guest that Xen has in memory. */
 export interface XenDomain {
   readonly id: number;
   readonly name: string;

@@ -63,10 +63,8 @@ export const agentFileShape = {
   memory_overcommit: z.number().positive().max(1000).optional(),
 };
 
-/** What those keys hold. */
 export type AgentFileContent = z.infer<z.ZodObject<typeof agentFileShape>>;
 
-/** The settings that a file sets. */
 export function toAgentConfig(content: AgentFileContent): PartialAgentConfig {
   const { guests } = content;
   const set = {

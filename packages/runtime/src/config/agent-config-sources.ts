@@ -1,6 +1,7 @@
 import { AgentError } from "../agent-error.ts";
 import { type AgentConfig, defaultAgentConfig } from "./agent-config.ts";
 import type { PartialAgentConfig } from "./agent-config-file.ts";
+import { oneOf } from "./config-sources.ts";
 import { diskFenceNeeds, diskFencePattern } from "./disk-fence.ts";
 
 /** Later sources win; per-guest rules accumulate. The socket's default follows the run directory. */
@@ -64,10 +65,4 @@ function positive(variable: string, text: string): number {
   const number = Number(text);
   if (Number.isFinite(number) && number > 0) return number;
   throw new AgentError("CONFIG_INVALID", `${variable}: "${text}" is not a positive number`);
-}
-
-function oneOf<const Choice extends string>(variable: string, text: string, choices: readonly Choice[]): Choice {
-  const found = choices.find((choice) => choice === text);
-  if (found !== undefined) return found;
-  throw new AgentError("CONFIG_INVALID", `${variable}: "${text}" is not one of ${choices.join(", ")}`);
 }

@@ -80,7 +80,7 @@ function secondsOf(variable: string, text: string): number {
   throw new AgentError("CONFIG_INVALID", `${variable}: "${text}" is not a number of seconds`);
 }
 
-function oneOf<const Choice extends string>(variable: string, text: string, choices: readonly Choice[]): Choice {
+export function oneOf<const Choice extends string>(variable: string, text: string, choices: readonly Choice[]): Choice {
   const found = choices.find((choice) => choice === text);
   if (found !== undefined) return found;
   throw new AgentError("CONFIG_INVALID", `${variable}: "${text}" is not one of ${choices.join(", ")}`);

@@ -20,7 +20,6 @@ export function rootOf(xml: string): XmlElement {
   throw new AgentError("XML_INVALID", `libvirt's XML cannot be read: ${parse.problem.message}`);
 }
 
-/** A domain's devices of one kind. */
 export function devicesOf(root: XmlElement, kind: string): readonly XmlElement[] {
   return childrenNamed(childNamed(root, "devices") ?? root, kind);
 }
