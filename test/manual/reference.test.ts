@@ -3,6 +3,7 @@ import { readFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { metricDescriptions } from "@berth/agent/api/agent-metrics";
 import { type FindingCode, findingRules, manualSection } from "@berth/agent/api/findings/findings";
+import { routes } from "@berth/agent/api/route-table";
 import { fileSchema } from "@berth/runtime/config/config-file";
 import { storageBackends } from "@berth/storage";
 import { expect, it } from "vitest";
@@ -36,6 +37,30 @@ function valuesOf({ type = "", enum: words, pattern, minimum, maximum }: Shape):
 
 it("docs/commands.md has every command with its options", async () => {
   await expect(await commandReference()).toMatchFileSnapshot(pathOf("commands.md"));
+});
+
+interface Input {
+  readonly properties?: Readonly<Record<string, { readonly const?: string }>>;
+  readonly required?: readonly string[];
+  readonly oneOf?: readonly Input[];
+}
+
+/** The top-level fields, optional ones with `?`; of a union, its kinds. */
+function fieldsOf({ properties = {}, required = [], oneOf }: Input): string {
+  if (oneOf !== undefined) return `\`kind\`: ${oneOf.map((one) => code(one.properties?.kind?.const)).join(", ")}`;
+  return Object.keys(properties)
+    .map((name) => code(required.includes(name) ? name : `${name}?`))
+    .join(", ");
+}
+
+it("docs/api.md has every route", async () => {
+  const path = pathOf("api.md");
+  const rows = routes.flatMap(({ method, path, permission, schema, summary }) => {
+    const fields = fieldsOf((schema?.toJSONSchema({ io: "input" }) ?? {}) as Input);
+    return summary === undefined ? [] : [[code(`${method} ${path}`), permission, fields, summary]];
+  });
+  const titles = ["request", "permission", "query or body", "response"];
+  await expect(withTable(readFileSync(path, "utf8"), titles, rows)).toMatchFileSnapshot(path);
 });
 
 it("docs/monitoring.md has every metric", async () => {

@@ -104,7 +104,9 @@ it("leaves a held guest alone, refuses what would move one in a held fleet, and 
   ];
   for (const line of [...moving, "fleet remove h3", "fleet role h3 member", "fleet voters --set h1"])
     expect(await berth("h1", line, 6)).toContain("held");
-  expect(await fleet.agent("h2").order("h1", { kind: "drain" }, "ops")).toMatchObject({ kind: "refused" });
+  await expect(fleet.agent("h2").operate({ host: "h1", command: { kind: "drain" }, operator: "ops" })).rejects.toThrow(
+    "held",
+  );
 
   await fleet.stopAgent("h3");
   await expect.poll(() => berth("h1", "status")).toMatch(/the guests of h3 pause/);
@@ -113,7 +115,7 @@ it("leaves a held guest alone, refuses what would move one in a held fleet, and 
   await fleet.stopAgent("h2");
   await fleet.until(() => fleet.snapshot("h1").claims.votersHeard, 1);
   expect(await berth("h1", "hold --for 2h --without h2,h3", 6)).toContain("no majority");
-  expect(await berth("h1", "confirm-dead h2 --i-have-fenced h2", 6)).toContain("a fence takes 2");
+  expect(await berth("h1", "confirm-dead h2 --i-have-fenced h2", 6)).toContain("fencing needs 2");
   const reset = "reset-quorum --dead h2 --dead h3 --i-have-fenced h2 --i-have-fenced h3 --reason fire";
   expect(await berth("h1", reset, 6)).toContain("berth hold --end");
   expect(await fleet.stateOn("h1", "web")).toBe("running");

@@ -13,8 +13,6 @@ export type CliErrorCode =
   | "AGENT_GONE"
   /** The files are in use by this host's agent. */
   | "AGENT_RUNS"
-  /** It must be run on another host. */
-  | "ELSEWHERE"
   /** It could make a guest run twice, or stand still, and what was typed does not say that this is meant. */
   | "REFUSED"
   /** What was asked for was begun and did not end within the time given. */

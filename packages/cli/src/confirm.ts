@@ -32,3 +32,15 @@ export async function confirmAct(
 export function someOf(names: readonly string[], most = 8): string {
   return names.length <= most ? names.join(", ") : `${names.slice(0, most).join(", ")} and ${names.length - most} more`;
 }
+
+/** The name must be typed twice, so that no host is declared dead by accident. @throws CliError USAGE */
+export function requireFenced(host: string, fenced: readonly (string | undefined)[] = []): void {
+  if (fenced.includes(host)) return;
+  throw new CliError(
+    "USAGE",
+    `--i-have-fenced ${host} is needed: it says that you have made sure that ${host} is off`,
+    {
+      remedy: `Cut its power, or verify that it has none. If ${host} still runs its guests, they will run twice.`,
+    },
+  );
+}

@@ -113,7 +113,7 @@ describe("a fleet with a silent host", () => {
     expect((await berth("status")).stdout).toContain("h3 unheard 42s, h2 can hear it");
     expect(await berth("confirm-dead h3 --i-have-fenced h3 --operator ann")).toMatchObject({
       exitCode: 6,
-      stderr: expect.stringContaining("h1 does not hear h3, but by the last word of h2 it does: h3 may live"),
+      stderr: expect.stringContaining("h3 is reachable from h2, though not from h1"),
     });
     expect(agent.operated).toEqual([]);
   });

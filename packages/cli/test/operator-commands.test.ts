@@ -138,18 +138,14 @@ describe("what is asked for in order", () => {
 
 describe("what is refused for safety, with exit code 6", () => {
   it.each<[string, () => void, RegExp]>([
-    [
-      "confirm-dead h2 --i-have-fenced h2 --operator ann",
-      () => {},
-      /h2 answers \(up, last heard 0s ago\): it is not dead/,
-    ],
-    ["confirm-dead h1 --i-have-fenced h1 --operator ann", () => {}, /this very host/],
-    ["takeover web3 --from h3 --i-have-fenced h3 --operator ann", allAnswer, /h3 answers/],
+    ["confirm-dead h2 --i-have-fenced h2 --operator ann", () => {}, /h2 is reachable: it is not dead/],
+    ["confirm-dead h1 --i-have-fenced h1 --operator ann", () => {}, /h1 is this host/],
+    ["takeover web3 --from h3 --i-have-fenced h3 --operator ann", allAnswer, /h3 is reachable/],
     ["takeover web2 --from h3 --i-have-fenced h3 --operator ann", () => {}, /h2 owns web2, not h3/],
     [
       "confirm-dead h3 --i-have-fenced h3 --operator ann",
       () => majorityLost(),
-      /no guest would move\n.*run on h1: berth reset-quorum --dead h2 /,
+      /no guest would move.*\n.*run on h1: berth reset-quorum --dead h2 /,
     ],
     ["takeover web3 --from h3 --i-have-fenced h3 --operator ann", () => majorityLost(["h2", "h3", "w"]), /run on w: /],
     [
@@ -161,20 +157,20 @@ describe("what is refused for safety, with exit code 6", () => {
     [
       "release web1",
       () => agent.show(fleetSnapshot({ policy: { ...fleetSnapshot().policy, promises: [] } })),
-      /does not promise web1: given up, it would stay off for good/,
+      /it would stay off: the policy of h1 does not promise web1/,
     ],
-    ["release web1", () => majorityLost(), /no other host would take web1: h2: /],
-    ["release web1 --to h3", () => {}, /h3 is unknown \(h3 unheard 42s\)/],
+    ["release web1", () => majorityLost(), /no other host would take web1, so it would stay off: h2: /],
+    ["release web1 --to h3", () => {}, /h3 would not take web1: it is unreachable \(h3 unheard 42s\)/],
     ["release web1 --to w", () => {}, /w would not take web1/],
     [
       "reset-quorum --dead h3 --i-have-fenced h3 --operator ann --reason fire --confirm shop",
       () => {},
-      /a majority of the voters answers/,
+      /h1 has a quorum/,
     ],
     [
       "reset-quorum --dead h3 --i-have-fenced h3 --operator ann --reason fire --confirm shop",
       () => majorityLost(),
-      /h2: not heard and not named by --dead/,
+      /h2: unreachable and not named by --dead/,
     ],
     [
       "reset-quorum --dead h2 --dead h3 --i-have-fenced h2 --i-have-fenced h3 --operator ann --reason fire --confirm sop",
@@ -212,7 +208,10 @@ describe("what is refused for safety, with exit code 6", () => {
   it("is a drain that would strand a guest, unless it is meant", async () => {
     const { peers } = fleetSnapshot();
     agent.show(fleetSnapshot({ peers: peers.map((peer) => ({ ...peer, state: "down" as const })) }));
-    expect(await berth("drain")).toMatchObject({ exitCode: 6, stderr: expect.stringContaining("may run db1, web1") });
+    expect(await berth("drain")).toMatchObject({
+      exitCode: 6,
+      stderr: expect.stringContaining("would take db1, web1"),
+    });
     expect(agent.operated).toEqual([]);
     expect((await berth("drain --anyway")).exitCode).toBe(0);
   });
@@ -237,7 +236,7 @@ describe("a witness", () => {
     agent.show(witnessSnapshot());
     const { exitCode, stderr } = await berth("takeover web3 --from h3 --i-have-fenced h3 --operator ann");
     expect(exitCode).toBe(1);
-    expect(stderr).toContain("Run it on the host that shall have web3");
+    expect(stderr).toContain("Run it on a host that can run web3");
     expect(agent.operated).toEqual([]);
   });
 });
@@ -273,17 +272,17 @@ describe("reload", () => {
 describe("what another host does not do", () => {
   type Outcome = Parameters<ShownAgent["answerOrders"]>[0];
   it.each<[Outcome, number, RegExp]>([
-    [{ kind: "refused", reason: "it does not own web2" }, 1, /h2 answers: it does not own web2/],
+    [{ kind: "refused", reason: "it does not own web2" }, 1, /h2 refuses: it does not own web2/],
     [{ kind: "unknown-host" }, 4, /the fleet of h1 has no member "h2"[\s\S]*the members are h1, h2, h3, w/],
-    [{ kind: "not-entitled", who: "h1" }, 5, /h1 is an observer, or no member any more: h1 gives no orders/],
+    [{ kind: "not-entitled", who: "h1" }, 5, /h1 is an observer or no longer a member/],
     [
       { kind: "not-reached", lastSeenAgeMs: 42_000, reachableFrom: ["h3"] },
       3,
-      /h2 cannot be reached from h1: last heard 42 s ago; h3 still hears it[\s\S]*run it on h3/,
+      /h2 cannot be reached from h1: last seen 42 s ago; still reachable from h3[\s\S]*run it on h3/,
     ],
-    [{ kind: "too-old" }, 1, /takes no such order from other hosts[\s\S]*ssh h2 berth/],
-    [{ kind: "not-recorded", reason: "ENOSPC" }, 1, /nothing was asked of h2: ENOSPC/],
-    [{ kind: "unanswered", afterMs: 3_000 }, 3, /did not answer within 3 s: whether it does so is not known/],
+    [{ kind: "too-old" }, 1, /too old for this remote command[\s\S]*ssh h2 berth/],
+    [{ kind: "not-recorded", reason: "ENOSPC" }, 1, /nothing was sent to h2: ENOSPC/],
+    [{ kind: "unanswered", afterMs: 3_000 }, 3, /did not reply within 3 s: it may or may not have accepted/],
   ])("is told with what to do: %j", async (outcome, exitCode, told) => {
     agent.answerOrders(outcome);
     const result = await berth("release web2");

@@ -53,6 +53,8 @@ export type AgentErrorCode =
   | "AGENT_UNREACHABLE"
   /** The operation would violate a hold, or a hold could not be guaranteed. */
   | "REFUSED"
+  /** The command must be run on another host. */
+  | "ELSEWHERE"
   /** The agent refuses this caller. */
   | "NOT_AUTHORISED";
 

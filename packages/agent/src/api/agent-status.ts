@@ -1,4 +1,5 @@
-import type { AgentSnapshot, RunningAgent } from "./running-agent.ts";
+import type { AgentSnapshot } from "./agent-snapshot.ts";
+import type { RunningAgent } from "./running-agent.ts";
 import { alarmsMs, type JudgedStatus, statusItem } from "./views/status-item.ts";
 
 /** The one screen of an agent at this moment, with what is to be looked at. */

@@ -25,6 +25,8 @@ const statusOf: Partial<Record<AgentErrorCode, number>> = {
   NOT_FOUND: 404,
   OPERATION_INVALID: 409,
   REFUSED: 409,
+  ELSEWHERE: 409,
+  AGENT_UNREACHABLE: 503,
   NOT_AUTHORISED: 403,
 };
 

@@ -1,7 +1,6 @@
 import type { ServerResponse } from "node:http";
 import type { AgentEvent } from "../events/event-file.ts";
-import { isAskedFor } from "./api-routes.ts";
-import type { EventsQuery } from "./request-schema.ts";
+import { type EventsQuery, isAskedFor } from "./event-query.ts";
 import type { RunningAgent } from "./running-agent.ts";
 
 /** What may come for a reader that does not read, before it is cut off. */

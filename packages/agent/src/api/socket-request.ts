@@ -150,6 +150,7 @@ const carried: readonly AgentErrorCode[] = [
   "NOT_AUTHORISED",
   "AGENT_UNREACHABLE",
   "REFUSED",
+  "ELSEWHERE",
 ];
 
 function refusal(status: number, text: string, { socketPath }: SocketTarget): AgentError {

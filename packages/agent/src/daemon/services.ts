@@ -27,7 +27,7 @@ import { DomainState } from "../host/observed-domains.ts";
 import { Ownership } from "../host/ownership.ts";
 import { ProtocolLoop } from "../host/protocol-loop.ts";
 import { Moves } from "../move/moves.ts";
-import { Operations } from "../operations/operations.ts";
+import { Operations, type SnapshotSource } from "../operations/operations.ts";
 import { FleetPass } from "../pass/fleet-pass.ts";
 import { ManagedPass } from "../pass/managed-pass.ts";
 import { OwnStatus } from "../peer-status/own-status.ts";
@@ -55,8 +55,10 @@ export interface Resources extends Pick<HostContext, "config" | "agent" | "home"
 
 export type Services = ReturnType<typeof createServices>;
 
-export function createServices(resources: Resources) {
-  const services = withStatus(withFleet(withGuests(withState(resources))));
+/** @param source the snapshot of all services, against which operator commands are validated */
+export function createServices(resources: Resources, source: SnapshotSource) {
+  const base = withStatus(withFleet(withGuests(withState(resources))));
+  const services = { ...base, operations: new Operations(base, source) };
   subscribe(services);
   const { policyService, guests, reconciler, definitions, rollout, moves, operations } = services;
   const { lag, health, diskSpace, rollbacks, peerStatus } = services;
@@ -96,7 +98,7 @@ function withGuests(base: ReturnType<typeof withState>) {
 }
 
 function withFleet(base: ReturnType<typeof withGuests>) {
-  const { home, key, store, network, log, agent, networkKey, protocol, ownership, events, moves } = base;
+  const { home, key, store, network, log, agent, networkKey, protocol, ownership, events } = base;
   const membership = new FleetKeeper({
     ...{ home, key, disk: store.diskId, network, log, peerAddresses: agent.peerAddresses },
     ...(networkKey !== undefined && { networkKey: `${Buffer.from(networkKey).toString()}\n` }),
@@ -104,14 +106,7 @@ function withFleet(base: ReturnType<typeof withGuests>) {
     isHeld: () => ownership.standing().holds?.orders[0] !== undefined,
     operate: (command) => events.emit("internal-command", command),
   });
-  const operations = new Operations(base, {
-    members: () => membership.members,
-    tell: (command) => {
-      protocol.handle({ kind: "operator", command });
-      moves.departures.requests.told(command);
-    },
-  });
-  return { ...base, membership, operations, rollout: new RolloutKeeper({ ...base, membership }) };
+  return { ...base, membership, rollout: new RolloutKeeper({ ...base, membership }) };
 }
 
 function withStatus(base: ReturnType<typeof withFleet>) {
@@ -126,7 +121,7 @@ function withStatus(base: ReturnType<typeof withFleet>) {
   return { ...deps, peerStatus: new PeerStatus(deps, new OwnStatus(deps), base.membership, base.protocol) };
 }
 
-function subscribe(services: ReturnType<typeof withStatus>): void {
+function subscribe(services: ReturnType<typeof withStatus> & { readonly operations: Operations }): void {
   const { events, eventLog, network, policy, policyService, reconciler, definitions, guests, moves } = services;
   events.on("action", (action) => guests.act(action));
   events.on("protocol-note", (note) => {

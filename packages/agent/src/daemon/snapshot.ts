@@ -1,5 +1,5 @@
 import { managedPlaces } from "@berth/runtime/config/managed-place";
-import type { AgentSnapshot } from "../api/running-agent.ts";
+import type { AgentSnapshot } from "../api/agent-snapshot.ts";
 import { release } from "../host/release.ts";
 import type { Services } from "./services.ts";
 

@@ -1,7 +1,6 @@
 import { appendFileSync, readFileSync } from "node:fs";
 import { appendFile } from "node:fs/promises";
 import { join } from "node:path";
-import type { HostId, OperatorCommand } from "@berth/claims";
 import { AgentError, reasonOf } from "@berth/runtime/agent-error";
 
 /** One act of an operator: on the guests, on who belongs to the fleet, on its keys and its policy. */
@@ -25,34 +24,6 @@ export function recordAct(stateDir: string, entry: AuditEntry): void {
 /** As {@link recordAct}, for the agent: a disk that is slow to sync must not hold up its renewals. Rejects where that throws. */
 export async function recordActLater(stateDir: string, entry: AuditEntry): Promise<void> {
   await appendFile(join(stateDir, auditFile), `${JSON.stringify(entry)}\n`, { mode: 0o600, flush: true });
-}
-
-/** What a person asked of this host's agent. The socket does not tell who, unless he vouches for something. */
-export function auditEntryOf(command: OperatorCommand, self: HostId, at: string): AuditEntry {
-  const { kind, ...rest } = command;
-  const operator = "operator" in rest ? rest.operator : "a user of the local socket";
-  const reason = "reason" in rest ? rest.reason : `asked for on ${self}`;
-  return { at, operator, act: `${kind}${objectOf(command)}`, reason };
-}
-
-function objectOf(command: OperatorCommand): string {
-  switch (command.kind) {
-    case "confirm-dead":
-      return ` ${command.host}`;
-    case "release":
-      return ` ${command.guest}${command.to === undefined ? "" : ` for ${command.to}`}`;
-    case "hold":
-      return ` ${command.subject} ${command.forMs === 0 ? "--end" : `for ${Math.round(command.forMs / 1_000)} s`}`;
-    case "retry":
-    case "claim":
-      return ` ${command.guest}`;
-    case "reset-quorum":
-      return ` without ${command.deadHosts.join(", ")}`;
-    case "change-voters":
-      return ` to ${command.voters.map(({ host }) => host).join(", ")}`;
-    default:
-      return "";
-  }
 }
 
 /**

@@ -30,6 +30,7 @@ export class Moves implements Service {
   readonly arrivals: Arrivals;
   readonly departures: Departures;
   readonly #parts: MoveParts;
+  readonly #commands = Promise.withResolvers<Pick<Answerers, "start" | "cancel">>();
   readonly #settling = new Map<string, Promise<string | undefined>>();
 
   /** @throws AgentError STATE_FILE_CORRUPT */
@@ -47,6 +48,11 @@ export class Moves implements Service {
     };
     this.arrivals = new Arrivals(this.#parts);
     this.departures = new Departures(this.#parts);
+  }
+
+  /** Registers who authorises and audits operators' commands from other hosts. */
+  handleCommands(handlers: Pick<Answerers, "start" | "cancel">): void {
+    this.#commands.resolve(handlers);
   }
 
   /** Every act of the protocol passes here; `plainly` carries it out where no move has a say. Never rejects. */
@@ -126,8 +132,8 @@ export class Moves implements Service {
     const taken = () => ({});
     return {
       plan: (_from, question) => planMove(this.#parts, question),
-      start: (from, question) => this.departures.requests.start(from, question).then(taken),
-      cancel: (from, question) => this.departures.requests.cancel(from, question).then(taken),
+      start: (from, question) => this.#commands.promise.then(({ start }) => start(from, question)),
+      cancel: (from, question) => this.#commands.promise.then(({ cancel }) => cancel(from, question)),
       list: () => ({ items: this.#parts.board.items }),
       examine: (from, question) => this.#clear(question.guest).then(() => examine(this.#parts, from, question)),
       knock: (from, { id }) => this.#parts.links.admitTrial(id, from),

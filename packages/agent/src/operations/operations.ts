@@ -1,24 +1,39 @@
-/** What people ask of this host, here or by way of another one: written down, told to the protocol, or passed on. */
-import type { GuestId, HostId, OperatorCommand } from "@berth/claims";
-import type { RemoteCommand } from "@berth/p2p/agent-notice";
-import type { MemberDocument } from "@berth/p2p/member-document";
+/** The one path of operator commands, from the local API and from other hosts: authorise, validate, audit, execute. */
+import type { HostEvent, HostId, Note, OperatorCommand } from "@berth/claims";
+import type { NoticeChannel, RemoteCommand } from "@berth/p2p/agent-notice";
+import type { FleetHome } from "@berth/p2p/member-document";
 import { reasonOf } from "@berth/runtime/agent-error";
-import type { AuditEntry } from "../fleet/audit-trail.ts";
-import { auditEntryOf, recordActLater } from "../fleet/audit-trail.ts";
-import { heldText, holdAgainst, refuseHeld } from "../fleet/holds.ts";
+import type { AgentConfig } from "@berth/runtime/config/agent-config";
+import type { AgentSnapshot } from "../api/agent-snapshot.ts";
+import { type AuditEntry, recordActLater } from "../fleet/audit-trail.ts";
 import { OrderExchange } from "../fleet/order-exchange.ts";
-import type { HostContext } from "../host/host-context.ts";
 import type { NoticeHandlers, Service } from "../host/service.ts";
-import { operatorNote } from "./operator-note.ts";
-import { orderRefusal } from "./order-refusal.ts";
+import type { Question } from "../move/move-calls.ts";
+import type { MoveExchange } from "../move/move-exchange.ts";
+import type { Moves } from "../move/moves.ts";
+import type { MoveRequests } from "../move/source/move-requests.ts";
+import { checkRequest, type OperationRequest, type Plan } from "./check-request.ts";
+import { operationOf } from "./command-table.ts";
+import { remoteFailure } from "./remote-failure.ts";
+import { stepEvent } from "./step-event.ts";
 
-/** What the agent knows and this does not. */
-export interface OperationsLinks {
-  readonly members: () => MemberDocument;
-  readonly tell: (command: OperatorCommand) => void;
+export interface OperationsDependencies {
+  readonly home: Pick<FleetHome, "self" | "stateDir">;
+  readonly agent: Pick<AgentConfig, "remoteOrders">;
+  readonly network: NoticeChannel;
+  readonly eventLog: { write(note: Note): void };
+  readonly protocol: { handle(event: HostEvent): void };
+  readonly moves: Pick<Moves, "handleCommands"> & {
+    readonly exchange: Pick<MoveExchange, "ask">;
+    readonly departures: { readonly requests: Pick<MoveRequests, "start" | "cancel" | "cancelDrain"> };
+  };
 }
 
-type Context = Pick<HostContext, "agent" | "home" | "network" | "eventLog" | "ownership">;
+export interface SnapshotSource {
+  snapshot(): AgentSnapshot;
+}
+
+type Entry = Omit<AuditEntry, "at">;
 
 export class Operations implements Service {
   readonly handlers: NoticeHandlers = {
@@ -26,24 +41,28 @@ export class Operations implements Service {
     "order-answer": (from, notice) => this.orders.take(from, notice),
   };
   readonly orders: OrderExchange;
-  /** Survives a restart of the agent, by its store. */
+  /** Restored from the store when the agent starts. */
   draining = false;
-  readonly #parts: Context;
-  readonly #tell: (command: OperatorCommand) => void;
+  readonly #deps: OperationsDependencies;
+  readonly #source: SnapshotSource;
 
-  constructor(components: Context, { members, tell }: OperationsLinks) {
-    const { home, network, eventLog } = components;
-    this.#parts = components;
-    this.#tell = tell;
+  constructor(deps: OperationsDependencies, source: SnapshotSource) {
+    const { home, network, eventLog, moves } = deps;
+    this.#deps = deps;
+    this.#source = source;
     this.orders = new OrderExchange({
       channel: network,
       self: home.self,
-      members: () => members().members,
-      peers: () => network.members(),
-      carryOut: (command) => this.#carryOut(command),
-      record: (entry) => recordActLater(home.stateDir, { at: new Date().toISOString(), ...entry }),
+      members: () => source.snapshot().members.members,
+      peers: () => source.snapshot().peers,
+      carryOut: (command, from, operator) => this.#receiveAudited({ command, operator }, from),
+      record: (entry) => this.#record(entry),
       note: (text, host, level) => eventLog.write({ level, code: "OPERATOR", host, text }),
       nowMs: () => performance.now(),
+    });
+    moves.handleCommands({
+      start: (from, question) => this.#receive({ command: { ...question, kind: "move" } }, from),
+      cancel: (from, question) => this.#receive({ command: { ...question, kind: "cancel-move" } }, from),
     });
   }
 
@@ -51,40 +70,111 @@ export class Operations implements Service {
     this.orders.stop();
   }
 
-  /** Asked on this host. @throws AgentError REFUSED */
-  operate(command: OperatorCommand, asker?: Pick<AuditEntry, "operator" | "reason">): void {
-    const { home, eventLog } = this.#parts;
-    refuseHeld(this.#holdAgainst(command));
-    const entry = { ...auditEntryOf(command, home.self, new Date().toISOString()), ...asker };
-    recordActLater(home.stateDir, entry).catch((error: unknown) => {
-      const text = `"${entry.act}" could not be written down: ${reasonOf(error)}`;
-      eventLog.write({ level: "warning", code: "AUDIT", text });
-    });
-    this.execute(command);
+  /** A request from the local API. Resolves once it is accepted, not once it is complete. @throws AgentError */
+  async submit(request: OperationRequest): Promise<Plan> {
+    const { self } = this.#deps.home;
+    const plan = this.#check(request, self);
+    if (request.dry_run === true || plan.unchanged === true) return plan;
+    if (plan.host !== self) {
+      await this.#forward(request, plan);
+      return plan;
+    }
+    // Not awaited: a failing disk must not block recovery, and the state must not change between validation and fencing.
+    this.#recordInBackground(auditEntry(request, self));
+    this.#run(request, plan, self);
+    return plan;
   }
 
-  /** Written down already, or no person's. */
+  /** Passes one step to the protocol. The agent's own commands, such as a change of voters, enter here. */
   execute(command: OperatorCommand): void {
-    this.#parts.eventLog.write(operatorNote(command));
+    const { eventLog, protocol, moves } = this.#deps;
+    eventLog.write(stepEvent(command));
     if (command.kind === "drain" || command.kind === "undrain") this.draining = command.kind === "drain";
-    this.#tell(command);
+    protocol.handle({ kind: "operator", command });
+    if (command.kind === "undrain") moves.departures.requests.cancelDrain();
   }
 
-  #holdAgainst(command: OperatorCommand) {
-    const { home, ownership } = this.#parts;
-    return holdAgainst(command, home.self, ownership.standing());
+  /** Another host's command is executed only once it is on disk. */
+  async #receive(request: OperationRequest, from: HostId): Promise<Record<string, never>> {
+    const plan = this.#check(request, from);
+    await this.#record(auditEntry(request, from));
+    this.#run(request, plan, from);
+    return {};
   }
 
-  /** An order of another host. */
-  #carryOut(command: RemoteCommand): string | undefined {
-    const hold = this.#holdAgainst(command);
-    if (hold !== undefined) return heldText(hold);
-    const { home, agent, ownership } = this.#parts;
-    const self: HostId = home.self;
-    const guest = (name: GuestId) => ownership.guest(name);
-    const { hypervisor } = home;
-    const refusal = orderRefusal(command, { self, hypervisor, remoteOrders: agent.remoteOrders, guest });
-    if (refusal === undefined) this.execute(command);
-    return refusal;
+  /** `OrderExchange` has audited the command already. @returns the reason for a refusal */
+  #receiveAudited(request: OperationRequest, from: HostId): string | undefined {
+    let plan: Plan;
+    try {
+      plan = this.#check(request, from);
+    } catch (error) {
+      return reasonOf(error);
+    }
+    this.#run(request, plan, from);
+    return undefined;
   }
+
+  /** Audits every refusal, also of a dry run: that is where the CLI meets it. */
+  #check(request: OperationRequest, from: HostId): Plan {
+    const { home, agent, eventLog } = this.#deps;
+    try {
+      return checkRequest(request, this.#source.snapshot(), from === home.self ? undefined : agent);
+    } catch (error) {
+      const { operator, act } = auditEntry(request, from);
+      const reason = reasonOf(error);
+      this.#recordInBackground({ operator, act: `refused: ${act}`, reason: `asked for on ${from}: ${reason}` });
+      eventLog.write({
+        level: "warning",
+        code: "OPERATOR",
+        text: `refused "${act}" from ${operator} on ${from}: ${reason}`,
+      });
+      throw error;
+    }
+  }
+
+  #run(request: OperationRequest, { steps }: Plan, from: HostId): void {
+    const { eventLog, moves } = this.#deps;
+    const { migration } = operationOf(request.command);
+    if (migration !== undefined) {
+      const { operator, act } = auditEntry(request, from);
+      eventLog.write({ level: "info", code: "OPERATOR", host: from, text: `${operator} on ${from} asks to ${act}` });
+      migration.execute(request.command, moves.departures.requests);
+    }
+    for (const step of steps) this.execute(step);
+  }
+
+  async #forward(request: OperationRequest, { host, steps }: Plan): Promise<void> {
+    const { home, moves } = this.#deps;
+    const { migration } = operationOf(request.command);
+    const entry = auditEntry(request, home.self);
+    if (migration !== undefined) {
+      this.#recordInBackground({ ...entry, act: `ask ${host} to ${entry.act}` });
+      await moves.exchange.ask(host, migration.call, request.command as Question<typeof migration.call>);
+    }
+    for (const step of steps) {
+      const outcome = await this.orders.ask(host, step as RemoteCommand, entry.operator);
+      if (outcome.kind !== "taken") throw remoteFailure(host, outcome, this.#source.snapshot());
+    }
+  }
+
+  #record(entry: Entry): Promise<void> {
+    return recordActLater(this.#deps.home.stateDir, { at: new Date().toISOString(), ...entry });
+  }
+
+  #recordInBackground(entry: Entry): void {
+    this.#record(entry).catch((error: unknown) => {
+      const text = `"${entry.act}" could not be added to the audit trail: ${reasonOf(error)}`;
+      this.#deps.eventLog.write({ level: "warning", code: "AUDIT", text });
+    });
+  }
+}
+
+function auditEntry({ command, operator }: OperationRequest, from: HostId): Entry {
+  const { describe, detail } = operationOf(command);
+  const reason = [`asked for on ${from}`, detail?.(command)].filter((part) => part !== undefined).join(", ");
+  return {
+    operator: ("operator" in command ? command.operator : operator) ?? "a user of the local socket",
+    act: describe(command),
+    reason: "reason" in command ? command.reason : reason,
+  };
 }

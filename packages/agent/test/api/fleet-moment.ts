@@ -1,7 +1,7 @@
 /** A fleet at one moment, as its first host sees it: any number of hosts and guests, some of them silent. */
 import type { GuestAdvert, HostAdvert } from "@berth/claims";
 import type { ObservedDomain } from "@berth/model";
-import type { AgentSnapshot } from "../../src/api/running-agent.ts";
+import type { AgentSnapshot } from "../../src/api/agent-snapshot.ts";
 import { guestPromise } from "../guest-promise.ts";
 import { oneHost } from "./shown-agent.ts";
 

@@ -1,16 +1,20 @@
 /** Holds that are refused or warned of, at moments that real agents take long to reach. */
 import { type HoldOrder, holdsMost } from "@berth/claims";
 import { expect, it } from "vitest";
-import { orderHold } from "../../src/api/holds/order-hold.ts";
+import type { AgentSnapshot } from "../../src/api/agent-snapshot.ts";
+import type { HoldRequest } from "../../src/api/holds/hold-answers.ts";
 import { statusItem } from "../../src/api/views/status-item.ts";
+import { checkRequest } from "../../src/operations/check-request.ts";
 import { fleetMoment, type Moment } from "./fleet-moment.ts";
-import { shownAgent } from "./shown-agent.ts";
 
 function heldFleet(orders: readonly HoldOrder[], more: Partial<Moment> = {}) {
   const moment = fleetMoment({ hosts: ["h1", "h2", "h3"], guests: { web1: "h1", web3: "h3" }, ...more });
   const peers = moment.peers.map((peer) => ({ ...peer, features: ["holds"] }));
   return { ...moment, peers, claims: { ...moment.claims, holds: { orders, isSettled: true } } };
 }
+
+const checkHold = (snapshot: AgentSnapshot, request: HoldRequest) =>
+  checkRequest({ command: { ...request, kind: "hold" } }, snapshot);
 
 const findings = (minutes: number, more?: Partial<Moment>) =>
   statusItem(heldFleet([{ subject: "host/h3", serial: 1, remainingMs: minutes * 60_000 }], more), []).findings;
@@ -30,14 +34,14 @@ it("refuses one hold more than travel in a message, for that would push another 
     { length: holdsMost },
     (_, serial): HoldOrder => ({ subject: `guest/web${serial}`, serial, remainingMs: 1_000 }),
   );
-  const agent = shownAgent(() => heldFleet(orders));
-  expect(() => orderHold(agent, { subject: "fleet", seconds: 60, operator: "ops" })).toThrow("no more can be");
-  expect(orderHold(agent, { subject: "guest/web1", seconds: 60, operator: "ops" }).hosts).toHaveLength(3);
+  const snapshot = heldFleet(orders);
+  expect(() => checkHold(snapshot, { subject: "fleet", seconds: 60, operator: "ops" })).toThrow("no more can be");
+  expect(checkHold(snapshot, { subject: "guest/web1", seconds: 60, operator: "ops" }).hosts).toHaveLength(3);
 });
 
 it("holds no guest without its owner", () => {
-  const agent = shownAgent(() => heldFleet([], { silent: { h3: 3 } }));
-  expect(() => orderHold(agent, { subject: "guest/web3", seconds: 60, without: ["h3"], operator: "ops" })).toThrow(
-    "h3's to keep",
+  const snapshot = heldFleet([], { silent: { h3: 3 } });
+  expect(() => checkHold(snapshot, { subject: "guest/web3", seconds: 60, without: ["h3"], operator: "ops" })).toThrow(
+    "h3 must take part",
   );
 });

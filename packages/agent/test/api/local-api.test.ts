@@ -105,7 +105,9 @@ describe("the client", () => {
       code: "NOT_FOUND",
       message: 'the fleet has no host "h9"',
     });
-    await expect(client.operate({ kind: "release", guest: "" })).rejects.toMatchObject({ code: "OPERATION_INVALID" });
+    await expect(client.operate({ command: { kind: "release", guest: "" } })).rejects.toMatchObject({
+      code: "OPERATION_INVALID",
+    });
   });
 
   it("that follows is given the whole journal first, although that is more than what may wait for a reader", async () => {
@@ -144,7 +146,7 @@ describe("the client", () => {
 describe("operators' commands", () => {
   it("are in the log with all that was typed", async () => {
     const { client, agent, lines } = await ground.serve();
-    await client.operate({ kind: "confirm-dead", host: "h2", operator: "ann" });
+    await client.operate({ command: { kind: "confirm-dead", host: "h2", operator: "ann" } });
     expect(agent.operated).toEqual([{ kind: "confirm-dead", host: "h2", operator: "ann" }]);
     expect(lines.find(({ code }) => code === "OPERATOR_COMMAND")?.fields).toEqual({
       audit: true,

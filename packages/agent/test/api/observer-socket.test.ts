@@ -10,8 +10,10 @@ it("an observer sees the fleet, gives no order, and gets no definition of a gues
   const observer = agentClient({ socketPath: observerSocket(ground.socketPath) });
   expect(await observer.list("guests")).toEqual(await client.list("guests"));
   const refused = { code: "NOT_AUTHORISED" };
-  await expect(observer.operate({ kind: "drain" })).rejects.toMatchObject(refused);
-  await expect(observer.order("h2", { kind: "drain" }, "ann")).rejects.toMatchObject(refused);
+  await expect(observer.operate({ command: { kind: "drain" } })).rejects.toMatchObject(refused);
+  await expect(observer.operate({ host: "h2", command: { kind: "drain" }, operator: "ann" })).rejects.toMatchObject(
+    refused,
+  );
   await expect(observer.snapshot()).rejects.toMatchObject(refused);
   expect([...agent.operated, ...agent.ordered]).toEqual([]);
 });

@@ -1,6 +1,6 @@
 import type { NetworkPromise, ObservedNetwork, Outcome } from "@berth/model";
 import { expect, it } from "vitest";
-import type { AgentSnapshot } from "../../src/api/running-agent.ts";
+import type { AgentSnapshot } from "../../src/api/agent-snapshot.ts";
 import { promiseItems } from "../../src/api/views/promise-items.ts";
 import type { PassReport } from "../../src/pass/pass-report.ts";
 import { guestPromise } from "../guest-promise.ts";

@@ -5,7 +5,7 @@ import type { HostHealth } from "@berth/p2p/agent-notice";
 import type { MemberStatus } from "@berth/p2p/peer-network";
 import { describe, expect, it } from "vitest";
 import { createAgentMetrics } from "../../src/api/agent-metrics.ts";
-import type { AgentSnapshot } from "../../src/api/running-agent.ts";
+import type { AgentSnapshot } from "../../src/api/agent-snapshot.ts";
 import { explainGuest } from "../../src/api/views/explain-guest.ts";
 import { promiseItems } from "../../src/api/views/promise-items.ts";
 import { statusItem } from "../../src/api/views/status-item.ts";

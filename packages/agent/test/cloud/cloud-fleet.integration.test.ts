@@ -59,7 +59,7 @@ test("one host of a fleet makes the instance, others take over its management an
   fleet.host(first).deadMan.start();
   await fleet.startAgent(first);
   await fleet.until(() => fleet.snapshot(first).claims.leaseRemainingMs > 0, true);
-  fleet.agent(second).operate({ kind: "drain" });
+  await fleet.agent(second).operate({ command: { kind: "drain" } });
   await fleet.until(managers, [first], patienceMs);
   expect(changes()).toEqual(["RunInstances"]);
 

@@ -36,7 +36,7 @@ describe("a write that did not reach the disk for certain", () => {
     await fleet.settled(["web1"]);
     disk.fails = true;
     const ended = fleet.agent("h1").ended;
-    fleet.agent("h1").operate({ kind: "drain" });
+    await fleet.agent("h1").operate({ command: { kind: "drain" } });
     await expect(ended).rejects.toMatchObject({ code: "STORE_WRITE_FAILED" });
     expect(fleet.agent("h1").events().at(-1)).toMatchObject({ level: "alarm", code: "AGENT_ENDS" });
     await fleet.cutPower("h1");

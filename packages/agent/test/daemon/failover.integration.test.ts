@@ -59,13 +59,13 @@ describe("a drained host", () => {
     await using fleet = await DaemonFleet.start({ guests: names.map((name) => builtGuest(name)) });
     const before = await fleet.settled(names);
     const drained = before.get("web1") ?? "";
-    fleet.agent(drained).operate({ kind: "drain" });
+    await fleet.agent(drained).operate({ command: { kind: "drain" } });
     await fleet.until(async () => [...(await fleet.settled(names)).values()].includes(drained), false);
     expect(fleet.snapshot(drained).draining).toBe(true);
     await fleet.stopAgent(drained);
     await fleet.startAgent(drained);
     expect(fleet.snapshot(drained).draining).toBe(true);
-    fleet.agent(drained).operate({ kind: "undrain" });
+    await fleet.agent(drained).operate({ command: { kind: "undrain" } });
     expect(fleet.snapshot(drained).draining).toBe(false);
   });
 });
@@ -83,9 +83,9 @@ describe("a drain that is taken back", () => {
         .agent(owner)
         .events()
         .map(({ code }) => code);
-    fleet.agent(owner).operate({ kind: "drain" });
+    await fleet.agent(owner).operate({ command: { kind: "drain" } });
     await fleet.until(() => codes().includes("GUEST_ASKED"), true);
-    fleet.agent(owner).operate({ kind: "undrain" });
+    await fleet.agent(owner).operate({ command: { kind: "undrain" } });
     const { upMs } = fleet.snapshot(owner);
     await fleet.until(() => fleet.snapshot(owner).upMs > upMs + 5_000, true);
     expect(codes()).not.toContain("GUEST_STOPPED");

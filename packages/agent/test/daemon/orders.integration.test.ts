@@ -20,16 +20,18 @@ describe("an operator on another host", () => {
     const other = owner === "h1" ? "h2" : "h1";
     await fleet.until(() => fleet.snapshot("h3").peers.every(({ state }) => state === "up"), true);
     const h3 = fleet.agent("h3");
-    expect(await h3.order(other, { kind: "release", guest: "web1" }, "ann")).toEqual({
-      kind: "refused",
-      reason: "it does not own web1",
-    });
-    expect(await h3.order(owner, { kind: "drain" }, "ann")).toEqual({ kind: "taken" });
+    await expect(
+      h3.operate({ host: other, command: { kind: "release", guest: "web1" }, operator: "ann" }),
+    ).rejects.toThrow(`${other} does not own web1`);
+    await expect
+      .poll(() => audit(fleet, other))
+      .toContainEqual(expect.objectContaining({ operator: "ann", act: "refused: release web1" }));
+    await h3.operate({ host: owner, command: { kind: "drain" }, operator: "ann" });
     await fleet.until(() => fleet.runningOn("web1"), [other]);
     expect(fleet.snapshot(owner).draining).toBe(true);
-    expect(await h3.order(owner, { kind: "undrain" }, "ann")).toEqual({ kind: "taken" });
+    await h3.operate({ host: owner, command: { kind: "undrain" }, operator: "ann" });
     expect(fleet.snapshot(owner).draining).toBe(false);
-    expect(await h3.order(other, { kind: "release", guest: "web1", to: owner }, "ann")).toEqual({ kind: "taken" });
+    await h3.operate({ host: other, command: { kind: "release", guest: "web1", to: owner }, operator: "ann" });
     await fleet.until(() => fleet.runningOn("web1"), [owner]);
     expect(audit(fleet, "h3")).toContainEqual(
       expect.objectContaining({ operator: "ann", act: `ask ${owner} to give its guests up (drain)` }),
@@ -47,10 +49,10 @@ describe("an operator on another host", () => {
     const agent = (host: string) => ({ remoteOrders: host !== "h2" });
     await using fleet = await DaemonFleet.start({ guests: [builtGuest("web1")], witnesses: ["h3"], agent });
     await fleet.until(() => fleet.snapshot("h1").peers.every(({ state }) => state === "up"), true);
-    const ask = (host: string) => fleet.agent("h1").order(host, { kind: "drain" }, "ann");
-    expect(await ask("h2")).toMatchObject({ kind: "refused", reason: expect.stringContaining("remote_orders: false") });
-    expect(await ask("h3")).toMatchObject({ kind: "refused", reason: expect.stringContaining("witness") });
+    const ask = (host: string) => fleet.agent("h1").operate({ host, command: { kind: "drain" }, operator: "ann" });
+    await expect(ask("h2")).rejects.toThrow("remote_orders: false");
+    await expect(ask("h3")).rejects.toThrow("witness");
     await fleet.stopAgent("h2");
-    await fleet.until(async () => (await ask("h2")).kind, "not-reached");
+    await fleet.until(() => ask("h2").catch(({ message }) => /cannot be reached/.test(message)), true);
   });
 });

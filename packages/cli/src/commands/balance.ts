@@ -4,13 +4,11 @@ import type { MovePlan } from "@berth/agent/move/move-calls";
 import type { Command } from "commander";
 import { type Act, type ActOptions, addActOption, tellActs, wantsData } from "../act-answer.ts";
 import { type AgentOptions, addAgentOptions, connect } from "../agent-session.ts";
-import { CliError } from "../cli-error.ts";
 import { addConfirmOption, type ConfirmOptions, confirmAct, someOf } from "../confirm.ts";
-import { refuseWhileHeld } from "../hold/hold-guards.ts";
 import { followMoves } from "../move/follow-moves.ts";
 import { addMoveOptions, type MoveOptions, tuningOf } from "../move/move-options.ts";
 import { planMoves, showPlans, startMoves } from "../move/plan-moves.ts";
-import { addOperatorOption, askerName } from "../operator-order.ts";
+import { addOperatorOption, askerName, prepare } from "../operation.ts";
 import { parsePeriod } from "../period.ts";
 import type { Session } from "../session.ts";
 
@@ -36,12 +34,7 @@ async function evenOut(options: Options, session: Session): Promise<void> {
   const [tuning, timeoutSeconds] = [tuningOf(options), parsePeriod("--timeout", options.timeout)];
   const { operator = askerName(session), progress } = options;
   const client = await connect(options, session);
-  await refuseWhileHeld(client, []);
-  const { asSeenBy, items } = await client.status();
-  if (items[0]?.policy.generation === 0)
-    throw new CliError("ELSEWHERE", `${asSeenBy} has no policy, so it does not know where guests may run`, {
-      remedy: "Run it on a host with guests.",
-    });
+  const { asSeenBy } = (await prepare(client, { command: { kind: "plan-balance" }, operator })).plan;
   const { plans, staying, reasons } = await choose(client, options);
   for (const reason of reasons) session.note(`${reason}.`);
   for (const [why, same] of Map.groupBy(

@@ -1,9 +1,8 @@
 import type { Command } from "commander";
 import { type ActOptions, addActOption, tellActs } from "../act-answer.ts";
 import { type AgentOptions, addAgentOptions, connect } from "../agent-session.ts";
-import { addConfirmOption, type ConfirmOptions, confirmAct, someOf } from "../confirm.ts";
-import { awaitsFormerSelf } from "../hold/hold-guards.ts";
-import { operatorName, readHosts, refuseLiving, requireFenced, requireMajority } from "../operator-guards.ts";
+import { addConfirmOption, type ConfirmOptions, confirmAct, requireFenced, someOf } from "../confirm.ts";
+import { operatorName, prepare } from "../operation.ts";
 import type { Session } from "../session.ts";
 
 interface Options extends AgentOptions, ActOptions, ConfirmOptions {
@@ -20,28 +19,25 @@ export function define(command: Command, session: Session): void {
   addAgentOptions(addActOption(addConfirmOption(command)))
     .addHelpText("after", help)
     .action(async (host: string, options: Options) => {
-      requireFenced(host, options.iHaveFenced === undefined ? undefined : [options.iHaveFenced]);
+      requireFenced(host, [options.iHaveFenced]);
       const operator = operatorName(options.operator, session);
       const client = await connect(options, session);
-      const fleet = await readHosts(client);
-      const isBack = await awaitsFormerSelf(host, client, fleet);
-      if (!isBack) refuseLiving(host, fleet);
-      const dead = isBack ? `${host} as it was before its last boot` : host;
-      await requireMajority(client, fleet);
-      const owned = (await client.list("claims")).items.filter(({ owner }) => owner === host).map(({ guest }) => guest);
+      const { plan, send } = await prepare(client, { command: { kind: "confirm-dead", host, operator }, operator });
+      const { guests: owned = [], previous_boot } = plan;
+      const dead = previous_boot ? `${host} as it was before its last boot` : host;
       const starts = owned.length === 0 ? "It owned no guest." : `Other hosts may start at once: ${someOf(owned)}.`;
       const sentence = `${dead} is fenced. ${starts} What still runs there would run twice.`;
       await confirmAct([sentence], options, session);
-      await client.operate({ kind: "confirm-dead", host, operator });
+      await send();
       session.note(`${operator} vouches that ${dead} is off: the voters are asked to fence it at once.`);
       session.note(
         owned.length === 0
-          ? `${host} owned no guest, as far as ${fleet.self} knows.`
+          ? `${host} owned no guest, as far as ${plan.asSeenBy} knows.`
           : `Free for other hosts then: ${owned.join(", ")}. \`berth get guests\` shows who takes them.`,
       );
       const details = { operator, guests: owned };
       const act = { act: "confirm-dead", target: `host/${host}`, outcome: "asked", details } as const;
-      await tellActs([act], options, session, fleet.self);
+      await tellActs([act], options, session, plan.asSeenBy);
     });
 }
 

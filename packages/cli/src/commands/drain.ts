@@ -6,13 +6,11 @@ import { type Act, type ActOptions, addActOption, tellActs } from "../act-answer
 import { type AgentOptions, addAgentOptions, connect } from "../agent-session.ts";
 import { CliError } from "../cli-error.ts";
 import { addConfirmOption, type ConfirmOptions, confirmAct, someOf } from "../confirm.ts";
-import { refuseWhileHeld } from "../hold/hold-guards.ts";
 import { readDaemonConfig } from "../host-config.ts";
 import { addMoveOptions, type MoveOptions, tuningOf } from "../move/move-options.ts";
 import { MoveProgress } from "../move/move-progress.ts";
 import { bootPlan, planMoves, showPlans, startMoves } from "../move/plan-moves.ts";
-import { hostNamed, readHosts } from "../operator-guards.ts";
-import { addOperatorOption, ask, askerName } from "../operator-order.ts";
+import { addOperatorOption, askerName, prepare } from "../operation.ts";
 import { formatCount } from "../output/units.ts";
 import { parsePeriod } from "../period.ts";
 import type { Session } from "../session.ts";
@@ -43,32 +41,32 @@ async function drain(named: string | undefined, options: Options, session: Sessi
   const timeoutSeconds = parsePeriod("--timeout", options.timeout);
   const [tuning, bootAfter] = [tuningOf(options), await bootAfterOf(options, session)];
   const client = await connect(options, session);
-  const fleet = await readHosts(client);
-  const host = named ?? fleet.self;
-  const { hypervisor, state } = hostNamed(host, fleet);
-  if (!hypervisor) {
+  const { anyway, dryRun, operator: asker = askerName(session) } = options;
+  // A dry run shows stranded guests in its table.
+  const command = { kind: "drain", allow_stranded: anyway ?? dryRun, skip_held: anyway } as const;
+  const { plan, send, remoteOperator: operator } = await prepare(client, { command, host: named, operator: asker });
+  const { host, guests: names = [] } = plan;
+  if (plan.unchanged) {
     session.note(`${host} is a witness: it has no guests to give up.`);
-    return tellActs([drained(host, "unchanged", null)], options, session, fleet.self);
+    return tellActs([drained(host, "unchanged", null)], options, session, plan.asSeenBy);
   }
-  await refuseHolds(client, host, options);
-  // Of a host that is not heard the agent says so; what could be stranded there is not known.
-  if (options.anyway !== true && options.dryRun !== true && state === "up") await refuseStranded(client, host);
-  const names = await guestsOf(client, host);
-  const plans = state === "up" ? await planDrain(client, host, names, bootAfter) : [];
+  const isUp = (await client.list("hosts")).items.some(({ name, state }) => name === host && state === "up");
+  const plans = isUp ? await planDrain(client, host, names, bootAfter) : [];
   await showPlans(plans, options, session);
   if (options.dryRun === true) return;
   if (options.anyway !== true) refuseStaying(plans);
   const idle = names.length === 0 ? " It owns no guest now." : "";
   await confirmAct(
-    [`${host}${host === fleet.self ? ", this host," : ""} gives up every guest and takes none.${idle}`],
+    [`${host}${host === plan.asSeenBy ? ", this host," : ""} gives up every guest and takes none.${idle}`],
     options,
     session,
   );
-  await startMoves(client, plans, { tuning, drain: true, bootAfter, operator: options.operator ?? askerName(session) });
-  const operator = await ask({ host, command: { kind: "drain" }, operator: options.operator, fleet, client }, session);
-  const undo = host === fleet.self ? "berth undrain" : `berth undrain ${host}`;
+  await startMoves(client, plans, { tuning, drain: true, bootAfter, operator: asker });
+  // The guests are on their way, and already count against their destinations' memory.
+  await send({ kind: "drain", allow_stranded: true, skip_held: true });
+  const undo = host === plan.asSeenBy ? "berth undrain" : `berth undrain ${host}`;
   session.note(`${host} is being drained: it gives its guests up and takes none until \`${undo}\`.`);
-  if (options.wait !== true) return tellActs([drained(host, "asked", operator)], options, session, fleet.self);
+  if (options.wait !== true) return tellActs([drained(host, "asked", operator)], options, session, plan.asSeenBy);
   const progress = new MoveProgress(client, session, options.progress);
   const look = async (): Promise<Progress> => {
     const owned = await ownedBy(client, host);
@@ -79,13 +77,7 @@ async function drain(named: string | undefined, options: Options, session: Sessi
   const quiet = plans.some(({ how }) => how === "live");
   await waitUntil({ look, timeoutSeconds: timeoutSeconds + (bootAfter ?? 0), what: "the drain", quiet }, session);
   session.note(`${host} owns no guest any more.`);
-  await tellActs([drained(host, "done", operator)], options, session, fleet.self);
-}
-
-/** With `--anyway` a guest that is held stays behind, and the others go. */
-async function refuseHolds(client: AgentClient, host: string, { anyway }: Options): Promise<void> {
-  const guests = anyway === true ? [] : (await client.list("guests")).items.filter(({ owner }) => owner === host);
-  await refuseWhileHeld(client, [`host/${host}`, ...guests.map(({ name }) => `guest/${name}`)]);
+  await tellActs([drained(host, "done", operator)], options, session, plan.asSeenBy);
 }
 
 /** Seconds for live moves; undefined where they may take their time. */
@@ -123,37 +115,6 @@ function refuseStaying(plans: readonly MovePlan[]): void {
 
 function drained(host: string, outcome: Act["outcome"], operator: string | null): Act {
   return { act: "drain", target: `host/${host}`, outcome, details: { operator } };
-}
-
-/** Guests that no other host may run would be shut down for nothing. */
-async function refuseStranded(client: AgentClient, host: string): Promise<void> {
-  const [guests, promises, { hosts }] = await Promise.all([
-    client.list("guests"),
-    client.list("promises"),
-    readHosts(client),
-  ]);
-  const takers = new Set(
-    hosts
-      .filter(({ name, state, draining }) => state === "up" && draining !== true && name !== host)
-      .map(({ name }) => name),
-  );
-  const places = new Map(promises.items.map(({ name, kind, holds_on }) => [`${kind}/${name}`, holds_on]));
-  const stranded = guests.items.filter((guest) => {
-    // A guest that this host's policy does not name may have a place that cannot be seen from here.
-    const elsewhere = places.get(`guest/${guest.name}`) ?? (guest.here === null ? undefined : []);
-    return (
-      isOwnedBy(host, guest, guests.asSeenBy) && elsewhere !== undefined && !elsewhere.some((one) => takers.has(one))
-    );
-  });
-  const names = [...new Set(stranded.map(({ name }) => name))];
-  if (names.length === 0) return;
-  throw new CliError(
-    "REFUSED",
-    `no other host that is heard may run ${names.join(", ")}: draining ${host} would only stop ${names.length === 1 ? "it" : "them"}`,
-    {
-      remedy: "`berth explain GUEST --on HOST` says why not; --anyway drains all the same.",
-    },
-  );
 }
 
 async function ownedBy(client: AgentClient, host: string): Promise<Progress> {

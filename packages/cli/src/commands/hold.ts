@@ -7,8 +7,7 @@ import { CliError } from "../cli-error.ts";
 import { addConfirmOption, type ConfirmOptions } from "../confirm.ts";
 import { beginHold, endHold, switchOff } from "../hold/hold-acts.ts";
 import { collect } from "../membership/fleet-options.ts";
-import { readHosts } from "../operator-guards.ts";
-import { addOperatorOption, askerName } from "../operator-order.ts";
+import { addOperatorOption, askerName } from "../operation.ts";
 import type { ListView } from "../output/list-view.ts";
 import { formatDuration } from "../output/units.ts";
 import { parseEnd, parsePeriod } from "../period.ts";
@@ -54,11 +53,14 @@ async function hold(target: string | undefined, options: Options, session: Sessi
   if (seconds === undefined && options.switchingOff !== true) return list(options, session);
   const timeoutSeconds = parsePeriod("--timeout", options.timeout);
   const client = await connect(options, session);
-  const scene = { client, session, options, timeoutSeconds, fleet: await readHosts(client) };
+  const scene = { client, session, options, timeoutSeconds };
+  const { asSeenBy } = await client.list("hosts");
   const { without = [], operator = askerName(session) } = options;
   const order = seconds === 0 ? endHold : beginHold;
-  const act = await (seconds === undefined ? switchOff(scene) : order({ subject, seconds, without, operator }, scene));
-  await tellActs([act], options, session, scene.fleet.self);
+  const act = await (seconds === undefined
+    ? switchOff(operator, scene)
+    : order({ subject, seconds, without, operator }, scene));
+  await tellActs([act], options, session, asSeenBy);
 }
 
 function subjectOf(target = "fleet"): HoldItem["subject"] {

@@ -6,12 +6,10 @@ import { type AgentOptions, addAgentOptions, connect } from "../agent-session.ts
 import { CliError } from "../cli-error.ts";
 import { addConfirmOption, type ConfirmOptions, confirmAct } from "../confirm.ts";
 import { followMoves } from "../move/follow-moves.ts";
-import { ownerOf, refuseBadTarget } from "../move/move-guards.ts";
 import { addMoveOptions, type MoveOptions, tuningOf } from "../move/move-options.ts";
 import { moveView } from "../move/move-views.ts";
 import { planMoves, showPlans, startMoves, unlessOlder } from "../move/plan-moves.ts";
-import { readHosts } from "../operator-guards.ts";
-import { addOperatorOption, askerName } from "../operator-order.ts";
+import { addOperatorOption, askerName, prepare } from "../operation.ts";
 import { parsePeriod } from "../period.ts";
 import type { Session } from "../session.ts";
 import { parseGuest } from "../thing-name.ts";
@@ -49,9 +47,8 @@ export function define(command: Command, session: Session): void {
 async function move(guest: string, client: AgentClient, options: Options, session: Session): Promise<void> {
   const [tuning, timeoutSeconds] = [tuningOf(options), parsePeriod("--timeout", options.timeout)];
   const { to, operator = askerName(session), progress } = options;
-  const fleet = await readHosts(client);
-  const from = await ownerOf(guest, client, fleet);
-  if (to !== undefined) await refuseBadTarget({ guest, to, owner: from }, client, fleet);
+  const { host: from, asSeenBy } = (await prepare(client, { command: { kind: "plan-move", guest, to }, operator }))
+    .plan;
   const plans = await planMoves(client, [{ guest, from, to }]);
   await showPlans(plans, options, session);
   if (options.dryRun === true) return;
@@ -62,7 +59,7 @@ async function move(guest: string, client: AgentClient, options: Options, sessio
   if (!options.wait) session.note(`${from} is asked to move ${guest}: \`berth move\` shows how far it is.`);
   const details = { from, to: plans[0]?.to, how: plans[0]?.how, stale_disks: end?.stale_disks ?? [], operator };
   const outcome = options.wait ? "done" : "asked";
-  await tellActs([{ act: "move", target: `guest/${guest}`, outcome, details }], options, session, fleet.self);
+  await tellActs([{ act: "move", target: `guest/${guest}`, outcome, details }], options, session, asSeenBy);
 }
 
 function refuseUnmeant({ guest, how, reason }: MovePlan, { boot }: Options): void {
@@ -74,9 +71,10 @@ function refuseUnmeant({ guest, how, reason }: MovePlan, { boot }: Options): voi
 }
 
 async function cancel(guest: string, client: AgentClient, options: Options, session: Session): Promise<void> {
-  const fleet = await readHosts(client);
-  const from = await ownerOf(guest, client, fleet);
   const { operator = askerName(session) } = options;
+  const { host: from, asSeenBy } = (
+    await prepare(client, { command: { kind: "cancel-move", guest, operator }, operator })
+  ).plan;
   await client.move(from, "cancel", { guest, operator });
   session.note(`${from} calls the move of ${guest} off.`);
   const act = {
@@ -85,7 +83,7 @@ async function cancel(guest: string, client: AgentClient, options: Options, sess
     outcome: "asked",
     details: { from, operator },
   } as const;
-  await tellActs([act], options, session, fleet.self);
+  await tellActs([act], options, session, asSeenBy);
 }
 
 async function list(client: AgentClient, { output }: Options, session: Session): Promise<void> {

@@ -3,7 +3,6 @@ import type { Command } from "commander";
 import { type AgentOptions, addSocketOption, connect, isInFleet } from "../agent-session.ts";
 import { CliError } from "../cli-error.ts";
 import { collect } from "../membership/fleet-options.ts";
-import { hostNamed, readHosts } from "../operator-guards.ts";
 import { addOutputOptions, addPassOptions, outputChoice, type PassOptions } from "../options.ts";
 import { runPass } from "../pass-command.ts";
 import type { OutputChoice, Session } from "../session.ts";
@@ -59,16 +58,16 @@ async function askFleet(options: Options, session: Session) {
   try {
     const client = await connect(options, session);
     const [hosts, guests, promises] = await Promise.all([
-      readHosts(client),
+      client.list("hosts"),
       client.list("guests"),
       client.list("promises"),
     ]);
     const away = new Set(
-      guests.items.filter(({ owner }) => owner !== null && owner !== hosts.self).map(({ name }) => name),
+      guests.items.filter(({ owner }) => owner !== null && owner !== hosts.asSeenBy).map(({ name }) => name),
     );
     const waiting = promises.items.filter(({ kind, name }) => kind === "guest" && away.has(name));
     const elsewhere = new Map(waiting.map(({ name, pending }) => [name, pending as PromiseReport["pending"]]));
-    return { isWitness: !hostNamed(hosts.self, hosts).hypervisor, elsewhere };
+    return { isWitness: hosts.items.some(({ self, hypervisor }) => self && !hypervisor), elsewhere };
   } catch (error) {
     if (error instanceof Error && "code" in error && error.code === "AGENT_UNREACHABLE") return undefined;
     throw error;
@@ -78,14 +77,17 @@ async function askFleet(options: Options, session: Session) {
 async function showFleet(options: Options, session: Session, before = ""): Promise<void> {
   const client = await connect(options, session);
   const without = options.without ?? [];
-  const hosts = await readHosts(client);
-  for (const host of without) hostNamed(host, hosts);
+  const { asSeenBy, items } = await client.list("hosts");
+  const known = items.map(({ name }) => name);
+  const word = without.find((host) => !known.includes(host));
+  if (word !== undefined)
+    throw new CliError("NOT_FOUND", `the fleet of ${asSeenBy} has no host "${word}"`, { unknown: { word, known } });
   const { fleetPlan } = await import("@berth/agent/api/views/fleet-plan");
   const found = fleetPlan(await client.snapshot(), await client.books(), without);
   if (found.guests.length > 0 || options.output !== "table") {
     session.data(before);
     const extra = { without, voters: found.voters };
-    await session.list(fleetPlanView(without), found.guests, outputChoice(options), { asSeenBy: hosts.self, extra });
+    await session.list(fleetPlanView(without), found.guests, outputChoice(options), { asSeenBy, extra });
   }
   for (const note of fleetPlanNotes(found, without)) session.note(note);
 }

@@ -11,7 +11,7 @@ import { exitCodes } from "../exit-code.ts";
 import { refuseErrors } from "../findings.ts";
 import { readDaemonConfig } from "../host-config.ts";
 import { addFleetOptions, type FleetOptions, stateDirOf } from "../membership/fleet-options.ts";
-import { askerName } from "../operator-order.ts";
+import { askerName } from "../operation.ts";
 import { addOutputOptions, outputChoice } from "../options.ts";
 import type { ListView } from "../output/list-view.ts";
 import { formatCount } from "../output/units.ts";

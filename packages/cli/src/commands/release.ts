@@ -3,9 +3,7 @@ import type { Command } from "commander";
 import { type ActOptions, addActOption, tellActs } from "../act-answer.ts";
 import { type AgentOptions, addAgentOptions, connect } from "../agent-session.ts";
 import { addConfirmOption, type ConfirmOptions, confirmAct } from "../confirm.ts";
-import { ownerOf, refuseBadTarget, refuseStranding } from "../move/move-guards.ts";
-import { readHosts } from "../operator-guards.ts";
-import { addOperatorOption, ask } from "../operator-order.ts";
+import { addOperatorOption, askerName, prepare } from "../operation.ts";
 import { parsePeriod } from "../period.ts";
 import type { Session } from "../session.ts";
 import { parseGuest } from "../thing-name.ts";
@@ -33,19 +31,20 @@ export function define(command: Command, session: Session): void {
 async function release(guest: string, options: Options, session: Session): Promise<void> {
   const timeoutSeconds = parsePeriod("--timeout", options.timeout);
   const client = await connect(options, session);
-  const fleet = await readHosts(client);
-  const host = await ownerOf(guest, client, fleet);
   const { to } = options;
-  if (to === undefined) await refuseStranding({ guest, owner: host }, client, fleet);
-  else await refuseBadTarget({ guest, to, owner: host }, client, fleet);
+  const request = {
+    command: { kind: "release", guest, to },
+    operator: options.operator ?? askerName(session),
+  } as const;
+  const { plan, send, remoteOperator: operator } = await prepare(client, request);
+  const { host } = plan;
   const taker = to ?? "the best other host";
   await confirmAct([`${guest} is shut down on ${host}, and boots anew on ${taker}.`], options, session);
-  const command = { kind: "release", guest, ...(to === undefined ? {} : { to }) } as const;
-  const operator = await ask({ host, command, operator: options.operator, fleet, client }, session);
+  await send();
   const act = { act: "release", target: `guest/${guest}`, details: { from: host, to: to ?? null, operator } };
   const where = to === undefined ? "by another host" : `by ${to}`;
   session.note(`${host} is asked to give ${guest} up: it will be shut down there, and started ${where}.`);
-  if (options.wait !== true) return tellActs([{ ...act, outcome: "asked" }], options, session, fleet.self);
+  if (options.wait !== true) return tellActs([{ ...act, outcome: "asked" }], options, session, plan.asSeenBy);
   let runsOn = to ?? null;
   const look = async (): Promise<Progress> => {
     const found = await elsewhere({ guest, to, owner: host }, client);
@@ -55,7 +54,7 @@ async function release(guest: string, options: Options, session: Session): Promi
   };
   await waitUntil({ look, timeoutSeconds, what: "the hand-over" }, session);
   const details = { ...act.details, to: runsOn };
-  await tellActs([{ ...act, outcome: "done", details }], options, session, fleet.self);
+  await tellActs([{ ...act, outcome: "done", details }], options, session, plan.asSeenBy);
 }
 
 /** Where the guest runs but at its owner's, and where it stands now, in words. */

@@ -1,10 +1,9 @@
-import type { AgentClient } from "@berth/agent/api/client";
 import type { Command } from "commander";
 import { type ActOptions, addActOption, tellActs } from "../act-answer.ts";
 import { type AgentOptions, addAgentOptions, connect } from "../agent-session.ts";
 import { CliError } from "../cli-error.ts";
-import { refuseWhileHeld } from "../hold/hold-guards.ts";
-import { type FleetHosts, operatorName, readHosts, refuseLiving, requireFenced } from "../operator-guards.ts";
+import { requireFenced } from "../confirm.ts";
+import { operatorName, prepare } from "../operation.ts";
 import type { Session } from "../session.ts";
 
 interface Options extends AgentOptions, ActOptions {
@@ -40,74 +39,20 @@ async function reset(options: Options, session: Session): Promise<void> {
   for (const host of dead) requireFenced(host, options.iHaveFenced);
   const operator = operatorName(options.operator, session);
   const client = await connect(options, session);
-  const fleet = await readHosts(client);
-  for (const host of dead) refuseLiving(host, fleet);
-  refuseUnnamed(dead, fleet);
-  await refuseWhileHeld(
-    client,
-    fleet.hosts.flatMap(({ name }) => (dead.includes(name) ? [] : `host/${name}`)),
-  );
-  const { fleet: name, voter } = await readQuorum(client, fleet.self, dead);
-  await requireTyped(name, options.confirm, fleet.self, session);
+  const command = { kind: "reset-quorum" as const, deadHosts: [...dead], operator, reason };
+  const { plan, send } = await prepare(client, { command, operator });
+  const name = plan.fleet;
+  await requireTyped(name, options.confirm, plan.asSeenBy, session);
   const sinceId = (await client.events()).items.at(-1)?.id ?? 0;
-  await client.operate({ kind: "reset-quorum", voters: [voter], deadHosts: dead, operator, reason });
+  await send();
   const refusal = (await client.events({ sinceId })).items.find(({ code }) => code === "RESET_REFUSED");
-  if (refusal !== undefined) throw new CliError("REFUSED", `the agent of ${fleet.self} refuses: ${refusal.text}`);
+  if (refusal !== undefined) throw new CliError("REFUSED", `the agent of ${plan.asSeenBy} refuses: ${refusal.text}`);
   const without = dead.length === 0 ? "" : `, without ${dead.join(", ")}`;
-  session.note(`${operator} asks ${fleet.self} to found the voters of fleet ${name} anew${without}.`);
+  session.note(`${operator} asks ${plan.asSeenBy} to found the voters of fleet ${name} anew${without}.`);
   session.note("Every host that is left will take its paused guests down and claim anew. See `berth status -w`.");
-  const details = { voters: [fleet.self], dead, operator, reason };
+  const details = { voters: [plan.asSeenBy], dead, operator, reason };
   const act = { act: "reset-quorum", target: `fleet/${name}`, outcome: "asked", details } as const;
-  await tellActs([act], options, session, fleet.self);
-}
-
-/**
- * A host that is neither heard nor called dead may be on the other side of a partition, in a majority that lives: two quorums
- * would then own each guest once.
- */
-function refuseUnnamed(dead: readonly string[], { hosts }: FleetHosts): void {
-  const silent = hosts.filter(({ name, state, self }) => !self && state !== "up" && !dead.includes(name));
-  if (silent.length === 0) return;
-  const names = silent.map(({ name }) => name);
-  throw new CliError("REFUSED", `${names.join(", ")}: not heard and not named by --dead; a majority may live there`, {
-    remedy: `Make sure that it is off, and name it: ${names.map((name) => `--dead ${name} --i-have-fenced ${name}`).join(" ")}`,
-  });
-}
-
-interface Quorum {
-  readonly fleet: string;
-  readonly voter: { readonly voter: string; readonly host: string };
-}
-
-/**
- * The voters remember who owns what, so the new set is founded from one of them; where all are lost, from any host.
- *
- * @throws CliError REFUSED where a majority answers, or a voter may be left on another host
- */
-async function readQuorum(client: AgentClient, self: string, dead: readonly string[]): Promise<Quorum> {
-  const { fleet, claims, members } = await client.snapshot();
-  const { config, votersHeard, votersNeeded, leaseRemainingMs } = claims;
-  if (leaseRemainingMs > 0 || votersHeard >= votersNeeded) {
-    throw new CliError(
-      "REFUSED",
-      `a majority of the voters answers (${votersHeard} heard, ${votersNeeded} needed): there is nothing to reset`,
-      {
-        remedy: "To change the voters in order, use `berth fleet voters`.",
-      },
-    );
-  }
-  const disk = members.members.find(({ hostId }) => hostId === self)?.disk;
-  const own = config.voters.find(({ host }) => host === self);
-  if (own !== undefined && (disk === undefined || disk === own.voter)) return { fleet, voter: own };
-  const left = config.voters.filter(({ host }) => host !== self && !dead.includes(host));
-  if (left.length === 0 && disk !== undefined) return { fleet, voter: { voter: disk, host: self } };
-  throw new CliError(
-    "REFUSED",
-    `${self} has no vote in configuration ${config.number}, so no set can be founded from it`,
-    {
-      remedy: `Run it on ${left.map(({ host }) => host).join(" or ")}.`,
-    },
-  );
+  await tellActs([act], options, session, plan.asSeenBy);
 }
 
 /** @throws CliError REFUSED */

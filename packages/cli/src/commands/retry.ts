@@ -1,10 +1,7 @@
 import type { Command } from "commander";
 import { type ActOptions, addActOption, tellActs } from "../act-answer.ts";
 import { type AgentOptions, addAgentOptions, connect } from "../agent-session.ts";
-import { CliError } from "../cli-error.ts";
-import { ownerOf } from "../move/move-guards.ts";
-import { readHosts } from "../operator-guards.ts";
-import { addOperatorOption, ask } from "../operator-order.ts";
+import { addOperatorOption, askerName, prepare } from "../operation.ts";
 import type { Session } from "../session.ts";
 import { parseGuest } from "../thing-name.ts";
 
@@ -19,20 +16,13 @@ export function define(command: Command, session: Session): void {
     .addHelpText("after", help)
     .action(async (text: string, options: Options) => {
       const guest = parseGuest(text);
-      const client = await connect(options, session);
-      const fleet = await readHosts(client);
-      const host = await ownerOf(guest, client, fleet).catch((error: unknown) => {
-        if (!(error instanceof CliError) || error.code !== "REFUSED") throw error;
-        const remedy = `\`berth explain guest/${guest}\` says what is in its way.`;
-        throw new CliError("REFUSED", `no host owns ${guest}, so none pauses before its start`, { remedy });
-      });
-      const operator = await ask(
-        { host, command: { kind: "retry", guest }, operator: options.operator, fleet, client },
-        session,
-      );
+      const request = { command: { kind: "retry", guest }, operator: options.operator ?? askerName(session) } as const;
+      const { plan, send, remoteOperator: operator } = await prepare(await connect(options, session), request);
+      const { host } = plan;
+      await send();
       session.note(`${host} forgets the failures of ${guest}, and starts it now unless it runs.`);
       const act = { act: "retry", target: `guest/${guest}`, outcome: "asked", details: { host, operator } } as const;
-      await tellActs([act], options, session, fleet.self);
+      await tellActs([act], options, session, plan.asSeenBy);
     });
 }
 

@@ -1,8 +1,7 @@
 import type { Command } from "commander";
 import { type ActOptions, addActOption, tellActs } from "../act-answer.ts";
 import { type AgentOptions, addAgentOptions, connect } from "../agent-session.ts";
-import { hostNamed, readHosts } from "../operator-guards.ts";
-import { addOperatorOption, ask } from "../operator-order.ts";
+import { addOperatorOption, askerName, prepare } from "../operation.ts";
 import type { Session } from "../session.ts";
 
 interface Options extends AgentOptions, ActOptions {
@@ -15,24 +14,18 @@ export function define(command: Command, session: Session): void {
   addAgentOptions(addActOption(addOperatorOption(command)))
     .addHelpText("after", help)
     .action(async (named: string | undefined, options: Options) => {
-      const client = await connect(options, session);
-      const fleet = await readHosts(client);
-      const host = named ?? fleet.self;
-      if (!hostNamed(host, fleet).hypervisor) {
-        session.note(`${host} is a witness: it takes no guests.`);
-        const act = {
-          act: "undrain",
-          target: `host/${host}`,
-          outcome: "unchanged",
-          details: { operator: null },
-        } as const;
-        return tellActs([act], options, session, fleet.self);
+      const { operator = askerName(session) } = options;
+      const request = { command: { kind: "undrain" }, host: named, operator } as const;
+      const { plan, send, remoteOperator } = await prepare(await connect(options, session), request);
+      const { host, unchanged } = plan;
+      if (unchanged) session.note(`${host} is a witness: it takes no guests.`);
+      else {
+        await send();
+        session.note(`${host} takes guests again. Those that moved away stay where they are.`);
       }
-      const order = { host, command: { kind: "undrain" }, operator: options.operator, fleet, client } as const;
-      const operator = await ask(order, session);
-      session.note(`${host} takes guests again. Those that moved away stay where they are.`);
-      const act = { act: "undrain", target: `host/${host}`, outcome: "done", details: { operator } } as const;
-      await tellActs([act], options, session, fleet.self);
+      const outcome = unchanged ? "unchanged" : "done";
+      const details = { operator: unchanged ? null : remoteOperator };
+      await tellActs([{ act: "undrain", target: `host/${host}`, outcome, details }], options, session, plan.asSeenBy);
     });
 }
 

@@ -1,11 +1,12 @@
 /** Each act returns on the word of the hosts that it concerns: only then may a cable be pulled. */
+
 import type { AgentClient } from "@berth/agent/api/client";
 import type { HoldRequest, HoldTaken } from "@berth/agent/api/holds/hold-answers";
 import { endCommand, subjectText, timeOfDay } from "@berth/agent/fleet/holds";
 import type { Act } from "../act-answer.ts";
 import { CliError } from "../cli-error.ts";
 import { type ConfirmOptions, confirmAct, someOf } from "../confirm.ts";
-import { type FleetHosts, hearsMajority, hostNamed } from "../operator-guards.ts";
+import { prepare } from "../operation.ts";
 import type { Session } from "../session.ts";
 import { type Progress, waitUntil } from "../wait-until.ts";
 
@@ -13,7 +14,6 @@ import { type Progress, waitUntil } from "../wait-until.ts";
 export interface HoldScene {
   readonly client: AgentClient;
   readonly session: Session;
-  readonly fleet: FleetHosts;
   readonly options: ConfirmOptions;
   readonly timeoutSeconds: number;
 }
@@ -37,7 +37,7 @@ export async function beginHold(request: HoldRequest, scene: HoldScene): Promise
 
 /** Also without a majority, for `reset-quorum` needs that. */
 export async function endHold(request: HoldRequest, scene: HoldScene): Promise<Act> {
-  const { client, session, fleet } = scene;
+  const { client, session } = scene;
   const { subject, operator } = request;
   const act = { act: "hold --end", target: subject };
   const before = await client.holds();
@@ -47,10 +47,11 @@ export async function endHold(request: HoldRequest, scene: HoldScene): Promise<A
     session.note(`There is no hold of ${subjectText(subject)}.`);
     return { ...act, outcome: "unchanged" };
   }
-  const isCutOff = !(await hearsMajority(client, fleet));
+  const { plan } = await prepare(client, { command: { ...request, kind: "hold" }, operator });
+  const isCutOff = !plan.quorum;
   if (isCutOff)
     await confirmAct(
-      [`${fleet.self} hears no majority: guests that run only by this hold will pause.`],
+      [`${plan.asSeenBy} hears no majority: guests that run only by this hold will pause.`],
       scene.options,
       session,
     );
@@ -58,26 +59,24 @@ export async function endHold(request: HoldRequest, scene: HoldScene): Promise<A
   if (!isCutOff) await awaitWords(subject, taken, scene);
   const { hosts, left_out } = taken;
   session.note(
-    `The hold of ${subjectText(subject)} has ended${isCutOff ? ` on ${fleet.self}, which hears no majority` : ""}.`,
+    `The hold of ${subjectText(subject)} has ended${isCutOff ? ` on ${plan.asSeenBy}, which hears no majority` : ""}.`,
   );
   if (left_out.length > 0)
     session.note(`A long lease of ${someOf(left_out)} runs on until that host gives it back, or is confirmed dead.`);
   return { ...act, outcome: isCutOff ? "asked" : "done", details: { hosts, left_out, operator } };
 }
 
-/** For a host that goes down with guests which no other host may take. @throws CliError NOT_FOUND where it has none such */
-export async function switchOff(scene: HoldScene): Promise<Act> {
-  const { client, session, fleet, timeoutSeconds } = scene;
-  const { self } = fleet;
-  const own = (await client.list("guests")).items.filter(({ here }) => here?.owned === true);
-  if ([hostNamed(self, fleet), ...own].every(({ held_until }) => held_until === undefined))
-    throw new CliError("NOT_FOUND", `nothing is held on ${self}`, { remedy: "`berth drain` hands its guests over." });
+/** For a host that goes down with guests which no other host may take. @throws AgentError NOT_FOUND where it has none such */
+export async function switchOff(operator: string, scene: HoldScene): Promise<Act> {
+  const { client, session, timeoutSeconds } = scene;
+  const { plan, send } = await prepare(client, { command: { kind: "switching-off" }, operator });
+  const self = plan.host;
   await confirmAct(
     [`Every guest of ${self} is shut down, and stays off until its agent starts again.`],
     scene.options,
     session,
   );
-  await client.operate({ kind: "switching-off" });
+  await send();
   const look = async (): Promise<Progress> =>
     (await client.holds()).hosts.some(({ host, settled }) => host === self && settled)
       ? { done: true }

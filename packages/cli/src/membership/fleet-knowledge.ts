@@ -2,12 +2,11 @@
  * What a command on membership must know beside the signed list: who votes now and who owns guests. The running agent knows it best;
  * where none runs, the store of this host says what it last knew.
  */
+
 import type { DiskView } from "@berth/agent/fleet/leave-fleet";
 import { connect } from "../agent-session.ts";
 import { CliError } from "../cli-error.ts";
-import { refuseWhileHeld } from "../hold/hold-guards.ts";
-import { operatorName } from "../operator-guards.ts";
-import { askerName } from "../operator-order.ts";
+import { askerName, operatorName, prepare } from "../operation.ts";
 import type { Session } from "../session.ts";
 import { type FleetOptions, stateDirOf } from "./fleet-options.ts";
 
@@ -51,7 +50,10 @@ export async function tiesOf(host: string, options: FleetOptions, session: Sessi
 /** Members and voters stay as they are in a hold. Where no agent runs, none is known. @throws AgentError REFUSED */
 export async function refuseInHold(options: FleetOptions, session: Session): Promise<void> {
   try {
-    await refuseWhileHeld(await connect(options, session));
+    await prepare(await connect(options, session), {
+      command: { kind: "change-members" },
+      operator: askerName(session),
+    });
   } catch (error) {
     if (!hasCode(error, "AGENT_UNREACHABLE")) throw error;
   }

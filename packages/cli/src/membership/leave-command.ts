@@ -1,4 +1,5 @@
 /** `berth fleet leave`: how a host comes out of its fleet. */
+
 import { readdirSync } from "node:fs";
 import { join } from "node:path";
 import type { Command } from "commander";
@@ -7,7 +8,7 @@ import { connect } from "../agent-session.ts";
 import { CliError } from "../cli-error.ts";
 import { addConfirmOption, type ConfirmOptions, confirmAct, someOf } from "../confirm.ts";
 import { fleetSign } from "../fleet-sign.ts";
-import { operatorName } from "../operator-guards.ts";
+import { operatorName } from "../operation.ts";
 import type { Session } from "../session.ts";
 import { waitUntil } from "../wait-until.ts";
 import { type Insistence, recordInsistence } from "./fleet-knowledge.ts";

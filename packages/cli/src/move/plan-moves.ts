@@ -68,6 +68,7 @@ export async function startMoves(
     const moves = own.map(({ guest, to, how }) => ({ guest, ...(to !== null && { to }), boots: how !== "live" }));
     const taken = await unlessOlder(client.move(from, "start", { ...terms, moves }));
     if (taken !== undefined || terms.drain === true) continue;
-    for (const { boots: _, ...move } of moves) await client.order(from, { kind: "release", ...move }, terms.operator);
+    for (const { boots: _, ...move } of moves)
+      await client.operate({ host: from, command: { kind: "release", ...move }, operator: terms.operator });
   }
 }

@@ -1,6 +1,6 @@
 import type { HoldOrder } from "@berth/claims";
+import type { AgentSnapshot } from "../agent-snapshot.ts";
 import { envelope } from "../envelope.ts";
-import type { AgentSnapshot } from "../running-agent.ts";
 import { hearings, seconds, unheard } from "../views/hearing.ts";
 import type { HoldItem, HoldList } from "./hold-answers.ts";
 

@@ -1,8 +1,9 @@
 /** The page over HTTP: made from one snapshot at each request, and from nothing else. */
 import { hash } from "node:crypto";
 import type { ServerResponse } from "node:http";
+import type { AgentSnapshot } from "../agent-snapshot.ts";
 import { agentStatus } from "../agent-status.ts";
-import type { AgentSnapshot, RunningAgent } from "../running-agent.ts";
+import type { RunningAgent } from "../running-agent.ts";
 import { explainGuest } from "../views/explain-guest.ts";
 import { guestItems, guestItemsByName } from "../views/fleet-guests.ts";
 import { peerItems } from "../views/fleet-hosts.ts";
@@ -33,15 +34,12 @@ function digest(text: string): string {
   return hash("sha256", text, "hex").slice(0, 12);
 }
 
-/** `/`, and the files that it names. False for every other path. */
-export function answerPage(
-  path: readonly string[],
-  query: URLSearchParams,
-  response: ServerResponse,
-  agent: RunningAgent,
-): boolean {
-  const asset = path.length === 1 ? assets.get(path[0] ?? "") : undefined;
-  if (path.length > 0 && asset === undefined) return false;
+/** The style sheet and the script, named by their content. */
+export const assetNames = [style, script];
+
+/** Sends the asset of that name, or else the page. */
+export function sendPage(name: string, query: URLSearchParams, response: ServerResponse, agent: RunningAgent): void {
+  const asset = assets.get(name);
   const { type, text } = asset ?? { type: "text/html", text: statusPage(pageInput(agent, query), { style, script }) };
   response.writeHead(200, {
     "content-type": `${type}; charset=utf-8`,
@@ -53,7 +51,6 @@ export function answerPage(
     "cross-origin-resource-policy": "same-origin",
   });
   response.end(text);
-  return true;
 }
 
 function pageInput(agent: RunningAgent, query: URLSearchParams): PageInput {

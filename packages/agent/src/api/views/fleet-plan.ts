@@ -4,8 +4,8 @@
  */
 import { type Books, type GuestId, type HostId, majority, type Plan, plan, planLoss } from "@berth/claims";
 import { guestHold, heldText, hostHold } from "../../fleet/holds.ts";
+import type { AgentSnapshot } from "../agent-snapshot.ts";
 import type { GuestItem } from "../answers.ts";
-import type { AgentSnapshot } from "../running-agent.ts";
 import { copyText, guestItemsByName } from "./fleet-guests.ts";
 import { hearings } from "./hearing.ts";
 

@@ -1,8 +1,8 @@
 /** Promises of the policy in force on the answering host, and what became of them. */
 import { type EnvironmentPromise, formatPosition, hypervisorOf, isManagedType } from "@berth/model";
 import type { PromiseReport } from "../../pass/pass-report.ts";
+import type { AgentSnapshot } from "../agent-snapshot.ts";
 import type { GuestItem, PromiseItem } from "../answers.ts";
-import type { AgentSnapshot } from "../running-agent.ts";
 import { copyText, guestItemsByName } from "./fleet-guests.ts";
 import { matchingHosts, networkItems, passAgeSeconds } from "./host-things.ts";
 import { explainedMost, nowhereText, runsNowhere } from "./runs-nowhere.ts";

@@ -1,5 +1,5 @@
 import type { GuestId, HostId } from "@berth/claims";
-import type { AgentSnapshot } from "../running-agent.ts";
+import type { AgentSnapshot } from "../agent-snapshot.ts";
 import type { KnownGuest } from "./fleet-guests.ts";
 import type { Hearing } from "./hearing.ts";
 

@@ -1,7 +1,7 @@
 /** Guests that are promised to run and run on no host, and what is in their way on each. */
 import type { GuestId, HostId } from "@berth/claims";
+import type { AgentSnapshot } from "../agent-snapshot.ts";
 import type { GuestItem, Obstacle } from "../answers.ts";
-import type { AgentSnapshot } from "../running-agent.ts";
 import { explainPolicy } from "./explain-policy.ts";
 import { copyText, knownGuests } from "./fleet-guests.ts";
 import { hearings } from "./hearing.ts";

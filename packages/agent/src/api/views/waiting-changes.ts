@@ -1,7 +1,7 @@
 /** Changes that wait for a guest's next start are known to the host that runs it, which tells the others. */
 import type { GuestId, HostId } from "@berth/claims";
 import type { DeferredChange } from "@berth/p2p/agent-notice";
-import type { AgentSnapshot } from "../running-agent.ts";
+import type { AgentSnapshot } from "../agent-snapshot.ts";
 import { hearings } from "./hearing.ts";
 
 /** With the host where it waits. */

@@ -1,7 +1,7 @@
 import type { Note, OperatorCommand } from "@berth/claims";
 
-/** What an operator asked of this host. */
-export function operatorNote(command: OperatorCommand): Note {
+/** The event log's entry for a command that reaches the protocol. */
+export function stepEvent(command: OperatorCommand): Note {
   const note = { level: "info", code: "OPERATOR" } as const;
   switch (command.kind) {
     case "drain":

@@ -1,39 +1,48 @@
-/** `POST /v1/holds`. A hold that could not keep its word is refused before anything is asked of the voters. An end is never refused. */
 import { type HostId, holdMostMs, holdsMost } from "@berth/claims";
+import { holdSubject } from "@berth/p2p/schemas/common-schema";
 import { AgentError } from "@berth/runtime/agent-error";
-import type { AgentSnapshot, RunningAgent } from "../running-agent.ts";
-import { knownGuests } from "../views/fleet-guests.ts";
-import { type Hearing, hearings } from "../views/hearing.ts";
-import type { HoldRequest, HoldTaken } from "./hold-answers.ts";
-import { holdItems } from "./hold-items.ts";
+import * as z from "zod";
+import type { AgentSnapshot } from "../../api/agent-snapshot.ts";
+import type { HoldRequest } from "../../api/holds/hold-answers.ts";
+import { knownGuests } from "../../api/views/fleet-guests.ts";
+import { type Hearing, hearings } from "../../api/views/hearing.ts";
+import { hasQuorum, refusal } from "../host-checks.ts";
+import { name, operation, text } from "../operation.ts";
 
-/** Gives the order to this host, from where it spreads. @throws AgentError REFUSED, NOT_FOUND, NOT_AUTHORISED */
-export function orderHold(agent: RunningAgent, request: HoldRequest): HoldTaken {
-  const { subject, seconds, without = [], operator } = request;
-  const snapshot = agent.snapshot();
-  const members = [...hearings(snapshot).values()].filter(
-    ({ member }) => member !== undefined && member.role !== "observer",
-  );
-  if (!members.some(({ self }) => self))
-    throw new AgentError(
-      "NOT_AUTHORISED",
-      `${snapshot.self} is an observer, or no member any more: it gives no orders`,
-    );
-  for (const host of without) memberNamed(host, members);
-  if (seconds > 0) {
-    refuseBeyondLimits(request, snapshot);
-    refuseUnfit(members, without, keeperOf(request, members, snapshot), snapshot);
-  }
-  const reason = `asked for on ${snapshot.self}${without.length === 0 ? "" : `, without ${without.join(", ")}`}`;
-  agent.operate({ kind: "hold", subject, forMs: seconds * 1_000, stamp: snapshot.wallClockMs }, { operator, reason });
-  const isLeftOut = (on: Hearing) => without.includes(on.host) || whyUnfit(on, snapshot) !== undefined;
-  const concerned = members.filter(({ member, self }) => self || member?.hypervisor === true);
-  return {
-    hold: holdItems(agent.snapshot()).find((item) => item.subject === subject) ?? null,
-    hosts: concerned.filter((on) => !isLeftOut(on)).map(({ host }) => host),
-    left_out: concerned.filter(isLeftOut).map(({ host }) => host),
-  };
-}
+/** A hold that could not be guaranteed is refused before the voters are asked. Ending one is never refused. */
+export const hold = operation({
+  schema: z.strictObject({
+    kind: z.literal("hold"),
+    subject: holdSubject,
+    seconds: z.number().nonnegative(),
+    without: z.array(name).max(1024).readonly().exactOptional(),
+    operator: text,
+  }),
+  describe: ({ subject, seconds }) => `hold ${subject} ${seconds === 0 ? "--end" : `for ${Math.round(seconds)} s`}`,
+  detail: ({ without = [] }) => (without.length === 0 ? undefined : `without ${without.join(", ")}`),
+  validate(command, { snapshot }) {
+    const { kind, subject, seconds, without = [] } = command;
+    const members = [...hearings(snapshot).values()].filter(({ member }) => member && member.role !== "observer");
+    if (!members.some(({ self }) => self))
+      throw new AgentError(
+        "NOT_AUTHORISED",
+        `${snapshot.self} is an observer or no longer a member: it cannot set holds`,
+      );
+    for (const host of without) memberNamed(host, members);
+    if (seconds > 0) {
+      refuseBeyondLimits(command, snapshot);
+      refuseUnfit(members, without, requiredHost(command, members, snapshot), snapshot);
+    }
+    const isLeftOut = (on: Hearing) => without.includes(on.host) || whyUnfit(on, snapshot) !== undefined;
+    const concerned = members.filter(({ member, self }) => self || member?.hypervisor === true);
+    return {
+      steps: [{ kind, subject, forMs: seconds * 1_000, stamp: snapshot.wallClockMs }],
+      hosts: concerned.filter((on) => !isLeftOut(on)).map(({ host }) => host),
+      left_out: concerned.filter(isLeftOut).map(({ host }) => host),
+      quorum: hasQuorum(snapshot),
+    };
+  },
+});
 
 function refuseBeyondLimits({ subject, seconds }: HoldRequest, { claims }: AgentSnapshot): void {
   if (seconds * 1_000 > holdMostMs)
@@ -43,8 +52,12 @@ function refuseBeyondLimits({ subject, seconds }: HoldRequest, { claims }: Agent
     throw refusal(`${holdsMost} holds are in force, and no more can be`, "end one: `berth hold` lists them");
 }
 
-/** The host without which this hold would be none. */
-function keeperOf({ subject }: HoldRequest, members: readonly Hearing[], snapshot: AgentSnapshot): HostId | undefined {
+/** The host that the hold cannot do without. */
+function requiredHost(
+  { subject }: HoldRequest,
+  members: readonly Hearing[],
+  snapshot: AgentSnapshot,
+): HostId | undefined {
   if (subject === "fleet") return undefined;
   const name = subject.slice(subject.indexOf("/") + 1);
   if (subject.startsWith("host/")) {
@@ -61,7 +74,7 @@ function keeperOf({ subject }: HoldRequest, members: readonly Hearing[], snapsho
 function refuseUnfit(
   members: readonly Hearing[],
   without: readonly HostId[],
-  keeper: HostId | undefined,
+  required: HostId | undefined,
   snapshot: AgentSnapshot,
 ): void {
   const { config, votersNeeded } = snapshot.claims;
@@ -69,10 +82,10 @@ function refuseUnfit(
   const absent = voters.flatMap((on) => whyAbsent(on) ?? []);
   if (voters.length - absent.length < votersNeeded)
     throw refusal(`no majority of the voters could grant it: ${absent.join("; ")}`, "bring them back, or upgrade them");
-  if (keeper !== undefined && without.includes(keeper))
+  if (required !== undefined && without.includes(required))
     throw refusal(
-      `this hold is ${keeper}'s to keep, and cannot do without it`,
-      `ask again when ${keeper} can take part`,
+      `${required} must take part in this hold, so it cannot be left out`,
+      `ask again when ${required} can take part`,
     );
   const unfit = members.filter((on) => whyUnfit(on, snapshot) !== undefined);
   if (unfit.every(({ host }) => without.includes(host))) return;
@@ -98,8 +111,4 @@ function memberNamed(name: string, members: readonly Hearing[]): Hearing {
   throw new AgentError("NOT_FOUND", `the fleet has no member "${name}"`, {
     remedy: `see \`berth get hosts\`; a guest is named guest/${name}`,
   });
-}
-
-function refusal(message: string, remedy: string): AgentError {
-  return new AgentError("REFUSED", message, { remedy });
 }

@@ -1,0 +1,232 @@
+/**
+ * Every route of the API; `npm run reference` writes the manual's table from it. A GET is answered from one snapshot and waits for
+ * no hypervisor or peer, so status works while both are unreachable.
+ */
+import * as z from "zod";
+import { operatorCalls } from "../move/move-calls.ts";
+import { authoriseCallTo, type OperationRequest, type Plan } from "../operations/check-request.ts";
+import { commandTable } from "../operations/command-table.ts";
+import { name, text } from "../operations/operation.ts";
+import { operateBody, ordersBody } from "../operations/request-schema.ts";
+import type { AgentSnapshot } from "./agent-snapshot.ts";
+import { agentStatus } from "./agent-status.ts";
+import { RefusedRequest } from "./api-failure.ts";
+import { envelope } from "./envelope.ts";
+import { eventsQuery, isAskedFor, withPeerEvents } from "./event-query.ts";
+import { followEvents } from "./follow-events.ts";
+import { holdItems, holdList } from "./holds/hold-items.ts";
+import { send } from "./http-connection.ts";
+import { assetNames, sendPage } from "./page/serve-page.ts";
+import { type Route, type RouteContext, route } from "./route.ts";
+import { encodeBooks, encodeSnapshot } from "./snapshot-wire.ts";
+import { knownName } from "./typed-name.ts";
+import { type DescribedKind, describeThing } from "./views/describe-thing.ts";
+import { explainGuest } from "./views/explain-guest.ts";
+import { guestItems, knownGuests } from "./views/fleet-guests.ts";
+import { claimItems, hostItems, peerItems } from "./views/fleet-hosts.ts";
+import { hearings, unheard } from "./views/hearing.ts";
+import { networkItems, networksElsewhere } from "./views/host-things.ts";
+import { promiseItems } from "./views/promise-items.ts";
+import { policyItem } from "./views/status-item.ts";
+
+/** Characters of the domain XML that the hook sends; a real one has a few thousand. */
+const hookXmlMax = 500_000;
+
+export const routes: readonly Route[] = [
+  get("/", "public", "the status page", (_, { query, response, agent }) => sendPage("", query, response, agent)),
+  ...assetNames.map((asset) =>
+    route({
+      method: "GET",
+      path: `/${asset}`,
+      permission: "public",
+      handle: ({ query, response, agent }) => sendPage(asset, query, response, agent),
+    }),
+  ),
+  route({
+    method: "GET",
+    path: "/healthz",
+    permission: "public",
+    summary: "200 while the agent runs",
+    handle: ({ response }) => send(response, 200, "ok\n", "text/plain"),
+  }),
+  get("/readyz", "public", "200 if the host can take guests, else 503 with one line per reason", sendReadiness),
+  route({
+    method: "GET",
+    path: "/metrics",
+    permission: "public",
+    summary: "Prometheus metrics",
+    handle: async ({ response, metrics }) => send(response, 200, await metrics.text(), "text/plain; version=0.0.4"),
+  }),
+
+  get("/v1/status", "observer", "what `berth status` shows", (snapshot, { agent }) =>
+    list("Status", snapshot, [agentStatus(agent, snapshot)]),
+  ),
+  get("/v1/guests", "observer", "the fleet's guests", (snapshot) => list("GuestList", snapshot, guestItems(snapshot))),
+  get("/v1/guests/NAME", "observer", "one guest in detail", describe("guest", "GuestDescription")),
+  get("/v1/hosts", "observer", "the fleet's hosts", (snapshot) => list("HostList", snapshot, hostItems(snapshot))),
+  get("/v1/hosts/NAME", "observer", "one host in detail", describe("host", "HostDescription")),
+  get("/v1/networks", "observer", "this host's networks", (snapshot) =>
+    envelope("NetworkList", snapshot.self, networkItems(snapshot), networksElsewhere(snapshot)),
+  ),
+  get("/v1/networks/NAME", "observer", "one network in detail", describe("network", "NetworkDescription")),
+  get("/v1/claims", "observer", "each guest's owner", (snapshot) => list("ClaimList", snapshot, claimItems(snapshot))),
+  get("/v1/promises", "observer", "promises and their outcomes", (snapshot) =>
+    list("PromiseList", snapshot, promiseItems(snapshot)),
+  ),
+  get("/v1/peers", "observer", "peer connections", (snapshot) => list("PeerList", snapshot, peerItems(snapshot))),
+  get(
+    "/v1/holds",
+    "observer",
+    "active holds; `hosts` has each host's `serials`, and whether its lease is `settled`",
+    holdList,
+  ),
+  get("/v1/policy", "observer", "the policy in force", ({ policy }) => policyItem(policy)),
+  get("/v1/members", "observer", "the signed member list", ({ members }) => members),
+  route({
+    method: "GET",
+    path: "/v1/explain",
+    permission: "observer",
+    summary: "why a guest does or does not run on a host",
+    schema: z.object({ guest: z.string().min(1), on: z.string().optional() }),
+    handle({ agent }, { guest, on }) {
+      const snapshot = agent.snapshot();
+      const item = explainGuest(snapshot, nameOf("guest", guest, snapshot), on && nameOf("host", on, snapshot));
+      if (item === undefined) throw new RefusedRequest(404, "NOT_FOUND", `the fleet has no host "${on}"`);
+      return list("Explanation", snapshot, [item]);
+    },
+  }),
+  route({
+    method: "GET",
+    path: "/v1/events",
+    permission: "observer",
+    summary:
+      "the event log; `follow=1` streams one event per line. With `guest` and no `since_id`, also other hosts' events, marked `said_by`",
+    schema: eventsQuery,
+    handle({ agent, response }, query) {
+      if (query.follow) return followEvents(agent, query, response);
+      const snapshot = agent.snapshot();
+      const own = agent.events(query.sinceId, query.sinceMs).filter((event) => isAskedFor(event, query));
+      return envelope("EventList", snapshot.self, withPeerEvents(own, query, snapshot));
+    },
+  }),
+  // Not for observers: guest definitions may contain passwords.
+  get("/v1/snapshot", "admin", "the agent's whole state", encodeSnapshot),
+  get("/v1/books", "admin", "the placement input of `berth plan` and `berth balance`", ({ books }) =>
+    encodeBooks(books?.() ?? { hosts: [], guests: [] }),
+  ),
+
+  post("/v1/operate", "an operator command; 202 once accepted, not once complete", operateBody, operate),
+  post("/v1/orders", "an operator command for another host; 202 once that host has accepted it", ordersBody, operate),
+  post(
+    "/v1/holds",
+    "sets a hold, or ends it with 0 `seconds`; 202 with the `hosts` that have to acknowledge it",
+    commandTable.hold.schema.omit({ kind: true }),
+    async (context, body) => {
+      const { hosts, left_out } = await operate(context, { command: { ...body, kind: "hold" } });
+      const hold = holdItems(context.agent.snapshot()).find(({ subject }) => subject === body.subject) ?? null;
+      return { hold, hosts, left_out };
+    },
+  ),
+  moveQuery("plan", "how and where the owner would move a guest"),
+  moveQuery("list", "the host's current and recent migrations"),
+  moveCommand("start", "move", "starts migrations from the host"),
+  moveCommand("cancel", "cancel-move", "cancels a migration"),
+  post("/v1/reload", "reloads the policy and returns the one in force", z.unknown(), async ({ agent, log }) => {
+    log.info("RELOAD_ASKED", "policy reload requested on the local socket", { audit: true });
+    return policyItem(await agent.reload());
+  }),
+  post(
+    "/v1/leave",
+    "the last host leaves its fleet with its guests running; 202 once the agent is stopping",
+    z.strictObject({ operator: text }),
+    ({ agent, log, response }, { operator }) => {
+      agent.leave(operator);
+      log.warn("OPERATOR_COMMAND", "operator command on the local socket: leave", { audit: true, operator });
+      response.statusCode = 202;
+      return { taken: "leave" };
+    },
+  ),
+  post(
+    "/v1/hook",
+    "libvirt's hook asks whether a guest may start here",
+    z.strictObject({ guest: name, operation: z.string().min(1).max(64), xml: z.string().max(hookXmlMax).optional() }),
+    ({ agent }, { guest, operation, xml }) => agent.hook(guest, operation, xml),
+  ),
+];
+
+type View = (snapshot: AgentSnapshot, context: RouteContext) => ReturnType<Route["handle"]>;
+
+function get(path: string, permission: Route["permission"], summary: string, view: View): Route {
+  return { method: "GET", path, permission, summary, handle: (context) => view(context.agent.snapshot(), context) };
+}
+
+function post<Input>(path: string, summary: string, schema: z.ZodType<Input>, handle: Route<Input>["handle"]): Route {
+  return route({ method: "POST", path, permission: "admin", summary, schema, handle });
+}
+
+function list(kind: string, snapshot: AgentSnapshot, items: readonly object[]): object {
+  return envelope(kind, snapshot.self, items, unheard(hearings(snapshot)));
+}
+
+function describe(kind: DescribedKind, listKind: string): View {
+  return (snapshot, { agent, name }) => {
+    const item = describeThing(kind, nameOf(kind, name, snapshot), snapshot, agent.events());
+    if (item === undefined)
+      throw new RefusedRequest(404, "NOT_FOUND", `${snapshot.self} knows of no ${kind} "${name}"`);
+    return list(listKind, snapshot, [item]);
+  };
+}
+
+/** Resolves a guest or host name that was typed slightly differently. */
+function nameOf(kind: DescribedKind, typed: string, snapshot: AgentSnapshot): string {
+  if (kind === "network") return typed;
+  const known = kind === "host" ? hearings(snapshot).keys() : knownGuests(snapshot).keys();
+  return knownName(typed, known, kind === "guest");
+}
+
+/** A witness needs no hypervisor, dead-man, lease or policy. */
+function sendReadiness(snapshot: AgentSnapshot, { response }: RouteContext): void {
+  const { claims, hypervisorProblem, deadMan, policy, members, self } = snapshot;
+  const missing: string[] = [];
+  if (members.members.find(({ hostId }) => hostId === self)?.hypervisor !== false) {
+    if (hypervisorProblem !== undefined) missing.push(`hypervisor: ${hypervisorProblem}`);
+    if (deadMan.sign !== "alive") missing.push(`dead-man: ${deadMan.sign}`);
+    if (claims.leaseRemainingMs <= 0)
+      missing.push(`lease: none, ${claims.votersHeard} of ${claims.votersNeeded} voters`);
+    if (policy.generation === 0) missing.push("policy: none in force");
+  }
+  send(response, missing.length === 0 ? 200 : 503, `${missing.join("\n") || "ready"}\n`, "text/plain");
+}
+
+/** Logs the whole command: some assert what no program can verify. */
+async function operate(
+  { agent, log, response }: RouteContext,
+  request: OperationRequest,
+): Promise<Plan & { taken?: string }> {
+  if (request.dry_run === true) return agent.operate(request);
+  const { command, ...options } = request;
+  const { kind, ...details } = command;
+  const fields = { audit: true, command: kind, ...options, ...details };
+  log.warn("OPERATOR_COMMAND", `operator command on the local socket: ${kind}`, fields);
+  response.statusCode = 202;
+  return { taken: kind, ...(await agent.operate(request)) };
+}
+
+function moveRoute(call: keyof typeof operatorCalls, summary: string, handle: Route<object>["handle"]): Route {
+  return { ...post<object>(`/v1/moves/HOST/${call}`, summary, operatorCalls[call][0], handle), invalidStatus: 409 };
+}
+
+function moveQuery(call: "plan" | "list", summary: string): Route {
+  return moveRoute(call, summary, ({ agent, name: host }, body) => {
+    authoriseCallTo(host, agent.snapshot());
+    if (agent.moves === undefined) throw new RefusedRequest(404, "NOT_FOUND", "this agent has no live migration");
+    return agent.moves.ask(host, call, body as never);
+  });
+}
+
+function moveCommand(call: "start" | "cancel", kind: "move" | "cancel-move", summary: string): Route {
+  return moveRoute(call, summary, async ({ agent, name: host }, body) => {
+    await agent.operate({ host, command: commandTable[kind].schema.parse({ ...body, kind }) });
+    return {};
+  });
+}

@@ -1,0 +1,88 @@
+import type { IncomingMessage, ServerResponse } from "node:http";
+import type { AgentLog } from "@berth/runtime/process/agent-log";
+import type * as z from "zod";
+import type { AgentMetrics } from "./agent-metrics.ts";
+import { RefusedRequest } from "./api-failure.ts";
+import { parseBody, readBody, send } from "./http-connection.ts";
+import type { RunningAgent } from "./running-agent.ts";
+
+/** Each includes those before it. `public`: `http_listen`. `observer`: the read-only socket. `admin`: the main socket. */
+const permissions = ["public", "observer", "admin"] as const;
+export type Permission = (typeof permissions)[number];
+
+export interface RouteServices {
+  readonly agent: RunningAgent;
+  readonly log: AgentLog;
+  readonly metrics: AgentMetrics;
+}
+
+export interface RouteContext extends RouteServices {
+  /** The value of the path's placeholder. */
+  readonly name: string;
+  readonly query: URLSearchParams;
+  readonly response: ServerResponse;
+}
+
+export interface Route<Input = unknown> {
+  readonly method: "GET" | "POST";
+  /** A segment in capitals is a placeholder. */
+  readonly path: string;
+  readonly permission: Permission;
+  /** For the API reference, which leaves out routes without one. */
+  readonly summary?: string;
+  /** Of the body of a POST, or the query of a GET. */
+  readonly schema?: z.ZodType<Input>;
+  /** For input that does not match the schema. @default 400 */
+  readonly invalidStatus?: number;
+  /** @returns a JSON value or its text, sent with `response.statusCode`; undefined if it has responded itself */
+  handle(context: RouteContext, input: Input): Reply | Promise<Reply>;
+}
+
+// biome-ignore lint/suspicious/noConfusingVoidType: handlers that respond themselves return nothing
+type Reply = object | string | void;
+
+/** Infers the handler's input from the schema. */
+export function route<Input>(definition: Route<Input>): Route {
+  return definition;
+}
+
+interface Match {
+  readonly route: Route;
+  readonly name: string;
+}
+
+/** Among the routes that the caller may use. Public routes accept any method, as health probes differ in theirs. */
+export function findRoute(
+  routes: readonly Route[],
+  method: string,
+  path: readonly string[],
+  granted: Permission,
+): Match | undefined {
+  for (const route of routes) {
+    if (permissions.indexOf(route.permission) > permissions.indexOf(granted)) continue;
+    if (route.method !== method && route.permission !== "public") continue;
+    const pattern = route.path.split("/").filter((segment) => segment !== "");
+    const placeholder = pattern.findIndex((segment) => /^[A-Z]+$/.test(segment));
+    if (pattern.length === path.length && pattern.every((segment, at) => at === placeholder || segment === path[at]))
+      return { route, name: path[placeholder] ?? "" };
+  }
+  return undefined;
+}
+
+/** @throws RefusedRequest, AgentError */
+export async function serveRoute(
+  { route, name }: Match,
+  { request, response, query }: { request: IncomingMessage; response: ServerResponse; query: URLSearchParams },
+  services: RouteServices,
+): Promise<void> {
+  const input = route.method === "POST" ? parseBody(await readBody(request)) : Object.fromEntries(query);
+  const parsed = route.schema?.safeParse(input);
+  const issue = parsed?.error?.issues[0];
+  if (issue !== undefined) {
+    const problem = `${issue.path.join(".") || "the request"}: ${issue.message}`;
+    throw new RefusedRequest(route.invalidStatus ?? 400, "OPERATION_INVALID", problem);
+  }
+  const reply = await route.handle({ ...services, name, query, response }, parsed?.data);
+  if (reply === undefined) return;
+  send(response, response.statusCode, `${typeof reply === "string" ? reply : JSON.stringify(reply)}\n`);
+}

@@ -1,0 +1,61 @@
+import type { HostId } from "@berth/claims";
+import { AgentError } from "@berth/runtime/agent-error";
+import type { AgentSnapshot } from "../api/agent-snapshot.ts";
+import { hearings } from "../api/views/hearing.ts";
+import { holdAgainst, refuseHeld } from "../fleet/holds.ts";
+import { type Command, operationOf } from "./command-table.ts";
+import type { Effect } from "./operation.ts";
+
+export interface OperationRequest {
+  readonly command: Command;
+  /** The host that is to execute it. @default this host; for a strict request about a guest, its owner */
+  readonly host?: HostId | undefined;
+  /** For the audit trail. */
+  readonly operator?: string | undefined;
+  readonly strict?: boolean | undefined;
+  /** Authorise and validate only. */
+  readonly dry_run?: boolean | undefined;
+}
+
+/** What a request has done or, in a dry run, would do. */
+export interface Plan extends Effect {
+  readonly fleet: string;
+  readonly asSeenBy: HostId;
+  /** The host that executes it. */
+  readonly host: HostId;
+}
+
+/** Present for a request from another host: whether this host's configuration accepts those. */
+export interface RemoteOrigin {
+  readonly remoteOrders: boolean;
+}
+
+/** Authorises, then validates. Pure: execution, dry runs and the CLI's check for an older agent all call it. @throws AgentError */
+export function checkRequest(request: OperationRequest, snapshot: AgentSnapshot, origin?: RemoteOrigin): Plan {
+  const { command, strict = false } = request;
+  const { fleet, self, claims } = snapshot;
+  const operation = operationOf(command);
+  if (origin?.remoteOrders === false)
+    throw new AgentError(
+      "NOT_AUTHORISED",
+      `${self} accepts no remote commands (remote_orders: false in its configuration)`,
+    );
+  const host = request.host ?? (strict ? operation.target?.(command, snapshot) : undefined) ?? self;
+  if (operation.access === undefined && (origin !== undefined || host !== self))
+    throw new AgentError("NOT_AUTHORISED", `${command.kind} cannot be sent to another host`);
+  authoriseCallTo(host, snapshot);
+  if (operation.access === "dry-run" && request.dry_run !== true)
+    throw new AgentError("OPERATION_INVALID", `${command.kind} is only a check`, { remedy: 'add "dry_run": true' });
+  const effect = operation.validate(command, { snapshot, host, strict, remote: origin !== undefined });
+  for (const step of effect.steps) refuseHeld(holdAgainst(step, host, claims));
+  return { fleet, asSeenBy: self, host, ...effect };
+}
+
+/** Peers drop an observer's calls without replying, so it would wait for its timeout. */
+export function authoriseCallTo(host: HostId, snapshot: AgentSnapshot): void {
+  const { self } = snapshot;
+  if (host === self || hearings(snapshot).get(self)?.member?.role !== "observer") return;
+  throw new AgentError("NOT_AUTHORISED", `${self} is an observer: it cannot send commands to other hosts`, {
+    remedy: "run it on a host whose role is voter or member",
+  });
+}

@@ -1,0 +1,39 @@
+import type * as z from "zod";
+import { claim } from "./commands/claim.ts";
+import { confirmDead } from "./commands/confirm-dead.ts";
+import { drain, undrain } from "./commands/drain.ts";
+import { hold } from "./commands/hold.ts";
+import { changeMembers, changeVoters } from "./commands/membership.ts";
+import { cancelMove, move, planBalance, planMove } from "./commands/move.ts";
+import { release } from "./commands/release.ts";
+import { resetQuorum } from "./commands/reset-quorum.ts";
+import { retry } from "./commands/retry.ts";
+import { switchingOff } from "./commands/switching-off.ts";
+import { takeover } from "./commands/takeover.ts";
+import type { Operation } from "./operation.ts";
+
+/** By the `kind` in each one's schema. */
+export const commandTable = {
+  "cancel-move": cancelMove,
+  "change-members": changeMembers,
+  "change-voters": changeVoters,
+  claim,
+  "confirm-dead": confirmDead,
+  drain,
+  hold,
+  move,
+  "plan-balance": planBalance,
+  "plan-move": planMove,
+  release,
+  "reset-quorum": resetQuorum,
+  retry,
+  "switching-off": switchingOff,
+  takeover,
+  undrain,
+};
+
+export type Command = z.infer<(typeof commandTable)[keyof typeof commandTable]["schema"]>;
+
+export function operationOf({ kind }: Command): Operation {
+  return commandTable[kind];
+}

@@ -1,0 +1,44 @@
+import * as z from "zod";
+import { guestHold } from "../../fleet/holds.ts";
+import { guestsOwnedBy, whyStranded } from "../guest-checks.ts";
+import { isForWitness, refusal, requireHost, requireNotHeld } from "../host-checks.ts";
+import { operation } from "../operation.ts";
+
+export const drain = operation({
+  schema: z.strictObject({
+    kind: z.literal("drain"),
+    // Each lifts one of the strict checks.
+    allow_stranded: z.boolean().optional(),
+    skip_held: z.boolean().optional(),
+  }),
+  access: "remote",
+  describe: () => "drain",
+  validate({ kind, allow_stranded, skip_held }, context) {
+    const { snapshot, host, strict } = context;
+    if (isForWitness(context)) return { steps: [], unchanged: true };
+    const owned = guestsOwnedBy(host, snapshot);
+    if (strict)
+      requireNotHeld(snapshot, [`host/${host}`, ...(skip_held ? [] : owned.map(({ guest }) => `guest/${guest}`))]);
+    const leaving = owned.filter(({ guest }) => guestHold(snapshot.claims, guest) === undefined);
+    if (strict && !allow_stranded && requireHost(host, snapshot).heard) {
+      const stranded = leaving
+        // A guest that only other hosts' policies name may have a destination that is not visible from here.
+        .filter(({ promise, view }) => promise !== undefined || view !== undefined)
+        .filter((known) => whyStranded(known, host, snapshot) !== undefined)
+        .map(({ guest }) => guest);
+      if (stranded.length > 0)
+        throw refusal(
+          `no other host would take ${stranded.join(", ")}: draining ${host} would leave ${stranded.length === 1 ? "it" : "them"} off`,
+          "`berth explain GUEST --on HOST` says why; --anyway drains regardless.",
+        );
+    }
+    return { steps: [{ kind }], guests: leaving.map(({ guest }) => guest) };
+  },
+});
+
+export const undrain = operation({
+  schema: z.strictObject({ kind: z.literal("undrain") }),
+  access: "remote",
+  describe: () => "undrain",
+  validate: ({ kind }, context) => (isForWitness(context) ? { steps: [], unchanged: true } : { steps: [{ kind }] }),
+});

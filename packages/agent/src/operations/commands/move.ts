@@ -1,0 +1,60 @@
+import { AgentError } from "@berth/runtime/agent-error";
+import * as z from "zod";
+import { holdAgainst, refuseHeld } from "../../fleet/holds.ts";
+import { operatorCalls } from "../../move/move-calls.ts";
+import { requireDestination, requireOwnedHere, requireOwner } from "../guest-checks.ts";
+import { requireNotHeld } from "../host-checks.ts";
+import { name, operation } from "../operation.ts";
+
+export const move = operation({
+  schema: operatorCalls.start[0].extend({ kind: z.literal("move") }),
+  access: "remote",
+  describe: ({ moves }) => `move ${moves.map(({ guest, to }) => (to ? `${guest} to ${to}` : guest)).join(", ")}`,
+  validate({ kind, moves, drain }, { snapshot, host }) {
+    for (const { guest, to, boots } of moves) {
+      refuseHeld(holdAgainst({ kind, guest, to: to ?? host, boots }, host, snapshot.claims));
+      // A drain does not fail because one guest has left since it was planned.
+      if (host === snapshot.self && !drain) requireOwnedHere(guest, to, snapshot);
+    }
+    return { steps: [] };
+  },
+  migration: { call: "start", execute: (command, requests) => requests.start(command) },
+});
+
+export const cancelMove = operation({
+  schema: operatorCalls.cancel[0].extend({ kind: z.literal("cancel-move") }),
+  access: "remote",
+  describe: ({ guest }) => `cancel the move of ${guest}`,
+  target: requireOwner,
+  validate({ guest }, { snapshot, host }) {
+    if (host === snapshot.self) requireOwnedHere(guest, undefined, snapshot);
+    return { steps: [] };
+  },
+  migration: { call: "cancel", execute: ({ guest }, requests) => requests.cancel(guest) },
+});
+
+/** Precedes the owner's plan, which asks hypervisors and reports a hold itself. */
+export const planMove = operation({
+  schema: z.strictObject({ kind: z.literal("plan-move"), guest: name, to: name.optional() }),
+  access: "dry-run",
+  describe: ({ guest, to }) => `move ${guest}${to === undefined ? "" : ` to ${to}`}`,
+  target: requireOwner,
+  validate({ guest, to }, { snapshot, host }) {
+    if (to !== undefined) requireDestination(guest, host, to, snapshot);
+    return { steps: [] };
+  },
+});
+
+export const planBalance = operation({
+  schema: z.strictObject({ kind: z.literal("plan-balance") }),
+  access: "dry-run",
+  describe: () => "balance",
+  validate(_command, { snapshot, host }) {
+    requireNotHeld(snapshot, []);
+    if (snapshot.policy.generation === 0)
+      throw new AgentError("ELSEWHERE", `${host} has no policy, so it does not know where guests may run`, {
+        remedy: "Run it on a host with guests.",
+      });
+    return { steps: [] };
+  },
+});

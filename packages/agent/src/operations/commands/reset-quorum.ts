@@ -1,0 +1,53 @@
+import type { HostId, Voter } from "@berth/claims";
+import * as z from "zod";
+import type { AgentSnapshot } from "../../api/agent-snapshot.ts";
+import { hearings } from "../../api/views/hearing.ts";
+import { deadOptions, refusal, requireNotHeld, requireUnreachable, unreachableHosts } from "../host-checks.ts";
+import { name, operation, text, voters } from "../operation.ts";
+
+export const resetQuorum = operation({
+  schema: z.strictObject({
+    kind: z.literal("reset-quorum"),
+    voters: voters.optional(),
+    deadHosts: z.array(name).max(1024),
+    operator: text,
+    reason: text,
+  }),
+  describe: ({ deadHosts }) => `reset-quorum without ${deadHosts.join(", ")}`,
+  validate({ kind, voters, deadHosts, operator, reason }, context) {
+    const { snapshot, strict, host: self } = context;
+    // A reset fences every host, named or not. One that only other hosts can reach would not learn of it.
+    const unnamed = unreachableHosts(snapshot).filter((host) => !deadHosts.includes(host));
+    for (const host of [...deadHosts, ...unnamed]) requireUnreachable(host, context);
+    if (strict && unnamed.length > 0)
+      throw refusal(
+        `${unnamed.join(", ")}: unreachable and not named by --dead; a quorum may exist there`,
+        `Make sure that it is off, and name it: ${deadOptions(unnamed)}`,
+      );
+    const survivors = strict ? [...hearings(snapshot).keys()].filter((host) => !deadHosts.includes(host)) : [self];
+    requireNotHeld(
+      snapshot,
+      survivors.map((host) => `host/${host}`),
+    );
+    const { leaseRemainingMs, votersHeard, votersNeeded } = snapshot.claims;
+    if (leaseRemainingMs > 0 || votersHeard >= votersNeeded)
+      throw refusal(
+        `${self} has a quorum (${votersHeard} voters reachable, ${votersNeeded} needed): there is nothing to reset`,
+        "To change the voters safely, use `berth fleet voters`.",
+      );
+    return { steps: [{ kind, voters: voters ?? [foundingVoter(deadHosts, snapshot)], deadHosts, operator, reason }] };
+  },
+});
+
+/** The voters store who owns what, so the new set starts from one of them; from any host only if all are lost. */
+function foundingVoter(dead: readonly HostId[], { self, members, claims: { config } }: AgentSnapshot): Voter {
+  const disk = members.members.find(({ hostId }) => hostId === self)?.disk;
+  const own = config.voters.find(({ host }) => host === self);
+  if (own !== undefined && (disk === undefined || disk === own.voter)) return own;
+  const surviving = config.voters.map(({ host }) => host).filter((host) => host !== self && !dead.includes(host));
+  if (surviving.length === 0 && disk !== undefined) return { voter: disk, host: self };
+  throw refusal(
+    `${self} is not a voter in configuration ${config.number}, so a new set cannot start from it`,
+    `Run it on ${surviving.join(" or ")}.`,
+  );
+}

@@ -1,0 +1,87 @@
+import type { GuestId, HostId } from "@berth/claims";
+import { AgentError } from "@berth/runtime/agent-error";
+import type { AgentSnapshot } from "../api/agent-snapshot.ts";
+import { explainPolicy } from "../api/views/explain-policy.ts";
+import { explainProtection } from "../api/views/explain-protection.ts";
+import { type KnownGuest, knownGuests } from "../api/views/fleet-guests.ts";
+import { hearings } from "../api/views/hearing.ts";
+import { notFound, refusal, requireHost } from "./host-checks.ts";
+
+/** For this host its own protocol state decides; for others, the newest claim. */
+function ownerOf({ view, claim }: KnownGuest, self: HostId): HostId | undefined {
+  if (view?.owned === true) return self;
+  const owner = claim?.claim.owner ?? undefined;
+  return owner === self ? undefined : owner;
+}
+
+export function guestsOwnedBy(host: HostId, snapshot: AgentSnapshot): KnownGuest[] {
+  return [...knownGuests(snapshot).values()].filter((known) => ownerOf(known, snapshot.self) === host);
+}
+
+/** Includes the claims of the host's earlier incarnations. */
+export function guestsClaimedBy(host: HostId, snapshot: AgentSnapshot): KnownGuest[] {
+  return [...knownGuests(snapshot).values()].filter(({ claim }) => claim?.claim.owner === host);
+}
+
+export function requireGuest(guest: GuestId, snapshot: AgentSnapshot): KnownGuest {
+  const guests = knownGuests(snapshot);
+  const known = guests.get(guest);
+  if (known === undefined) throw notFound(`${snapshot.self} knows of no guest "${guest}"`, guest, guests.keys());
+  return known;
+}
+
+export function requireOwner({ guest }: { readonly guest: GuestId }, snapshot: AgentSnapshot): HostId {
+  const owner = ownerOf(requireGuest(guest, snapshot), snapshot.self);
+  if (owner === undefined) throw refusal(`no host owns ${guest}`, `\`berth explain guest/${guest}\` says why.`);
+  return owner;
+}
+
+/** The owner's own check before it gives a guest up. */
+export function requireOwnedHere(guest: GuestId, to: HostId | undefined, snapshot: AgentSnapshot): void {
+  const { self } = snapshot;
+  if (knownGuests(snapshot).get(guest)?.view?.owned !== true)
+    throw new AgentError("OPERATION_INVALID", `${self} does not own ${guest}`);
+  if (to === self) throw new AgentError("OPERATION_INVALID", `${self} has ${guest} already`);
+}
+
+/** The checks of `berth explain` that keep a host from ever starting a guest, and those that keep it from doing so now. */
+export const eligibilityChecks = ["promise", "class", "hypervisor"];
+const placementChecks = [...eligibilityChecks, "room", "lease"];
+
+/** Why a host would not start a guest, as far as this host can tell. */
+export function obstacleOn(
+  host: HostId,
+  guest: GuestId,
+  snapshot: AgentSnapshot,
+  checks: readonly string[] = placementChecks,
+): string | undefined {
+  const on = requireHost(host, snapshot);
+  if (!on.heard) return `it is unreachable (${on.silence})`;
+  const question = { snapshot, guest, on, known: knownGuests(snapshot).get(guest), heard: hearings(snapshot) };
+  const steps = [...explainPolicy(question), ...explainProtection(question)];
+  return steps.find(({ check, verdict }) => verdict === "no" && checks.includes(check))?.text;
+}
+
+export function requireDestination(guest: GuestId, owner: HostId, to: HostId, snapshot: AgentSnapshot): void {
+  if (to === owner) throw refusal(`${to} owns ${guest} already: there is nothing to move`);
+  const obstacle = obstacleOn(to, guest, snapshot);
+  if (obstacle === undefined) return;
+  throw refusal(`${to} would not take ${guest}: ${obstacle}`, `\`berth explain ${guest} --on ${to}\` has the details.`);
+}
+
+/** Why the guest would stay off if its owner gave it up; undefined if another host can take it. */
+export function whyStranded(
+  { guest, promise }: KnownGuest,
+  owner: HostId,
+  snapshot: AgentSnapshot,
+): string | undefined {
+  if (promise === undefined) return `the policy of ${snapshot.self} does not promise ${guest}`;
+  const obstacles: string[] = [];
+  for (const host of hearings(snapshot).keys()) {
+    if (host === owner) continue;
+    const obstacle = obstacleOn(host, guest, snapshot);
+    if (obstacle === undefined) return undefined;
+    obstacles.push(`${host}: ${obstacle}`);
+  }
+  return obstacles.join("; ") || "the fleet has no other host";
+}

@@ -1,0 +1,90 @@
+import type { HostId } from "@berth/claims";
+import { closestWord } from "@berth/policy";
+import { AgentError } from "@berth/runtime/agent-error";
+import type { AgentSnapshot } from "../api/agent-snapshot.ts";
+import { type Hearing, hearings } from "../api/views/hearing.ts";
+import { hostHold, refuseHeld } from "../fleet/holds.ts";
+import type { Context } from "./operation.ts";
+
+export function refusal(message: string, remedy?: string): AgentError {
+  return new AgentError("REFUSED", message, remedy === undefined ? {} : { remedy });
+}
+
+export function notFound(message: string, typed: string, known: Iterable<string>): AgentError {
+  const near = closestWord(typed, [...known]);
+  return new AgentError("NOT_FOUND", message, near === undefined ? {} : { remedy: `Did you mean ${near}?` });
+}
+
+export function requireHost(host: HostId, snapshot: AgentSnapshot): Hearing {
+  const hosts = hearings(snapshot);
+  const found = hosts.get(host);
+  if (found === undefined) throw notFound(`the fleet of ${snapshot.self} has no host "${host}"`, host, hosts.keys());
+  return found;
+}
+
+/** Whether a strict request is for a witness, on which it has nothing to do. A witness rejects remote commands. */
+export function isForWitness({ snapshot, host, strict, remote }: Context): boolean {
+  if (!strict && !remote) return false;
+  const isWitness = requireHost(host, snapshot).member?.hypervisor === false;
+  if (isWitness && remote) throw new AgentError("OPERATION_INVALID", `${host} is a witness and has no guests`);
+  return isWitness;
+}
+
+/**
+ * The protocol fences a host on the operator's word alone, so every command that fences calls this, for every caller. Only a strict
+ * request must name a member: a removed host may still own guests.
+ */
+export function requireUnreachable(host: HostId, { snapshot, strict }: Context): void {
+  const status = strict ? requireHost(host, snapshot) : hearings(snapshot).get(host);
+  if (status === undefined) return;
+  const { self, heard, peer, reachableFrom } = status;
+  if (self) throw refusal(`${host} is this host: it cannot be fenced while it runs`);
+  if (reachableFrom.length > 0)
+    throw refusal(
+      `${host} is reachable from ${reachableFrom.join(", ")}, though not from ${snapshot.self}: its guests may be running`,
+      `Check the link between ${snapshot.self} and ${host}. If ${host} has just failed, try again in a few seconds.`,
+    );
+  if (heard || peer?.state === "incompatible")
+    throw refusal(
+      `${host} is reachable: it is not dead, and its guests may be running`,
+      `To move its guests safely: berth drain ${host}`,
+    );
+}
+
+export function unreachableHosts(snapshot: AgentSnapshot): HostId[] {
+  return [...hearings(snapshot).values()].filter(({ heard }) => !heard).map(({ host }) => host);
+}
+
+/** The options of `berth reset-quorum` that declare these hosts dead. */
+export function deadOptions(hosts: readonly HostId[]): string {
+  return hosts.map((host) => `--dead ${host} --i-have-fenced ${host}`).join(" ");
+}
+
+function reachableVoters(snapshot: AgentSnapshot): HostId[] {
+  return snapshot.claims.config.voters.map(({ host }) => host).filter((host) => hearings(snapshot).get(host)?.heard);
+}
+
+export function hasQuorum(snapshot: AgentSnapshot): boolean {
+  const { claims, self } = snapshot;
+  // The long lease of a held host says nothing about who is reachable now.
+  const isRenewed = claims.leaseRemainingMs > 0 && hostHold(claims, self) === undefined;
+  return isRenewed || reachableVoters(snapshot).length >= claims.votersNeeded;
+}
+
+/** The voters do the fencing: without a quorum the command would have no effect. */
+export function requireQuorum(snapshot: AgentSnapshot): void {
+  if (hasQuorum(snapshot)) return;
+  const { self, claims } = snapshot;
+  const reachable = reachableVoters(snapshot);
+  const where = reachable.includes(self) ? self : (reachable[0] ?? self);
+  const reset = `berth reset-quorum ${deadOptions(unreachableHosts(snapshot))} --reason TEXT`;
+  throw refusal(
+    `${self} reaches ${reachable.length} of the voters, and fencing needs ${claims.votersNeeded}: no guest would move`,
+    `Bring a voter back. If they are lost for good, run on ${where}: ${reset}`,
+  );
+}
+
+/** @param subjects such as `host/h2`; a hold of the fleet always counts */
+export function requireNotHeld({ claims }: AgentSnapshot, subjects: readonly string[]): void {
+  refuseHeld(claims.holds?.orders.find(({ subject }) => subject === "fleet" || subjects.includes(subject)));
+}

@@ -1,0 +1,71 @@
+/** Sends operator commands. The agent validates them: first in a dry run, whose plan the user confirms, and again when it executes. */
+import type { AgentClient } from "@berth/agent/api/client";
+import type { OperationRequest, Plan } from "@berth/agent/operations/check-request";
+import type { Command as AgentCommand } from "@berth/agent/operations/command-table";
+import { AgentError } from "@berth/runtime/agent-error";
+import type { Command } from "commander";
+import { CliError } from "./cli-error.ts";
+import type { Session } from "./session.ts";
+
+export interface Prepared {
+  readonly plan: Plan;
+  /** For `-o json`: null where this host executes the command itself. */
+  readonly remoteOperator: string | null;
+  /** @param command sent in place of the prepared one */
+  send(command?: AgentCommand): Promise<void>;
+}
+
+/** @throws AgentError if the command is refused */
+export async function prepare(
+  client: AgentClient,
+  { command, host, operator }: Pick<OperationRequest, "command" | "host"> & { readonly operator: string },
+): Promise<Prepared> {
+  const request = { command, host, operator, strict: true };
+  const current = await client.operate({ ...request, dry_run: true }).catch((error: unknown) => {
+    // An agent up to 0.2.0, still running during an upgrade, rejects the options as unknown.
+    if (error instanceof AgentError && error.code === "OPERATION_INVALID") return undefined;
+    throw error;
+  });
+  const plan = current ?? (await checkForOldAgent(client, request));
+  return {
+    plan,
+    remoteOperator: plan.host === plan.asSeenBy ? null : operator,
+    async send(final = command) {
+      if (current === undefined) return sendToOldAgent(client, { ...request, command: final });
+      await client.operate({ ...request, command: final });
+    },
+  };
+}
+
+/** Runs the agent's own checks here, on the old agent's snapshot. */
+async function checkForOldAgent(client: AgentClient, request: OperationRequest): Promise<Plan> {
+  const { checkRequest } = await import("@berth/agent/operations/check-request");
+  return checkRequest({ ...request, dry_run: true }, await client.snapshot());
+}
+
+async function sendToOldAgent(client: AgentClient, request: OperationRequest): Promise<void> {
+  const { steps, host, asSeenBy } = await checkForOldAgent(client, request);
+  const remote = host === asSeenBy ? {} : { host, operator: request.operator };
+  for (const step of steps) await client.operate({ command: step as AgentCommand, ...remote });
+}
+
+export function addOperatorOption(command: Command): Command {
+  return command.option("--operator <name>", "who asks, for the journals (otherwise the user who is signed in)");
+}
+
+function loginName({ terminal }: Session): string | undefined {
+  const { SUDO_USER, USER, LOGNAME } = terminal.environment;
+  return [SUDO_USER, USER, LOGNAME].find((name) => name !== undefined && name !== "");
+}
+
+/** For commands that assert nothing: a uid will do if the environment has no name. */
+export function askerName(session: Session): string {
+  return loginName(session) ?? `uid ${process.getuid?.() ?? "unknown"}`;
+}
+
+/** For commands that need a person's name. @throws CliError USAGE */
+export function operatorName(named: string | undefined, session: Session): string {
+  const name = named ?? loginName(session);
+  if (name !== undefined) return name;
+  throw new CliError("USAGE", "--operator NAME is needed: the audit trail records who confirmed this");
+}

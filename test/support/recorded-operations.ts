@@ -1,0 +1,42 @@
+import type { AgentSnapshot } from "@berth/agent/api/agent-snapshot";
+import type { OperationRequest } from "@berth/agent/operations/check-request";
+import { Operations } from "@berth/agent/operations/operations";
+import type { OperatorCommand } from "@berth/claims";
+import { AgentError } from "@berth/runtime/agent-error";
+
+/** The real path of operator commands, with a protocol and peers that only record what reaches them. */
+export function recordedOperations(snapshot: () => AgentSnapshot, stateDir: string) {
+  const operated: OperatorCommand[] = [];
+  const ordered: Parameters<Operations["orders"]["ask"]>[] = [];
+  const noMigration = () => {
+    throw new AgentError("NOT_FOUND", "this agent has no live migration");
+  };
+  const operations = new Operations(
+    {
+      home: {
+        get self() {
+          return snapshot().self;
+        },
+        stateDir,
+      },
+      agent: { remoteOrders: true },
+      network: { sendNotice: () => ({ kind: "queued" }), broadcastNotice: () => {}, onNotice: () => () => {} },
+      eventLog: { write: () => {} },
+      protocol: { handle: (event) => event.kind === "operator" && operated.push(event.command) },
+      moves: {
+        handleCommands: () => {},
+        exchange: { ask: noMigration },
+        departures: { requests: { start: noMigration, cancel: noMigration, cancelDrain: () => {} } },
+      },
+    },
+    { snapshot },
+  );
+  const peers = { outcome: { kind: "taken" } as Awaited<ReturnType<Operations["orders"]["ask"]>> };
+  operations.orders.ask = async (...sent) => {
+    ordered.push(sent);
+    return peers.outcome;
+  };
+  return { operate: (request: OperationRequest) => operations.submit(request), operated, ordered, peers };
+}
+
+export type RecordedOperations = ReturnType<typeof recordedOperations>;
