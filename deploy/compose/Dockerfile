@@ -11,7 +11,8 @@ ARG PACKAGE=
 # Hash and time of the commit. Git itself is not asked: its folder is not sent to the engine.
 ARG COMMIT="unknown 0"
 # Exactly what the lockfile says, Berth's own node included; no script of any package runs. npm leaves the link to
-# node out where it left out its twin for another processor.
+# node out where it left out its twin for another processor. Only the package is kept: writing node_modules into a layer
+# takes as long as installing it.
 RUN if [ -n "$PACKAGE" ]; then \
       [ -f "$PACKAGE" ] || { echo "BERTH_PACKAGE: there is no file $PACKAGE in the checkout" >&2; exit 1; }; \
       cp "$PACKAGE" /berth.deb; exit; \
@@ -22,7 +23,8 @@ RUN if [ -n "$PACKAGE" ]; then \
  && npm ci --ignore-scripts \
  && ln -sf "../node-linux-$(uname -m | sed 's/x86_64/x64/; s/aarch64/arm64/')/bin/node" node_modules/.bin/node \
  && echo "$COMMIT" > packages/cli/build/commit.txt \
- && mv "$(DEB_COMPRESS=-Znone deploy/deb.sh /tmp)" /berth.deb
+ && mv "$(DEB_COMPRESS=-Znone deploy/deb.sh /tmp)" /berth.deb \
+ && rm -rf node_modules "$(npm config get cache)"
 
 # `--target witness`: a vote and nothing else, for a machine that takes containers and no packages.
 FROM ${BASE} AS witness
