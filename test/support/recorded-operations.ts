@@ -21,6 +21,7 @@ export function recordedOperations(snapshot: () => AgentSnapshot, stateDir: stri
       },
       agent: { remoteOrders: true },
       network: { sendNotice: () => ({ kind: "queued" }), broadcastNotice: () => {}, onNotice: () => () => {} },
+      startCheck: { accept: () => {} },
       eventLog: { write: () => {} },
       protocol: { handle: (event) => event.kind === "operator" && operated.push(event.command) },
       moves: {

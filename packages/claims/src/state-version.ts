@@ -22,6 +22,10 @@ const hostLengthMax = 40;
  */
 const pattern = /\t#(\d+)\.(\d+)\.([^\t]*)@0(?=\t|$)/;
 
+export function versionHost(host: HostId): HostId {
+  return host.slice(0, hostLengthMax);
+}
+
 export function stateVersionOf(runId: string | undefined): StateVersion | undefined {
   const [, epoch, serial, host] = pattern.exec(runId ?? "") ?? [];
   return host === undefined ? undefined : { epoch: Number(epoch), serial: Number(serial), host };
@@ -46,7 +50,7 @@ export function nextStateVersion(
   return {
     epoch: Math.max(epoch, ...versions.map((version) => version.epoch)),
     serial: Math.max(0, ...versions.map((version) => version.serial)) + 1,
-    host: host.slice(0, hostLengthMax),
+    host: versionHost(host),
   };
 }
 

@@ -153,6 +153,11 @@ export const commandTable: readonly CommandEntry[] = [
     load: () => import("./commands/retry.ts"),
   },
   {
+    name: "accept-data",
+    summary: "start a guest from other data than it last wrote",
+    load: () => import("./commands/accept-data.ts"),
+  },
+  {
     name: "takeover",
     summary: "take a guest of a host that you have made sure is off",
     load: () => import("./commands/takeover.ts"),

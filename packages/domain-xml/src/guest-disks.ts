@@ -27,7 +27,7 @@ export function guestDisks(domain: XmlElement): readonly GuestDisk[] {
   return (devices === undefined ? [] : childrenNamed(devices, "disk")).flatMap((disk) => readDisk(disk) ?? []);
 }
 
-function readDisk(disk: XmlElement): GuestDisk | undefined {
+export function readDisk(disk: XmlElement): GuestDisk | undefined {
   const source = childNamed(disk, "source");
   const place = source === undefined ? undefined : placeOf(source);
   if (source === undefined || place === undefined || place === "") return undefined;

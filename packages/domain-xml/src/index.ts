@@ -10,6 +10,7 @@ export { pairChildren } from "./element-identity.ts";
 export { kindOf, type LiveCall, type NetworkSection, sameAttribute, sameText } from "./element-kinds.ts";
 export * from "./guest-disks.ts";
 export * from "./guest-identity.ts";
+export * from "./guest-state.ts";
 export * from "./host-capabilities.ts";
 export * from "./memory-size.ts";
 export * from "./patient-disks.ts";

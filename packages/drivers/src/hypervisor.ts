@@ -97,5 +97,7 @@ export interface Hypervisor {
   perform(step: Step, signal?: AbortSignal, mayBegin?: () => void): Promise<void>;
   /** Returns a function that unsubscribes. */
   onLifecycle(listener: (event: LifecycleEvent) => void): Promise<() => void>;
+  /** Calls back when a domain's definition may have changed without a lifecycle event, as in a snapshot or a block job. Ends with the connection. */
+  onDefinitionChange?(listener: (domain: string) => void): void;
   close(): Promise<void>;
 }

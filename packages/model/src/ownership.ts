@@ -5,5 +5,11 @@
  */
 export type Ownership =
   | { readonly kind: "sole" }
-  | { readonly kind: "holds"; readonly epoch: number; readonly validUntilMs: number }
+  | {
+      readonly kind: "holds";
+      readonly epoch: number;
+      readonly validUntilMs: number;
+      /** It may have data somewhere, so a missing disk is not created. @default from the second epoch on */
+      readonly mayHaveData?: boolean;
+    }
   | { readonly kind: "elsewhere"; readonly owner?: string; readonly reason: string };

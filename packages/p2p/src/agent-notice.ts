@@ -1,8 +1,10 @@
 /** Messages between agents outside the ownership protocol. Kinds and field names are the wire format and cannot be renamed. */
-import type { GuestId, HoldOrder, HostId, OperatorCommand, VoterId } from "@berth/claims";
+
+import type { GuestId, HoldOrder, HostId, OperatorCommand, StateVersion, VoterId } from "@berth/claims";
 import type { MemberDocument } from "./member-document.ts";
 import type { SendOutcome } from "./peer-network.ts";
 import type { PolicyDocument, RolloutStatus } from "./pushed-policy.ts";
+import type { StateRecord } from "./state-record.ts";
 
 /** For status output only, never for a decision about ownership. */
 export interface HostFactsNotice {
@@ -114,6 +116,12 @@ export type AgentNotice =
       readonly xml: string;
     }
   | { readonly kind: "definition-want"; readonly guests: readonly GuestId[] }
+  | { readonly kind: "state-record"; readonly record: StateRecord }
+  /** Asks for the records of these guests that are newer than `held`. */
+  | {
+      readonly kind: "state-want";
+      readonly guests: readonly { readonly guest: GuestId; readonly held?: StateVersion }[];
+    }
   | { readonly kind: "members"; readonly document: MemberDocument }
   /** The version of the sender's member list; a host with a newer one sends it. */
   | { readonly kind: "members-number"; readonly number: number }

@@ -167,8 +167,7 @@ function definitionSteps(intent: GuestIntent, start: StartState, texts: GuestTex
 
 /**
  * The disk of a guest that is built from resources, where it does not exist. A guest that may have run before has one somewhere: in storage that is
- * not mounted now, or on the host that it ran on. An empty one would boot nothing, or install anew over what is thought lost. From an image a guest
- * may begin anew wherever it is.
+ * not mounted now, or on the host that it ran on. A new one would hide that the data is missing.
  */
 export function missingVolume(
   intent: GuestIntent,
@@ -177,9 +176,9 @@ export function missingVolume(
   const path = volumePath(intent.promise, context.settings);
   if (path === undefined || context.xml.existingVolumes.has(path)) return [];
   const { diskMb, baseline } = intent.promise.resources;
-  if (intent.mayHaveRun && baseline === undefined) {
+  if (intent.mayHaveRun) {
     const { name } = intent.promise;
-    const message = `${path} is not here, and ${name} may have run with it before: it gets no empty disk. Mount the storage that the hosts share, or put a disk there by hand (qemu-img create).`;
+    const message = `${path} is not here, and ${name} may have run with it before: it gets no empty disk. Mount the storage that the hosts share, or give it a new disk with \`berth accept-data ${name}\` or meta data=disposable.`;
     return { code: "DISK_MISSING", message };
   }
   const format = baseline === undefined ? undefined : imageFormats[baseline.slice(baseline.lastIndexOf("."))];

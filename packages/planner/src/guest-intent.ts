@@ -31,7 +31,7 @@ const unknownOwnership: Ownership = { kind: "elsewhere", reason: "nothing is kno
 export function guestIntent(promise: GuestPromise, ownership: OwnershipMap, settings: PlannerSettings): GuestIntent {
   const owned = ownership.get(promise.name) ?? unknownOwnership;
   const mayRun = promise.hostHolds && owned.kind !== "elsewhere";
-  const mayHaveRun = owned.kind === "holds" && owned.epoch > 1;
+  const mayHaveRun = owned.kind === "holds" && (owned.mayHaveData ?? owned.epoch > 1);
   const facts = { promise, mayRun, hasPeers: owned.kind !== "sole", mayHaveRun };
   if (!mayRun && isManagedType(promise.type)) {
     return { ...facts, goal: "unchanged", here: `as it is, for ${whyNotHere(promise, owned)}` };

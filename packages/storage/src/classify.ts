@@ -75,6 +75,9 @@ function linkTarget(path: string): string | undefined {
 /** Inodes are reused, hence the birth time. A cloned host has the same of both, hence the machine's UUID. */
 function fileId(path: string): string | undefined {
   const status = statSync(path, { throwIfNoEntry: false, bigint: true });
-  if (status === undefined || status.birthtimeNs <= 0n) return undefined;
-  return `${readAttribute("/sys/class/dmi/id/product_uuid") ?? ""} ${status.ino} ${status.birthtimeNs}`;
+  return status && fileIdOf(String(status.ino), status.birthtimeNs);
+}
+
+export function fileIdOf(inode: string, birthNs: bigint): string | undefined {
+  return birthNs <= 0n ? undefined : `${readAttribute("/sys/class/dmi/id/product_uuid") ?? ""} ${inode} ${birthNs}`;
 }

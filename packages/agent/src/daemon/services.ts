@@ -2,13 +2,12 @@
  * Builds the agent's services from the bottom up and connects them. A service calls only what was built before it; what it has to
  * report upwards is an event, and every subscription is in `subscribe`.
  */
+
 import { EventEmitter } from "node:events";
 import type { Host } from "@berth/claims";
 import type { HypervisorOpener } from "@berth/drivers/driver-table";
 import type { HostKey } from "@berth/p2p/identity/host-key";
 import type { DeadManLink } from "../dead-man/dead-man-link.ts";
-import { DefinitionExchange } from "../definitions/definition-exchange.ts";
-import { DefinitionStore } from "../definitions/definition-store.ts";
 import type { EventLog } from "../events/event-log.ts";
 import type { Logger } from "../events/logger.ts";
 import { FleetKeeper } from "../fleet/fleet-keeper.ts";
@@ -36,6 +35,10 @@ import { RollbackDetector } from "../peer-status/rollback-detector.ts";
 import { PolicyService } from "../reconcile/policy-service.ts";
 import { Reconciler } from "../reconcile/reconciler.ts";
 import { StartPreparer } from "../reconcile/start-preparer.ts";
+import { RecordExchange } from "../records/record-exchange.ts";
+import { StartCheck } from "../records/start-check.ts";
+import { StateRecordStore } from "../records/state-record-store.ts";
+import { StateRecorder } from "../records/state-recorder.ts";
 import { RolloutKeeper } from "../rollout/rollout-keeper.ts";
 import type { RecordStore } from "../store/record-store.ts";
 import { ServiceGroup } from "./service-group.ts";
@@ -57,13 +60,13 @@ export type Services = ReturnType<typeof createServices>;
 
 /** @param source the snapshot of all services, against which operator commands are validated */
 export function createServices(resources: Resources, source: SnapshotSource) {
-  const base = withStatus(withFleet(withGuests(withState(resources))));
+  const base = withStatus(withGuests(withFleet(withState(resources))));
   const services = { ...base, operations: new Operations(base, source) };
   subscribe(services);
-  const { policyService, guests, reconciler, definitions, rollout, moves, operations } = services;
+  const { policyService, guests, reconciler, recordExchange, recorder, rollout, moves, operations } = services;
   const { lag, health, diskSpace, rollbacks, peerStatus } = services;
   // Policy starts before the guests: it may name hypervisors that the first poll must include.
-  const working = [policyService, guests, reconciler, definitions, rollout, moves, operations];
+  const working = [policyService, guests, reconciler, recordExchange, recorder, rollout, moves, operations];
   const group = new ServiceGroup([...working, lag, health, diskSpace, rollbacks, ...peerStatus.services]);
   return { ...services, group };
 }
@@ -79,25 +82,7 @@ function withState(resources: Resources) {
   return { ...base, protocol: new ProtocolLoop(base) };
 }
 
-function withGuests(base: ReturnType<typeof withState>) {
-  const { config, agent, eventLog } = base;
-  const repair = mendKnownTypes(config.stateDir);
-  if (repair !== undefined) eventLog.write({ level: "warning", code: "STATE_FILE_CORRUPT", text: repair });
-  const ownStarts = new OwnStarts(agent);
-  const definitionStore = new DefinitionStore(config);
-  const hypervisors = new HostHypervisors(base);
-  const deps = { ...base, ownStarts, definitionStore, hypervisors };
-  const managed = new ManagedPass(deps);
-  const passes = new FleetPass({ ...deps, managed });
-  const definitions = new DefinitionExchange(deps);
-  const moves = new Moves(deps);
-  const guests = new HostGuests({ ...deps, moves, preparer: new StartPreparer({ ...deps, definitions, passes }) });
-  const policyService = new PolicyService({ ...deps, managed });
-  const reconciler = new Reconciler({ ...deps, policyService, definitions, passes });
-  return { ...deps, managed, definitions, moves, guests, policyService, reconciler };
-}
-
-function withFleet(base: ReturnType<typeof withGuests>) {
+function withFleet(base: ReturnType<typeof withState>) {
   const { home, key, store, network, log, agent, networkKey, protocol, ownership, events } = base;
   const membership = new FleetKeeper({
     ...{ home, key, disk: store.diskId, network, log, peerAddresses: agent.peerAddresses },
@@ -106,10 +91,30 @@ function withFleet(base: ReturnType<typeof withGuests>) {
     isHeld: () => ownership.standing().holds?.orders[0] !== undefined,
     operate: (command) => events.emit("internal-command", command),
   });
-  return { ...base, membership, rollout: new RolloutKeeper({ ...base, membership }) };
+  return { ...base, membership };
 }
 
-function withStatus(base: ReturnType<typeof withFleet>) {
+function withGuests(base: ReturnType<typeof withFleet>) {
+  const { config, agent, eventLog } = base;
+  const repair = mendKnownTypes(config.stateDir);
+  if (repair !== undefined) eventLog.write({ level: "warning", code: "STATE_FILE_CORRUPT", text: repair });
+  const ownStarts = new OwnStarts(agent);
+  const records = new StateRecordStore(config);
+  const hypervisors = new HostHypervisors(base);
+  const recordExchange = new RecordExchange({ ...base, records });
+  const stateful = { ...base, ownStarts, hypervisors, records, recordExchange };
+  const deps = { ...stateful, recorder: new StateRecorder(stateful), startCheck: new StartCheck(stateful) };
+  const managed = new ManagedPass(deps);
+  const passes = new FleetPass({ ...deps, managed });
+  const moves = new Moves(deps);
+  const guests = new HostGuests({ ...deps, moves, preparer: new StartPreparer({ ...deps, passes }) });
+  const policyService = new PolicyService({ ...deps, managed });
+  const reconciler = new Reconciler({ ...deps, policyService, passes });
+  const rollout = new RolloutKeeper({ ...deps, policyService });
+  return { ...deps, managed, moves, guests, policyService, reconciler, rollout };
+}
+
+function withStatus(base: ReturnType<typeof withGuests>) {
   const monitors = {
     deadMan: new DeadManMonitor(base.link),
     lag: new LagMonitor(base),
@@ -122,20 +127,26 @@ function withStatus(base: ReturnType<typeof withFleet>) {
 }
 
 function subscribe(services: ReturnType<typeof withStatus> & { readonly operations: Operations }): void {
-  const { events, eventLog, network, policy, policyService, reconciler, definitions, guests, moves } = services;
+  const { events, eventLog, network, policy, policyService, reconciler, recorder, guests, moves } = services;
   events.on("action", (action) => guests.act(action));
   events.on("protocol-note", (note) => {
     eventLog.write(note);
     moves.noted(note);
   });
   events.on("persisted", (records) => {
-    if (records.some(({ kind }) => kind === "owned")) definitions.capture();
+    for (const record of records) if (record.kind === "owned") recorder.request(record.guest);
   });
   events.on("domain-event", (event) => {
     guests.onDomainEvent(event);
-    if (event.change === "defined") definitions.capture();
+    recorder.request(event.domain);
     // A cloud guest's new manager reconciles it at once.
     if (event.change === "resumed" && policy.isManaged(event.domain)) reconciler.request();
+  });
+  events.on("domain-changed", (guest) => recorder.request(guest));
+  events.on("domains-polled", () => recorder.onPolled());
+  events.on("record-changed", (guest) => {
+    recorder.request(guest);
+    if (policy.needsDefinition(guest)) policyService.submitSoon();
   });
   events.on("hypervisors-changed", () => policyService.submit());
   events.on("definitions-changed", () => policyService.submitSoon());
@@ -144,7 +155,7 @@ function subscribe(services: ReturnType<typeof withStatus> & { readonly operatio
   events.on("promised-guests-changed", () => guests.updateCapacity());
   events.on("policy-changed", () => {
     reconciler.onPolicyChanged();
-    definitions.askAll();
+    services.recordExchange.request();
   });
   events.on("internal-command", (command) => services.operations.execute(command));
   eventLog.listen((event) => {

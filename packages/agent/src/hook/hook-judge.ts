@@ -5,10 +5,12 @@ import type { HookVerdict } from "../api/running-agent.ts";
 import type { OwnStarts } from "../guests/own-starts.ts";
 import type { HostContext } from "../host/host-context.ts";
 import type { Moves } from "../move/moves.ts";
+import type { StartCheck } from "../records/start-check.ts";
 import { identityConflict, startIdentity } from "./hook-identity.ts";
 import { hookVerdict } from "./hook-verdict.ts";
 
 interface HookKnowledge extends Pick<HostContext, "home" | "policy" | "ownership"> {
+  readonly startCheck: StartCheck;
   readonly ownStarts: Pick<OwnStarts, "has">;
   readonly moves: Pick<Moves, "arrivals" | "doubtsDisks">;
   /** By the policy of the agent's previous run. */
@@ -27,12 +29,28 @@ export async function judgeHook(
   if (operation === "prepare" && arrivals.takeStart(guest)) return { kind: "allowed" };
   const verdict = judgeStart(knowledge, guest, xml);
   const owner = ownership.guest(guest)?.claim?.owner ?? home.self;
+  const isByHand = verdict.kind === "allowed" && ownership.owns(guest) && !knowledge.ownStarts.has(guest);
+  if (isByHand && (operation === "prepare" || operation === "restore")) return judgeData(knowledge, guest, xml);
   if (operation !== "migrate" || verdict.kind === "allowed" || owner === home.self) return verdict;
   try {
     await arrivals.byHand(guest, owner);
     return { kind: "allowed" };
   } catch (error) {
     return { kind: "refused", sentence: `${guest} stays on ${owner}: ${reasonOf(error)}` };
+  }
+}
+
+async function judgeData({ startCheck, ownership }: HookKnowledge, guest: GuestId, xml: string): Promise<HookVerdict> {
+  const required = ownership.guest(guest)?.record?.version;
+  try {
+    const { obstacle } = await startCheck.check(guest, required, xml || undefined);
+    const unrestored = startCheck.awaitsRestore(guest, required)
+      ? `its definition and firmware state from ${startCheck.recordOf(guest)?.host} are restored only when Berth starts it`
+      : undefined;
+    startCheck.enforce(guest, obstacle ?? unrestored);
+    return { kind: "allowed" };
+  } catch (error) {
+    return { kind: "refused", sentence: `${guest} would not start from the state it last wrote: ${reasonOf(error)}` };
   }
 }
 

@@ -1,5 +1,6 @@
 import type { GuestId, Mode, PromisedGuest } from "@berth/claims";
 import { type GuestPromise, isManagedType } from "@berth/model";
+import { canBeBuilt } from "@berth/planner";
 import type { VolumeResolver } from "@berth/storage";
 import type { PolicyInForce } from "./policy-in-force.ts";
 
@@ -25,6 +26,14 @@ export class PolicyState {
   /** Undefined for a guest that the policy does not name. */
   modeOf(guest: GuestId): Mode | undefined {
     return this.guests.get(guest)?.mode;
+  }
+
+  /** The promise names the guest without saying what it is, so only a state record can define it on another host. */
+  needsDefinition(guest: GuestId): boolean {
+    const promise = this.promises.get(guest);
+    return (
+      promise !== undefined && promise.resources.spec === undefined && !this.isManaged(guest) && !canBeBuilt(promise)
+    );
   }
 
   /** The guest runs in a cloud or in vSphere, not on a host of the fleet. */

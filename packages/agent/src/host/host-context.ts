@@ -1,5 +1,5 @@
 import type { EventEmitter } from "node:events";
-import type { Act, DurableRecord, Note, OperatorCommand } from "@berth/claims";
+import type { Act, DurableRecord, GuestId, Note, OperatorCommand } from "@berth/claims";
 import type { LifecycleEvent } from "@berth/drivers/hypervisor";
 import type { NoticeChannel } from "@berth/p2p/agent-notice";
 import type { FleetHome, MemberDocument } from "@berth/p2p/member-document";
@@ -21,10 +21,16 @@ export interface HostEvents {
   /** The agent cannot continue. */
   fatal: [unknown];
   "domain-event": [LifecycleEvent];
+  /** A domain's definition may have changed. */
+  "domain-changed": [GuestId];
+  /** The protocol has seen the result of a poll. */
+  "domains-polled": [];
+  /** A guest has a new state record here, or an operator has accepted other data for it. */
+  "record-changed": [GuestId];
   /** The hypervisors were polled for the first time, or became reachable or unreachable. */
   "hypervisors-changed": [];
   "hypervisors-reachable": [];
-  /** Domains were defined or undefined here, or a definition arrived from a peer. May come by the thousand. */
+  /** Domains were defined or undefined here. May come by the thousand. */
   "definitions-changed": [];
   /** A command that the agent issues itself, such as a change of voters. */
   "internal-command": [OperatorCommand];

@@ -1,4 +1,5 @@
 import type * as z from "zod";
+import { acceptData } from "./commands/accept-data.ts";
 import { claim } from "./commands/claim.ts";
 import { confirmDead } from "./commands/confirm-dead.ts";
 import { drain, undrain } from "./commands/drain.ts";
@@ -14,6 +15,7 @@ import type { Operation } from "./operation.ts";
 
 /** By the `kind` in each one's schema. */
 export const commandTable = {
+  "accept-data": acceptData,
   "cancel-move": cancelMove,
   "change-members": changeMembers,
   "change-voters": changeVoters,

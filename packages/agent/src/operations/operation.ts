@@ -28,6 +28,8 @@ export interface Effect {
   readonly unchanged?: boolean;
   /** Guests that may start elsewhere as a result. */
   readonly guests?: readonly GuestId[];
+  /** `accept-data`: the next start of this guest here is exempt from the check against its state record. */
+  readonly acceptsData?: { readonly guest: GuestId; readonly overlay: boolean };
   /** `confirm-dead`: the host is back, and only its previous boot is fenced. */
   readonly previous_boot?: boolean;
   /** `hold`: the hosts that must acknowledge it, those that cannot, and whether this host reaches a quorum. */

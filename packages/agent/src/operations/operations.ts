@@ -1,4 +1,5 @@
 /** The one path of operator commands, from the local API and from other hosts: authorise, validate, audit, execute. */
+
 import type { HostEvent, HostId, Note, OperatorCommand } from "@berth/claims";
 import type { NoticeChannel, RemoteCommand } from "@berth/p2p/agent-notice";
 import type { FleetHome } from "@berth/p2p/member-document";
@@ -12,6 +13,7 @@ import type { Question } from "../move/move-calls.ts";
 import type { MoveExchange } from "../move/move-exchange.ts";
 import type { Moves } from "../move/moves.ts";
 import type { MoveRequests } from "../move/source/move-requests.ts";
+import type { StartCheck } from "../records/start-check.ts";
 import { checkRequest, type OperationRequest, type Plan } from "./check-request.ts";
 import { operationOf } from "./command-table.ts";
 import { remoteFailure } from "./remote-failure.ts";
@@ -23,6 +25,7 @@ export interface OperationsDependencies {
   readonly network: NoticeChannel;
   readonly eventLog: { write(note: Note): void };
   readonly protocol: { handle(event: HostEvent): void };
+  readonly startCheck: Pick<StartCheck, "accept">;
   readonly moves: Pick<Moves, "handleCommands"> & {
     readonly exchange: Pick<MoveExchange, "ask">;
     readonly departures: { readonly requests: Pick<MoveRequests, "start" | "cancel" | "cancelDrain"> };
@@ -132,8 +135,9 @@ export class Operations implements Service {
     }
   }
 
-  #run(request: OperationRequest, { steps }: Plan, from: HostId): void {
-    const { eventLog, moves } = this.#deps;
+  #run(request: OperationRequest, { steps, acceptsData }: Plan, from: HostId): void {
+    const { eventLog, moves, startCheck } = this.#deps;
+    if (acceptsData) startCheck.accept(acceptsData.guest, auditEntry(request, from).operator, acceptsData.overlay);
     const { migration } = operationOf(request.command);
     if (migration !== undefined) {
       const { operator, act } = auditEntry(request, from);

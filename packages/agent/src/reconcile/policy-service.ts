@@ -6,7 +6,6 @@ import { reasonOf } from "@berth/runtime/agent-error";
 import { managedGuestUuid } from "@berth/runtime/config/managed-place";
 import { mapInTurns } from "@berth/runtime/process/in-turns";
 import { diskHost } from "@berth/storage";
-import type { DefinitionStore } from "../definitions/definition-store.ts";
 import { fleetFindingCodes, fleetFindings } from "../fleet/fleet-findings.ts";
 import type { HostHypervisors } from "../guests/host-hypervisors.ts";
 import type { PolicyState } from "../host/current-policy.ts";
@@ -20,6 +19,7 @@ import { guestMeans, type MeansContext } from "../policy/guest-means.ts";
 import { identityFindingCodes, identityFindings } from "../policy/identity-findings.ts";
 import { promisedGuests } from "../policy/promised-guests.ts";
 import { storageFindingCodes, storageFindings } from "../policy/storage-findings.ts";
+import type { StateRecordStore } from "../records/state-record-store.ts";
 import { writePromisedGuests } from "../store/promised-guests-file.ts";
 import { PolicyLoader } from "./policy-loader.ts";
 
@@ -39,7 +39,7 @@ interface Dependencies extends Pick<HostContext, "config" | "agent" | "home" | "
   readonly protocol: Pick<ProtocolLoop, "handle">;
   readonly hypervisors: Pick<HostHypervisors, "use">;
   readonly managed: Pick<ManagedPass, "prepare">;
-  readonly definitionStore: Pick<DefinitionStore, "get">;
+  readonly records: Pick<StateRecordStore, "get">;
 }
 
 /**
@@ -166,12 +166,12 @@ export class PolicyService implements Service {
   }
 
   #context(): MeansContext {
-    const { config, home, domains, definitionStore } = this.#deps;
+    const { config, home, domains, records } = this.#deps;
     return {
       hypervisorUp: home.hypervisor && domains.isReachable,
       looked: !home.hypervisor || domains.observation !== undefined,
       domains: domains.byName,
-      travelled: (guest) => definitionStore.get(guest),
+      travelled: (guest) => records.get(guest),
       disks: diskHost(this.#pools.resolver),
       identitySeed: config.identitySeed,
       managedUuid: (guest) => managedGuestUuid(guest, config),

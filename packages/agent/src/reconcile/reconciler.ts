@@ -1,5 +1,4 @@
 import { reasonOf } from "@berth/runtime/agent-error";
-import type { DefinitionExchange } from "../definitions/definition-exchange.ts";
 import type { HostContext } from "../host/host-context.ts";
 import type { Service } from "../host/service.ts";
 import type { FleetPass } from "../pass/fleet-pass.ts";
@@ -8,7 +7,6 @@ import type { PolicyService } from "./policy-service.ts";
 
 interface Dependencies extends Pick<HostContext, "agent" | "home" | "eventLog"> {
   readonly policyService: Pick<PolicyService, "reload">;
-  readonly definitions: Pick<DefinitionExchange, "capture" | "askMissing">;
   readonly passes: Pick<FleetPass, "run">;
 }
 
@@ -50,15 +48,13 @@ export class Reconciler implements Service {
   }
 
   async #run(): Promise<void> {
-    const { home, policyService, definitions, passes, eventLog } = this.#deps;
+    const { home, policyService, passes, eventLog } = this.#deps;
     if (!home.hypervisor) return;
     try {
       this.#isLoadingPolicy = true;
       const { generation } = await policyService.reload().finally(() => {
         this.#isLoadingPolicy = false;
       });
-      definitions.capture();
-      definitions.askMissing();
       if (generation > 0) this.lastReport = await passes.run();
     } catch (error) {
       // The protocol continues, and the next run retries.

@@ -1,25 +1,100 @@
-import type { GuestId } from "@berth/claims";
-import type { DefinitionExchange } from "../definitions/definition-exchange.ts";
+import type { GuestId, StateVersion } from "@berth/claims";
+import { parseXml, withOverlay, writeXml } from "@berth/domain-xml";
+import { AppliedDefinitions } from "../definitions/applied-definitions.ts";
+import type { HostHypervisors } from "../guests/host-hypervisors.ts";
 import type { HostContext } from "../host/host-context.ts";
 import type { FleetPass } from "../pass/fleet-pass.ts";
+import { belowOverlay } from "../records/data-check.ts";
+import { hasOriginal, installFirmware } from "../records/firmware-state.ts";
+import { disksOf, type StartCheck, type StartVerdict } from "../records/start-check.ts";
+import type { StateRecordStore, StoredRecord } from "../records/state-record-store.ts";
+import type { StateRecorder } from "../records/state-recorder.ts";
 
-interface Dependencies extends Pick<HostContext, "policy"> {
-  readonly definitions: Pick<DefinitionExchange, "apply">;
+interface Dependencies extends Pick<HostContext, "config" | "policy"> {
+  readonly hypervisors: Pick<HostHypervisors, "of">;
+  readonly records: Pick<StateRecordStore, "markApplied">;
+  readonly startCheck: StartCheck;
+  readonly recorder: Pick<StateRecorder, "recordStart">;
   readonly passes: Pick<FleetPass, "prepare">;
 }
 
-/** Puts a guest's definition, disks and networks in place. Every start by the agent passes through here. */
+/** Surrounds every start by the agent: check the record, restore it, apply policy on top, start paused, record. */
 export class StartPreparer {
   readonly #deps: Dependencies;
+  readonly #applied: AppliedDefinitions;
 
   constructor(dependencies: Dependencies) {
     this.#deps = dependencies;
+    this.#applied = new AppliedDefinitions(dependencies.config);
   }
 
-  async prepare(guest: GuestId): Promise<void> {
-    const { policy, definitions, passes } = this.#deps;
+  /** @throws AgentError REFUSED if the guest would not start from the state it last wrote; what the hypervisor throws */
+  async prepare(guest: GuestId, required: StateVersion | undefined): Promise<void> {
+    const { policy, startCheck, passes } = this.#deps;
     if (policy.isManaged(guest)) return;
-    await definitions.apply(guest);
+    const record = startCheck.recordOf(guest);
+    // The host that made the record may have a newer definition than it could record before a crash.
+    const own = record?.applied === true ? await this.#definitionOf(guest) : undefined;
+    const verdict = await startCheck.check(guest, required, own);
+    const current = startCheck.recordOf(guest);
+    // A newer record has arrived meanwhile.
+    if (current !== record && own !== undefined) return this.prepare(guest, required);
+    startCheck.enforce(guest, verdict.obstacle);
+    if (current !== undefined) await this.#restore(current, verdict, own);
     await passes.prepare(guest);
+    if (current === undefined || current.disks.length === 0 || verdict.obstacle !== undefined) return;
+    startCheck.enforce(guest, belowOverlay(current, disksOf((await this.#definitionOf(guest)) ?? "")));
+  }
+
+  async onStarted(guest: GuestId): Promise<void> {
+    await this.#deps.recorder.recordStart(guest);
+    this.#deps.startCheck.onStarted(guest);
+  }
+
+  async #restore(record: StoredRecord, { facts, overlays }: StartVerdict, own: string | undefined): Promise<void> {
+    const { policy, startCheck } = this.#deps;
+    for (const [index, firmware] of record.firmware.entries()) {
+      const here = facts?.firmware[index];
+      if (firmware.files !== undefined && here?.shared === false && !hasOriginal(firmware, here))
+        await installFirmware(firmware);
+    }
+    // With a waiver, a definition whose disks are not here gives way to the one that policy describes.
+    const lacksDisks = facts?.disks.some(({ status }) => status.is === "missing") === true;
+    const isUsable =
+      !lacksDisks || startCheck.waiver(record.guest) === undefined || policy.needsDefinition(record.guest);
+    const accepted = startCheck.acceptanceOf(record.guest)?.usesOverlay === true ? overlays : [];
+    if (!isUsable || (own !== undefined && accepted.length === 0)) return;
+    const parse = accepted.length === 0 ? undefined : parseXml(record.xml);
+    const root = parse?.ok
+      ? accepted.reduce((xml, each) => withOverlay(xml, each.target, each.path), parse.root)
+      : undefined;
+    await this.#define(record, root === undefined ? record.xml : writeXml(root));
+  }
+
+  /** Policy then changes only what it has changed since the record's, as it would have on the old host. */
+  async #define(record: StoredRecord, xml: string): Promise<void> {
+    const { hypervisors, records } = this.#deps;
+    const { guest, uuid, policy } = record;
+    const reason = `${record.host} recorded this definition in epoch ${record.epoch}`;
+    await (await hypervisors.of(guest)).perform({
+      kind: "define-domain",
+      domain: guest,
+      xml,
+      tag: "next boot",
+      reason,
+    });
+    const applied = policy?.applied ?? (await this.#definitionOf(guest)) ?? xml;
+    try {
+      if (policy === undefined) this.#applied.forget(uuid);
+      else this.#applied.put(uuid, { stated: policy.stated, applied });
+      await records.markApplied(record);
+    } catch {
+      // A full state disk must not prevent a failover. The definition is then restored again at the next start.
+    }
+  }
+
+  async #definitionOf(guest: GuestId): Promise<string | undefined> {
+    const hypervisor = await this.#deps.hypervisors.of(guest);
+    return (await hypervisor.domainXml([guest], "inactive", { fresh: new Set([guest]) })).texts.get(guest);
   }
 }

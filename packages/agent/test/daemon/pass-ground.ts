@@ -51,6 +51,7 @@ export class PassGround {
       },
       policy: this.#policy,
       ownership: { view, owns: () => this.owned, guest: () => undefined },
+      startCheck: { recordOf: () => undefined, waiver: () => undefined, awaitsRestore: () => false },
       managed: { run: async () => new Map() },
     });
   }

@@ -35,7 +35,7 @@ function service() {
     protocol: { handle: (event) => event.kind === "policy" && told.push(event.guests.map(({ guest }) => guest)) },
     hypervisors: new HostHypervisors(context),
     managed: { prepare: async () => {} },
-    definitionStore: { get: () => undefined },
+    records: { get: () => undefined },
   });
   return { parts, told, problems, changed };
 }

@@ -13,6 +13,7 @@ import type {
   XmlOptions,
   XmlView,
 } from "../hypervisor.ts";
+import { watchDefinitionFiles } from "./definition-files.ts";
 import { DefinitionTexts } from "./definition-texts.ts";
 import { DomainStops } from "./domain-stops.ts";
 import { failedDisks } from "./failed-disks.ts";
@@ -203,6 +204,15 @@ class LibvirtHypervisor implements Hypervisor {
   async onLifecycle(listener: (event: LifecycleEvent) => void): Promise<() => void> {
     this.#listeners.add(listener);
     return () => this.#listeners.delete(listener);
+  }
+
+  onDefinitionChange(listener: (domain: string) => void): void {
+    const stop = watchDefinitionFiles(this.uri, (name) => {
+      const handle = this.#domainHandles.get(name);
+      if (handle !== undefined) this.#cache.invalidate(handle.uuid);
+      listener(name);
+    });
+    void this.#reads.closed.then(stop);
   }
 
   async close(): Promise<void> {

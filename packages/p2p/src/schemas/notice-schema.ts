@@ -3,6 +3,7 @@ import { type AgentNotice, type HostFactsNotice, maxNoticeLength, type ReportedE
 import { count, counter, guestId, holdSubject, hostId, id, text } from "./common-schema.ts";
 import { memberDocumentSchema, reportedAddressesSchema } from "./fleet-schema.ts";
 import { policyDocumentSchema, rolloutStatusSchema } from "./policy-schema.ts";
+import { stateRecordSchema, stateVersionShape } from "./state-record-schema.ts";
 
 const facts: z.ZodType<HostFactsNotice> = z.strictObject({
   release: id,
@@ -78,6 +79,13 @@ export const noticeSchema: z.ZodType<AgentNotice> = z.discriminatedUnion("kind",
     xml: z.string().max(maxNoticeLength),
   }),
   z.strictObject({ kind: z.literal("definition-want"), guests: z.array(guestId).max(count) }),
+  z.strictObject({ kind: z.literal("state-record"), record: stateRecordSchema }),
+  z.strictObject({
+    kind: z.literal("state-want"),
+    guests: z
+      .array(z.strictObject({ guest: guestId, held: z.strictObject(stateVersionShape).exactOptional() }))
+      .max(count),
+  }),
   z.strictObject({ kind: z.literal("members"), document: memberDocumentSchema }),
   z.strictObject({ kind: z.literal("members-number"), number: counter }),
   z.strictObject({ kind: z.literal("self"), disk: id, addresses: reportedAddressesSchema }),

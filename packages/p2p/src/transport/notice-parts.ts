@@ -76,6 +76,8 @@ function parseNotice(text: string): Decoded<AgentNotice> {
 const membersOnly: ReadonlySet<AgentNotice["kind"]> = new Set([
   "definition",
   "definition-want",
+  "state-record",
+  "state-want",
   "order",
   "order-answer",
   "move-call",
@@ -98,6 +100,7 @@ export function featureOfNotice(notice: AgentNotice): string {
   if (kind === "troubles" || kind === "set-back") return "troubles";
   if (kind === "policy" || kind === "policy-standing") return "policy";
   if (kind === "move-call" || kind === "move-answer") return "moves";
+  if (kind === "state-record" || kind === "state-want") return "state-records";
   if (kind === "journal") return "journals";
   return kind === "order" || kind === "order-answer" ? "orders" : "notices";
 }

@@ -19,6 +19,7 @@ export const protocolMajors: readonly number[] = [1];
 export const protocolFeatures: readonly string[] = [
   ...["gap-pull", "notices", "probe", "orders", "troubles", "policy", "journals", "moves", "holds", "retry"],
   "failed-promises",
+  "state-records",
 ];
 
 /** Names of one fleet. The fleet's id is in each of them, so that agents of two fleets have nothing to say to each other. */

@@ -25,6 +25,7 @@ export const metaTags: ReadonlyMap<string, readonly [takes: string, doc: string]
     ["pause, hold, down, pause_then_down:SECONDS or run", "What becomes of it when its host loses the lease."],
   ],
   ["keep", ["longest_running or newest_epoch", "Which of two copies survives."]],
+  ["data", ["persistent or disposable", "disposable: it may start from a fresh or per-host image on any host."]],
 ]);
 
 /** Reads the tags of placement. One that cannot be read is a warning, and is left out. */

@@ -23,6 +23,7 @@ const guestRule = z.strictObject({
   mode: z.enum(["quorum", "gossip"]).optional(),
   on_isolated: onIsolated.optional(),
   keep: z.enum(["longest_running", "newest_epoch"]).optional(),
+  data: z.enum(["persistent", "disposable"]).optional(),
 });
 const moves = z.strictObject({
   bandwidth: z.int().min(0).max(1_000_000).optional(),
@@ -109,5 +110,6 @@ function toRule(rule: z.infer<typeof guestRule>): Partial<GuestRule> {
     ...(rule.mode === undefined ? {} : { mode: rule.mode }),
     ...(rule.on_isolated === undefined ? {} : { onIsolated: rule.on_isolated }),
     ...(rule.keep === undefined ? {} : { keep: rule.keep }),
+    ...(rule.data === undefined ? {} : { data: rule.data }),
   };
 }

@@ -60,6 +60,8 @@ export interface GuestRule {
   readonly onIsolated: OnIsolated;
   /** @default longest_running */
   readonly keep: "longest_running" | "newest_epoch";
+  /** `disposable`: it may start from a fresh or per-host image instead of the disks it last wrote. @default persistent */
+  readonly data?: "persistent" | "disposable";
 }
 
 /** The read-only socket, named like libvirt's. */

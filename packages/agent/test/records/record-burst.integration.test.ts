@@ -6,10 +6,10 @@ import { join } from "node:path";
 import type { GuestPromise } from "@berth/model";
 import { expect, onTestFinished, test } from "vitest";
 import { type FleetHost, startFleet } from "../../../../test/support/peer-fleet.ts";
-import { DefinitionExchange } from "../../src/definitions/definition-exchange.ts";
-import { DefinitionStore } from "../../src/definitions/definition-store.ts";
+import { RecordExchange } from "../../src/records/record-exchange.ts";
+import { StateRecordStore } from "../../src/records/state-record-store.ts";
+import { deliver, hostContext } from "../daemon/host-context.ts";
 import { guestPromise } from "../guest-promise.ts";
-import { deliver, hostContext } from "./host-context.ts";
 
 const guests = Array.from({ length: 300 }, (_, index) => `db${index}`);
 const promises: ReadonlyMap<string, GuestPromise> = new Map(
@@ -21,22 +21,22 @@ function definition(guest: string) {
   const index = guests.indexOf(guest);
   const uuid = `6ba7b810-9dad-41d1-80b4-${String(index).padStart(12, "0")}`;
   const xml = `<domain><name>${guest}</name><uuid>${uuid}</uuid><description>${"x".repeat(6_000)}</description></domain>`;
-  return { guest, uuid, epoch: 1, xml, applied: false };
+  return { guest, uuid, epoch: 1, serial: 1, host: "h0", xml, disks: [], firmware: [], applied: false };
 }
 
 /** A host's exchange over its network. */
 function exchange({ network }: FleetHost) {
   const stateDir = mkdtempSync(join(tmpdir(), "berth-travel-"));
   onTestFinished(() => rmSync(stateDir, { recursive: true }));
-  const store = new DefinitionStore({ stateDir });
+  const store = new StateRecordStore({ stateDir });
   const context = hostContext();
   context.policy.promises = promises;
-  const parts = new DefinitionExchange({
+  const parts = new RecordExchange({
     ...context,
     network,
-    definitionStore: store,
-    ownership: { view: () => expect.fail("nothing is owned here"), guest: () => undefined },
-    hypervisors: { of: () => expect.fail("nothing is started here") },
+    records: store,
+    ownership: { gossip: () => [], guest: () => undefined },
+    membership: { members: { members: [] } as never },
     eventLog: { write: ({ text }) => expect.fail(text) },
   });
   network.onNotice((from, notice) => deliver(parts, from, notice));
@@ -46,7 +46,7 @@ function exchange({ network }: FleetHost) {
 test("a host that comes up is given all definitions, although they are more than may wait for it at once", async () => {
   await using fleet = await startFleet(2);
   const [old, fresh] = [exchange(fleet.host(0)), exchange(fleet.host(1))];
-  for (const guest of guests) await old.store.offer(definition(guest), false);
+  for (const guest of guests) await old.store.offer(definition(guest));
   fresh.parts.onPeerUp("h0");
   const missing = () => guests.filter((guest) => fresh.store.get(guest) === undefined).length;
   await expect.poll(missing, { timeout: 10_000, interval: 50 }).toBe(0);

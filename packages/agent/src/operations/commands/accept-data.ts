@@ -1,0 +1,23 @@
+import * as z from "zod";
+import { eligibilityChecks, obstacleOn, requireGuest } from "../guest-checks.ts";
+import { refusal } from "../host-checks.ts";
+import { name, operation } from "../operation.ts";
+
+/** The one way to start a guest from other data than it last wrote. It counts on this host, for one start. */
+export const acceptData = operation({
+  schema: z.strictObject({ kind: z.literal("accept-data"), guest: name, overlay: z.boolean() }),
+  describe: ({ guest, overlay }) => `accept other data for ${guest}${overlay ? ", with its unrecorded overlay" : ""}`,
+  validate({ guest, overlay }, { snapshot, host }) {
+    const { view, claim, said } = requireGuest(guest, snapshot);
+    const obstacle = obstacleOn(host, guest, snapshot, eligibilityChecks);
+    if (obstacle !== undefined) throw refusal(`${host} would not take ${guest}: ${obstacle}`);
+    const reachable = new Set([
+      host,
+      ...snapshot.peers.flatMap(({ state, member }) => (state === "up" ? [member.hostId] : [])),
+    ]);
+    const active = said.find(({ origin, advert }) => advert.state !== "off" && reachable.has(origin));
+    if (active !== undefined && active.origin === claim?.claim.owner)
+      throw refusal(`${guest} is ${active.advert.state} on ${active.origin}, with the data it last wrote`);
+    return { steps: [{ kind: view?.owned === true ? "retry" : "claim", guest }], acceptsData: { guest, overlay } };
+  },
+});

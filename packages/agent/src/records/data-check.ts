@@ -1,0 +1,65 @@
+/** Decides whether a start would use the state that the guest last wrote. Pure: `start-check.ts` gathers the facts. */
+import { isRecordCurrent, type StateVersion } from "@berth/claims";
+import type { WrittenDisk } from "@berth/domain-xml";
+import type { RecordedDisk, StateRecord } from "@berth/p2p/state-record";
+import { type InspectedDisk, isSameDisk } from "@berth/storage";
+import { firmwareNames, hasOriginal } from "./firmware-state.ts";
+
+export interface StartFacts {
+  /** The newest record on this host. */
+  readonly record: StateRecord;
+  /** The disks of the definition that would start. */
+  readonly starting: readonly WrittenDisk[];
+  /** What this host has at the places of `record.disks` and `record.firmware`, in their order. */
+  readonly disks: readonly InspectedDisk[];
+  readonly firmware: readonly InspectedDisk[];
+}
+
+export function staleRecord(held: StateVersion | undefined, required: StateVersion | undefined): string | undefined {
+  if (isRecordCurrent(held, required)) return undefined;
+  return `its last state was recorded on ${required?.host}, and that record has not reached this host`;
+}
+
+/** Why the guest's data is not here, naming the host that has it; undefined if it is. */
+export function dataObstacle({ record, starting, disks, firmware }: StartFacts): string | undefined {
+  const ofDisks = record.disks.map((disk, index) => diskObstacle(disk, disks[index], starting, record.host));
+  const ofFirmware = record.firmware.map((recorded, index) => {
+    const here = firmware[index];
+    if (hasOriginal(recorded, here) || (recorded.files !== undefined && here?.shared === false)) return undefined;
+    const where = recorded.shared ? `on storage that ${record.host} has mounted` : `only on ${record.host}`;
+    return `its ${firmwareNames[recorded.kind]} (${recorded.path}) can be found ${where}`;
+  });
+  return [...ofDisks, ...ofFirmware].find((obstacle) => obstacle !== undefined);
+}
+
+/** Whether the definition uses the recorded disk, directly or under an overlay. An operator may have detached or replaced it. */
+export function isInUse({ source }: RecordedDisk, starting: readonly WrittenDisk[]): boolean {
+  return starting.some((disk) => disk.source.place === source.place || disk.backing.includes(source.place));
+}
+
+/** A start that would write to an image below the one that the guest last wrote. */
+export function belowOverlay(record: StateRecord, starting: readonly WrittenDisk[]): string | undefined {
+  for (const disk of record.disks.filter((each) => !isInUse(each, starting))) {
+    const below = starting.find(({ source }) => disk.backing.includes(source.place));
+    if (below !== undefined)
+      return `it last wrote to ${disk.source.place} on ${record.host}, and would start from its backing image ${below.source.place}`;
+  }
+  return undefined;
+}
+
+function diskObstacle(
+  disk: RecordedDisk,
+  here: InspectedDisk | undefined,
+  starting: readonly WrittenDisk[],
+  host: string,
+): string | undefined {
+  if (here === undefined || !isInUse(disk, starting)) return undefined;
+  const { place } = disk.source;
+  const { status } = here;
+  const where = disk.shared ? `on storage that ${host} has` : `on ${host}`;
+  if (status.is === "unknown") return `its disk ${place} cannot be checked: ${status.why}`;
+  // The owner could not inspect it either, so only its kind of storage is known.
+  if (disk.ids.length === 0) return undefined;
+  if (status.is === "missing") return `its disk ${place} is missing; the data is ${where}`;
+  return isSameDisk(disk, here) ? undefined : `${place} is not the disk that it last wrote; the data is ${where}`;
+}

@@ -1,0 +1,90 @@
+/**
+ * Reads and installs a guest's UEFI variables and TPM state. libvirt keeps both on the host's own disk, so a failover would
+ * otherwise start with blank ones. Places on shared storage are left alone, and are never touched from this process.
+ */
+import { chmod, chown, mkdir, open, readdir, readFile, rename, rm, stat, writeFile } from "node:fs/promises";
+import { basename, dirname, join } from "node:path";
+import { promisify } from "node:util";
+import { gunzip, gzip } from "node:zlib";
+import type { FirmwarePlace } from "@berth/domain-xml";
+import type { RecordedFirmware } from "@berth/p2p/state-record";
+import { type DiskHost, type InspectedDisk, inspectDisks, isSameDisk } from "@berth/storage";
+
+export const firmwareNames = { nvram: "UEFI variables", tpm: "TPM state" } as const;
+
+/** AArch64's variable store has 64 MiB. */
+const fileBytesMax = 128 * 1024 * 1024;
+/** Compressed and encoded, for each place: a record must fit into one notice. */
+const encodedMax = 180_000;
+
+export function inspectFirmware(
+  places: readonly FirmwarePlace[],
+  host: DiskHost,
+  self: string,
+): Promise<readonly InspectedDisk[]> {
+  return inspectDisks(
+    places.map(({ path }) => ({ type: "file", place: path, servers: [] })),
+    host,
+    self,
+  );
+}
+
+/** Leaves out what does not exist yet. An entry without `files` is on shared storage, or too large or unreadable. */
+export async function readFirmware(
+  places: readonly FirmwarePlace[],
+  host: DiskHost,
+  self: string,
+): Promise<RecordedFirmware[]> {
+  const inspected = await inspectFirmware(places, host, self);
+  const entries = places.map(async (place, index): Promise<RecordedFirmware[]> => {
+    const here = inspected[index];
+    if (here === undefined || here.status.is === "missing") return [];
+    const { shared, ids, inode } = here;
+    const files = shared ? undefined : await readFiles(place).catch(() => undefined);
+    return [{ ...place, shared, ids, ...(inode !== undefined && { inode }), ...(files && { files }) }];
+  });
+  return (await Promise.all(entries)).flat();
+}
+
+async function readFiles({ path, isDirectory }: FirmwarePlace): Promise<Record<string, string> | undefined> {
+  // swtpm has a lock file there, and writes each new state to TMP... before it renames it.
+  const names = isDirectory ? (await readdir(path)).filter((name) => !/^(?:\.|TMP)/.test(name)).sort() : undefined;
+  const files: Record<string, string> = {};
+  for (const file of names?.map((name) => join(path, name)) ?? [path])
+    files[basename(file)] = (await promisify(gzip)(await readFile(file))).toString("base64");
+  return JSON.stringify(files).length > encodedMax ? undefined : files;
+}
+
+/** The very file that the record was read from is at least as new as the record. */
+export function hasOriginal(recorded: RecordedFirmware, here: InspectedDisk | undefined): boolean {
+  return here !== undefined && here.status.is !== "missing" && isSameDisk(recorded, here);
+}
+
+/** Atomic and durable. What was there is kept as `PATH.replaced`, in place of the one before. */
+export async function installFirmware({ path, isDirectory, files = {} }: RecordedFirmware): Promise<void> {
+  const [parent, draft, replaced] = [dirname(path), `${path}.new`, `${path}.replaced`];
+  // QEMU and swtpm run as other users, and the agent's umask would shut them out.
+  if (await mkdir(parent, { recursive: true })) await chmod(parent, 0o711);
+  await rm(draft, { recursive: true, force: true });
+  if (isDirectory) await mkdir(draft, { mode: 0o700 });
+  for (const [name, data] of Object.entries(files)) {
+    const contents = await promisify(gunzip)(Buffer.from(data, "base64"), { maxOutputLength: fileBytesMax });
+    await writeFile(isDirectory ? join(draft, name) : draft, contents, { mode: 0o600, flush: true });
+  }
+  if (isDirectory) await sync(draft);
+  const before = await stat(path).catch(() => undefined);
+  // libvirt sets the owner of a TPM's files at each start, and that of the variables only with `dynamic_ownership`.
+  const { uid, gid } = before ?? (await stat(parent));
+  if (!isDirectory) await chown(draft, uid, gid);
+  if (before !== undefined) {
+    await rm(replaced, { recursive: true, force: true });
+    await rename(path, replaced);
+  }
+  await rename(draft, path);
+  await sync(parent);
+}
+
+async function sync(directory: string): Promise<void> {
+  const handle = await open(directory);
+  await handle.sync().finally(() => handle.close());
+}

@@ -1,0 +1,140 @@
+import { mkdirSync, readdirSync, readFileSync } from "node:fs";
+import { type FileHandle, open, rename, rm } from "node:fs/promises";
+import { join } from "node:path";
+import { compareStateVersions, type GuestId } from "@berth/claims";
+import type { StateRecord } from "@berth/p2p/state-record";
+import { AgentError, reasonOf } from "@berth/runtime/agent-error";
+import { checksummedLine, readChecksummedLine } from "@berth/runtime/state/checksummed-line";
+
+export interface StoredRecord extends StateRecord {
+  /** This host's hypervisor has this record, or a newer one. */
+  readonly applied: boolean;
+}
+
+/** False for a copy that lacks firmware state, such as a witness's. */
+export function isComplete({ firmware }: StateRecord): boolean {
+  return firmware.every(({ shared, files }) => shared || files !== undefined);
+}
+
+/** What is on the disk but cannot be used; the owner sends it again. */
+export interface DamagedRecord {
+  readonly file: string;
+  readonly why: string;
+}
+
+/** Releases without state records keep definitions here, and read these files as such. */
+export function definitionsPath(stateDir: string): string {
+  return join(stateDir, "definitions");
+}
+
+/**
+ * The newest state record of each guest, one file each. This host may be the last one that has a record, so none expires. Writes are
+ * serial, which leaves the other I/O threads to the voter. A record that cannot be written is still kept in memory.
+ */
+export class StateRecordStore {
+  readonly damaged: readonly DamagedRecord[];
+  readonly #directory: string;
+  readonly #kept = new Map<GuestId, StoredRecord>();
+  #changes: Promise<unknown> = Promise.resolve();
+
+  /** @throws AgentError STATE_FILE_UNAVAILABLE when the folder cannot be used */
+  constructor(components: { readonly stateDir: string }) {
+    this.#directory = definitionsPath(components.stateDir);
+    this.damaged = this.#load();
+  }
+
+  get(guest: GuestId): StoredRecord | undefined {
+    return this.#kept.get(guest);
+  }
+
+  /** Every place that a guest is known to write or to have below its disks. */
+  *places(): Iterable<string> {
+    for (const { disks } of this.#kept.values())
+      for (const { source, backing } of disks) yield* [source.place, ...backing];
+  }
+
+  /** Keeps it if it is newer than the one held, or completes it. @throws AgentError STATE_FILE_UNAVAILABLE */
+  offer(record: StoredRecord): Promise<boolean> {
+    return this.#change(async () => {
+      const held = this.#kept.get(record.guest);
+      const order = held === undefined ? 1 : compareStateVersions(record, held);
+      const completes = order === 0 && held !== undefined && !isComplete(held) && isComplete(record);
+      if (order <= 0 && !completes) return false;
+      await this.#write(record);
+      return true;
+    });
+  }
+
+  /** @throws AgentError STATE_FILE_UNAVAILABLE */
+  markApplied(record: StoredRecord): Promise<void> {
+    return this.#change(async () => {
+      if (this.#kept.get(record.guest) === record) await this.#write({ ...record, applied: true });
+    });
+  }
+
+  /** Resolves when every change so far is on the disk, or has failed. */
+  async settled(): Promise<void> {
+    await this.#changes;
+  }
+
+  #change<Result>(work: () => Promise<Result>): Promise<Result> {
+    const result = this.#changes.then(work);
+    this.#changes = result.catch(() => {});
+    return result;
+  }
+
+  /** Written beside it, synced and renamed: a reader, and the agent that starts after a crash, sees the old text or the new one. */
+  async #write(record: StoredRecord): Promise<void> {
+    const file = this.#fileOf(record.guest);
+    const draft = `${file}.new`;
+    try {
+      await withFile(await open(draft, "w", 0o600), async (handle) => {
+        await handle.writeFile(`${checksummedLine(JSON.stringify(record))}\n`);
+        await handle.sync();
+      });
+      await rename(draft, file);
+      await withFile(await open(this.#directory, "r"), (folder) => folder.sync());
+    } catch (cause) {
+      await rm(draft, { force: true }).catch(() => {});
+      throw new AgentError("STATE_FILE_UNAVAILABLE", `${file} cannot be written: ${reasonOf(cause)}`, { cause });
+    } finally {
+      this.#kept.set(record.guest, record);
+    }
+  }
+
+  #load(): readonly DamagedRecord[] {
+    const damaged: DamagedRecord[] = [];
+    try {
+      mkdirSync(this.#directory, { recursive: true, mode: 0o700 });
+      for (const name of readdirSync(this.#directory)) {
+        if (!name.endsWith(".definition")) continue;
+        const file = join(this.#directory, name);
+        const text = readChecksummedLine(readFileSync(file, "utf8").replace(/\n$/, ""));
+        if (text === undefined) damaged.push({ file, why: "its checksum does not fit" });
+        else this.#take(JSON.parse(text) as StoredRecord);
+      }
+    } catch (cause) {
+      const message = `${this.#directory} cannot be used: ${reasonOf(cause)}`;
+      throw new AgentError("STATE_FILE_UNAVAILABLE", message, { cause });
+    }
+    return damaged;
+  }
+
+  #take(stored: Pick<StoredRecord, "guest" | "uuid" | "epoch" | "xml" | "applied">): void {
+    // Earlier releases wrote only these members.
+    this.#kept.set(stored.guest, { serial: 0, host: "", disks: [], firmware: [], ...stored });
+  }
+
+  /** Names of guests may hold anything but a slash; escaped, they cannot mean another file. */
+  #fileOf(guest: GuestId): string {
+    return join(this.#directory, `${encodeURIComponent(guest).replaceAll(".", "%2E")}.definition`);
+  }
+}
+
+async function withFile(file: FileHandle, work: (file: FileHandle) => Promise<void>): Promise<void> {
+  try {
+    await work(file);
+  } finally {
+    await file.close();
+  }
+}

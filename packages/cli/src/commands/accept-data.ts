@@ -1,0 +1,38 @@
+import type { Command } from "commander";
+import { type ActOptions, addActOption, tellActs } from "../act-answer.ts";
+import { type AgentOptions, addAgentOptions, connect } from "../agent-session.ts";
+import { addConfirmOption, type ConfirmOptions, confirmAct } from "../confirm.ts";
+import { addOperatorOption, operatorName, prepare } from "../operation.ts";
+import type { Session } from "../session.ts";
+import { parseGuest } from "../thing-name.ts";
+
+interface Options extends AgentOptions, ActOptions, ConfirmOptions {
+  readonly operator?: string;
+  readonly overlay?: boolean;
+}
+
+export function define(command: Command, session: Session): void {
+  command
+    .argument("<guest>", "guest/NAME, or its bare name")
+    .option("--overlay", "start from the newer overlay that a refused start has named");
+  addAgentOptions(addActOption(addConfirmOption(addOperatorOption(command))))
+    .addHelpText("after", help)
+    .action(async (text: string, options: Options) => {
+      const guest = parseGuest(text);
+      const operator = operatorName(options.operator, session);
+      const request = { command: { kind: "accept-data", guest, overlay: options.overlay === true }, operator } as const;
+      const { plan, send } = await prepare(await connect(options, session), request);
+      await confirmAct([`${guest} starts on ${plan.host} and may lack data that it has written.`], options, session);
+      await send();
+      session.note(`${plan.host} may start ${guest} once, within ten minutes, from the data that it has.`);
+      const details = { host: plan.host, operator };
+      const act = { act: "accept-data", target: `guest/${guest}`, outcome: "asked", details } as const;
+      await tellActs([act], options, session, plan.asSeenBy);
+    });
+}
+
+const help = `
+A guest starts only from the disks, UEFI variables and TPM state that it last wrote. Run this on the host that
+is to start it from what is there instead: a restored backup, an older copy, or a new disk where policy builds one.
+What the guest wrote since is lost to it. The command is audited, and no disk is deleted.
+`;

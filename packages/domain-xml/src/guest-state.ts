@@ -1,0 +1,85 @@
+/** Where a guest keeps what it writes: disks with their backing chains, UEFI variables and TPM state. */
+import { type GuestDisk, readDisk } from "./guest-disks.ts";
+import {
+  attributeOf,
+  childNamed,
+  childrenNamed,
+  descend,
+  newElement,
+  textOf,
+  withAttribute,
+  withChild,
+  withoutChildren,
+  type XmlElement,
+} from "./xml-tree.ts";
+
+export interface WrittenDisk {
+  readonly target: string;
+  readonly source: Pick<GuestDisk, "type" | "place" | "protocol" | "servers">;
+  /** The places of its backing images, nearest first, as far as the definition lists them. */
+  readonly backing: readonly string[];
+}
+
+/** A file of UEFI variables, or the file or directory of an emulated TPM. */
+export interface FirmwarePlace {
+  readonly kind: "nvram" | "tpm";
+  readonly path: string;
+  readonly isDirectory: boolean;
+}
+
+const targetOf = (disk: XmlElement) => childNamed(disk, "target")?.attributes.get("dev") ?? "";
+const devicesOf = (domain: XmlElement, name: string) => childrenNamed(childNamed(domain, "devices") ?? domain, name);
+
+/** Disks whose contents outlast the guest's run: not read-only, and not `<transient/>`. */
+export function writtenDisks(domain: XmlElement): readonly WrittenDisk[] {
+  return devicesOf(domain, "disk").flatMap((element) => {
+    const disk = readDisk(element);
+    const isKept = ["readonly", "transient"].every((name) => childNamed(element, name) === undefined);
+    if (disk === undefined || !isKept || attributeOf(element, "device") === "cdrom") return [];
+    const { type, place, protocol, servers } = disk;
+    const source = { type, place, servers, ...(protocol !== undefined && { protocol }) };
+    return [{ target: targetOf(element), source, backing: backingOf(element) }];
+  });
+}
+
+function backingOf(element: XmlElement): string[] {
+  const store = childNamed(element, "backingStore");
+  const image = store && readDisk(store);
+  return store === undefined || image === undefined ? [] : [image.place, ...backingOf(store)];
+}
+
+/** The definition with the disk `target` on a qcow2 overlay, whose chain libvirt then reads from the images. */
+export function withOverlay(domain: XmlElement, target: string, path: string): XmlElement {
+  const devices = childNamed(domain, "devices");
+  if (devices === undefined) return domain;
+  const children = devices.children.map((node) => {
+    if (typeof node === "string" || node.name !== "disk" || targetOf(node) !== target) return node;
+    const driver = withAttribute(childNamed(node, "driver") ?? newElement("driver"), "type", "qcow2");
+    const source = withAttribute(newElement("source"), "file", path);
+    return withChild(withChild(withoutChildren(withAttribute(node, "type", "file"), "backingStore"), driver), source);
+  });
+  return withChild(domain, { ...devices, children });
+}
+
+/** libvirt's defaults (formatdomain, "BIOS bootloader" and "TPM device") apply where the definition names no place. */
+export function firmwarePlaces(domain: XmlElement): readonly FirmwarePlace[] {
+  const text = (name: string) => textOf(childNamed(domain, name) ?? newElement(name));
+  const nvram = descend(domain, "os", "nvram");
+  const source = nvram && childNamed(nvram, "source");
+  const variables =
+    source === undefined
+      ? nvram && (textOf(nvram) || `/var/lib/libvirt/qemu/nvram/${text("name")}_VARS.fd`)
+      : attributeOf(source, "file");
+  const tpms = devicesOf(domain, "tpm").flatMap((tpm): FirmwarePlace[] => {
+    const backend = childNamed(tpm, "backend");
+    if (backend === undefined || attributeOf(backend, "type") !== "emulator") return [];
+    const stated = childNamed(backend, "source")?.attributes;
+    const version = attributeOf(backend, "version") === "1.2" ? "tpm1.2" : "tpm2";
+    const path = stated?.get("path") ?? `/var/lib/libvirt/swtpm/${text("uuid")}/${version}`;
+    return [{ kind: "tpm", path, isDirectory: stated?.get("type") !== "file" }];
+  });
+  return [
+    ...(variables === undefined ? [] : [{ kind: "nvram", path: variables, isDirectory: false } as const]),
+    ...tpms,
+  ];
+}

@@ -1,0 +1,154 @@
+/** What this host has at the places that a definition names. Nothing here blocks on guest storage, and nothing throws. */
+import { dirname } from "node:path";
+import type { DiskSource } from "./backend.ts";
+import { classifyDisk, type DiskHost, fileIdOf, locatePath } from "./classify.ts";
+import { runProbe } from "./probe-process.ts";
+
+export type PathStatus =
+  | { readonly is: "present"; readonly inode: string; readonly birthNs: bigint }
+  | { readonly is: "missing" }
+  /** The agent may not look, as under NFS's `root_squash`. QEMU's user may still open it. */
+  | { readonly is: "denied" }
+  | { readonly is: "unknown"; readonly why: string };
+
+/** Enough to recognise a disk on any host. */
+export interface DiskFingerprint {
+  readonly shared: boolean;
+  /** Two disks are the same if they have one of these in common. */
+  readonly ids: readonly string[];
+  readonly inode?: string;
+}
+
+export interface InspectedDisk extends DiskFingerprint {
+  /** A network disk counts as present: only QEMU can tell. */
+  readonly status: PathStatus;
+  /** The file or device, with a pool volume resolved. */
+  readonly path?: string;
+}
+
+/** Keeps the command line below the kernel's limit. */
+const pathsPerProbe = 500;
+
+/** Follows symbolic links. One child process for each mount. */
+export async function statPaths(paths: readonly string[], host: DiskHost): Promise<ReadonlyMap<string, PathStatus>> {
+  const statuses = new Map<string, PathStatus>();
+  const byMount = Map.groupBy(new Set(paths), (path) => mountPointOf(path, host));
+  await Promise.all(
+    [...byMount].map(async ([mount, all]) => {
+      for (let first = 0; first < all.length; first += pathsPerProbe)
+        for (const [path, status] of await statOnMount(mount, all.slice(first, first + pathsPerProbe)))
+          statuses.set(path, status);
+    }),
+  );
+  return statuses;
+}
+
+function mountPointOf(path: string, host: DiskHost): string {
+  return locatePath(path, host)?.mount.point ?? "/";
+}
+
+async function statOnMount(mount: string, paths: readonly string[]): Promise<[string, PathStatus][]> {
+  const output = await runProbe(mount, ["stat", "-L", "--printf=%n\\0%i\\0%.9W\\n\\0", "--", ...paths]);
+  if (output === undefined) return paths.map((path) => [path, { is: "unknown", why: `${mount} does not respond` }]);
+  const found = new Map<string, PathStatus>();
+  for (const [, path = "", inode = "", birth = ""] of String(output.stdout).matchAll(/([^\0]*)\0(\d+)\0([^\n]*)\n\0/g))
+    found.set(path, { is: "present", inode, birthNs: BigInt(birth.replace(/\D/g, "")) });
+  // One line of error for each other path, in order.
+  const errors = output.stderr.split("\n").map((line) => line.slice(line.lastIndexOf(": ") + 2));
+  return paths.map((path) => [path, found.get(path) ?? statusOfError(errors.shift() ?? "")]);
+}
+
+function statusOfError(error: string): PathStatus {
+  if (/^(?:No such file|Not a directory)/.test(error)) return { is: "missing" };
+  return error === "Permission denied" ? { is: "denied" } : { is: "unknown", why: error || "it cannot be inspected" };
+}
+
+/** @param self this host's name, which tells local disks without another identity from those of other hosts */
+export async function inspectDisks(
+  sources: readonly DiskSource[],
+  host: DiskHost,
+  self: string,
+): Promise<readonly InspectedDisk[]> {
+  const resolved = sources.map((source) => (source.type === "volume" ? host.resolveVolume?.(source.place) : source));
+  const pathOf = (source: DiskSource | undefined) =>
+    source && ["file", "dir", "block"].includes(source.type) ? source.place : undefined;
+  const statuses = await statPaths(resolved.map(pathOf).filter(isDefined), host);
+  return resolved.map((source, index): InspectedDisk => {
+    const path = pathOf(source);
+    if (source === undefined) {
+      const why = `pool ${sources[index]?.place.split("/")[0]} is missing or inactive, or lacks the volume`;
+      return { status: { is: "unknown", why }, shared: true, ids: [] };
+    }
+    const status = statuses.get(path ?? "") ?? { is: "present", inode: "", birthNs: 0n };
+    return { status, ...(path !== undefined && { path }), ...fingerprint(source, status, host, self) };
+  });
+}
+
+function fingerprint(source: DiskSource, status: PathStatus, host: DiskHost, self: string): DiskFingerprint {
+  const present = status.is === "present" ? status : undefined;
+  const fileId = () => present && fileIdOf(present.inode, present.birthNs);
+  const { backend, location, identity } = classifyDisk(source, { ...host, fileId });
+  const { file } = location;
+  const { shared } = backend;
+  // For storage whose back end has no identity, or one that changes with the machine.
+  const place = file && shared ? `${file.mount.type} ${file.mount.source} ${file.path}` : source.place;
+  const onThisHost = file === undefined ? source.place : present && `${present.inode} ${present.birthNs}`;
+  const fallback = shared ? (file || identity === undefined) && place : onThisHost && `${self} ${onThisHost}`;
+  return {
+    shared,
+    ids: [identity, fallback || undefined].filter(isDefined),
+    ...(file && present && { inode: present.inode }),
+  };
+}
+
+export function isSameDisk(one: DiskFingerprint, other: DiskFingerprint): boolean {
+  if (one.ids.some((id) => other.ids.includes(id))) return true;
+  // To an NFS server the export is a local file system, with the inode numbers that its clients see.
+  return one.shared !== other.shared && one.inode !== undefined && one.inode === other.inode;
+}
+
+/** qcow2 keeps its backing file's name in the first cluster, right behind the header extensions. */
+const headerBytes = 4096;
+
+/**
+ * qcow2 images beside `image` that have it as their backing file and were written after it: external snapshots.
+ * Undefined if the storage does not respond.
+ *
+ * @param ignored files that are known to be something else, which saves reading them
+ */
+export async function newerOverlays(
+  image: string,
+  host: DiskHost,
+  ignored: ReadonlySet<string>,
+): Promise<readonly string[] | undefined> {
+  const [mount, directory] = [mountPointOf(image, host), dirname(image)];
+  const filter = ["-maxdepth", "1", "-type", "f", "-size", "+8", "-readable", "-newer", image];
+  const listed = await runProbe(mount, ["find", "-L", directory, ...filter, "-print0"]);
+  if (listed === undefined) return undefined;
+  const files = String(listed.stdout)
+    .split("\0")
+    .filter((file) => file !== "" && !ignored.has(file))
+    .slice(0, pathsPerProbe);
+  if (files.length === 0) return [];
+  // A file that has vanished yields zeros, so that the headers stay aligned.
+  const script = `for file; do cat -- "$file" /dev/zero | head -c ${headerBytes}; done`;
+  const headers = await runProbe(mount, ["sh", "-c", script, "sh", ...files]);
+  return (
+    headers &&
+    files.filter((_, index) => {
+      const backing = backingFileOf(headers.stdout.subarray(index * headerBytes, (index + 1) * headerBytes));
+      return backing === image || `${directory}/${backing}` === image;
+    })
+  );
+}
+
+/** Offsets as in QEMU's docs/interop/qcow2. */
+function backingFileOf(header: Buffer): string | undefined {
+  if (header.length < headerBytes || header.toString("latin1", 0, 4) !== "QFI\xfb") return undefined;
+  const offset = Number(header.readBigUInt64BE(8));
+  return offset === 0 ? undefined : header.toString("utf8", offset, offset + header.readUInt32BE(16));
+}
+
+function isDefined<Value>(value: Value | undefined): value is Value {
+  return value !== undefined;
+}
