@@ -1,10 +1,12 @@
 /** The generated parts of the manual. `npm run reference` rewrites them. */
+
 import { readFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { metricDescriptions } from "@berth/agent/api/agent-metrics";
 import { type FindingCode, findingRules, manualSection } from "@berth/agent/api/findings/findings";
 import { routes } from "@berth/agent/api/route-table";
 import { fileSchema } from "@berth/runtime/config/config-file";
+import { plainDirectory } from "@berth/runtime/config/config-sources";
 import { storageBackends } from "@berth/storage";
 import { expect, it } from "vitest";
 import { commandReference } from "./command-reference.ts";
@@ -31,7 +33,7 @@ interface Shape {
 function valuesOf({ type = "", enum: words, pattern, minimum, maximum }: Shape): string {
   if (words !== undefined) return words.map(code).join(", ");
   if (maximum !== undefined) return `${minimum ?? "above 0,"} to ${maximum}`;
-  if (pattern === "^\\/.*") return "absolute path";
+  if (pattern === "^\\/.*" || pattern === plainDirectory.pattern.source) return "absolute path";
   return { string: "string", array: "list", object: "map", boolean: "true, false" }[type] ?? type;
 }
 

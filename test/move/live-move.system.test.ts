@@ -51,7 +51,7 @@ describe("a guest that moves live", () => {
     const [from, to] = await route(fleet, "local");
     const moving = berth(to, `move local --to ${to.name} --bandwidth 1`);
     await expect.poll(() => moveOf(from, "local")).toMatchObject({ phase: "disks" });
-    expect(localFiles(to)).toEqual(["local.img"]);
+    expect(localFiles(to)).toEqual(["local.img", "local.img.berth-unfinished"]);
     expect(await berth(to, "move local --cancel")).toMatchObject({ code: 0 });
     expect(await moving).toMatchObject({ code: 1, stderr: expect.stringContaining("no longer wanted") });
     await expect.poll(() => localFiles(to)).toEqual([]);
@@ -68,6 +68,7 @@ describe("a guest that moves live", () => {
     await incident.finish({ guests: ["local"], on: [to.name], ended: [`local on ${from.name}`] });
     await goesOnAnswering(answers);
     expect(localFiles(from)).toEqual([expect.stringMatching(/^local\.img\.stale-/)]);
+    await expect.poll(() => localFiles(to)).toEqual(["local.img"]);
     const told = answers.at(-1) ?? 0;
     const disk = readDisk(to.disk(`${localFolder}/local.img`));
     expect(disk).toEqual(oneBoot);

@@ -5,7 +5,7 @@
  * the same in the first two is left alone in the third, whatever it says there. So nothing that libvirt filled in, and nothing that
  * the operator added, is ever compared with the words of policy.
  */
-import { deviceIn, onItsOverlay, sameShape } from "./carried-devices.ts";
+import { deviceIn, sameShape } from "./carried-devices.ts";
 import {
   type DefinitionEdit,
   type Difference,
@@ -175,12 +175,8 @@ class Edit {
     return element;
   }
 
-  #device(path: string, label: string, given: EditTexts): XmlElement {
-    const { onto, stated } = given;
-    const to = onItsOverlay(given.to, onto);
-    const from = given.from === undefined || to === given.to ? given.from : onItsOverlay(given.from, onto);
-    if (isEqual(to, onto) || isEqual(to, from)) return onto;
-    const texts = { ...given, to, from };
+  #device(path: string, label: string, texts: EditTexts): XmlElement {
+    const { from, to, onto, stated } = texts;
     const isPolicys = this.#scope === "changes" ? from === undefined || !sameShape(to, from) : stated !== undefined;
     if (!isPolicys || sameShape(to, onto)) {
       return this.element(path, label, texts);

@@ -1,9 +1,9 @@
 /** libvirt XML: read, check, change one by what others say, build. Nothing here acts. */
-export { onOverlays } from "./carried-devices.ts";
 export * from "./comparison-cache.ts";
 export * from "./definition-edit.ts";
 export * from "./definition-facts.ts";
 export * from "./definition-reading.ts";
+export * from "./disk-images.ts";
 export * from "./domain-builder.ts";
 export type { DefinitionEdit, Difference, EditScope, EditTexts, PartChange } from "./edit-texts.ts";
 export { pairChildren } from "./element-identity.ts";

@@ -95,26 +95,6 @@ describe("a change of policy", () => {
   });
 });
 
-describe("a disk after a snapshot", () => {
-  const backing = "<backingStore type='file'><format type='qcow2'/><source file='/a'/></backingStore>";
-  const now = devices(disk("vda", "/a.s1", backing));
-
-  test.each<[EditScope, string]>([
-    ["owned", "seen for the first time"],
-    ["stated", "put back as policy states it"],
-    ["changes", "changed in policy to the image below"],
-  ])("stays on its overlay: %s, %s", (scope) => {
-    const { xml } = changed(devices(disk("vda", "/old")), devices(disk("vda", "/a")), now, scope);
-    expect(xml).toContain("<source file='/a.s1'/>");
-    expect(xml.match(/'\/a'/g)).toHaveLength(1);
-  });
-
-  test("goes to another image that the overlay does not lie on", () => {
-    const { xml } = changed(devices(disk("vda", "/a")), devices(disk("vda", "/b")), now);
-    expect(xml).toContain("<source file='/b'/>");
-  });
-});
-
 describe("a first look", () => {
   test("takes what policy states and keeps the rest, disks too", () => {
     const { xml, paths } = changed(

@@ -78,8 +78,19 @@ export interface IncomingMigration {
   finish(cookie: string, run: boolean): Promise<string>;
 }
 
+/** The metadata of a guest's backup checkpoints on one host. Their bitmaps are in the images and are never touched. */
+export interface GuestCheckpoints {
+  /** As XML, parents first. */
+  read(): Promise<readonly string[]>;
+  forget(): Promise<void>;
+  /** @returns false where `validate` finds a bitmap missing or broken; the checkpoint is defined all the same */
+  redefine(xml: string, validate: boolean): Promise<boolean>;
+}
+
 /** Live migration of one guest at one hypervisor. Methods throw the hypervisor's errors. */
 export interface GuestMover {
+  /** Absent where the hypervisor has none. */
+  readonly checkpoints?: GuestCheckpoints;
   describe(): Promise<RunningGuest>;
   /** What ties the guest to this host. */
   sourceObstacle(): Promise<Obstacle | undefined>;

@@ -1,7 +1,9 @@
 /** Opening a connection: socket, authentication, keepalive, then the URI; and what can be done with it. */
+
 import { existsSync } from "node:fs";
 import type { CallOptions } from "./call-options.ts";
 import { Channel, dial } from "./channel.ts";
+import { checkpointProcedures } from "./checkpoint.ts";
 import { type DomainLifecycleEvent, domainLifecycle, domainLifecycleEvent, domainProcedures } from "./domain.ts";
 import { clientError, type LibvirtError } from "./errors.ts";
 import { EventHub, type Subscription } from "./events.ts";
@@ -55,6 +57,7 @@ export interface Connection {
   readonly domains: Domains;
   readonly networks: Networks;
   readonly migration: Methods<typeof migrationProcedures>;
+  readonly checkpoints: Methods<typeof checkpointProcedures>;
   readonly pools: Methods<typeof poolProcedures>;
   readonly volumes: Methods<typeof volumeProcedures>;
   /** Guests' own monitors, where the connection is to QEMU's driver. */
@@ -138,6 +141,7 @@ function openConnection(channel: Channel, uri: string, socketPath: string): Conn
         networkEvents.subscribe([eventLifecycle, network], (message) => listener(networkLifecycleEvent(message))),
     },
     migration: bind(channel, migrationProcedures),
+    checkpoints: bind(channel, checkpointProcedures),
     pools: bind(channel, poolProcedures),
     volumes: bind(channel, volumeProcedures),
     monitor: qemuMonitor(channel),

@@ -1,4 +1,5 @@
 export type { CallOptions } from "./call-options.ts";
+export type { Checkpoint } from "./checkpoint.ts";
 export type { Flags } from "./codec.ts";
 export { type Connection, type ConnectOptions, connect, type Domains, type Networks } from "./connection.ts";
 export type { DomainLifecycleEvent } from "./domain.ts";

@@ -71,6 +71,9 @@ export interface DeferredChange {
   readonly tag: string;
 }
 
+/** Tag of a {@link DeferredChange} that waits for an update of policy, not for a start. `why` is the remedy. */
+export const driftTag = "policy drift";
+
 /** An entry of the sender's event log. */
 export interface ReportedEvent {
   /** Unique within that log. */

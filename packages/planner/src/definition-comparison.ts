@@ -5,6 +5,7 @@
  * hypervisor has read, and it is put into the definition that is there; what others changed is the difference between what was read
  * back then and what is there now, and of that only what policy states is put back. The one exception is a definition that Berth
  * sees for the first time: there what policy states counts, as the hypervisor reads it, and what it does not name stays.
+ * The image that a disk is on is never put back (disk-drift.ts).
  */
 import {
   childNamed,
@@ -13,7 +14,6 @@ import {
   descend,
   editDefinition,
   kindOf,
-  onOverlays,
   pairChildren,
   parseXml,
   sameAttribute,
@@ -25,6 +25,8 @@ import {
   type XmlElement,
 } from "@berth/domain-xml";
 import type { AppliedDefinition, DefinitionReading } from "./applied-definition.ts";
+import { type KeptImages, keptImages } from "./disk-drift.ts";
+import type { PolicyDrift } from "./plan-types.ts";
 
 /** What a comparison is made of. Texts are XML. */
 export interface ComparisonRequest {
@@ -52,6 +54,7 @@ export interface ComparedDefinition extends DefinitionEdit {
    * something is left in it that does not go with what is new. Devices may get other places.
    */
   readonly otherwise?: XmlElement;
+  readonly drift?: readonly PolicyDrift[];
 }
 
 /** Compares as the table in docs/architecture.md has it. */
@@ -67,19 +70,33 @@ export function compareDefinition(request: ComparisonRequest): ComparedDefinitio
 }
 
 function compare(request: ComparisonRequest): ComparedDefinition {
-  const { stated, wanted, complete, inactive, inactiveXml, applied, reading } = request;
+  const { wanted, complete, inactive, applied } = request;
   if (!complete) return editDefinition({ from: undefined, to: wanted, onto: inactive, stated: wanted }, "stated");
-  const before = applied === undefined ? undefined : read(applied.stated, request);
-  const then = applied === undefined ? undefined : read(applied.applied, request);
-  if (applied === undefined || before === undefined || then === undefined) return adopted(request);
+  const [before, then] = [read(applied?.stated, request), read(applied?.applied, request)];
+  const isRemembered = before !== undefined && then !== undefined;
+  const images = keptImages(wanted, isRemembered ? before : undefined, inactive);
+  const compared = isRemembered ? changedSince(request, before, then, images) : adopted(request, images);
+  return { ...compared, drift: images.drift };
+}
+
+/** @param statedBefore what policy stated when `appliedBefore` was read back */
+function changedSince(
+  request: ComparisonRequest,
+  statedBefore: XmlElement,
+  appliedBefore: XmlElement,
+  { inPolicy, inEarlier }: KeptImages,
+): ComparedDefinition {
+  const { stated, wanted, inactive, inactiveXml, applied, reading } = request;
+  const before = inEarlier(statedBefore);
   const restored =
-    applied.applied === inactiveXml
+    applied?.applied === inactiveXml
       ? { definition: inactive, differences: [] }
-      : editDefinition({ from: undefined, to: then, onto: inactive, stated: before }, "stated");
-  if (applied.stated === stated) return restored;
-  const from = read(reading?.before, request) ?? before;
-  const to = read(reading?.now, request) ?? wanted;
-  const carried = carriedOver(from, to, restored.definition, wanted, before);
+      : editDefinition({ from: undefined, to: inEarlier(appliedBefore), onto: inactive, stated: before }, "stated");
+  if (applied?.stated === stated) return restored;
+  const [readBefore, readNow] = [read(reading?.before, request), read(reading?.now, request)];
+  const now = inPolicy(wanted);
+  const from = readBefore === undefined ? before : inEarlier(readBefore);
+  const carried = carriedOver(from, readNow === undefined ? now : inPolicy(readNow), restored.definition, now, before);
   return { ...carried, differences: [...restored.differences, ...carried.differences] };
 }
 
@@ -107,9 +124,11 @@ function carriedOver(
 }
 
 /** The first look at a definition that another tool made, or of which nothing is remembered. */
-function adopted({ wanted, inactive, active, reading, ...rest }: ComparisonRequest): DefinitionEdit {
-  const asked = read(reading?.now, { wanted, inactive, active, reading, ...rest });
-  const to = asked ?? wanted;
+function adopted(request: ComparisonRequest, { inPolicy }: KeptImages): DefinitionEdit {
+  const { inactive, active, reading } = request;
+  const wanted = inPolicy(request.wanted);
+  const asked = read(reading?.now, request);
+  const to = asked === undefined ? wanted : inPolicy(asked);
   const edit = editDefinition({ from: undefined, to, onto: inactive, stated: wanted }, "owned");
   // Not asked how it is read: what runs as policy says was most likely copied from there.
   const differences =
@@ -117,7 +136,7 @@ function adopted({ wanted, inactive, active, reading, ...rest }: ComparisonReque
   const isSame = differences.length === 0;
   if (isSame) return { definition: inactive, differences };
   if (to.name === "domain" && isOtherMachine(to, inactive))
-    return { definition: withOthersDevices(onOverlays(to, inactive), inactive), differences };
+    return { definition: withOthersDevices(to, inactive), differences };
   return { definition: withBalloon(edit.definition, to, wanted, inactive), differences };
 }
 

@@ -25,7 +25,8 @@ import {
 import type { EnvironmentPromise, GuestPromise, ObservedDomain } from "@berth/model";
 import type { AppliedDefinition, DefinitionReading } from "./applied-definition.ts";
 import { compareDefinition, xmlToDefine } from "./definition-comparison.ts";
-import type { PlanFailure } from "./plan-types.ts";
+import { volumeDrift } from "./disk-drift.ts";
+import type { PlanFailure, PolicyDrift } from "./plan-types.ts";
 
 /** The texts that a comparison is made of. */
 export interface GuestTexts {
@@ -52,6 +53,7 @@ export type GuestComparison =
       readonly otherwiseXml?: string;
       /** Whether the definition has a disk at the path that policy's resources speak of. */
       readonly usesVolume: boolean;
+      readonly drift: readonly PolicyDrift[];
     };
 
 /** Compares once for the same texts; `cache` belongs to the caller. */
@@ -114,7 +116,8 @@ function compare(
   const edit = compareDefinition({ stated, wanted, complete, ...texts });
   const usesVolume = volume !== undefined && usesDisk(observed, volume);
   const otherwise = edit.otherwise === undefined ? {} : { otherwiseXml: writeXml(edit.otherwise) };
-  return { ok: true, differences: edit.differences, mergedXml: xmlToDefine(edit), ...otherwise, usesVolume };
+  const drift = volume === undefined ? (edit.drift ?? []) : volumeDrift(observed, volume);
+  return { ok: true, differences: edit.differences, mergedXml: xmlToDefine(edit), ...otherwise, usesVolume, drift };
 }
 
 /** The hypervisor does not take the definition that policy states. */

@@ -11,7 +11,7 @@ import { describeDifference } from "./difference-text.ts";
 import { compareGuest, type GuestComparison, type GuestTexts, notTold, statedText } from "./guest-comparison.ts";
 import { comparesDefinition, type GuestIntent, volumePath } from "./guest-intent.ts";
 import { type RunningWork, runningWork } from "./guest-running.ts";
-import type { FetchedXml, PendingChange, PlanFailure, PlannerSettings } from "./plan-types.ts";
+import type { FetchedXml, PendingChange, PlanFailure, PlannerSettings, PolicyDrift } from "./plan-types.ts";
 import type { StartState } from "./start-state.ts";
 import type { Step, VolumeStep } from "./step.ts";
 
@@ -22,6 +22,7 @@ export interface DefinitionWork {
   readonly steps: readonly Step[];
   readonly pending: readonly PendingChange[];
   readonly warnings?: readonly string[];
+  readonly drift?: readonly PolicyDrift[];
   /** The text of policy that the definition has once the steps are done. */
   readonly inForce?: string;
 }
@@ -62,9 +63,10 @@ export function definitionWork(
   const size = compared.usesVolume ? diskSize(intent, context) : { steps: [], warnings: [] };
   const before = [...disk, ...size.steps, ...definition];
   const warnings = [...size.warnings, ...(isUnasked(intent, texts, compared) ? [unaskedWarning] : [])];
-  if (!context.staysActive) return { steps: before, pending: savedPending(start, compared), warnings, inForce };
+  const told = { warnings, inForce, ...(compared.drift.length > 0 && { drift: compared.drift }) };
+  if (!context.staysActive) return { steps: before, pending: savedPending(start, compared), ...told };
   const running = whatRuns(name, inForce, domain, texts, compared, context.cache);
-  return { steps: [...before, ...running.steps], pending: running.pending, warnings, inForce };
+  return { steps: [...before, ...running.steps], pending: running.pending, ...told };
 }
 
 const unaskedWarning =

@@ -8,7 +8,7 @@
  * could stop the only one. A guest in a cloud is the same one from every host, so only a host that may run it touches it at all.
  */
 import { type GuestPromise, isManagedType, type Ownership } from "@berth/model";
-import type { Goal, OwnershipMap, PlannerSettings } from "./plan-types.ts";
+import { defaultPlannerSettings, type Goal, type OwnershipMap, type PlannerSettings } from "./plan-types.ts";
 
 /** What is to be done with a guest here. */
 export interface GuestIntent {
@@ -102,4 +102,9 @@ export function volumePath(promise: GuestPromise, settings: PlannerSettings): st
   const { name, type } = promise;
   if (type === "esx") return `[${settings.datastore}] ${name}/${name}.vmdk`;
   return `${settings.volumeFolder}/${name}.qcow2`;
+}
+
+export function withDefaultVolumeDirectory(settings: PlannerSettings): PlannerSettings {
+  const { volumeFolder } = defaultPlannerSettings;
+  return settings.volumeFolder === volumeFolder ? settings : { ...settings, volumeFolder };
 }

@@ -25,7 +25,7 @@ import {
 import { isCloudType, type NetworkPromise, type ObservedDomain, type ObservedNetwork } from "@berth/model";
 import { specRoot, statedText, uuidFailure } from "./guest-comparison.ts";
 import { type DefinitionWork, definitionWork, missingVolume } from "./guest-definition.ts";
-import { canBeBuilt, type GuestIntent, seedPath, volumePath } from "./guest-intent.ts";
+import { canBeBuilt, type GuestIntent, seedPath, volumePath, withDefaultVolumeDirectory } from "./guest-intent.ts";
 import { instanceWork, whatCosts, withCosts } from "./instance-plan.ts";
 import type { FetchedXml, PlanFailure, PlannerSettings, PromisePlan } from "./plan-types.ts";
 import { powerSteps, startsGuest } from "./power-steps.ts";
@@ -68,7 +68,7 @@ export function planGuest(intent: GuestIntent, context: GuestContext): PromisePl
   const inactive = context.xml.domains.inactive.get(promise.name);
   const steps = powerSteps(intent, start, context.settings.shutdownTimeoutMs);
   const power = isCloud ? withCosts(steps, inactive) : steps;
-  const prepared = prepare(intent, domain, start, power, context);
+  const prepared = prepare(intent, domain, start, power, withVolumeDirectory(intent, context));
   const base = {
     promise,
     stage: power.length > 0 && !startsOrResumes(power) ? 1 : 2,
@@ -77,6 +77,7 @@ export function planGuest(intent: GuestIntent, context: GuestContext): PromisePl
     from: describeStart(start),
     ...(promise.action.policy === "fix" ? {} : { withheld: promise.action.policy }),
     pending: prepared.pending,
+    ...(prepared.drift === undefined ? {} : { drift: prepared.drift }),
     ...(prepared.inForce === undefined ? {} : { inForce: prepared.inForce }),
   } as const;
   if (prepared.failure !== undefined) {
@@ -87,6 +88,13 @@ export function planGuest(intent: GuestIntent, context: GuestContext): PromisePl
   const ordered = orderedSteps(intent, start, prepared.steps, power, kept);
   const stage = intent.goal === "deleted" ? 1 : base.stage;
   return { ...base, stage, steps: ordered, outcomeWithoutSteps: "kept", warnings: prepared.warnings };
+}
+
+/** A disk that was created before `volume_dir` was set stays in the default directory. */
+function withVolumeDirectory({ promise }: GuestIntent, context: GuestContext): GuestContext {
+  const settings = withDefaultVolumeDirectory(context.settings);
+  const exists = (where: PlannerSettings) => context.xml.existingVolumes.has(volumePath(promise, where) ?? "");
+  return exists(settings) && !exists(context.settings) ? { ...context, settings } : context;
 }
 
 function startsOrResumes(steps: readonly Step[]): boolean {

@@ -105,6 +105,13 @@ export interface PendingChange {
   readonly tag: Disturbance;
 }
 
+/** Policy no longer describes a disk of the guest, which stays as it is. No restart changes that: policy must be updated. */
+export interface PolicyDrift {
+  /** Such as `vda is on /ssd/db.img, not on /hdd/db.img`. */
+  readonly what: string;
+  readonly remedy: string;
+}
+
 /** Why a promise cannot be planned. Codes are stable, messages are not. */
 export interface PlanFailure {
   readonly code: PlanFailureCode;
@@ -147,6 +154,8 @@ export interface PromisePlan {
   /** `action_policy`: the steps say what would change and are never performed. */
   readonly withheld?: "warn" | "nop";
   readonly pending: readonly PendingChange[];
+  /** Absent where there is none. */
+  readonly drift?: readonly PolicyDrift[];
   /** The text of policy that the definition has once the steps are done: to be remembered with what the hypervisor made of it. */
   readonly inForce?: string;
   readonly failure?: PlanFailure;

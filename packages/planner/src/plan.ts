@@ -13,7 +13,14 @@ import {
   type NetworkPromise,
   type Observation,
 } from "@berth/model";
-import { canBeBuilt, comparesDefinition, guestIntent, seedPath, volumePath } from "./guest-intent.ts";
+import {
+  canBeBuilt,
+  comparesDefinition,
+  guestIntent,
+  seedPath,
+  volumePath,
+  withDefaultVolumeDirectory,
+} from "./guest-intent.ts";
 import { type GuestContext, planGuest } from "./guest-plan.ts";
 import { instanceRequest } from "./instance-request.ts";
 import { comparesNetwork, losesClass, type NetworkContext, networkIntent, planNetwork } from "./network-plan.ts";
@@ -37,6 +44,7 @@ export function neededXml(input: {
   const domains = new Map(input.observation.domains.map((domain) => [domain.name, domain]));
   const networks = new Map(input.observation.networks.map((network) => [network.name, network]));
   const needed = new NeededNames();
+  const directories = [...new Set([input.settings, withDefaultVolumeDirectory(input.settings)])];
   for (const promise of input.promises) {
     if (promise.kind === "network") {
       const network = networks.get(promise.name);
@@ -57,15 +65,15 @@ export function neededXml(input: {
       continue;
     }
     const compares = comparesDefinition(intent);
-    const volume = compares ? volumePath(promise, input.settings) : undefined;
-    if (volume !== undefined) needed.volumes.add(volume);
+    const volumes = compares ? directories.flatMap((settings) => volumePath(promise, settings) ?? []) : [];
+    for (const volume of volumes) needed.volumes.add(volume);
     if (domain === undefined) {
       const starts = intent.mayRun && (intent.goal === "running" || intent.goal === "suspended");
       if (!starts || !canBeBuilt(promise)) continue;
       needed.capabilities = true;
-      needed.volumes.add(seedPath(promise, input.settings));
-      const image = promise.resources.baseline ?? volume;
-      if (image !== undefined) needed.images.add(image);
+      for (const settings of directories) needed.volumes.add(seedPath(promise, settings));
+      const { baseline } = promise.resources;
+      for (const image of baseline === undefined ? volumes : [baseline]) needed.images.add(image);
     } else if (intent.goal === "deleted") {
       if (domain.persistent) needed.domainsInactive.add(promise.name);
     } else {

@@ -35,6 +35,7 @@ state_dir: /srv/berth
 shutdown_timeout: 5
 not_owned_state: suspended
 identity_seed: fleet-7
+volume_dir: /srv/guest disks/
 allow_execresult: true
 allow_network: true
 embedded: false
@@ -49,6 +50,7 @@ embedded: false
     shutdownTimeoutMs: 5000,
     notOwnedState: "suspended",
     identitySeed: "fleet-7",
+    volumeDir: "/srv/guest disks",
     allowExecresult: true,
     allowNetwork: true,
     embedded: false,
@@ -81,6 +83,8 @@ test.each([
   ["shutdwn_timeout: 5\n", 'CONFIG_INVALID /config.yaml:1:1: unknown key "shutdwn_timeout"'],
   ["classes: []\nuris:\n  kvm: a\n  qemu: b\n", "CONFIG_INVALID /config.yaml:4:3: "],
   ["policy: relative.cf\n", "CONFIG_INVALID /config.yaml:1:1: policy: an absolute path is needed"],
+  ["volume_dir: images\n", "CONFIG_INVALID /config.yaml:1:1: volume_dir: an absolute path"],
+  ["volume_dir: /srv/../images\n", "CONFIG_INVALID /config.yaml:1:1: volume_dir: an absolute path"],
   ["classes: [ok, 'not ok']\n", "CONFIG_INVALID /config.yaml:1:"],
   ["shutdown_timeout: -1\n", "CONFIG_INVALID /config.yaml:1:1: shutdown_timeout: "],
   ["embedded: 'yes'\n", "CONFIG_INVALID /config.yaml:1:1: embedded: "],

@@ -15,3 +15,4 @@ export { type InspectedDisk, inspectDisks, isSameDisk, newerOverlays, type PathS
 export { type Mount, parseMounts } from "./mounts.ts";
 export { openFiles } from "./open-files.ts";
 export { connectionsOf, destroyConnections, probeConnectionDestroy, tcpConnections } from "./tcp-connections.ts";
+export { markUnfinished, unfinishedCopyProblem, unfinishedMarkPath, unmarkUnfinished } from "./unfinished-copy.ts";

@@ -16,7 +16,11 @@ let [h1, h2] = [] as unknown as [FleetHost, FleetHost];
 const patient = { timeout: 120_000, interval: 500 };
 
 beforeAll(async () => {
-  fleet = await startMovingFleet({ hosts: 2, guests: [], later: ["thin", "tied", "wired", "own-cpu"] });
+  fleet = await startMovingFleet({
+    hosts: 2,
+    guests: [],
+    later: ["thin", "tied", "wired", "own-cpu", "saved-shared", "saved-local"],
+  });
   [h1, h2] = [fleet.host("h1"), fleet.host("h2")];
 });
 
@@ -58,6 +62,55 @@ it("an overlay arrives with all that lay below it, stays thin, and never replace
   await movesLive("thin");
   await h2.libvirtd.run("qemu-io", "-Ur", "-c", "read -P 7 0 1M", "-c", "read -P 9 1M 1M", top);
   expect(Number.parseInt((await h2.libvirtd.run("du", "-m", top)).stdout, 10)).toBeLessThan(20);
+});
+
+it.each(["shared", "local"])("backup checkpoints follow a guest with a %s disk there and back", async (kind) => {
+  const name = `saved-${kind}`;
+  const path = `${kind === "local" ? localFolder : fleet.storage}/${name}.qcow2`;
+  await h1.libvirtd.run("qemu-img", "create", "-f", "qcow2", path, "8M");
+  await promise({
+    name,
+    devices: `<disk type='file'><driver type='qcow2' cache='none'/><source file='${path}'/><target dev='vda'/></disk>`,
+  });
+  const checkpointsOn = async ({ libvirtd }: FleetHost) =>
+    (await libvirtd.virsh("checkpoint-list", name, "--name", "--topological")).split("\n").filter(Boolean);
+  const backsUpSince = async ({ libvirtd }: FleetHost, checkpoint: string) => {
+    const disks = `<disks><disk name='vda' type='file'><target file='${path}.${checkpoint}'/></disk></disks>`;
+    const request = `${fleet.storage}/backup.xml`;
+    writeFileSync(request, `<domainbackup><incremental>${checkpoint}</incremental>${disks}</domainbackup>`);
+    await libvirtd.virsh("backup-begin", name, request);
+    await expect
+      .poll(() => libvirtd.virsh("domjobinfo", name, "--completed"))
+      .toMatch(/Completed\s+Operation: +Backup/);
+  };
+  // Not in alphabetical order, so that only the order of parents restores them.
+  for (const checkpoint of ["wed", "thu", "fri"]) await h1.libvirtd.virsh("checkpoint-create-as", name, checkpoint);
+  const stale = `${fleet.storage}/stale.xml`;
+  writeFileSync(stale, await h1.libvirtd.virsh("checkpoint-dumpxml", name, "wed"));
+  await movesLive(name);
+  expect([await checkpointsOn(h1), await checkpointsOn(h2)]).toEqual([[], ["wed", "thu", "fri"]]);
+  await backsUpSince(h2, "wed");
+
+  await h2.libvirtd.virsh("checkpoint-delete", name, "wed");
+  await h1.libvirtd.virsh("checkpoint-create", name, stale, "--redefine");
+  await expect.poll(() => agentOf(h2).move("h2", "plan", { guest: name }), patient).toMatchObject({ how: "live" });
+  expect(await berth(h2, `move ${name}`)).toMatchObject({ code: 0 });
+  expect(await checkpointsOn(h1)).toEqual(["thu", "fri"]);
+  await expect.poll(() => h1.libvirtd.virsh("domstate", name)).toBe("running");
+  await backsUpSince(h1, "thu");
+  for (const host of [h1, h2])
+    expect((await agentOf(host).events()).items.map(({ code }) => code)).not.toContain("CHECKPOINTS_LOST");
+});
+
+it("a checkpoint without a bitmap is reported, and the guest moves all the same", async () => {
+  const [name, file] = ["saved-local", `${fleet.storage}/broken.xml`];
+  const newest = await h1.libvirtd.virsh("checkpoint-dumpxml", name, "fri");
+  await h1.libvirtd.virsh("checkpoint-delete", name, "fri");
+  writeFileSync(file, newest);
+  await h1.libvirtd.virsh("checkpoint-create", name, file, "--redefine");
+  await movesLive(name);
+  const lost = (await agentOf(h1).events()).items.filter(({ code }) => code === "CHECKPOINTS_LOST");
+  expect(lost).toMatchObject([{ text: expect.stringContaining("1 of 2 backup checkpoints") }]);
 });
 
 it("a device that cannot move is named", async () => {

@@ -1,4 +1,5 @@
 /** What can happen to a move between real libvirtds. `npm run moves` */
+import { rmSync } from "node:fs";
 import { afterAll, afterEach, beforeAll, describe, expect, it, vi } from "vitest";
 import { Incident } from "../../e2e/incident.ts";
 import { readDisk } from "../../support/fleet/disk-record.ts";
@@ -186,6 +187,18 @@ describe("a moving guest with a local disk", () => {
     await from.boot();
     expect(await endsOn(from)).toBe(1);
     expect(localFiles(to)).not.toContain("local.img");
+  });
+
+  it("recognises half a disk without the state directory's record of the move", async () => {
+    const { from, to, endsOn } = await underWay("local", "destination forgets the move");
+    await to.powerCut();
+    rmSync(`${to.stateDir}/moves`, { recursive: true });
+    await to.boot();
+    expect(await endsOn(from)).toBe(0);
+    await expect
+      .poll(() => agentOf(from).move(from.name, "plan", { guest: "local", to: to.name }), patient)
+      .toMatchObject({ how: "stay", reason: expect.stringContaining("unfinished copy") });
+    for (const name of ["local.img", "local.img.berth-unfinished"]) rmSync(to.disk(`${localFolder}/${name}`));
   });
 
   it("never boots from the stale disk when its new host dies", async () => {

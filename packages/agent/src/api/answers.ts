@@ -262,6 +262,8 @@ export interface StatusItem {
   readonly not_kept: readonly { readonly name: string; readonly outcome: string; readonly reason: string }[];
   /** The same for the other reachable hosts. Absent from an agent of an older release. */
   readonly not_kept_elsewhere?: readonly (StatusItem["not_kept"][number] & { readonly host: string })[];
+  /** Disks that policy no longer describes. Absent from an agent of an older release. */
+  readonly drifted?: readonly Readonly<Record<"name" | "host" | "what" | "remedy", string>>[];
   readonly guests: {
     /** On this host, by phase. */
     readonly by_phase: Readonly<Record<string, number>>;

@@ -1,11 +1,11 @@
 import type { GuestId } from "@berth/claims";
 import { reasonOf } from "@berth/runtime/agent-error";
-import { diskHost } from "@berth/storage";
+import { diskHost, unfinishedCopyProblem } from "@berth/storage";
 import type { HookVerdict } from "../api/running-agent.ts";
 import type { OwnStarts } from "../guests/own-starts.ts";
 import type { HostContext } from "../host/host-context.ts";
 import type { Moves } from "../move/moves.ts";
-import type { StartCheck } from "../records/start-check.ts";
+import { disksOf, type StartCheck } from "../records/start-check.ts";
 import { identityConflict, startIdentity } from "./hook-identity.ts";
 import { hookVerdict } from "./hook-verdict.ts";
 
@@ -40,9 +40,16 @@ export async function judgeHook(
   }
 }
 
-async function judgeData({ startCheck, ownership }: HookKnowledge, guest: GuestId, xml: string): Promise<HookVerdict> {
+async function judgeData(
+  { startCheck, ownership, policy }: HookKnowledge,
+  guest: GuestId,
+  xml: string,
+): Promise<HookVerdict> {
   const required = ownership.guest(guest)?.record?.version;
   try {
+    const sources = disksOf(xml).map(({ source }) => source);
+    const unfinished = await unfinishedCopyProblem(sources, diskHost(policy.resolveVolume));
+    if (unfinished !== undefined) return { kind: "refused", sentence: unfinished };
     const { obstacle } = await startCheck.check(guest, required, xml || undefined);
     const unrestored = startCheck.awaitsRestore(guest, required)
       ? `its definition and firmware state from ${startCheck.recordOf(guest)?.host} are restored only when Berth starts it`

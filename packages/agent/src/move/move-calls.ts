@@ -112,6 +112,9 @@ export const moveCalls = {
   finish: [z.object({ id, cookie: text, postCopy: z.boolean() }), z.object({ cookie: text })],
   landed: [z.object({ id }), z.object({ over: z.boolean(), cookie: text.optional() })],
   drop: [z.object({ id }), nothing],
+  // After the guest has arrived. An older release refuses these two.
+  forgetCheckpoints: [z.object({ id }), nothing],
+  defineCheckpoint: [z.object({ id, xml: text, validate: z.boolean() }), z.object({ intact: z.boolean() })],
   // The destination asks the source.
   outcome: [z.object({ id }), z.object({ guest: z.enum(["moving", "left", "stayed"]) })],
   follow: [z.object({ id, guest, ticket: text }), nothing],

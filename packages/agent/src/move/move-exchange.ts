@@ -11,7 +11,14 @@ export type Answerers = {
 };
 
 /** `prepare` starts a process, and during `finish` the guest is paused. Calls not listed are answered from memory. */
-const timeoutsMs: Partial<Record<Call, number>> = { plan: 50_000, examine: 20_000, prepare: 120_000, finish: 15_000 };
+const timeoutsMs: Partial<Record<Call, number>> = {
+  plan: 50_000,
+  examine: 20_000,
+  prepare: 120_000,
+  finish: 15_000,
+  forgetCheckpoints: 30_000,
+  defineCheckpoint: 30_000,
+};
 const defaultTimeoutMs = 5_000;
 
 /** No call is retried: if one is lost the migration fails, and the guest keeps running. */

@@ -3,6 +3,7 @@
 import { type Act, eitherPassed, type GuestId, type Note } from "@berth/claims";
 import type { HostKey } from "@berth/p2p/identity/host-key";
 import { reasonOf } from "@berth/runtime/agent-error";
+import { unfinishedMarkPath } from "@berth/storage";
 import type { ActEnd } from "../guests/act-performer.ts";
 import type { HostContext } from "../host/host-context.ts";
 import type { NoticeHandlers, Service } from "../host/service.ts";
@@ -116,9 +117,10 @@ export class Moves implements Service {
   async #settle(entry: DiskEntry): Promise<string | undefined> {
     const { id, guest, peer } = entry;
     if (this.departures.of(guest)?.id === id || this.arrivals.of(guest)?.id === id) return undefined;
+    const marks = entry.side === "arriving" ? entry.paths.map(unfinishedMarkPath) : [];
     const doubt = (error: unknown) =>
       `a move was cut off, and its disks here may be incomplete or older than those on ${peer} (${reasonOf(error)}); ` +
-      `to use them all the same, remove ${this.#parts.ledger.fileOf(id)}`;
+      `to use them all the same, remove ${[this.#parts.ledger.fileOf(id), ...marks].join(" ")}`;
     const settling =
       this.#settling.get(id) ??
       settleDisks(this.#parts, entry)
@@ -141,6 +143,10 @@ export class Moves implements Service {
       finish: (from, question) => this.arrivals.finish(from, question),
       landed: (from, { id }) => this.arrivals.landed(from, id),
       drop: (from, { id }) => this.arrivals.drop(from, id).then(taken),
+      forgetCheckpoints: (from, { id }) => this.arrivals.withCheckpoints(from, id, (each) => each.forget()).then(taken),
+      defineCheckpoint: async (from, { id, xml, validate }) => ({
+        intact: await this.arrivals.withCheckpoints(from, id, (each) => each.redefine(xml, validate)),
+      }),
       outcome: (_from, { id }) => this.departures.outcome(id),
       follow: (from, question) => this.departures.follow(from, question).then(taken),
     };

@@ -1,6 +1,6 @@
 import type { Diagnostic, EnvironmentPromise, GuestType, Outcome, SourcePosition } from "@berth/model";
 import type { FailedPromise } from "@berth/p2p/agent-notice";
-import type { PendingChange, Step } from "@berth/planner";
+import type { PendingChange, PolicyDrift, Step } from "@berth/planner";
 
 /**
  * What one pass found and did, as plain data: the table and the JSON of the command are two views of it.
@@ -39,6 +39,8 @@ export interface PromiseReport {
   readonly failure?: FailureReport;
   /** Differences that wait for the guest's next start, or that Berth does not change by itself. */
   readonly pending: readonly PendingChange[];
+  /** Disks that policy no longer describes. Absent where there are none. */
+  readonly drift?: readonly PolicyDrift[];
   /** What a person should know about the promise although it could be carried out. */
   readonly warnings: readonly string[];
   /** How the state is reached, line by line; only where it was asked for (`-v`). */

@@ -1,6 +1,6 @@
 import { withoutSecrets } from "@berth/domain-xml";
 import type { EnvironmentPromise, Outcome } from "@berth/model";
-import { describeStep, explainPlan, type PlanViolation, type PromisePlan } from "@berth/planner";
+import { describeStep, explainPlan, type PlanViolation, type PolicyDrift, type PromisePlan } from "@berth/planner";
 import type { FailureReport, PromiseReport, StepReport } from "./pass-report.ts";
 import type { ItemResult } from "./plan-execution.ts";
 
@@ -25,9 +25,14 @@ export function reportItem({ item, result, violation, explain }: OutcomeInput): 
     here: item.here,
     steps: (result?.steps ?? item.steps.map((step): StepReport => ({ step, result: "planned" }))).map(withoutPasswords),
     pending: [...item.pending, ...(result?.waiting ?? [])].map(({ what, why, tag }) => ({ what, why, tag })),
-    warnings: item.warnings,
+    ...(item.drift !== undefined && { drift: item.drift }),
+    warnings: [...item.warnings, ...(item.drift ?? []).map(driftWarning)],
     ...(explain && { explanation: explainPlan(item) }),
   };
+}
+
+function driftWarning({ what, remedy }: PolicyDrift): string {
+  return `policy has drifted: ${what}. The guest keeps its current image; ${remedy}`;
 }
 
 /** A report is printed, logged and sent: what libvirt shows to root only does not belong there. */

@@ -1,5 +1,6 @@
 import { availableParallelism, totalmem } from "node:os";
 import type { HostHealth } from "@berth/p2p/agent-notice";
+import { driftTag } from "@berth/p2p/agent-notice";
 import { diskOwnerProblem } from "@berth/storage";
 import { KeyCopyWatch } from "../fleet/key-copies.ts";
 import type { HostHypervisors } from "../guests/host-hypervisors.ts";
@@ -112,11 +113,12 @@ export class OwnStatus {
 
   #pendingChanges(): NonNullable<HostHealth["pending"]> {
     const short = (text: string) => text.slice(0, limits.changeText);
-    return (this.#sources.reconciler.lastReport?.promises ?? [])
-      .filter(({ kind, pending }) => kind === "guest" && pending.length > 0)
-      .flatMap(({ name, pending }) =>
-        pending.map(({ what, why, tag }) => ({ name, what: short(what), why: short(why), tag })),
-      )
-      .slice(0, limits.changes);
+    const guests = (this.#sources.reconciler.lastReport?.promises ?? []).filter(({ kind }) => kind === "guest");
+    const drifted = guests.flatMap(({ name, drift = [] }) =>
+      drift.map(({ what, remedy }) => ({ name, what, why: remedy, tag: driftTag })),
+    );
+    return [...drifted, ...guests.flatMap(({ name, pending }) => pending.map((change) => ({ name, ...change })))]
+      .slice(0, limits.changes)
+      .map(({ name, what, why, tag }) => ({ name, what: short(what), why: short(why), tag }));
   }
 }

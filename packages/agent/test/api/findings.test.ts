@@ -1,6 +1,8 @@
 /** What is worth a person's attention, judged once for all views. */
+import { driftTag } from "@berth/p2p/agent-notice";
 import { describe, expect, it } from "vitest";
 import { statusItem } from "../../src/api/views/status-item.ts";
+import { changesElsewhere } from "../../src/api/views/waiting-changes.ts";
 import { fleetKeyTrouble } from "../../src/fleet/key-copies.ts";
 import { guestPromise } from "../guest-promise.ts";
 import { fleetMoment, guestWord, type Moment } from "./fleet-moment.ts";
@@ -67,6 +69,15 @@ describe("health", () => {
     expect(told({ ...moment, advert: { h3: { matches: ["batch_host"], draining: true } } })).toContain(
       "GUEST_MISPLACED today",
     );
+  });
+
+  it("names a disk on another host that policy no longer describes, and not as a change that waits", () => {
+    const pending = [{ name: "web2", what: "vda is on /b, not on /a", why: "update env_spec", tag: driftTag }];
+    const snapshot = { ...fleetMoment(three), troubles: new Map([["h2", { host: [], guests: [], pending }]]) };
+    expect(statusItem(snapshot, []).findings).toMatchObject([
+      { code: "POLICY_DRIFTED", guests: ["web2"], lines: ["web2 on h2: vda is on /b, not on /a; update env_spec"] },
+    ]);
+    expect(changesElsewhere(snapshot).size).toBe(0);
   });
 
   it("tells a guest that runs twice from two guests that have one UUID", () => {

@@ -1,6 +1,8 @@
 /** Definitions as people write them, on a real libvirt: whatever it makes of them, the second pass has nothing to do. */
+
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { markUnfinished, unmarkUnfinished } from "@berth/storage";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { diskStart } from "../../../../test/support/drivers/disk-start.ts";
 import type { PrivateLibvirtd } from "../../../../test/support/libvirtd.ts";
@@ -146,6 +148,35 @@ describe("a guest that runs", () => {
     expect(next).toContain(`<source file='${images}/base.s1'`);
     expect(next).toContain(`<source file='${images}/own.qcow2'`);
     await libvirtd.virsh("destroy", "snap");
+    expect((await converge(lines)).counts).toMatchObject({ repaired: 1 });
+  });
+
+  test("stays on the copy of its disk, and is reported until policy names the copy", async () => {
+    const [old, copy] = ["/var/lib/libvirt/images/slow.qcow2", "/var/lib/libvirt/images/fast.qcow2"];
+    await libvirtd.run("qemu-img", "create", "-q", "-f", "qcow2", old, "1M");
+    const on = (path: string) => [line("copied", guest("copied", "", disk("vda", path)))];
+    await converge(on(old));
+    await libvirtd.virsh("blockcopy", "copied", "vda", copy, "--wait", "--pivot", "--transient-job");
+    const drifted = await converge(on(old));
+    expect(troubles(drifted)).toEqual([]);
+    expect(drifted.promises[0]?.warnings).toEqual([expect.stringContaining(`drifted: vda is on ${copy}`)]);
+    await libvirtd.virsh("destroy", "copied");
+    await converge(on(old));
+    expect(await libvirtd.virsh("domblklist", "copied")).toContain(copy);
+    const updated = await converge(on(copy));
+    expect([troubles(updated), updated.promises[0]?.warnings]).toEqual([[], []]);
+  });
+
+  test("does not start from a disk that is marked as an unfinished copy", async () => {
+    const shared = join(folder, "half.qcow2");
+    await libvirtd.run("qemu-img", "create", "-q", "-f", "qcow2", shared, "1M");
+    await markUnfinished(shared, "");
+    const lines = [line("half", guest("half", "", disk("vda", shared)))];
+    expect((await converge(lines)).promises).toMatchObject([
+      { outcome: "failed", reason: expect.stringContaining("unfinished copy") },
+    ]);
+    expect(await libvirtd.virsh("domstate", "half")).toBe("shut off");
+    await unmarkUnfinished(shared);
     expect((await converge(lines)).counts).toMatchObject({ repaired: 1 });
   });
 });

@@ -1,11 +1,19 @@
 import type { DomainStep } from "@berth/planner";
 import { AgentError } from "@berth/runtime/agent-error";
-import { connectionsOf, destroyConnections, openFiles, tcpConnections } from "@berth/storage";
+import {
+  connectionsOf,
+  destroyConnections,
+  diskHost,
+  openFiles,
+  tcpConnections,
+  unfinishedCopyProblem,
+} from "@berth/storage";
 import type { Connection, Domain, DomainState } from "node-libvirt";
 import type { DomainStops } from "./domain-stops.ts";
 import { guestProcess } from "./guest-process.ts";
 import { isAnswer, isLibvirtCode, isUnknownFlag } from "./libvirt-failure.ts";
 import { changeLive, isLiveStep } from "./live-changes.ts";
+import { rootOf, writtenFiles } from "./migration/running-disks.ts";
 
 /** How long libvirt may take to destroy a guest. @default 2 min: a frozen QEMU takes 10 s, a slow host 80 s */
 const destroyDeadlineMs = 120_000;
@@ -87,12 +95,23 @@ export class DomainPerformer {
 
   async #start(domain: Domain, paused: boolean, discardSave: boolean): Promise<void> {
     const { domains } = this.#connection;
+    await this.#refuseUnfinishedCopy(domain);
     if (discardSave) await this.#removeManagedSave(domain);
     await this.#move(domain, ["shutoff", "crashed"], paused ? "paused" : "running", () => this.#create(domain, paused));
     // A managed save image remembers whether the guest ran or was paused, and some drivers go by that.
     const { state } = await domains.state(domain);
     if (!paused && state === "paused") await domains.resume(domain);
     if (paused && state === "running") await domains.suspend(domain);
+  }
+
+  /** Here, because every start passes: in a fleet or on a single host, with a state record or without. */
+  async #refuseUnfinishedCopy(domain: Domain): Promise<void> {
+    const xml = await this.#connection.domains.xml(domain, { inactive: true });
+    const files = await writtenFiles(this.#connection, rootOf(xml));
+    if (files.length === 0) return;
+    const sources = files.map((place) => ({ type: "file", place, servers: [] }));
+    const problem = await unfinishedCopyProblem(sources, diskHost());
+    if (problem !== undefined) throw new AgentError("REFUSED", problem);
   }
 
   /** Starts the domain, paused where the driver can: the others leave it running, for the caller to suspend. */

@@ -26,6 +26,8 @@ export interface BerthConfig {
   readonly policyPath: string;
   /** Directory of locks and of the embedded hypervisor. @default /var/lib/berth, as the systemd unit makes it */
   readonly stateDir: string;
+  /** Where disks for `env_disk` and `env_baseline` are created; without a trailing slash. @default libvirt's own directory */
+  readonly volumeDir: string;
   /** How long a guest may take to power off before it is destroyed. @default 60 s: longer than a usual Linux shutdown */
   readonly shutdownTimeoutMs: number;
   /** State of a `create` or `running` guest where its class does not hold. @default "down": it frees the memory too */
@@ -49,6 +51,7 @@ export const defaultConfig: BerthConfig = {
   classes: [],
   policyPath: "/etc/berth/policy/promises.cf",
   stateDir: "/var/lib/berth",
+  volumeDir: "/var/lib/libvirt/images",
   shutdownTimeoutMs: 60_000,
   notOwnedState: "down",
   identitySeed: "",

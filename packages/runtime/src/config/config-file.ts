@@ -2,7 +2,7 @@ import { guestTypes } from "@berth/model";
 import * as z from "zod";
 import { agentFileShape, type PartialAgentConfig, toAgentConfig } from "./agent-config-file.ts";
 import type { BerthConfig } from "./berth-config.ts";
-import type { PartialConfig } from "./config-sources.ts";
+import { type PartialConfig, plainDirectory } from "./config-sources.ts";
 import { readYaml } from "./yaml-text.ts";
 
 /**
@@ -23,6 +23,7 @@ export const fileSchema = z.strictObject({
   classes: z.array(className).optional(),
   policy: absolutePath.optional(),
   state_dir: absolutePath.optional(),
+  volume_dir: z.string().regex(plainDirectory.pattern, `${plainDirectory.expected} is needed`).optional(),
   shutdown_timeout: z.number().min(0).max(86_400).optional(),
   not_owned_state: notOwnedState.optional(),
   identity_seed: z.string().max(256).optional(),
@@ -65,6 +66,7 @@ function toConfig(content: FileContent): PartialConfig {
     ...(content.classes && { classes: content.classes }),
     ...(content.policy !== undefined && { policyPath: content.policy }),
     ...(content.state_dir !== undefined && { stateDir: content.state_dir }),
+    ...(content.volume_dir !== undefined && { volumeDir: plainDirectory.normalize(content.volume_dir) }),
     ...(seconds !== undefined && { shutdownTimeoutMs: seconds * 1000 }),
     ...(content.not_owned_state && { notOwnedState: content.not_owned_state }),
     ...(content.identity_seed !== undefined && { identitySeed: content.identity_seed }),

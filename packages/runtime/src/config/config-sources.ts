@@ -44,6 +44,7 @@ const variables: Readonly<Record<string, Reader>> = {
   BERTH_CLASSES: (text) => ({ classes: listOf(text).map((name) => className("BERTH_CLASSES", name)) }),
   BERTH_POLICY: (text) => ({ policyPath: text }),
   BERTH_STATE_DIR: (text) => ({ stateDir: text }),
+  BERTH_VOLUME_DIR: (text) => ({ volumeDir: directoryOf("BERTH_VOLUME_DIR", text) }),
   BERTH_SHUTDOWN_TIMEOUT: (text) => ({ shutdownTimeoutMs: secondsOf("BERTH_SHUTDOWN_TIMEOUT", text) * 1000 }),
   BERTH_NOT_OWNED_STATE: (text) => ({ notOwnedState: oneOf("BERTH_NOT_OWNED_STATE", text, ["down", "suspended"]) }),
   BERTH_IDENTITY_SEED: (text) => ({ identitySeed: text }),
@@ -72,6 +73,18 @@ function listOf(text: string): string[] {
 function className(variable: string, name: string): string {
   if (/^[a-zA-Z0-9_]+$/.test(name)) return name;
   throw new AgentError("CONFIG_INVALID", `${variable}: "${name}" is not a class name of letters, digits and _`);
+}
+
+/** Paths of disks are compared as text, so a directory has one spelling. */
+export const plainDirectory = {
+  pattern: /^(?:\/(?!\.\.?(?:\/|$))[^/\p{Cc}]+)+\/?$/u,
+  expected: 'an absolute path below /, without ".", ".." or "//"',
+  normalize: (path: string) => path.replace(/\/$/, ""),
+};
+
+function directoryOf(variable: string, text: string): string {
+  if (plainDirectory.pattern.test(text)) return plainDirectory.normalize(text);
+  throw new AgentError("CONFIG_INVALID", `${variable}: "${text}" is not ${plainDirectory.expected}`);
 }
 
 function secondsOf(variable: string, text: string): number {

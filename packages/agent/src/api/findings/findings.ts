@@ -173,6 +173,12 @@ export const findingRules = {
     whatToDo: "`berth check FILE` shows them with their lines. A policy with errors does not take effect.",
     find: policy.policyFindings,
   },
+  POLICY_DRIFTED: {
+    level: "today",
+    title: "Policy has drifted from the disks in use",
+    whatToDo: "The guests keep their current images. Update the policy as each line says; no restart is needed.",
+    find: policy.policyDrifted,
+  },
   NO_POLICY: {
     level: "today",
     alert: { of: "host", after: "15m" },

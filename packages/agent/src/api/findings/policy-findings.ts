@@ -44,6 +44,16 @@ export function policiesDiffer({ status: { hosts, policy } }: FleetLook): Found 
   return lines.length === 0 ? undefined : { headline: "Hosts have different policies", lines };
 }
 
+export function policyDrifted({ status: { drifted = [] } }: FleetLook): Found | undefined {
+  const names = [...new Set(drifted.map(({ name }) => name))];
+  if (names.length === 0) return undefined;
+  return {
+    headline: `Policy no longer describes the disks of ${listed(names)}`,
+    lines: atMost(drifted.map(({ name, host, what, remedy }) => `${name} on ${host}: ${what}; ${remedy}`)),
+    guests: names,
+  };
+}
+
 /** What went wrong lately, also where it is over. */
 export function recentAlarms({ status: { alarms, at } }: FleetLook): Found | undefined {
   if (alarms.length === 0) return undefined;

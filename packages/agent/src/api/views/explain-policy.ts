@@ -1,6 +1,8 @@
 /** Promise, class, definition, hypervisor, room, and the last start: may the guest be on this host at all, and can it? */
+
 import type { GuestId, HostId } from "@berth/claims";
 import { type EnvironmentPromise, formatPosition } from "@berth/model";
+import { driftTag } from "@berth/p2p/agent-notice";
 import type { PolicyInForce } from "../../host/policy-in-force.ts";
 import { promisedMemoryKib } from "../../policy/guest-means.ts";
 import { placementKey } from "../../policy/placement-key.ts";
@@ -96,7 +98,9 @@ function silentYet({ host }: Hearing): string {
 function definitionStep(promise: EnvironmentPromise, { on, known, snapshot }: Question): ExplainStep {
   const check = "definition";
   if (!on.self) {
-    const waiting = snapshot.troubles?.get(on.host)?.pending?.filter(({ name }) => name === promise.name) ?? [];
+    const waiting =
+      snapshot.troubles?.get(on.host)?.pending?.filter(({ name, tag }) => name === promise.name && tag !== driftTag) ??
+      [];
     if (!on.heard || waiting.length === 0)
       return { check, verdict: "unknown", text: `whether it is defined on ${on.host} is only known there` };
     const text = `defined on ${on.host}; for its next start waits ${waiting.map(({ what }) => what).join("; ")}`;

@@ -1,7 +1,9 @@
 /** Changes that wait for a guest's next start are known to the host that runs it, which tells the others. */
+
 import type { GuestId, HostId } from "@berth/claims";
-import type { DeferredChange } from "@berth/p2p/agent-notice";
+import { type DeferredChange, driftTag } from "@berth/p2p/agent-notice";
 import type { AgentSnapshot } from "../agent-snapshot.ts";
+import type { StatusItem } from "../answers.ts";
 import { hearings } from "./hearing.ts";
 
 /** With the host where it waits. */
@@ -9,9 +11,22 @@ export type ChangeElsewhere = DeferredChange & { readonly host: HostId };
 
 /** Of all other hosts that are heard, by guest. */
 export function changesElsewhere(snapshot: AgentSnapshot): ReadonlyMap<GuestId, readonly ChangeElsewhere[]> {
+  const waiting = reportedElsewhere(snapshot).filter(({ tag }) => tag !== driftTag);
+  return Map.groupBy(waiting, ({ name }) => name);
+}
+
+/** Disks that policy no longer describes, on this host and on all that are reachable. */
+export function driftedDisks(snapshot: AgentSnapshot): NonNullable<StatusItem["drifted"]> {
+  const own = (snapshot.lastPass?.promises ?? []).flatMap(({ name, drift = [] }) =>
+    drift.map((each) => ({ name, host: snapshot.self, ...each })),
+  );
+  const others = reportedElsewhere(snapshot).filter(({ tag }) => tag === driftTag);
+  return [...own, ...others.map(({ name, host, what, why }) => ({ name, host, what, remedy: why }))];
+}
+
+function reportedElsewhere(snapshot: AgentSnapshot): readonly ChangeElsewhere[] {
   const heard = hearings(snapshot);
-  const changes = [...(snapshot.troubles ?? [])].flatMap(([host, { pending = [] }]) =>
+  return [...(snapshot.troubles ?? [])].flatMap(([host, { pending = [] }]) =>
     host !== snapshot.self && heard.get(host)?.heard === true ? pending.map((change) => ({ ...change, host })) : [],
   );
-  return Map.groupBy(changes, ({ name }) => name);
 }

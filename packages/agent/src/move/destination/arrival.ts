@@ -2,6 +2,8 @@ import type { GuestId, HostId } from "@berth/claims";
 import type { GuestMover, IncomingMigration } from "@berth/drivers/guest-mover";
 import { AgentError, reasonOf } from "@berth/runtime/agent-error";
 import { settledWithin } from "@berth/runtime/process/settled-within";
+import { markUnfinished } from "@berth/storage";
+import { AppliedDefinitions } from "../../definitions/applied-definitions.ts";
 import { imageAt } from "../disks/disk-images.ts";
 import { removeCopies, syncFolderOf } from "../disks/disk-ledger.ts";
 import type { Answer, OfferedDisk, Question } from "../move-calls.ts";
@@ -96,7 +98,7 @@ export class Arrival {
   }
 
   async #prepare({ terms, disks, ...offer }: Question<"prepare">): Promise<Answer<"prepare">> {
-    const { links, ownStarts } = this.#parts;
+    const { config, links, ownStarts } = this.#parts;
     const mover = await openMover(this.#parts, this.guest);
     this.#mover = mover;
     await this.#makeDisks(
@@ -105,6 +107,9 @@ export class Arrival {
     );
     const door = await links.admit(this.id, this.from, await mover.sockets());
     this.#requireOpen();
+    // The memory of its last stay here would make a policy change that the source has long applied look new, and move its disks back.
+    const [, uuid] = /<uuid>\s*([^<\s]+)/.exec(offer.definition ?? "") ?? [];
+    if (uuid !== undefined) new AppliedDefinitions(config).forget(uuid);
     this.#receiving = await ownStarts.during(this.guest, () => mover.prepare(terms, offer));
     return { ticket: this.ticket, cookie: this.#receiving.cookie, door };
   }
@@ -117,6 +122,7 @@ export class Arrival {
     const { id, guest, ticket, from: peer } = this;
     await this.#parts.ledger.put({ id, guest, peer, ticket, paths, side: "arriving", at: new Date().toISOString() });
     for (const disk of disks) {
+      await markUnfinished(disk.path, `Unfinished copy of a disk of ${guest}. The original is on ${peer}.`);
       await mover.makeDisk({ ...disk, backing: [] });
       this.#made.push(disk.path);
       await syncFolderOf(disk.path);

@@ -1,8 +1,9 @@
 import type { GuestId, HostId } from "@berth/claims";
+import type { GuestCheckpoints } from "@berth/drivers/guest-mover";
 import { randomId } from "@berth/p2p/requests";
 import { AgentError } from "@berth/runtime/agent-error";
 import type { Answer, Question } from "../move-calls.ts";
-import type { MoveParts } from "../move-parts.ts";
+import { type MoveParts, withMover } from "../move-parts.ts";
 import { Arrival } from "./arrival.ts";
 
 /** The guests that come to this host. The last arrival of each is kept, for its source may still ask. */
@@ -35,6 +36,20 @@ export class Arrivals {
   landed(from: HostId, id: string): Answer<"landed"> {
     const arrival = this.#find(from, id);
     return { over: arrival?.isOver ?? true, cookie: arrival?.cookie };
+  }
+
+  /** Only the source of a guest's last migration may change its checkpoints here. */
+  async withCheckpoints<Result>(
+    from: HostId,
+    id: string,
+    work: (checkpoints: GuestCheckpoints) => Promise<Result>,
+  ): Promise<Result> {
+    const arrival = this.#find(from, id);
+    if (arrival === undefined) throw new AgentError("NOT_FOUND", "the migration is no longer known");
+    return withMover(this.#parts, arrival.guest, ({ checkpoints }) => {
+      if (checkpoints === undefined) throw new AgentError("OPERATION_INVALID", "its hypervisor has no checkpoints");
+      return work(checkpoints);
+    });
   }
 
   /** Of a move, or of a trial of the link. */

@@ -1,5 +1,7 @@
 /** The destination's part of the check. It changes nothing. */
+
 import type { HostId } from "@berth/claims";
+import { unfinishedMarkPath } from "@berth/storage";
 import { folderObstacle, imageAt, roomObstacle } from "../disks/disk-images.ts";
 import { diskWay } from "../disks/disk-way.ts";
 import type { Answer, Question } from "../move-calls.ts";
@@ -15,6 +17,12 @@ export async function examine(
   if (refusal !== undefined) return { refusal, copied: [], lacksDisk: false };
   const paths = disks.flatMap(({ top, below }) => [top, ...below].map(({ path }) => path));
   const here = new Map(await Promise.all(paths.map(async (path) => [path, await imageAt(path)] as const)));
+  for (const [path, image] of here) {
+    if (image === undefined || (await imageAt(unfinishedMarkPath(path))) === undefined) continue;
+    const remedy = `remove it and ${unfinishedMarkPath(path)} there`;
+    const obstacle = { why: `${path} is an unfinished copy from an earlier migration`, remedy };
+    return { obstacle, copied: [], lacksDisk: true, hasImages: false };
+  }
   const ways = disks.map((disk) => diskWay(disk, (path) => here.get(path)));
   const copied = disks.filter((_, index) => ways[index] === "copy");
   const obstacle =

@@ -1,6 +1,8 @@
 /** Ends what the ledger has open, after a move as after a crash. */
+
 import { existsSync } from "node:fs";
 import { AgentError } from "@berth/runtime/agent-error";
+import { unfinishedMarkPath, unmarkUnfinished } from "@berth/storage";
 import { type MoveParts, withMover } from "../move-parts.ts";
 import { type DiskEntry, isDecided, setAside } from "./disk-ledger.ts";
 
@@ -24,12 +26,17 @@ async function settleCopies(
   entry: DiskEntry,
 ): Promise<void> {
   const { guest, peer, id, ticket } = entry;
+  // The marks go first: only the ledger's entry brings a crashed agent back to them.
+  const close = async () => {
+    for (const path of entry.paths) if (existsSync(unfinishedMarkPath(path))) await unmarkUnfinished(path);
+    await ledger.remove(id);
+  };
   const isVouched = ticket !== undefined && ownership.guest(guest)?.claim?.runId.startsWith(ticket);
-  if (isVouched || !entry.paths.some((path) => existsSync(path))) return ledger.remove(id);
+  if (isVouched || !entry.paths.some((path) => existsSync(path))) return close();
   const outcome = await exchange.ask(peer, "outcome", { id });
   if (outcome.guest === "moving") throw new AgentError("OPERATION_INVALID", `${peer} is still sending them`);
   const unfinished = outcome.guest === "stayed" ? await setAside(entry) : [];
-  await ledger.remove(id);
+  await close();
   if (unfinished.length === 0) return;
   const text = `${guest} has kept its disks on ${peer}. What was copied to ${self} is of no use: rm ${unfinished.join(" ")}`;
   eventLog.write({ level: "warning", code: "DISK_STALE", guest, text });

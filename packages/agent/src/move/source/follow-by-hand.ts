@@ -1,8 +1,10 @@
 /** A migration that an operator began with `virsh` or virt-manager: libvirt carries it, and the claim follows. */
+
 import { setTimeout as delay } from "node:timers/promises";
 import type { GuestMover } from "@berth/drivers/guest-mover";
 import { AgentError } from "@berth/runtime/agent-error";
 import { offeredDisks } from "../disks/disk-images.ts";
+import { readCheckpoints } from "./carry-checkpoints.ts";
 import type { Departure } from "./departure.ts";
 import { Pace } from "./pace.ts";
 
@@ -24,6 +26,7 @@ export async function followByHand(
       "OPERATION_INVALID",
       `its disks are not shared: \`berth move ${guest} --to ${to}\` takes them along`,
     );
+  const carryCheckpoints = await readCheckpoints(departure, mover, false);
   ready();
   const pace = new Pace();
   for (let progress = await mover.progress(); progress !== undefined; await delay(lookMs)) {
@@ -35,4 +38,5 @@ export async function followByHand(
   }
   if (!(await mover.hasLeft())) throw new AgentError("OPERATION_FAILED", "the migration by hand did not complete");
   await departure.handOver(ticket);
+  await carryCheckpoints();
 }

@@ -1,9 +1,11 @@
 /** A live move from its source, step by step. */
+
 import { setTimeout as delay } from "node:timers/promises";
 import type { GuestMover, OutgoingMigration } from "@berth/drivers/guest-mover";
 import { AgentError } from "@berth/runtime/agent-error";
 import type { MoveTuning } from "@berth/runtime/config/move-settings";
 import type { Question } from "../move-calls.ts";
+import { readCheckpoints } from "./carry-checkpoints.ts";
 import { type Departure, MustBoot, watchMs } from "./departure.ts";
 import { Pace } from "./pace.ts";
 import { type LiveWay, survey } from "./survey.ts";
@@ -36,6 +38,8 @@ export async function sendGuest(
   await departure.noteDisks(way.copied);
   signal.throwIfAborted();
   const sending = await mover.begin(terms);
+  const copiesAll = way.disks.every((disk) => disk.access === "read" || way.copied.includes(disk));
+  const carryCheckpoints = await readCheckpoints(departure, mover, copiesAll && way.copied.length > 0);
   const offer = {
     id,
     guest,
@@ -70,6 +74,7 @@ export async function sendGuest(
     await (goesOn ? sending.cancel() : mover.destroy());
     throw error;
   }
+  await carryCheckpoints();
 }
 
 function termsOf(

@@ -1,7 +1,9 @@
 /** Migration of QEMU's guests. Each agent calls the phases at its own libvirtd, so no host gets at the libvirtd of another. */
+
 import { domainSize, writeXml } from "@berth/domain-xml";
 import { type Connection, connect, type Domain, type MigrationFlags, type MigrationParameters } from "node-libvirt";
 import type {
+  GuestCheckpoints,
   GuestMover,
   IncomingMigration,
   MigrationOffer,
@@ -15,6 +17,7 @@ import type {
 } from "../../guest-mover.ts";
 import { isLibvirtCode, unreachable } from "../libvirt-failure.ts";
 import { hostObstacle, refusal, withRealProcessor } from "./host-fit.ts";
+import { libvirtCheckpoints } from "./libvirt-checkpoints.ts";
 import { makeEmptyDisk, migrationSockets } from "./migration-places.ts";
 import { rootOf, runningDisks, withoutBacking } from "./running-disks.ts";
 
@@ -31,6 +34,7 @@ export async function openLibvirtMover(uri: string, guest: string): Promise<Gues
 }
 
 class LibvirtMover implements GuestMover {
+  readonly checkpoints: GuestCheckpoints;
   readonly #libvirt: Connection;
   readonly #guest: string;
   #handle: Domain | undefined;
@@ -39,6 +43,7 @@ class LibvirtMover implements GuestMover {
   constructor(connection: Connection, guest: string) {
     this.#libvirt = connection;
     this.#guest = guest;
+    this.checkpoints = libvirtCheckpoints(connection, () => this.#domain());
   }
 
   async describe(): Promise<RunningGuest> {

@@ -3,6 +3,7 @@ import {
   childNamed,
   childrenNamed,
   descend,
+  isWritableDisk,
   parseXml,
   withChild,
   withoutChildren,
@@ -45,6 +46,16 @@ export async function runningDisks(connection: Connection, domain: Domain, root:
     });
   }
   return disks;
+}
+
+/** The files that a guest of QEMU writes to. A volume that libvirt does not find is left out: its start fails anyway. */
+export async function writtenFiles(connection: Connection, root: XmlElement): Promise<string[]> {
+  if (!["kvm", "qemu"].includes(root.attributes.get("type") ?? "")) return [];
+  const disks = devicesOf(root, "disk").filter(isWritableDisk);
+  const files = disks.map(
+    (disk) => stated(disk, "source", "file") ?? volumePath(connection, disk).catch(() => undefined),
+  );
+  return (await Promise.all(files)).filter((file) => file !== undefined);
 }
 
 function pathOf(image: XmlElement): string | undefined {

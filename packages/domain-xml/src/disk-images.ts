@@ -1,0 +1,114 @@
+/** Which image a disk is on: its source, format and backing chain, as opposed to how the guest sees the disk. */
+import { isEqual } from "./element-outline.ts";
+import { readDisk } from "./guest-disks.ts";
+import {
+  attributeOf,
+  childNamed,
+  childrenNamed,
+  newElement,
+  withAttribute,
+  withChild,
+  withoutChildren,
+  type XmlElement,
+} from "./xml-tree.ts";
+
+/** The disks of a definition that have a source, by target such as `vda`. */
+export function disksByTarget(domain: XmlElement): ReadonlyMap<string, XmlElement> {
+  const disks = childrenNamed(childNamed(domain, "devices") ?? domain, "disk").filter((disk) => readDisk(disk));
+  return new Map(disks.map((disk) => [targetOf(disk), disk]));
+}
+
+/** The definition with each disk replaced by what `change` returns for it. */
+export function mapDisks(domain: XmlElement, change: (disk: XmlElement, target: string) => XmlElement): XmlElement {
+  const devices = childNamed(domain, "devices");
+  if (devices === undefined) return domain;
+  const children = devices.children.map((node) =>
+    typeof node !== "string" && node.name === "disk" ? change(node, targetOf(node)) : node,
+  );
+  return withChild(domain, { ...devices, children });
+}
+
+function targetOf(disk: XmlElement): string {
+  return childNamed(disk, "target")?.attributes.get("dev") ?? "";
+}
+
+export function isWritableDisk(disk: XmlElement): boolean {
+  return attributeOf(disk, "device") !== "cdrom" && childNamed(disk, "readonly") === undefined;
+}
+
+export function imageFormat(disk: XmlElement): string | undefined {
+  return childNamed(disk, "driver")?.attributes.get("type");
+}
+
+/** The images below a disk's own, topmost first. */
+export function backingChain(disk: XmlElement): readonly XmlElement[] {
+  const store = childNamed(disk, "backingStore");
+  return store === undefined || readDisk(store) === undefined ? [] : [store, ...backingChain(store)];
+}
+
+/** A path, `pool/volume`, or `protocol://server/name`. */
+export function describeSource(disk: XmlElement): string {
+  const { place = "no image", protocol, servers = [] } = readDisk(disk) ?? {};
+  return protocol === undefined ? place : `${protocol}://${servers.join(",")}/${place === "-" ? "" : place}`;
+}
+
+/** Protocols whose servers are interchangeable entry points to one cluster. */
+const clustered: ReadonlySet<string | undefined> = new Set(["rbd", "gluster"]);
+
+/** Whether two disks or backing stores name the same source. A port that only one states is libvirt's default. */
+export function sameSource(left: XmlElement, right: XmlElement): boolean {
+  const [one = [], other = []] = [left, right].map((disk) => readDisk(disk)?.servers);
+  const matches = (a: string, b: string) => a === b || a.startsWith(`${b}:`) || b.startsWith(`${a}:`);
+  const sameServers = one.length === other.length && one.every((a) => other.some((b) => matches(a, b)));
+  return sameServers && sameName(left, right);
+}
+
+/** As {@link sameSource}, but the list of a cluster's servers may differ. */
+export function sameImageName(left: XmlElement, right: XmlElement): boolean {
+  return clustered.has(readDisk(left)?.protocol) ? sameName(left, right) : sameSource(left, right);
+}
+
+function sameName(left: XmlElement, right: XmlElement): boolean {
+  const [one, other] = [left, right].map((disk) => {
+    const { place, protocol } = readDisk(disk) ?? {};
+    // An iSCSI target without a LUN means LUN 0.
+    return place && `${protocol ?? ""} ${protocol === "iscsi" ? place.replace(/\/0$/, "") : place}`;
+  });
+  return one !== undefined && one === other;
+}
+
+/** Whether source, format and backing chain are all the same. */
+export function sameImage(left: XmlElement, right: XmlElement): boolean {
+  const sameChain = isEqual(childNamed(left, "backingStore"), childNamed(right, "backingStore"));
+  return sameChain && sameSource(left, right) && imageFormat(left) === imageFormat(right);
+}
+
+/** `disk` with the format and backing chain of `current`. */
+export function withLayoutOf(disk: XmlElement, current: XmlElement): XmlElement {
+  const chained = withPartOf(disk, current, "backingStore");
+  if (imageFormat(disk) === imageFormat(current)) return chained;
+  const name = childNamed(current, "driver")?.attributes.get("name");
+  const driver = childNamed(disk, "driver") ?? newElement("driver", { name });
+  return withChild(chained, withAttribute(driver, "type", imageFormat(current)));
+}
+
+/** `disk` on the image of `current`. Credentials and encryption belong to the image. */
+export function withImageOf(disk: XmlElement, current: XmlElement): XmlElement {
+  const typed = withAttribute(withLayoutOf(disk, current), "type", attributeOf(current, "type"));
+  return ["source", "auth", "encryption"].reduce((result, name) => withPartOf(result, current, name), typed);
+}
+
+function withPartOf(disk: XmlElement, current: XmlElement, name: string): XmlElement {
+  const part = childNamed(current, name);
+  return part === undefined ? withoutChildren(disk, name) : withChild(disk, part);
+}
+
+/** `definition` with each disk on the overlay that `running` has on top of its image, where there is one. */
+export function onOverlays(definition: XmlElement, running: XmlElement): XmlElement {
+  const disks = disksByTarget(running);
+  return mapDisks(definition, (disk, target) => {
+    const current = disks.get(target);
+    const isBelow = current !== undefined && backingChain(current).some((image) => sameSource(disk, image));
+    return isBelow ? withImageOf(disk, current) : disk;
+  });
+}

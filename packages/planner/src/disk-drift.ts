@@ -1,0 +1,108 @@
+/**
+ * A guest stays on the images it writes to. Snapshots and block jobs move a disk while policy still names the old image, and putting
+ * that back would lose every write since. So the texts of policy are rewritten to the current images before they are compared, and
+ * the difference is reported as drift. Only a change of that disk's source in policy moves it.
+ */
+import {
+  backingChain,
+  describeSource,
+  disksByTarget,
+  imageFormat,
+  isWritableDisk,
+  mapDisks,
+  sameImage,
+  sameImageName,
+  sameSource,
+  usesDisk,
+  withImageOf,
+  withLayoutOf,
+  type XmlElement,
+} from "@berth/domain-xml";
+import type { PolicyDrift } from "./plan-types.ts";
+
+export interface KeptImages {
+  /** Rewrites a text of the current policy. */
+  readonly inPolicy: (definition: XmlElement) => XmlElement;
+  /** Rewrites a text from the time when policy was last applied. */
+  readonly inEarlier: (definition: XmlElement) => XmlElement;
+  readonly drift: readonly PolicyDrift[];
+}
+
+interface KeptImage {
+  readonly current: XmlElement;
+  /** False where the source never moved: policy may then change its details, such as credentials. */
+  readonly hasMoved: boolean;
+}
+
+/** @param before what policy stated when it was last applied; without it nothing shows that policy changed, and every image is kept */
+export function keptImages(wanted: XmlElement, before: XmlElement | undefined, inactive: XmlElement): KeptImages {
+  const current = writableDisks(inactive);
+  const earlier = before && disksByTarget(before);
+  const kept = new Map<string, KeptImage>();
+  const drift: PolicyDrift[] = [];
+  for (const [target, disk] of disksByTarget(wanted)) {
+    const image = keptImage(disk, target, earlier, current);
+    if (image === undefined) continue;
+    kept.set(target, image);
+    const what = imageDifference(disk, image.current);
+    if (what !== undefined) drift.push({ what: `${target} ${what}`, remedy: specRemedy });
+  }
+  const inPolicy = (definition: XmlElement) =>
+    mapDisks(definition, (disk, target) => {
+      const image = kept.get(target);
+      return image === undefined ? disk : (image.hasMoved ? withImageOf : withLayoutOf)(disk, image.current);
+    });
+  const inEarlier = (definition: XmlElement) =>
+    mapDisks(definition, (disk, target) => {
+      const now = current.get(target);
+      return now === undefined ? disk : (sameSource(disk, now) ? withLayoutOf : withImageOf)(disk, now);
+    });
+  return { inPolicy, inEarlier, drift };
+}
+
+const specRemedy = "state the current source and format in env_spec, as `virsh dumpxml --inactive` shows them";
+
+function writableDisks(definition: XmlElement): ReadonlyMap<string, XmlElement> {
+  return new Map([...disksByTarget(definition)].filter(([, disk]) => isWritableDisk(disk)));
+}
+
+function keptImage(
+  wanted: XmlElement,
+  target: string,
+  earlier: ReadonlyMap<string, XmlElement> | undefined,
+  disks: ReadonlyMap<string, XmlElement>,
+): KeptImage | undefined {
+  // By image, not by target: policy may move the same image to another bus.
+  const named = [...(earlier ?? [])].filter(([, disk]) => sameImageName(disk, wanted));
+  const [earlierTarget = target, stated] = named.find(([name]) => name === target) ?? named[0] ?? [];
+  const current = disks.get(earlierTarget);
+  if (current === undefined) return undefined;
+  if (earlier === undefined) return { current, hasMoved: !sameSource(wanted, current) };
+  if (stated === undefined) {
+    // Policy has caught up, or names an image below the current one, which lacks the latest writes.
+    const isInUse = [current, ...backingChain(current)].some((image) => sameSource(wanted, image));
+    return isInUse ? { current, hasMoved: true } : undefined;
+  }
+  if (!sameSource(stated, current)) return { current, hasMoved: true };
+  return sameImage(stated, wanted) ? { current, hasMoved: false } : undefined;
+}
+
+/** What policy leaves unstated is no difference. */
+function imageDifference(stated: XmlElement, current: XmlElement): string | undefined {
+  if (!sameSource(stated, current)) return `is on ${describeSource(current)}, not on ${describeSource(stated)}`;
+  const format = imageFormat(stated);
+  if (format !== undefined && format !== (imageFormat(current) ?? format))
+    return `has the format ${imageFormat(current)}, not ${format}`;
+  const chain = backingChain(current);
+  const gone = backingChain(stated).find((image) => !chain.some((other) => sameSource(image, other)));
+  return gone && `is no longer backed by ${describeSource(gone)}`;
+}
+
+/** Of a guest built from `env_disk` or `env_baseline`, whose disks are never redefined. */
+export function volumeDrift(inactive: XmlElement, volume: string): readonly PolicyDrift[] {
+  const [first] = writableDisks(inactive);
+  if (first === undefined || usesDisk(inactive, volume)) return [];
+  const [target, disk] = first;
+  const remedy = "describe the guest with env_spec (`berth import NAME` writes it), or move the disk back";
+  return [{ what: `${target} is on ${describeSource(disk)}, not on ${volume}`, remedy }];
+}

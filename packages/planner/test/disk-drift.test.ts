@@ -1,0 +1,222 @@
+import { childNamed, disksByTarget, parseXml, writeXml, type XmlElement } from "@berth/domain-xml";
+import type { GuestPromise } from "@berth/model";
+import { defaultPlannerSettings } from "@berth/planner";
+import { describe, expect, test } from "vitest";
+import { LibvirtModel } from "./support/libvirt-model.ts";
+import { performPlan, planPass } from "./support/pass.ts";
+import { guest, guestXml, spec } from "./support/promises.ts";
+import { converge, kinds, ownership } from "./support/two-passes.ts";
+
+const image = (type: string, format: string, source: string, below = "") =>
+  `<disk type='${type}' device='disk'><driver name='qemu' type='${format}'/>${source}${below}<target dev='vdb' bus='virtio'/></disk>`;
+const file = (path: string, format = "raw", below = "") => image("file", format, `<source file='${path}'/>`, below);
+const backedBy = (path: string) =>
+  `<backingStore type='file'><format type='raw'/><source file='${path}'/></backingStore>`;
+const remote = (protocol: string, name: string, host: string) =>
+  image("network", "raw", `<source protocol='${protocol}' name='${name}'><host ${host}/></source>`);
+
+const original = file("/hdd/data.img");
+const overlay = file("/hdd/data.s1", "qcow2", backedBy("/hdd/data.img"));
+
+const policy = (disk: string, edit = (xml: string) => xml) =>
+  guest("g", { resources: spec(edit(guestXml("g", { devices: disk }))) });
+
+function root(xml: string): XmlElement {
+  const parse = parseXml(xml);
+  if (!parse.ok) throw new Error(parse.problem.message);
+  return parse.root;
+}
+
+/** Replaces a disk in both definitions, as a block job does. */
+function pivot(model: LibvirtModel, disk: string, target = "vdb"): void {
+  const domain = model.domains.get("g");
+  if (domain?.inactive === undefined || domain.active === undefined) throw new Error("g does not run");
+  const moved = (definition: XmlElement) =>
+    root(writeXml(definition).replace(/<disk .*?<\/disk>/gs, (old) => (old.includes(`dev='${target}'`) ? disk : old)));
+  [domain.inactive, domain.active] = [moved(domain.inactive), moved(domain.active)];
+}
+
+function movedTo(disk: string, stated = original): LibvirtModel {
+  const model = new LibvirtModel();
+  converge(model, policy(stated));
+  pivot(model, disk);
+  return model;
+}
+
+function imageOf(disk: XmlElement | undefined) {
+  const parts = ["source", "backingStore"].map((name) => disk && childNamed(disk, name));
+  const format = disk && childNamed(disk, "driver")?.attributes.get("type");
+  return [disk?.attributes.get("type"), format, ...parts.map((part) => part && writeXml(part))];
+}
+
+function expectNextStartOn(model: LibvirtModel, disk: string, target = "vdb"): void {
+  const disks = disksByTarget(model.domains.get("g")?.inactive as XmlElement);
+  expect(imageOf(disks.get(target))).toEqual(imageOf(root(disk)));
+}
+
+describe.each([
+  ["a copy", file("/ssd/data.img")],
+  ["an overlay", overlay],
+  ["an overlay that was flattened", file("/hdd/data.s1", "qcow2")],
+  ["a block device", image("block", "raw", "<source dev='/dev/vg/data'/>")],
+  ["a network disk", remote("rbd", "pool/data", "name='mon1'")],
+  ["a pool volume", image("volume", "qcow2", "<source pool='fast' volume='data'/>")],
+  ["the same file in another format", file("/hdd/data.img", "qcow2")],
+])("a disk that was moved to %s", (_title, moved) => {
+  const drifted = [{ what: expect.stringMatching(/^vdb /), remedy: expect.stringContaining("env_spec") }];
+
+  describe.each([true, false])("(what was applied is remembered: %s)", (remembers) => {
+    const host = () => {
+      const model = movedTo(moved);
+      if (!remembers) model.applied.clear();
+      return model;
+    };
+
+    test("stays there, and is reported until policy names it", () => {
+      const model = host();
+      for (const pass of converge(model, policy(original)))
+        expect(pass).toMatchObject({ steps: [], pending: [], drift: drifted });
+      for (const pass of converge(model, policy(moved))) {
+        expect(pass).toMatchObject({ steps: [], pending: [] });
+        expect(pass.drift).toBeUndefined();
+      }
+      expectNextStartOn(model, moved);
+    });
+
+    test.each<[string, string, string]>([
+      ["memory", ">512<", ">256<"],
+      ["the machine type", "machine='pc'", "machine='q35'"],
+      ["the disk's cache mode", "name='qemu'", "name='qemu' cache='none'"],
+      ["another disk", "<interface", `${file("/hdd/more.img").replace("vdb", "vdc")}<interface`],
+    ])("stays there when policy changes %s", (_what, before, after) => {
+      const model = host();
+      const [first, second] = converge(
+        model,
+        policy(original, (xml) => xml.replace(before, after)),
+      );
+      expect(kinds(first)).toContain("define-domain");
+      expect(second.drift).toEqual(drifted);
+      expectNextStartOn(model, moved);
+    });
+  });
+
+  test("stays there when policy puts it on another bus", () => {
+    const model = movedTo(moved);
+    converge(model, policy(original.replace("dev='vdb' bus='virtio'", "dev='sdb' bus='scsi'")));
+    expectNextStartOn(model, moved, "sdb");
+  });
+
+  test("goes to a source that policy newly states, without its old format and backing chain", () => {
+    const model = movedTo(moved);
+    const [, second] = converge(model, policy(file("/new/data.img")));
+    expect(second.drift).toBeUndefined();
+    expectNextStartOn(model, file("/new/data.img"));
+  });
+});
+
+test("a disk stays on the base that its overlay was committed to", () => {
+  const model = movedTo(original, overlay);
+  expect(converge(model, policy(overlay))[1].drift).toMatchObject([
+    { what: "vdb is on /hdd/data.img, not on /hdd/data.s1" },
+  ]);
+  expectNextStartOn(model, original);
+});
+
+test("a backing chain that policy states is not put back after a pull", () => {
+  const model = movedTo(file("/hdd/data.s1", "qcow2"), overlay);
+  expect(converge(model, policy(overlay))[1].drift).toMatchObject([
+    { what: "vdb is no longer backed by /hdd/data.img" },
+  ]);
+  expectNextStartOn(model, file("/hdd/data.s1", "qcow2"));
+});
+
+test("a disk stays on its overlay when policy changes to the image below", () => {
+  const model = movedTo(overlay, file("/old/data.img"));
+  converge(model, policy(original));
+  expectNextStartOn(model, overlay);
+});
+
+test("an overlay keeps its format when policy gets the new path only", () => {
+  const model = movedTo(overlay);
+  const [, second] = converge(model, policy(file("/hdd/data.s1")));
+  expect(second.drift).toMatchObject([{ what: "vdb has the format qcow2, not raw" }]);
+  expectNextStartOn(model, overlay);
+});
+
+test("new monitors of a cluster apply to a disk that has not moved, and take no moved disk back", () => {
+  const [before, after] = [remote("rbd", "a/data", "name='mon1'"), remote("rbd", "a/data", "name='mon2'")];
+  const [unmoved, copy] = [movedTo(before, before), remote("rbd", "b/data", "name='mon1'")];
+  converge(unmoved, policy(after));
+  expectNextStartOn(unmoved, after);
+  const moved = movedTo(copy, before);
+  converge(moved, policy(after));
+  expectNextStartOn(moved, copy);
+});
+
+test("a default port that libvirt fills in is no drift, but another server is", () => {
+  const stated = remote("nbd", "data", "name='a'");
+  const driftOn = (host: string) => converge(movedTo(remote("nbd", "data", host), stated), policy(stated))[1].drift;
+  expect(driftOn("name='a' port='10809'")).toBeUndefined();
+  expect(driftOn("name='b'")).toMatchObject([{ what: "vdb is on nbd://b/data, not on nbd://a/data" }]);
+});
+
+test("a read-only disk is put back as policy states it", () => {
+  const medium = (path: string) => file(path, "raw", "<readonly/>");
+  const model = movedTo(medium("/iso/b"), medium("/iso/a"));
+  expect(converge(model, policy(medium("/iso/a")))[0].drift).toBeUndefined();
+  expectNextStartOn(model, medium("/iso/a"));
+});
+
+describe("a guest built from resources", () => {
+  const built = (memoryKib = 524288, diskMb = 8) =>
+    guest("g", { resources: { memoryKib, diskMb, baseline: "/base.qcow2" } });
+  const inDefault = "/var/lib/libvirt/images/g.qcow2";
+
+  function convergeIn(volumeFolder: string, model: LibvirtModel, promise: GuestPromise = built()) {
+    const made = planPass(model, {
+      promises: [promise],
+      ownership,
+      settings: { ...defaultPlannerSettings, volumeFolder },
+    });
+    performPlan(model, made);
+    return made.items[0];
+  }
+
+  const definitionOf = (model: LibvirtModel) => writeXml(model.domains.get("g")?.inactive as XmlElement);
+
+  test("stays on a moved disk, and gets no new one where the old file is gone", () => {
+    const model = new LibvirtModel();
+    converge(model, built());
+    const moved = file("/ssd/g.qcow2", "qcow2").replace("vdb", "vda");
+    pivot(model, moved, "vda");
+    model.volumes.clear();
+    const [first, second] = converge(model, built(262144));
+    expect(kinds(first)).not.toContain("create-volume");
+    expect(second.drift).toMatchObject([{ what: `vda is on /ssd/g.qcow2, not on ${inDefault}` }]);
+    expectNextStartOn(model, moved, "vda");
+  });
+
+  test("gets its disk in the volume directory, and keeps it when that changes", () => {
+    const model = new LibvirtModel();
+    convergeIn("/srv/a", model);
+    expect(convergeIn("/srv/b", model)).toMatchObject({
+      steps: [],
+      drift: [{ what: expect.stringContaining("/srv/a") }],
+    });
+    expect([...model.volumes]).toEqual(["/srv/a/g.qcow2"]);
+    expect(definitionOf(model)).toContain("/srv/a/g.qcow2");
+  });
+
+  test("keeps a disk in the default directory, which still grows, also where it must be defined again", () => {
+    const model = new LibvirtModel();
+    converge(model, built());
+    model.volumeBytes.set(inDefault, 8 * 1024 ** 2);
+    const grown = convergeIn("/srv/a", model, built(524288, 16));
+    expect(grown?.steps).toMatchObject([{ kind: "grow-volume", path: inDefault }]);
+    expect(grown?.drift).toBeUndefined();
+    model.domains.clear();
+    convergeIn("/srv/a", model);
+    expect([...model.volumes]).toEqual([inDefault]);
+    expect(definitionOf(model)).toContain(inDefault);
+  });
+});

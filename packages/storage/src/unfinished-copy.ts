@@ -1,0 +1,52 @@
+/**
+ * A disk that a live migration copies has its final name from the first byte. A mark beside it, durable before the file exists, says
+ * that it is not the guest's disk yet. Unlike the state directory, the mark cannot be lost or restored apart from the copy.
+ */
+import { open, rm, writeFile } from "node:fs/promises";
+import { basename, dirname } from "node:path";
+import type { DiskSource } from "./backend.ts";
+import type { DiskHost } from "./classify.ts";
+import { statPaths } from "./inspect.ts";
+
+/** Linux's NAME_MAX. A disk whose name leaves no room for a mark is never copied. */
+const fileNameBytesMax = 255;
+
+export function unfinishedMarkPath(disk: string): string {
+  return `${disk}.berth-unfinished`;
+}
+
+/** @param note for whoever finds the mark */
+export async function markUnfinished(disk: string, note: string): Promise<void> {
+  await writeFile(unfinishedMarkPath(disk), `${note}\n`, { flush: true });
+  await syncDirectory(dirname(disk));
+}
+
+export async function unmarkUnfinished(disk: string): Promise<void> {
+  await rm(unfinishedMarkPath(disk), { force: true });
+  await syncDirectory(dirname(disk));
+}
+
+/** Why no guest may start from these disks; undefined if none of them is marked. */
+export async function unfinishedCopyProblem(
+  sources: readonly DiskSource[],
+  host: DiskHost,
+): Promise<string | undefined> {
+  const files = sources
+    .map((source) => (source.type === "volume" ? host.resolveVolume?.(source.place) : source))
+    .flatMap((source) => (source?.type === "file" ? [source.place] : []))
+    .filter((file) => Buffer.byteLength(basename(unfinishedMarkPath(file))) <= fileNameBytesMax);
+  const marks = await statPaths(files.map(unfinishedMarkPath), host);
+  for (const file of files) {
+    const mark = unfinishedMarkPath(file);
+    const status = marks.get(mark);
+    if (status?.is === "unknown") return `${file} cannot be inspected: ${status.why}`;
+    if (status?.is === "present")
+      return `${file} is an unfinished copy from a live migration, and ${mark} names the host that has the original; remove both files, or only the mark if you know that the migration completed`;
+  }
+  return undefined;
+}
+
+async function syncDirectory(path: string): Promise<void> {
+  const directory = await open(path);
+  await directory.sync().finally(() => directory.close());
+}
