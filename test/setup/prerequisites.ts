@@ -3,6 +3,7 @@ import { spawnSync } from "node:child_process";
 import { existsSync } from "node:fs";
 import { findPromtool, unpackPromtool } from "../deploy/prometheus/promtool.ts";
 import { faketimeLibrary } from "../support/faketime.ts";
+import { buildLinuxGuestImage, linuxGuestImage } from "../support/linux-guest/guest.ts";
 import { installReleasedCheckout, releasedCheckout, releasedCommitProblem } from "../support/released-checkout.ts";
 import { systemdHostProblem } from "../support/systemd-host.ts";
 
@@ -59,6 +60,17 @@ const table = {
       ovmf: "/usr/share/OVMF",
       "swtpm-tools": "/usr/bin/swtpm_setup",
     },
+  },
+  "linux-guest": {
+    packages: {
+      virtinst: "/usr/bin/virt-install",
+      mtools: "/usr/bin/mformat",
+      fdisk: "/usr/sbin/sfdisk",
+      e2fsprogs: "/usr/sbin/mkfs.ext4",
+      kmod: "/usr/sbin/depmod",
+      procps: "/usr/bin/ps",
+    },
+    download: { path: linuxGuestImage, fetch: buildLinuxGuestImage },
   },
   lxc: { obstacle: () => (existsSync("/sys/fs/cgroup/freezer") ? undefined : "cgroup v1 is not mounted") },
   // Unpacked from Debian's package, whose installation would enable a Prometheus server.

@@ -82,6 +82,12 @@ export const extendedSuites: Readonly<Record<string, Suite>> = {
     files: ["test/manual/tutorial.system.test.ts"],
     needs: ["libvirt", "systemd-host"],
   },
+  tutorial: {
+    description: "the tutorial on stock hosts with a real Linux guest: failover, live migration, no synced write lost",
+    files: ["test/tutorial/*.test.ts"],
+    needs: ["libvirt", "systemd-host", "linux-guest"],
+    serial: true,
+  },
   upgrade: {
     description: "a host-by-host upgrade from the first release",
     files: ["test/e2e/mixed-releases.integration.test.ts"],

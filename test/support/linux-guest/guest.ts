@@ -1,20 +1,23 @@
 /** A real Linux guest that writes numbered records to ext4 (`init`), created by virt-install. */
 import { execFileSync } from "node:child_process";
 import { hash } from "node:crypto";
-import { existsSync, mkdirSync, readFileSync } from "node:fs";
+import { mkdirSync, readFileSync } from "node:fs";
 import { homedir } from "node:os";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 
-/** The path of the pristine disk: copy it, never boot it. It is built once for each version of the scripts, which needs a Debian mirror. */
+const script = join(import.meta.dirname, "build.sh");
+const init = join(import.meta.dirname, "init");
+
+/** The path of the pristine disk, which changes with the scripts. Copy it, never boot it. A suite gets it by needing `linux-guest`. */
 export function linuxGuestImage(): string {
-  const [script, init] = [join(import.meta.dirname, "build.sh"), join(import.meta.dirname, "init")];
   const version = hash("sha256", Buffer.concat([readFileSync(script), readFileSync(init)])).slice(0, 12);
-  const cache = join(process.env.XDG_CACHE_HOME || join(homedir(), ".cache"), "berth");
-  const image = join(cache, `linux-guest-${version}.qcow2`);
-  if (existsSync(image)) return image;
-  mkdirSync(cache, { recursive: true });
+  return join(process.env.XDG_CACHE_HOME || join(homedir(), ".cache"), "berth", `linux-guest-${version}.qcow2`);
+}
+
+export function buildLinuxGuestImage(): void {
+  const image = linuxGuestImage();
+  mkdirSync(dirname(image), { recursive: true });
   execFileSync(script, [image], { stdio: ["ignore", "inherit", "inherit"] });
-  return image;
 }
 
 export interface LinuxGuest {
