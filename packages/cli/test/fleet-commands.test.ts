@@ -63,7 +63,7 @@ describe("a fleet with a silent host", () => {
     const { peers, gossip } = fleetSnapshot();
     agent.show(
       fleetSnapshot({
-        peers: peers.map((peer) => ({ ...peer, state: "up" as const, lastSeenAgeMs: 100 })),
+        peers: peers.map((peer) => ({ ...peer, state: "up" as const, heardAgeMs: 100 })),
         gossip: gossip.filter(({ what }) => what.key !== "guest/web3"),
       }),
     );
@@ -96,7 +96,7 @@ describe("a fleet with a silent host", () => {
     const { peers, gossip } = fleetSnapshot();
     const never = peers.map((peer) => {
       if (peer.state === "up") return peer;
-      const { lastSeenAgeMs: _, ...rest } = peer;
+      const { heardAgeMs: _, ...rest } = peer;
       return rest;
     });
     agent.show(fleetSnapshot({ upMs: 5_000, peers: never, gossip: gossip.map((word) => ({ ...word, ageMs: 10 })) }));
@@ -108,7 +108,7 @@ describe("a fleet with a silent host", () => {
   it("says that the link is broken, and not the host, when others hear it", async () => {
     const { peers } = fleetSnapshot();
     agent.show(
-      fleetSnapshot({ peers: peers.map((peer) => ({ ...peer, reachableFrom: peer.state === "down" ? ["h2"] : [] })) }),
+      fleetSnapshot({ peers: peers.map((peer) => ({ ...peer, heardBy: peer.state === "down" ? ["h2"] : [] })) }),
     );
     expect((await berth("status")).stdout).toContain("h3 unheard 42s, h2 can hear it");
     expect(await berth("confirm-dead h3 --i-have-fenced h3 --operator ann")).toMatchObject({
@@ -136,7 +136,7 @@ describe("a fleet with a silent host", () => {
       fleetSnapshot({
         degraded: [],
         wallClockMs: Date.UTC(2026, 4, 17, 14),
-        peers: peers.map((peer) => ({ ...peer, state: "up" as const, lastSeenAgeMs: 100 })),
+        peers: peers.map((peer) => ({ ...peer, state: "up" as const, heardAgeMs: 100 })),
         gossip: gossip.filter(({ what }) => what.key !== "guest/db1" || what.origin === "h1"),
         policy: { ...policy, promises: policy.promises.filter(({ name }) => name !== "batch1") },
         ...(observation === undefined ? {} : { observation }),

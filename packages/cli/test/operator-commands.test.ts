@@ -16,7 +16,7 @@ function berth(line: string, environment: Readonly<Record<string, string>> = {})
 /** h3 answers after all. */
 function allAnswer(): void {
   const { peers } = fleetSnapshot();
-  agent.show(fleetSnapshot({ peers: peers.map((peer) => ({ ...peer, state: "up" as const, lastSeenAgeMs: 100 })) }));
+  agent.show(fleetSnapshot({ peers: peers.map((peer) => ({ ...peer, state: "up" as const, heardAgeMs: 100 })) }));
 }
 
 /** No majority answers, and h2 is silent as well. */
@@ -276,7 +276,7 @@ describe("what another host does not do", () => {
     [{ kind: "unknown-host" }, 4, /the fleet of h1 has no member "h2"[\s\S]*the members are h1, h2, h3, w/],
     [{ kind: "not-entitled", who: "h1" }, 5, /h1 is an observer or no longer a member/],
     [
-      { kind: "not-reached", lastSeenAgeMs: 42_000, reachableFrom: ["h3"] },
+      { kind: "not-reached", heardAgeMs: 42_000, heardBy: ["h3"] },
       3,
       /h2 cannot be reached from h1: last seen 42 s ago; still reachable from h3[\s\S]*run it on h3/,
     ],

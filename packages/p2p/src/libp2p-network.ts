@@ -122,7 +122,7 @@ export class Libp2pNetwork implements PeerNetwork, NoticeChannel {
           this.#ups.emit(event);
         },
         onDown: (event) => {
-          const others = event.reachableFrom.length === 0 ? "" : `; reachable from ${event.reachableFrom.join(", ")}`;
+          const others = event.heardBy.length === 0 ? "" : `; reachable from ${event.heardBy.join(", ")}`;
           this.#tally.info("down", `${event.host} is down: ${event.reason}${others}`, event.host);
           this.#downs.emit(event);
         },

@@ -143,7 +143,7 @@ export class PeerEngine {
     return [...this.#records].map(([host, record]) => {
       const status = record.status(now, this.#suspicions.sinceMs(record, now), this.links.get(host));
       const clones = this.#clones.clonesOf(record.member);
-      return clones === undefined ? status : { ...status, cloneAddresses: [clones.kept.at, clones.refused.at] };
+      return clones === undefined ? status : { ...status, twins: [clones.kept.at, clones.refused.at] };
     });
   }
 

@@ -14,7 +14,7 @@ export interface Member {
   readonly role: MemberRole;
 }
 
-/** This host's view of another member. */
+/** This host's view of another member. Its field names are released JSON: `/v1/snapshot` has it as it is. */
 export interface MemberStatus {
   readonly member: Member;
   /** `up`: seen within the timeout, and votes can be sent. `incompatible`: connected, but with no common major protocol version. */
@@ -22,7 +22,7 @@ export interface MemberStatus {
   /** Since the state last changed, or since `start`. */
   readonly stateAgeMs: number;
   /** Since the last valid frame received directly from it, if any. Stalls of this process are not counted. */
-  readonly lastSeenAgeMs?: number;
+  readonly heardAgeMs?: number;
   /** Of the last heartbeat, less the time that the peer held it. */
   readonly roundTripMs?: number;
   /** As announced in the peer's hello. */
@@ -32,9 +32,9 @@ export interface MemberStatus {
   /** Since it became suspect and was probed, directly and through others. It stays `up` until the probes time out. */
   readonly suspectedMs?: number;
   /** Hosts that reach it while this one does not: then the link has failed, not the peer. */
-  readonly reachableFrom: readonly HostId[];
+  readonly heardBy: readonly HostId[];
   /** Set when two machines use its key: the address of the accepted one, then of the refused one. */
-  readonly cloneAddresses?: readonly [string, string];
+  readonly twins?: readonly [string, string];
 }
 
 export interface PeerUp {
@@ -53,8 +53,8 @@ export interface PeerDown {
   readonly host: HostId;
   /** `silent`: timed out on an open connection. `closed`: disconnected. `removed`: no longer a member. */
   readonly reason: "silent" | "closed" | "removed";
-  readonly lastSeenAgeMs: number;
-  readonly reachableFrom: readonly HostId[];
+  readonly heardAgeMs: number;
+  readonly heardBy: readonly HostId[];
 }
 
 /** Every drop is counted. The protocol retransmits what it needs. */

@@ -45,7 +45,7 @@ describe("a second machine with the key of a member", () => {
   ])("is named and kept out while the first is heard, and let in when that one is gone (%s)", (_, observerFirst) =>
     withCopy(observerFirst, async ([observer, host, copy]) => {
       const seen = () => observer?.network.members()[0];
-      await expect.poll(() => seen()?.cloneAddresses, soon).toEqual(["::1", "127.0.0.1"]);
+      await expect.poll(() => seen()?.twins, soon).toEqual(["::1", "127.0.0.1"]);
       await expect.poll(() => [seen()?.state, host?.network.members()[0]?.state], soon).toEqual(["up", "up"]);
       await expect.poll(() => copy?.network.members()[0]?.state, soon).toBe("down");
       const link = observer?.network.links?.get("h1");

@@ -50,7 +50,7 @@ describe("a peer", () => {
     await using _ = child;
     expect(await untilNext(told, () => child.signal("SIGSTOP"))).toBeLessThanOrEqual(fenceMs / 2);
     expect(told[1]).toMatchObject({ kind: "down", reason: "silent" });
-    expect(host.network.members()[0]?.lastSeenAgeMs).toBeGreaterThan(fenceMs * 0.4);
+    expect(host.network.members()[0]?.heardAgeMs).toBeGreaterThan(fenceMs * 0.4);
     await untilNext(told, () => child.signal("SIGCONT"));
     expect(told[2]).toMatchObject({ kind: "up", host: "child", isSameLink: true });
   });
@@ -87,7 +87,7 @@ describe("a peer", () => {
     const told = fleet.hosts.flatMap((host) => [events(host)]);
     const startedMs = performance.now();
     while (performance.now() - startedMs < fenceMs);
-    const heardMs = () => Math.max(...fleet.hosts.map(({ network }) => network.members()[0]?.lastSeenAgeMs ?? fenceMs));
+    const heardMs = () => Math.max(...fleet.hosts.map(({ network }) => network.members()[0]?.heardAgeMs ?? fenceMs));
     await expect.poll(heardMs, soon).toBeLessThan(fenceMs / 10);
     expect(told.flat()).toEqual([]);
   });

@@ -23,12 +23,12 @@ describe("a peer that is not heard", () => {
     const { fleet } = wired;
     const told = downs(fleet.host(0));
     wired.cut();
-    await expect.poll(() => told, soon).toMatchObject([{ host: "h1", reason: "silent", reachableFrom: ["h2"] }]);
+    await expect.poll(() => told, soon).toMatchObject([{ host: "h1", reason: "silent", heardBy: ["h2"] }]);
     expect(fleet.host(0).network.counters().suspected).toBeGreaterThan(0);
-    await expect.poll(() => statusOf(fleet.host(0), "h1")?.reachableFrom, soon).toEqual(["h2"]);
+    await expect.poll(() => statusOf(fleet.host(0), "h1")?.heardBy, soon).toEqual(["h2"]);
     wired.heal();
     await expect.poll(() => statusOf(fleet.host(0), "h1")?.state, soon).toBe("up");
-    expect(statusOf(fleet.host(0), "h1")?.reachableFrom).toEqual([]);
+    expect(statusOf(fleet.host(0), "h1")?.heardBy).toEqual([]);
   });
 
   it("by any other host is down without such a word, and no host's silence delays it", async () => {
@@ -43,7 +43,7 @@ describe("a peer that is not heard", () => {
     const told = downs(fleet.host(0));
     const startedMs = performance.now();
     child.signal("SIGSTOP");
-    await expect.poll(() => told, soon).toMatchObject([{ host: "child", reachableFrom: [] }]);
+    await expect.poll(() => told, soon).toMatchObject([{ host: "child", heardBy: [] }]);
     expect(performance.now() - startedMs).toBeLessThanOrEqual(fenceMs / 2);
     child.signal("SIGCONT");
     await expect.poll(() => statusOf(fleet.host(0), "child")?.state, soon).toBe("up");
@@ -68,13 +68,13 @@ describe("in a fleet where heartbeats take turns", () => {
         ...fleet
           .host(0)
           .network.members()
-          .map(({ lastSeenAgeMs }) => lastSeenAgeMs ?? 0),
+          .map(({ heardAgeMs }) => heardAgeMs ?? 0),
       );
     // Turns come: every peer is heard again and again although each heartbeat goes to two only.
     for (let look = 0; look < 5; look += 1) await expect.poll(heardMs, soon).toBeLessThan(fenceMs / 5);
     // The first heartbeats of all links come together; from the second on each link has its own turn.
     const spreadMs = () => {
-      const ages = fleet.hosts.map((host) => statusOf(host, "child")?.lastSeenAgeMs ?? 0);
+      const ages = fleet.hosts.map((host) => statusOf(host, "child")?.heardAgeMs ?? 0);
       return Math.max(...ages) - Math.min(...ages);
     };
     await expect.poll(spreadMs, soon).toBeGreaterThan(fenceMs / 10);

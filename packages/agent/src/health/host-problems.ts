@@ -17,9 +17,9 @@ export function lostNameProblem(self: HostId, { classes, promises }: PolicyInFor
 }
 
 export function clonedHosts(peers: readonly MemberStatus[]): readonly { host: HostId; text: string }[] {
-  return peers.flatMap(({ member: { hostId: host }, cloneAddresses }) => {
-    if (cloneAddresses === undefined) return [];
-    const [kept, refused] = cloneAddresses;
+  return peers.flatMap(({ member: { hostId: host }, twins }) => {
+    if (twins === undefined) return [];
+    const [kept, refused] = twins;
     const later = kept === refused ? "" : `; ${refused} came later and is refused while the other one is reachable`;
     const text =
       `two machines have the key of ${host}: ${kept} and ${refused}${later}. One was restored from the other's image or ` +

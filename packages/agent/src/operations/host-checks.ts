@@ -37,11 +37,11 @@ export function isForWitness({ snapshot, host, strict, remote }: Context): boole
 export function requireUnreachable(host: HostId, { snapshot, strict }: Context): void {
   const status = strict ? requireHost(host, snapshot) : hearings(snapshot).get(host);
   if (status === undefined) return;
-  const { self, heard, peer, reachableFrom } = status;
+  const { self, heard, peer, heardBy } = status;
   if (self) throw refusal(`${host} is this host: it cannot be fenced while it runs`);
-  if (reachableFrom.length > 0)
+  if (heardBy.length > 0)
     throw refusal(
-      `${host} is reachable from ${reachableFrom.join(", ")}, though not from ${snapshot.self}: its guests may be running`,
+      `${host} is reachable from ${heardBy.join(", ")}, though not from ${snapshot.self}: its guests may be running`,
       `Check the link between ${snapshot.self} and ${host}. If ${host} has just failed, try again in a few seconds.`,
     );
   if (heard || peer?.state === "incompatible")

@@ -24,10 +24,10 @@ export function remoteFailure(
         { remedy: "run it on a host whose role is voter or member" },
       );
     case "not-reached": {
-      const { lastSeenAgeMs, reachableFrom } = outcome;
-      const [other] = reachableFrom;
-      const age = lastSeenAgeMs === undefined ? "never seen" : `last seen ${Math.round(lastSeenAgeMs / 1000)} s ago`;
-      const others = other === undefined ? "" : `; still reachable from ${reachableFrom.join(", ")}`;
+      const { heardAgeMs, heardBy } = outcome;
+      const [other] = heardBy;
+      const age = heardAgeMs === undefined ? "never seen" : `last seen ${Math.round(heardAgeMs / 1000)} s ago`;
+      const others = other === undefined ? "" : `; still reachable from ${heardBy.join(", ")}`;
       return new AgentError("AGENT_UNREACHABLE", `${host} cannot be reached from ${self}: ${age}${others}`, {
         remedy: other === undefined ? `see \`berth peers\`, ${there}` : `run it on ${other}, ${there}`,
       });

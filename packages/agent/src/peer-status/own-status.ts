@@ -62,7 +62,7 @@ export class OwnStatus {
       memoryKib: Math.floor(totalmem() / 1024),
       hypervisors: hypervisors.types.map((type) => ({ type, reachable: domains.isReachable })),
       wallClockMs: Date.now(),
-      hears: network.members().map(({ member, state, lastSeenAgeMs: heardAgeMs }) => ({
+      hears: network.members().map(({ member, state, heardAgeMs }) => ({
         host: member.hostId,
         up: state === "up",
         ...(heardAgeMs !== undefined && { heardAgeMs }),

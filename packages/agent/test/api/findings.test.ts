@@ -78,7 +78,7 @@ describe("health", () => {
   });
 
   it("tells a cut link from a dead host", () => {
-    const cut = { silent: { h3: 40 }, reachableFrom: { h3: ["h2"] } };
+    const cut = { silent: { h3: 40 }, heardBy: { h3: ["h2"] } };
     expect(told(cut)).toContain("LINK_CUT today");
     expect(told(cut)).not.toContain("HOST_SILENT today");
     expect(told({ ...cut, silent: { h3: 5 } })).toContain("HOST_SILENT today");

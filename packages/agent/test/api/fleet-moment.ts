@@ -16,7 +16,7 @@ export interface Moment {
   /** Hosts that are not heard, and for how many seconds. */
   readonly silent?: Readonly<Record<string, number>>;
   /** Hosts that others say to hear. */
-  readonly reachableFrom?: Readonly<Record<string, readonly string[]>>;
+  readonly heardBy?: Readonly<Record<string, readonly string[]>>;
   readonly voters?: readonly string[];
   /** More words of hosts. */
   readonly gossip?: readonly Gossip[];
@@ -50,15 +50,7 @@ const domain = (name: string): ObservedDomain => ({
 
 /** @returns the snapshot of the first host; it is well where nothing else is asked for */
 export function fleetMoment(moment: Moment): AgentSnapshot {
-  const {
-    hosts,
-    guests,
-    silent = {},
-    reachableFrom = {},
-    voters = hosts.slice(0, 3),
-    gossip = [],
-    advert = {},
-  } = moment;
+  const { hosts, guests, silent = {}, heardBy = {}, voters = hosts.slice(0, 3), gossip = [], advert = {} } = moment;
   const [self = ""] = hosts;
   const base = oneHost();
   const members = hosts.map((hostId) => ({ hostId, peerId: `key-${hostId}`, addresses: [], role: "voter" as const }));
@@ -74,10 +66,10 @@ export function fleetMoment(moment: Moment): AgentSnapshot {
     },
     peers: members.slice(1).map((member) => {
       const seconds = silent[member.hostId];
-      const heard = { features: [], queuedBytes: 0, reachableFrom: reachableFrom[member.hostId] ?? [] };
+      const heard = { features: [], queuedBytes: 0, heardBy: heardBy[member.hostId] ?? [] };
       if (seconds === undefined)
-        return { member, state: "up", stateAgeMs: 60_000, lastSeenAgeMs: 100, roundTripMs: 1, ...heard };
-      return { member, state: "down", stateAgeMs: seconds * 1000, lastSeenAgeMs: seconds * 1000, ...heard };
+        return { member, state: "up", stateAgeMs: 60_000, heardAgeMs: 100, roundTripMs: 1, ...heard };
+      return { member, state: "down", stateAgeMs: seconds * 1000, heardAgeMs: seconds * 1000, ...heard };
     }),
     claims: {
       ...base.claims,

@@ -31,7 +31,7 @@ it.each<Command>([
   reset("h2", "h3"),
   reset("h2"),
 ])("refuses to fence a host that another host reaches, or that runs an incompatible release: %j", (command) => {
-  expect(() => checkRequest({ command }, isolated({ reachableFrom: ["h2"] }))).toThrow("h3 is reachable from h2");
+  expect(() => checkRequest({ command }, isolated({ heardBy: ["h2"] }))).toThrow("h3 is reachable from h2");
   expect(() => checkRequest({ command }, isolated({ state: "incompatible" }))).toThrow("h3 is reachable");
 });
 

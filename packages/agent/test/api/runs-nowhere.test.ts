@@ -43,7 +43,7 @@ const advert: HostAdvert = {
 
 function peer(host: string, isUp: boolean): MemberStatus {
   const member = { hostId: host, peerId: `key-${host}`, addresses: [], role: "voter" } as const;
-  return { member, state: isUp ? "up" : "down", stateAgeMs: 9_000, features: [], queuedBytes: 0, reachableFrom: [] };
+  return { member, state: isUp ? "up" : "down", stateAgeMs: 9_000, features: [], queuedBytes: 0, heardBy: [] };
 }
 
 function passOf(outcomes: Readonly<Record<string, Outcome>>): PassReport {

@@ -10,7 +10,7 @@ import type { Service } from "../../src/host/service.ts";
 
 export function peer(hostId: string, change: Partial<MemberStatus> = {}): MemberStatus {
   const member = { hostId, peerId: `key-${hostId}`, addresses: [], role: "voter" } as const;
-  return { member, state: "up", stateAgeMs: 9_000, features: [], queuedBytes: 0, reachableFrom: [], ...change };
+  return { member, state: "up", stateAgeMs: 9_000, features: [], queuedBytes: 0, heardBy: [], ...change };
 }
 
 /** The context of one service under test: it records what is sent and logged, and the test sets the time and the peers. */

@@ -14,7 +14,7 @@ it("two machines with one key raise one alarm with their addresses and a remedy,
     membership: { isRemoved: false },
     deadMan: new DeadManMonitor({ sign: () => ({ kind: "absent" }) } as never),
   } as never);
-  const cloned = peer("h2", { cloneAddresses: ["192.0.2.2", "192.0.2.3"] });
+  const cloned = peer("h2", { twins: ["192.0.2.2", "192.0.2.3"] });
   const alarms = [cloned, cloned, peer("h2"), cloned].map((status) => {
     context.peers[0] = status;
     monitor.tick();

@@ -31,7 +31,7 @@ function host(fleetSize = 2) {
   const run = (seconds: number, kind: AgentNotice["kind"], each = (_second: number) => {}) =>
     Array.from({ length: seconds }, (_, second) => second).filter((second) => {
       context.time.ms = second * 1000;
-      context.peers[0] = { ...peer("h1"), ...context.peers[0], lastSeenAgeMs: second };
+      context.peers[0] = { ...peer("h1"), ...context.peers[0], heardAgeMs: second };
       each(second);
       context.sent.length = 0;
       status.tick();

@@ -26,7 +26,7 @@ describe("a peer whose commit index goes down", () => {
   it("is no problem if a clone reported the lower index", () => {
     const { rollbacks, report, peers } = detector();
     report("h2", "a", 9, 3);
-    peers.push(peer("h2", { cloneAddresses: ["192.0.2.2", "192.0.2.3"] }));
+    peers.push(peer("h2", { twins: ["192.0.2.2", "192.0.2.3"] }));
     rollbacks.tick();
     expect(rollbacks.problems).toEqual([]);
   });

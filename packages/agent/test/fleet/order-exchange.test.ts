@@ -20,7 +20,7 @@ function peer(hostId: string, change: Partial<MemberStatus> = {}): MemberStatus 
     stateAgeMs: 1,
     features: [],
     queuedBytes: 0,
-    reachableFrom: [],
+    heardBy: [],
     ...change,
   };
 }
@@ -43,7 +43,7 @@ function h1(change: Partial<OrderParts> & { readonly sent?: SendOutcome } = {}) 
     },
     self: "h1",
     members: () => [member("h1"), member("h2"), member("h3"), member("o", "observer")],
-    peers: () => [peer("h2"), peer("h3", { state: "down", lastSeenAgeMs: 42_000, reachableFrom: ["h2"] })],
+    peers: () => [peer("h2"), peer("h3", { state: "down", heardAgeMs: 42_000, heardBy: ["h2"] })],
     carryOut: (command) => {
       done.push(command);
       return undefined;
@@ -96,12 +96,12 @@ describe("an order for another host", () => {
   it.each<[string, Partial<OrderParts> & { readonly sent?: SendOutcome }, object]>([
     ["h9", {}, { kind: "unknown-host" }],
     ["o", {}, { kind: "not-entitled", who: "o" }],
-    ["h3", {}, { kind: "not-reached", lastSeenAgeMs: 42_000, reachableFrom: ["h2"] }],
+    ["h3", {}, { kind: "not-reached", heardAgeMs: 42_000, heardBy: ["h2"] }],
     ["h2", { members: () => [member("h1", "observer"), member("h2")] }, { kind: "not-entitled", who: "h1" }],
     ["h2", { members: () => [member("h2")] }, { kind: "not-entitled", who: "h1" }],
     ["h2", { peers: () => [peer("h2", { state: "incompatible" })] }, { kind: "too-old" }],
     ["h2", { sent: dropped("unsupported") }, { kind: "too-old" }],
-    ["h2", { sent: dropped("backlog") }, { kind: "not-reached", reachableFrom: [] }],
+    ["h2", { sent: dropped("backlog") }, { kind: "not-reached", heardBy: [] }],
     ["h2", { record: () => Promise.reject(new Error("ENOSPC")) }, { kind: "not-recorded", reason: "ENOSPC" }],
   ])("to %s that cannot be given is told with its reason: case %#", async (host, change, outcome) => {
     expect(await h1(change).exchange.ask(host, { kind: "drain" }, "ann")).toEqual(outcome);

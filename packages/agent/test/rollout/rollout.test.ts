@@ -82,7 +82,7 @@ function start(self: Name): void {
 
 function status(hostId: string, isUp = true): MemberStatus {
   const member = { hostId, peerId: hostId, addresses: [], role: "voter" } as const;
-  const rest = { stateAgeMs: 1, features: ["policy"], queuedBytes: 0, reachableFrom: [] };
+  const rest = { stateAgeMs: 1, features: ["policy"], queuedBytes: 0, heardBy: [] };
   return { member, state: isUp ? "up" : "down", ...rest };
 }
 

@@ -24,7 +24,7 @@ export class PeerRecord {
   #heardMs: number | undefined;
   #features: readonly string[] = [];
   /** Others that heard it, and when. */
-  readonly #reachableFrom = new Map<HostId, number>();
+  readonly #heardBy = new Map<HostId, number>();
 
   constructor(member: Member, nowMs: number) {
     this.#member = member;
@@ -50,18 +50,18 @@ export class PeerRecord {
   heard(nowMs: number): void {
     this.#heardMs = nowMs;
     this.suspectedMs = undefined;
-    if (this.#reachableFrom.size > 0) this.#reachableFrom.clear();
+    if (this.#heardBy.size > 0) this.#heardBy.clear();
   }
 
   /** Another host answers when it heard this one; undefined when it does not. */
   heardThrough(host: HostId, atMs: number | undefined): void {
-    if (atMs === undefined) this.#reachableFrom.delete(host);
-    else this.#reachableFrom.set(host, atMs);
+    if (atMs === undefined) this.#heardBy.delete(host);
+    else this.#heardBy.set(host, atMs);
   }
 
   /** Who has heard it since then. */
   reachableFromSince(sinceMs: number): HostId[] {
-    return [...this.#reachableFrom].filter(([, atMs]) => atMs >= sinceMs).map(([host]) => host);
+    return [...this.#heardBy].filter(([, atMs]) => atMs >= sinceMs).map(([host]) => host);
   }
 
   /** Since it came into its state. */
@@ -91,8 +91,8 @@ export class PeerRecord {
     this.#enter("down", nowMs);
     this.suspectedMs = undefined;
     this.keptMs = Number.NEGATIVE_INFINITY;
-    const reachableFrom = this.reachableFromSince(sinceMs);
-    return { kind: "down", host: this.#member.hostId, reason, lastSeenAgeMs: this.silentMs(nowMs), reachableFrom };
+    const heardBy = this.reachableFromSince(sinceMs);
+    return { kind: "down", host: this.#member.hostId, reason, heardAgeMs: this.silentMs(nowMs), heardBy };
   }
 
   /** Connected, and nothing to say to each other. */
@@ -110,12 +110,12 @@ export class PeerRecord {
       member: this.#member,
       state: this.#state,
       stateAgeMs: this.stateAgeMs(nowMs),
-      ...(this.#heardMs !== undefined && { lastSeenAgeMs: nowMs - this.#heardMs }),
+      ...(this.#heardMs !== undefined && { heardAgeMs: nowMs - this.#heardMs }),
       ...(link?.roundTripMs !== undefined && { roundTripMs: link.roundTripMs }),
       features: this.#features,
       queuedBytes: link?.queuedBytes ?? 0,
       ...(this.suspectedMs !== undefined && { suspectedMs: nowMs - this.suspectedMs }),
-      reachableFrom: this.reachableFromSince(sinceMs),
+      heardBy: this.reachableFromSince(sinceMs),
     };
     return status;
   }
