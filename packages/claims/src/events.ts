@@ -113,7 +113,7 @@ export type HostEvent =
   | {
       readonly kind: "readiness";
       readonly host: HostId;
-      readonly obstacles: readonly { readonly guest: GuestId; readonly why: string }[];
+      readonly obstacles: readonly StartObstacle[];
     }
   /** The whole set of promised guests; replaces the one before. A guest no longer in it is left alone from then on. */
   | { readonly kind: "policy"; readonly guests: readonly PromisedGuest[] }
@@ -142,3 +142,14 @@ export type HostEvent =
   /** The whole list of peers to which a link stands, every two seconds or so: replaces the one before. */
   | { readonly kind: "peers-heard"; readonly peers: readonly PeerHeard[] }
   | { readonly kind: "operator"; readonly command: OperatorCommand };
+
+/** Why a host cannot start a guest. */
+export interface StartObstacle {
+  readonly guest: GuestId;
+  readonly why: string;
+  /**
+   * `local-data`: the host lacks only what a live migration copies. `unknown`: its check got no answer. `unchecked`: its first check
+   * is under way. @default something else is missing
+   */
+  readonly kind?: "local-data" | "unknown" | "unchecked";
+}

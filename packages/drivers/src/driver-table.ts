@@ -2,12 +2,14 @@
  * One driver for each `environment_type` of a guest; a type without a row does not compile.
  * Drivers are imported on first use, so that short commands and the dead-man start quickly.
  */
+
 import { join } from "node:path";
 import { type CloudType, type GuestType, guestTypes } from "@berth/model";
 import { AgentError } from "@berth/runtime/agent-error";
 import { type BerthConfig, uriOf } from "@berth/runtime/config/berth-config";
 import type { FenceDriver } from "./fence-driver.ts";
 import type { GuestMover } from "./guest-mover.ts";
+import type { HostFit } from "./host-fit.ts";
 import type { Hypervisor } from "./hypervisor.ts";
 import type { ProcessPaths } from "./libvirt/guest-process.ts";
 import { PoolVolumes } from "./pool-volumes.ts";
@@ -38,6 +40,8 @@ export interface HypervisorDriver {
   readonly fences?: (uri: string) => boolean;
   /** Live migration. @throws AgentError HYPERVISOR_UNREACHABLE */
   readonly migrate?: (hypervisor: Hypervisor, guest: string, runDir: string) => Promise<GuestMover>;
+  /** Failover readiness, behind the URIs to which it applies. Without it a host counts as ready for every guest. */
+  readonly fit?: { readonly applies: (uri: string) => boolean; readonly open: (uri: string) => Promise<HostFit> };
 }
 
 const libvirt = {
@@ -69,6 +73,10 @@ export const drivers = {
       (await import("./libvirt/libvirt-fence-driver.ts")).openLibvirtFenceDriver(uri, places),
     migrate: async ({ uri }, guest) =>
       (await import("./libvirt/migration/libvirt-mover.ts")).openLibvirtMover(uri, guest),
+    fit: {
+      applies: (uri) => uri.startsWith("qemu"),
+      open: async (uri) => (await import("./libvirt/libvirt-host-fit.ts")).libvirtHostFit(uri),
+    },
   },
   test: libvirt,
   xen: {

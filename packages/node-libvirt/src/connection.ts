@@ -14,6 +14,7 @@ import { migrationProcedures } from "./migration.ts";
 import { type NetworkLifecycleEvent, networkLifecycle, networkLifecycleEvent, networkProcedures } from "./network.ts";
 import { bind, type Methods } from "./procedure.ts";
 import { type QemuMonitor, qemuMonitor } from "./qemu.ts";
+import { secretProcedures } from "./secret.ts";
 import { parseUri, type Target } from "./sockets.ts";
 import { poolProcedures, volumeProcedures } from "./storage.ts";
 
@@ -60,6 +61,7 @@ export interface Connection {
   readonly checkpoints: Methods<typeof checkpointProcedures>;
   readonly pools: Methods<typeof poolProcedures>;
   readonly volumes: Methods<typeof volumeProcedures>;
+  readonly secrets: Methods<typeof secretProcedures>;
   /** Guests' own monitors, where the connection is to QEMU's driver. */
   readonly monitor: QemuMonitor;
   /** Resolves when the connection has ended: with the reason, or with undefined after {@link close}. Never rejects. */
@@ -144,6 +146,7 @@ function openConnection(channel: Channel, uri: string, socketPath: string): Conn
     checkpoints: bind(channel, checkpointProcedures),
     pools: bind(channel, poolProcedures),
     volumes: bind(channel, volumeProcedures),
+    secrets: bind(channel, secretProcedures),
     monitor: qemuMonitor(channel),
     closed: channel.closed,
     close,

@@ -15,3 +15,4 @@ export type { KeepAliveInit } from "./keepalive.ts";
 export type { MigrationFlags, MigrationParameters } from "./migration.ts";
 export type { NetworkLifecycleEvent } from "./network.ts";
 export type { QemuMonitor } from "./qemu.ts";
+export type { Secret } from "./secret.ts";

@@ -1,6 +1,6 @@
 /** Messages between agents outside the ownership protocol. Kinds and field names are the wire format and cannot be renamed. */
 
-import type { GuestId, HoldOrder, HostId, OperatorCommand, StateVersion, VoterId } from "@berth/claims";
+import type { GuestId, HoldOrder, HostId, OperatorCommand, StartObstacle, StateVersion, VoterId } from "@berth/claims";
 import type { MemberDocument } from "./member-document.ts";
 import type { SendOutcome } from "./peer-network.ts";
 import type { PolicyDocument, RolloutStatus } from "./pushed-policy.ts";
@@ -104,6 +104,8 @@ export type AgentNotice =
   | { readonly kind: "facts"; readonly facts: HostFactsNotice }
   | ({ readonly kind: "troubles"; readonly disk: StorePosition } & HostHealth)
   | { readonly kind: "failed-promises"; readonly promises: readonly FailedPromise[] }
+  /** The guests that the sender may run by policy, but could not start. */
+  | { readonly kind: "readiness"; readonly obstacles: readonly StartObstacle[] }
   | ({ readonly kind: "holds" } & HoldReport)
   /** The receiver's store was rolled back: it had reached this position, and has just reported an earlier one. */
   | { readonly kind: "set-back"; readonly disk: StorePosition }

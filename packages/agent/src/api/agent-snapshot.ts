@@ -1,4 +1,4 @@
-import type { Act, Books, GossipEntry, HostId, HostView } from "@berth/claims";
+import type { Act, Books, GossipEntry, HostId, HostView, StartObstacle } from "@berth/claims";
 import type { GuestType, Observation } from "@berth/model";
 import type { FailedPromise, HoldReport, HostFactsNotice, HostHealth, ReportedEvent } from "@berth/p2p/agent-notice";
 import type { MemberDocument } from "@berth/p2p/member-document";
@@ -49,6 +49,8 @@ export interface AgentSnapshot {
   readonly troubles?: ReadonlyMap<HostId, HostHealth>;
   /** Promises that each host did not keep, this one included. Hosts of older releases are missing. */
   readonly failedPromises?: ReadonlyMap<HostId, { readonly promises: readonly FailedPromise[] }>;
+  /** The guests that each host could not start, this one included. Hosts of older releases are missing. */
+  readonly readiness?: ReadonlyMap<HostId, { readonly obstacles: readonly StartObstacle[] }>;
   /** What happened on other hosts lately, oldest first; the last words of those that are silent too. */
   readonly journals?: ReadonlyMap<HostId, readonly ReportedEvent[]>;
   /** What hosts last said of holds, this one included. */

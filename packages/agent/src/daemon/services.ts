@@ -32,6 +32,8 @@ import { ManagedPass } from "../pass/managed-pass.ts";
 import { OwnStatus } from "../peer-status/own-status.ts";
 import { PeerStatus } from "../peer-status/peer-status.ts";
 import { RollbackDetector } from "../peer-status/rollback-detector.ts";
+import { Readiness } from "../readiness/readiness.ts";
+import { ReadinessCheck } from "../readiness/readiness-check.ts";
 import { PolicyService } from "../reconcile/policy-service.ts";
 import { Reconciler } from "../reconcile/reconciler.ts";
 import { StartPreparer } from "../reconcile/start-preparer.ts";
@@ -67,7 +69,15 @@ export function createServices(resources: Resources, source: SnapshotSource) {
   const { lag, health, diskSpace, rollbacks, peerStatus } = services;
   // Policy starts before the guests: it may name hypervisors that the first poll must include.
   const working = [policyService, guests, reconciler, recordExchange, recorder, rollout, moves, operations];
-  const group = new ServiceGroup([...working, lag, health, diskSpace, rollbacks, ...peerStatus.services]);
+  const group = new ServiceGroup([
+    ...working,
+    services.readiness,
+    lag,
+    health,
+    diskSpace,
+    rollbacks,
+    ...peerStatus.services,
+  ]);
   return { ...services, group };
 }
 
@@ -106,12 +116,13 @@ function withGuests(base: ReturnType<typeof withFleet>) {
   const deps = { ...stateful, recorder: new StateRecorder(stateful), startCheck: new StartCheck(stateful) };
   const managed = new ManagedPass(deps);
   const passes = new FleetPass({ ...deps, managed });
-  const moves = new Moves(deps);
-  const guests = new HostGuests({ ...deps, moves, preparer: new StartPreparer({ ...deps, passes }) });
   const policyService = new PolicyService({ ...deps, managed });
+  const readiness = new Readiness(deps, new ReadinessCheck({ ...deps, policyService }));
+  const moves = new Moves({ ...deps, readiness });
+  const guests = new HostGuests({ ...deps, moves, preparer: new StartPreparer({ ...deps, passes }) });
   const reconciler = new Reconciler({ ...deps, policyService, passes });
   const rollout = new RolloutKeeper({ ...deps, policyService });
-  return { ...deps, managed, moves, guests, policyService, reconciler, rollout };
+  return { ...deps, managed, moves, guests, policyService, reconciler, rollout, readiness };
 }
 
 function withStatus(base: ReturnType<typeof withGuests>) {
@@ -127,7 +138,7 @@ function withStatus(base: ReturnType<typeof withGuests>) {
 }
 
 function subscribe(services: ReturnType<typeof withStatus> & { readonly operations: Operations }): void {
-  const { events, eventLog, network, policy, policyService, reconciler, recorder, guests, moves } = services;
+  const { events, eventLog, network, policy, policyService, reconciler, recorder, guests, moves, readiness } = services;
   events.on("action", (action) => guests.act(action));
   events.on("protocol-note", (note) => {
     eventLog.write(note);
@@ -157,6 +168,12 @@ function subscribe(services: ReturnType<typeof withStatus> & { readonly operatio
     reconciler.onPolicyChanged();
     services.recordExchange.request();
   });
+  events.on("promised-guests-changed", () => readiness.onGuestsChanged());
+  events.on("policy-changed", () => readiness.request());
+  events.on("hypervisors-changed", () => readiness.request(undefined, 0));
+  events.on("record-changed", (guest) => readiness.request([guest]));
+  events.on("domain-event", ({ domain }) => readiness.request([domain]));
+  network.onPeerDown(({ host }) => readiness.onPeerDown(host));
   events.on("internal-command", (command) => services.operations.execute(command));
   eventLog.listen((event) => {
     services.peerStatus.eventFeed.add(event);

@@ -36,6 +36,7 @@ export function takeSnapshot(services: Services, startedMs: number): AgentSnapsh
     places: managedPlaces(services.config),
     troubles: peerStatus.problems.values(),
     failedPromises: peerStatus.failedPromises.values(),
+    readiness: services.readiness.reports(),
     journals: new Map(peerStatus.eventFeed.received),
     holdWords: peerStatus.holds.values(),
     books: () => ownership.placement(),

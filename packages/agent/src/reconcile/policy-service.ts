@@ -119,6 +119,10 @@ export class PolicyService implements Service {
     protocol.handle({ kind: "policy", guests: guests.map(movable) });
   }
 
+  async refreshPools(): Promise<void> {
+    if (await this.#refreshPools()) this.submit();
+  }
+
   /** One submission for all calls within a short time. */
   submitSoon(): void {
     this.#timer ??= setTimeout(() => {

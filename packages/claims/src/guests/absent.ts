@@ -11,7 +11,7 @@ import { runsElsewhere } from "./copies.ts";
 import { askRegisters, doubtDueMs, silenceDueMs } from "./doubt.ts";
 import { type GuestParts, memoryLeftKib, memoryUnusedKib, roomLeft } from "./parts.ts";
 import { isOwnTurn, noteOccupied, noteVacant } from "./planning.ts";
-import { obstacleOn } from "./readiness.ts";
+import { ownObstacle } from "./readiness.ts";
 import { type GuestState, ownerOf, say } from "./state.ts";
 
 /** How often it looks whether a copy that another host runs without a claim is still heard of. */
@@ -172,7 +172,7 @@ function whyNot(parts: GuestParts, g: GuestState, promise: PromisedGuest, nowMs:
   if (promise.guarded === true) return "promised on other hosts only";
   if (!promise.classMatch) return `${promise.placementKey} does not hold here`;
   if (!promise.eligible) return "hypervisor or image is missing here";
-  const obstacle = obstacleOn(parts, parts.self, g.guest);
+  const obstacle = ownObstacle(parts, g);
   if (obstacle !== undefined) return obstacle;
   if (parts.here.draining) return "this host is being drained";
   if (!parts.here.hypervisorUp) return "the hypervisor does not answer";

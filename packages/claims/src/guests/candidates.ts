@@ -3,7 +3,7 @@
 import type { Now } from "../time.ts";
 import type { PromisedGuest } from "../words.ts";
 import { deadManAlive, type GuestParts } from "./parts.ts";
-import { obstacleOn } from "./readiness.ts";
+import { ownObstacle } from "./readiness.ts";
 import type { GuestState } from "./state.ts";
 
 /** Whether a guest found running may be claimed where it is, whatever its class: it must not be touched before. */
@@ -25,6 +25,6 @@ export function avoidsUntilMs(g: GuestState): number {
 export function mayClaim(parts: GuestParts, g: GuestState, promise: PromisedGuest, now: Now): boolean {
   const { here } = parts;
   if (promise.wanted === "down" || !promise.eligible || here.draining || !here.hypervisor) return false;
-  if (!parts.rules.claimsDespite(obstacleOn(parts, parts.self, g.guest))) return false;
+  if (!parts.rules.claimsDespite(ownObstacle(parts, g))) return false;
   return avoidsUntilMs(g) <= now.bootMs && mayAdopt(parts, now);
 }

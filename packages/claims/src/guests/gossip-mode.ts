@@ -17,7 +17,7 @@ import { isFresh } from "./copies.ts";
 import { evaluateOwned } from "./owned.ts";
 import { deadManAlive, type GuestParts, memoryLeftKib } from "./parts.ts";
 import { isOwnTurn, noteOccupied, noteVacant } from "./planning.ts";
-import { obstacleOn } from "./readiness.ts";
+import { ownObstacle } from "./readiness.ts";
 import { type GuestState, isActive, say } from "./state.ts";
 import { tell } from "./stopping.ts";
 import { type Copy, survivor } from "./survivor-order.ts";
@@ -71,8 +71,7 @@ function evaluateAbsence(
 ): void {
   const { here } = parts;
   const best = survivor(g.guest, promise.keep, others);
-  const away =
-    best === undefined ? (heldAway(parts, g) ?? obstacleOn(parts, parts.self, g.guest)) : `runs on ${best.host}`;
+  const away = best === undefined ? (heldAway(parts, g) ?? ownObstacle(parts, g)) : `runs on ${best.host}`;
   parts.wakeGuest(g, now.bootMs + lookMs);
   if (away !== undefined || promise.wanted === "down" || !promise.eligible || here.draining || !here.hypervisor) {
     g.knownSinceMs = now.bootMs;

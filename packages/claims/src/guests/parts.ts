@@ -1,6 +1,7 @@
 /** What the files of this folder share: the small machines next door, and this host's own circumstances. */
 
 import type { Claimant } from "../claimant/claimant.ts";
+import type { StartObstacle } from "../events.ts";
 import type { Gossip } from "../gossip/gossip.ts";
 import type { HoldOrders } from "../hold/hold-orders.ts";
 import type { Holder } from "../holder/holder.ts";
@@ -73,7 +74,7 @@ export interface Circumstances {
   /** Since when every member has said that it has this host's own policy in force (boot-time); undefined while one has not. */
   samePolicySinceMs: number | undefined;
   /** By host and guest: why that host cannot start it (`readiness.ts`). */
-  readonly obstacles: Map<HostId, ReadonlyMap<GuestId, string>>;
+  readonly obstacles: Map<HostId, ReadonlyMap<GuestId, StartObstacle>>;
   /** Hosts that an operator called off, with their newest incarnation then. */
   readonly confirmedOff: Map<HostId, number>;
   /** Hosts to which a guest is moving. */

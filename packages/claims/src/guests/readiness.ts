@@ -1,37 +1,50 @@
 /** Which hosts cannot start a guest, as each host's agent has found. A host that reports nothing counts as ready. */
-import type { HostEvent } from "../events.ts";
+import type { HostEvent, StartObstacle } from "../events.ts";
+import type { BookedGuest } from "../placement/books.ts";
 import type { GuestId, HostId } from "../words.ts";
 import type { GuestParts } from "./parts.ts";
+import { type GuestState, isActive } from "./state.ts";
 
 export function onReadiness(parts: GuestParts, { host, obstacles }: Extract<HostEvent, { kind: "readiness" }>): void {
-  const before = parts.here.obstacles.get(host) ?? new Map<GuestId, string>();
-  const after = new Map(obstacles.map(({ guest, why }) => [guest, why]));
+  const before = parts.here.obstacles.get(host) ?? new Map<GuestId, StartObstacle>();
+  const after = new Map(obstacles.map((obstacle) => [obstacle.guest, obstacle]));
   if (after.size === 0) parts.here.obstacles.delete(host);
   else parts.here.obstacles.set(host, after);
   for (const guest of new Set([...before.keys(), ...after.keys()])) {
-    const g = before.get(guest) === after.get(guest) ? undefined : parts.all.get(guest);
+    const [was, is] = [before.get(guest), after.get(guest)];
+    const g = was?.why === is?.why && was?.kind === is?.kind ? undefined : parts.all.get(guest);
     if (g === undefined) continue;
     // A plan that found no host, or chose one that is not ready, is made again at once.
     const planned = g.vacancy?.planned?.host;
-    if (g.vacancy !== undefined && (planned === null || (planned === host && after.has(guest))))
+    if (g.vacancy !== undefined && (planned === null || (planned === host && excludes(is))))
       g.vacancy.planned = undefined;
     parts.touch(g);
   }
 }
 
+/** A first check takes milliseconds, so placement does not wait for it: all hosts must come to the same plan. */
+export function excludes(obstacle: StartObstacle | undefined): obstacle is StartObstacle {
+  return obstacle !== undefined && obstacle.kind !== "unchecked";
+}
+
 /** Why `host` cannot start the guest; undefined where it can. */
-export function obstacleOn({ here }: GuestParts, host: HostId, guest: GuestId): string | undefined {
+export function obstacleOn({ here }: GuestParts, host: HostId, guest: GuestId): StartObstacle | undefined {
   return here.obstacles.get(host)?.get(guest);
 }
 
-/** The same for all hosts; undefined where none has an obstacle. */
-export function obstaclesOf({ here }: GuestParts, guest: GuestId): Record<HostId, string> | undefined {
-  let found: Record<HostId, string> | undefined;
+/** Why this host does not claim the guest. A copy that is already here needs no start. */
+export function ownObstacle(parts: GuestParts, g: GuestState): string | undefined {
+  return isActive(g) ? undefined : obstacleOn(parts, parts.self, g.guest)?.why;
+}
+
+/** For placement; undefined where no host has an obstacle. */
+export function obstaclesOf({ here }: GuestParts, guest: GuestId): BookedGuest["obstacles"] {
+  let found: Record<HostId, StartObstacle> | undefined;
   for (const [host, byGuest] of here.obstacles) {
-    const why = byGuest.get(guest);
-    if (why === undefined) continue;
+    const obstacle = byGuest.get(guest);
+    if (!excludes(obstacle)) continue;
     found ??= {};
-    found[host] = why;
+    found[host] = obstacle;
   }
   return found;
 }

@@ -1,4 +1,5 @@
 /** What a plan is made from: the hosts, and where each guest is. Every host has the same books once it has heard the same. */
+import type { StartObstacle } from "../events.ts";
 import type { GuestId, HostId, Wishes } from "../words.ts";
 
 /** The priority of a guest whose promise names none. */
@@ -34,7 +35,7 @@ export interface BookedGuest {
   /** Hosts that are not asked for it. */
   readonly avoids?: readonly HostId[];
   /** By host: why that host cannot start it. */
-  readonly obstacles?: Readonly<Record<HostId, string>>;
+  readonly obstacles?: Readonly<Record<HostId, Omit<StartObstacle, "guest">>>;
   /** It is neither moved for balance nor stopped for another guest. */
   readonly isPinned?: boolean;
 }

@@ -54,7 +54,7 @@ export const conditions: readonly Condition[] = [
     holds: ({ of }, { obstacles }) => obstacles?.[of.host] === undefined,
     whyNot: (rooms, { obstacles }) =>
       some(
-        rooms.map(({ of }) => `on ${of.host}: ${obstacles?.[of.host]}`),
+        rooms.map(({ of }) => `on ${of.host}: ${obstacles?.[of.host]?.why}`),
         "; ",
       ),
   },

@@ -30,6 +30,11 @@ const remoteCommand = z.discriminatedUnion("kind", [
 const disk = z.strictObject({ id, commit: counter });
 const kib = z.number().nonnegative();
 const condition = z.strictObject({ guest: guestId, condition: z.enum(["crashing", "crashed", "io-error"]), why: text });
+const obstacle = z.strictObject({
+  guest: guestId,
+  why: text,
+  kind: z.enum(["local-data", "unknown", "unchecked"]).exactOptional(),
+});
 const requestId = z.string().regex(/^[0-9a-f]{32}$/);
 
 const event: z.ZodType<ReportedEvent> = z.strictObject({
@@ -60,6 +65,7 @@ export const noticeSchema: z.ZodType<AgentNotice> = z.discriminatedUnion("kind",
     roomless: z.strictObject({ guests: counter, largest: guestId, largestKib: kib }).exactOptional(),
     overbooked: z.strictObject({ promisedKib: kib, capacityKib: kib }).exactOptional(),
   }),
+  z.strictObject({ kind: z.literal("readiness"), obstacles: z.array(obstacle).max(16 * count) }),
   z.strictObject({ kind: z.literal("set-back"), disk }),
   z.strictObject({
     kind: z.literal("failed-promises"),

@@ -20,6 +20,7 @@ export const protocolFeatures: readonly string[] = [
   ...["gap-pull", "notices", "probe", "orders", "troubles", "policy", "journals", "moves", "holds", "retry"],
   "failed-promises",
   "state-records",
+  "readiness",
 ];
 
 /** Names of one fleet. The fleet's id is in each of them, so that agents of two fleets have nothing to say to each other. */

@@ -1,0 +1,55 @@
+/** Which definition a guest would start from on this host, and what that needs. Pure; it mirrors `reconcile/start-preparer.ts`. */
+import type { HostFit, Requirement } from "@berth/drivers/host-fit";
+import type { GuestPromise } from "@berth/model";
+import type { StateRecord } from "@berth/p2p/state-record";
+import { canBeBuilt, statedText } from "@berth/planner";
+
+export interface StartBasis {
+  readonly promise: GuestPromise;
+  readonly record: StateRecord | undefined;
+  /** This hypervisor's definition, unless a record would replace it. */
+  readonly ownXml: string | undefined;
+  /** The guest may start on other data than it last wrote. */
+  readonly isWaived: boolean;
+  /** It was claimed before, so Berth would not create its disk. */
+  readonly mayHaveRun: boolean;
+  /** The disk of `env_disk` and `env_baseline`. */
+  readonly volumePath: string | undefined;
+}
+
+export function guestRequirements(basis: StartBasis, fit: Pick<HostFit, "requirementsOf">): readonly Requirement[] {
+  const { promise, record, ownXml, isWaived } = basis;
+  const { spec } = promise.resources;
+  const kept = ownXml ?? record?.xml;
+  const describes = spec !== undefined || canBeBuilt(promise);
+  const keepsDisks = record !== undefined && record.disks.length > 0 && !isWaived;
+  // Changed policy may remove the very thing that the recorded definition lacks.
+  const isUnchanged = record?.policy?.stated === statedText(promise) && !isWaived;
+  if (kept !== undefined && (!describes || isUnchanged))
+    return [...fit.requirementsOf(kept), ...(record === undefined || isWaived ? [] : recordedBacking(record))];
+  const promised = spec === undefined ? builtRequirements(basis) : fit.requirementsOf(spec.xml);
+  // The guest stays on its recorded disks, whatever policy says of them.
+  return keepsDisks ? promised.filter((each) => !("disk" in each)) : promised;
+}
+
+/** An inactive definition need not list the chain that the running guest had. */
+function recordedBacking({ disks }: StateRecord): Requirement[] {
+  return disks
+    .filter(({ source }) => source.type !== "network")
+    .flatMap(({ target, backing }) =>
+      backing
+        .filter((path) => path.startsWith("/"))
+        .map((path): Requirement => ({ kind: "path", what: "backing image", path, disk: target })),
+    );
+}
+
+function builtRequirements({ promise, volumePath, isWaived, mayHaveRun }: StartBasis): Requirement[] {
+  const { baseline } = promise.resources;
+  const network: Requirement[] = promise.interface
+    ? [{ kind: "network", name: promise.interface.network ?? "default" }]
+    : [];
+  if (volumePath === undefined) return network;
+  if (mayHaveRun && !isWaived) return [{ kind: "path", what: "disk", path: volumePath, disk: "vda" }, ...network];
+  if (!baseline?.startsWith("/")) return network;
+  return [{ kind: "path", what: "base image", path: baseline, unless: volumePath, disk: "vda" }, ...network];
+}

@@ -1,0 +1,194 @@
+/** Whether this host has what a QEMU guest needs. Failover readiness and the check before a live migration both ask here. */
+import { existsSync, readdirSync, readFileSync } from "node:fs";
+import { attributeOf, childNamed, childrenNamed, descend, parseXml, textOf, type XmlElement } from "@berth/domain-xml";
+import { type PathStatus, statPaths } from "@berth/storage";
+import { type Connection, connect } from "node-libvirt";
+import type { FitContext, HostFit, Requirement, Shortfall } from "../host-fit.ts";
+import { isAnswer, isLibvirtCode, libvirtFailure } from "./libvirt-failure.ts";
+import { rootOf, stated } from "./migration/running-disks.ts";
+import { diskRequirements, hostRequirements } from "./requirements.ts";
+
+type Of<Kind extends Requirement["kind"]> = Extract<Requirement, { readonly kind: Kind }>;
+
+export function libvirtHostFit(uri: string): HostFit {
+  return {
+    requirementsOf(xml) {
+      const parse = parseXml(xml);
+      return parse.ok ? [...diskRequirements(parse.root), ...hostRequirements(parse.root)] : [];
+    },
+    async shortfalls(requirements, context) {
+      try {
+        // libvirt refuses questions about emulators on a read-only connection.
+        await using connection = await connect(uri);
+        return await findShortfalls(connection, requirements, context);
+      } catch (error) {
+        throw libvirtFailure(error);
+      }
+    },
+  };
+}
+
+export async function findShortfalls(
+  connection: Connection,
+  requirements: readonly Requirement[],
+  context: FitContext,
+): Promise<ReadonlyMap<Requirement, Shortfall>> {
+  const pathOf = (requirement: Of<"path" | "volume">) => {
+    if (requirement.kind === "path") return requirement.path;
+    const source = context.disks.resolveVolume?.(requirement.volume);
+    return source?.type === "network" ? null : source?.place;
+  };
+  const files = requirements.filter((each) => each.kind === "path" || each.kind === "volume");
+  const paths = files.flatMap((each) => [pathOf(each) ?? [], (each.kind === "path" && each.unless) || []].flat());
+  const probe = new HostProbe(connection, context.promisedNetworks);
+  const others = new Set(requirements.filter((each) => each.kind !== "path" && each.kind !== "volume"));
+  const [statuses, answers] = await Promise.all([
+    statPaths(paths, context.disks),
+    Promise.all([...others].map(async (each) => [each, await probe.check(each)] as const)),
+  ]);
+  const found = new Map<Requirement, Shortfall>();
+  for (const file of files) {
+    const shortfall = fileShortfall(file, pathOf(file), statuses);
+    if (shortfall !== undefined) found.set(file, shortfall);
+  }
+  for (const [requirement, shortfall] of answers) if (shortfall !== undefined) found.set(requirement, shortfall);
+  return found;
+}
+
+/** @param path null for a volume that QEMU reaches over the network, undefined for one of no active pool */
+function fileShortfall(
+  file: Of<"path" | "volume">,
+  path: string | null | undefined,
+  statuses: ReadonlyMap<string, PathStatus>,
+): Shortfall | undefined {
+  if (file.kind === "volume" && path === undefined) {
+    const why = `pool ${file.volume.split("/")[0]} is missing or inactive, or lacks ${file.volume}`;
+    return { why, remedy: "define and start the pool on both hosts" };
+  }
+  if (file.kind === "path" && file.unless !== undefined && statuses.get(file.unless)?.is !== "missing")
+    return undefined;
+  const status = statuses.get(path ?? "");
+  if (status?.is === "unknown")
+    return {
+      why: `${file.what} ${path} cannot be checked: ${status.why}`,
+      remedy: "repair that storage",
+      isUnknown: true,
+    };
+  if (status?.is !== "missing") return undefined;
+  return { why: `${file.what} ${path} is missing`, remedy: "provide it at the same path on both hosts" };
+}
+
+/** Asks each question once. */
+class HostProbe {
+  readonly #libvirt: Connection;
+  readonly #promisedNetworks: ReadonlySet<string>;
+  readonly #answers = new Map<string, Promise<unknown>>();
+
+  constructor(connection: Connection, promisedNetworks: ReadonlySet<string>) {
+    this.#libvirt = connection;
+    this.#promisedNetworks = promisedNetworks;
+  }
+
+  check(requirement: Exclude<Requirement, Of<"path" | "volume">>): Promise<Shortfall | undefined> {
+    return this.#once(JSON.stringify(requirement), async () => {
+      switch (requirement.kind) {
+        case "network":
+          return this.#network(requirement.name);
+        case "network-device":
+          return networkDevice(requirement.name);
+        case "secret":
+          return this.#secret(requirement);
+        case "host-device":
+          return hostDevice(requirement);
+        case "machine":
+          return this.#machine(requirement);
+      }
+    }).catch((error: unknown) => {
+      // Any other error of libvirt, as from a sub-daemon that restarts, does not show that something is missing.
+      if (!isAnswer(error)) throw error;
+      return undefined;
+    });
+  }
+
+  #once<Answer>(key: string, ask: () => Promise<Answer>): Promise<Answer> {
+    if (!this.#answers.has(key)) this.#answers.set(key, ask());
+    return this.#answers.get(key) as Promise<Answer>;
+  }
+
+  async #network(name: string): Promise<Shortfall | undefined> {
+    const { networks } = this.#libvirt;
+    const network = (await this.#once("networks", () => networks.list({ active: true }))).find((n) => n.name === name);
+    if (network === undefined) {
+      if (this.#promisedNetworks.has(name)) return undefined;
+      return { why: `network ${name} is not active`, remedy: "promise the network on both hosts" };
+    }
+    // Such a network is active even without the host bridge that it stands for.
+    const root = rootOf(await networks.xml(network));
+    const bridge = stated(root, "forward", "mode") === "bridge" ? stated(root, "bridge", "name") : undefined;
+    return bridge === undefined ? undefined : networkDevice(bridge);
+  }
+
+  async #secret({ uuid, usage }: Of<"secret">): Promise<Shortfall | undefined> {
+    const secrets = await this.#once("secrets", () => this.#libvirt.secrets.list());
+    if (secrets.some((secret) => secret.uuid === uuid || secret.usageId === usage)) return undefined;
+    return { why: `libvirt has no secret ${uuid ?? usage}`, remedy: "define it on both hosts (`virsh secret-define`)" };
+  }
+
+  async #machine({ machine, needsEfi, cpu }: Of<"machine">): Promise<Shortfall | undefined> {
+    const { host } = this.#libvirt;
+    let offered: XmlElement;
+    try {
+      offered = await this.#once(JSON.stringify(machine), async () => rootOf(await host.domainCapabilities(machine)));
+    } catch (error) {
+      if (!isLibvirtCode(error, "VIR_ERR_INVALID_ARG", "VIR_ERR_CONFIG_UNSUPPORTED")) throw error;
+      return { why: (error as Error).message, remedy: "install the same QEMU on both hosts, or a newer one there" };
+    }
+    if (needsEfi && lacksEfi(offered))
+      return { why: "no UEFI firmware is installed", remedy: "install it (OVMF) on both hosts" };
+    if (cpu === undefined || isUsableModel(offered, rootOf(cpu))) return undefined;
+    try {
+      await host.compareHypervisorCpu(machine, cpu, { failIncompatible: true });
+      return undefined;
+    } catch (error) {
+      if (!isAnswer(error) || isLibvirtCode(error, "VIR_ERR_NO_SUPPORT", "VIR_ERR_OPERATION_UNSUPPORTED")) throw error;
+      const remedy = "give the guest a CPU model that both hosts have (`virsh hypervisor-cpu-baseline`)";
+      return { why: error.message, remedy };
+    }
+  }
+}
+
+function lacksEfi(offered: XmlElement): boolean {
+  const enums = childrenNamed(childNamed(offered, "os") ?? offered, "enum");
+  const firmware = enums.find((each) => attributeOf(each, "name") === "firmware");
+  return firmware !== undefined && !childrenNamed(firmware, "value").map(textOf).includes("efi");
+}
+
+/** At a start libvirt does not compare a plain model that QEMU calls usable. */
+function isUsableModel(offered: XmlElement, cpu: XmlElement): boolean {
+  if (childNamed(cpu, "feature") !== undefined) return false;
+  const name = textOf(descend(cpu, "model") ?? cpu);
+  return childrenNamed(childNamed(offered, "cpu") ?? offered, "mode")
+    .flatMap((mode) => childrenNamed(mode, "model"))
+    .some((model) => textOf(model) === name && attributeOf(model, "usable") === "yes");
+}
+
+function networkDevice(name: string): Shortfall | undefined {
+  if (existsSync(`/sys/class/net/${encodeURIComponent(name)}`)) return undefined;
+  return { why: `there is no network device ${name}`, remedy: "give it the same name on both hosts" };
+}
+
+function hostDevice({ bus, id }: Of<"host-device">): Shortfall | undefined {
+  const directory = `/sys/bus/${bus}/devices`;
+  const names = existsSync(directory) ? readdirSync(directory) : [];
+  if ((bus === "usb" ? names.map((name) => usbId(`${directory}/${name}`)) : names).includes(id)) return undefined;
+  return { why: `there is no ${bus} device ${id}`, remedy: "detach it, or restrict the guest to hosts that have it" };
+}
+
+function usbId(device: string): string | undefined {
+  try {
+    return ["idVendor", "idProduct"].map((name) => readFileSync(`${device}/${name}`, "utf8").trim()).join(":");
+  } catch {
+    // An interface of a device, or unplugged meanwhile.
+    return undefined;
+  }
+}

@@ -1,0 +1,138 @@
+/** What a QEMU guest's definition needs from its host. Only what is certain to fail a start is listed. Source: libvirt.org/formatdomain.html */
+import {
+  attributeOf,
+  childNamed,
+  childrenNamed,
+  descend,
+  elementsOf,
+  normalUuid,
+  readDisk,
+  textOf,
+  writeXml,
+  type XmlElement,
+} from "@berth/domain-xml";
+import type { Requirement } from "../host-fit.ts";
+import { devicesOf, stated } from "./migration/running-disks.ts";
+
+export function diskRequirements(domain: XmlElement): Requirement[] {
+  return devicesOf(domain, "disk").flatMap((disk) => {
+    if (isOptional(disk)) return [];
+    const isMedium = ["cdrom", "floppy"].includes(attributeOf(disk, "device") ?? "");
+    const isWritten = !isMedium && childNamed(disk, "readonly") === undefined;
+    const owner = isWritten ? { disk: stated(disk, "target", "dev") ?? "" } : {};
+    return chainOf(disk).flatMap((image, depth): Requirement[] => {
+      const source = readDisk(image);
+      const what = depth > 0 ? "backing image" : isMedium ? "medium" : "disk";
+      if (source?.type === "volume") return [{ kind: "volume", what, volume: source.place, ...owner }];
+      const isPath = source !== undefined && ["file", "block", "dir"].includes(source.type);
+      // The path of a passed file descriptor is only a label.
+      return isPath && !stated(image, "source", "fdgroup") ? pathRequirement(what, source.place, owner) : [];
+    });
+  });
+}
+
+/** Everything but the images of disks and media. */
+export function hostRequirements(domain: XmlElement): Requirement[] {
+  const text = (...path: string[]) => {
+    const element = descend(domain, ...path);
+    return element && textOf(element);
+  };
+  const shares = devicesOf(domain, "filesystem").filter((each) => (attributeOf(each, "type") ?? "mount") === "mount");
+  return [
+    ...devicesOf(domain, "interface").flatMap(interfaceRequirements),
+    ...secretsIn(childNamed(domain, "devices") ?? domain),
+    ...devicesOf(domain, "hostdev").flatMap(hostDeviceRequirements),
+    ...shares.flatMap((share) => pathRequirement("shared directory", stated(share, "source", "dir"))),
+    ...pathRequirement("emulator", text("devices", "emulator")),
+    ...pathRequirement("firmware", text("os", "loader")),
+    ...["kernel", "initrd", "dtb"].flatMap((name) => pathRequirement(name, text("os", name))),
+    {
+      kind: "machine",
+      machine: machineOf(domain),
+      needsEfi: stated(domain, "os", "firmware") === "efi" && !text("os", "loader"),
+      ...comparedCpu(domain),
+    },
+  ];
+}
+
+export function machineOf(domain: XmlElement) {
+  const [emulator, machine] = [descend(domain, "devices", "emulator"), descend(domain, "os", "type")?.attributes];
+  return {
+    emulator: emulator && textOf(emulator),
+    arch: machine?.get("arch"),
+    machine: machine?.get("machine"),
+    type: domain.attributes.get("type"),
+  };
+}
+
+/** At a boot libvirt drops the device if its source is missing. `requisite` allows that only in a migration. */
+function isOptional(device: XmlElement): boolean {
+  return stated(device, "source", "startupPolicy") === "optional";
+}
+
+function chainOf(image: XmlElement): XmlElement[] {
+  const below = childNamed(image, "backingStore");
+  return below === undefined ? [image] : [image, ...chainOf(below)];
+}
+
+function pathRequirement(what: string, path: string | undefined, owner: { disk?: string } = {}): Requirement[] {
+  return path?.startsWith("/") ? [{ kind: "path", what, path, ...owner }] : [];
+}
+
+function interfaceRequirements(card: XmlElement): Requirement[] {
+  const type = attributeOf(card, "type");
+  // A running guest's interface has the type that its network stands for.
+  const network = stated(card, "source", "network");
+  if (network !== undefined) return [{ kind: "network", name: network }];
+  if (type === "hostdev") return pciRequirement(card);
+  if (type === "vdpa") return pathRequirement("vDPA device", stated(card, "source", "dev"));
+  const name = type === "direct" ? stated(card, "source", "dev") : stated(card, "source", "bridge");
+  return name === undefined ? [] : [{ kind: "network-device", name }];
+}
+
+function secretsIn(element: XmlElement): Requirement[] {
+  const uuid = attributeOf(element, { secret: "uuid", encryption: "secret" }[element.name] ?? "");
+  if (uuid !== undefined) return [{ kind: "secret", uuid: normalUuid(uuid) ?? uuid }];
+  const usage = element.name === "secret" ? attributeOf(element, "usage") : undefined;
+  return usage === undefined ? elementsOf(element).flatMap(secretsIn) : [{ kind: "secret", usage }];
+}
+
+function hostDeviceRequirements(device: XmlElement): Requirement[] {
+  const source = childNamed(device, "source");
+  if (source === undefined || isOptional(device)) return [];
+  switch (attributeOf(device, "type")) {
+    case "pci":
+      return pciRequirement(device);
+    case "mdev":
+      return [{ kind: "host-device", bus: "mdev", id: normalUuid(stated(source, "address", "uuid") ?? "") ?? "" }];
+    case "usb": {
+      const ids = ["vendor", "product"].flatMap((name) => stated(source, name, "id") ?? []);
+      if (ids.length === 2) return [{ kind: "host-device", bus: "usb", id: ids.map((id) => hex(id, 4)).join(":") }];
+      const place = ["bus", "device"].map((name) => String(Number(stated(source, "address", name))).padStart(3, "0"));
+      return pathRequirement("USB device", `/dev/bus/usb/${place.join("/")}`);
+    }
+    default:
+      return [];
+  }
+}
+
+function pciRequirement(device: XmlElement): Requirement[] {
+  const address = descend(device, "source", "address");
+  if (address === undefined || attributeOf(address, "slot") === undefined) return [];
+  const part = (name: string, digits: number) => hex(attributeOf(address, name) ?? "0", digits);
+  const id = `${part("domain", 4)}:${part("bus", 2)}:${part("slot", 2)}.${part("function", 1)}`;
+  return [{ kind: "host-device", bus: "pci", id }];
+}
+
+function hex(number: string, digits: number): string {
+  return Number(number).toString(16).padStart(digits, "0");
+}
+
+/** An emulated CPU is the same everywhere, and the host's own model fits by definition. */
+function comparedCpu(domain: XmlElement): { cpu?: string } {
+  const cpu = childNamed(domain, "cpu");
+  if (cpu === undefined || attributeOf(domain, "type") !== "kvm" || attributeOf(cpu, "check") === "none") return {};
+  if ((attributeOf(cpu, "mode") ?? "custom") !== "custom" || childNamed(cpu, "model") === undefined) return {};
+  const children = ["model", "vendor", "feature"].flatMap((name) => childrenNamed(cpu, name));
+  return { cpu: writeXml({ ...cpu, children }) };
+}
