@@ -51,7 +51,7 @@ export type AgentErrorCode =
   | "TOKEN_REFUSED"
   /** No agent answers at the agent's socket. */
   | "AGENT_UNREACHABLE"
-  /** The operation would violate a hold, or a hold could not be guaranteed. */
+  /** The command is unsafe, would cause an outage, or conflicts with a hold. */
   | "REFUSED"
   /** The command must be run on another host. */
   | "ELSEWHERE"
