@@ -7,7 +7,6 @@ import { choiceOption } from "./options.ts";
 import { type ListView, type OutputFormat, outputFormats } from "./output/list-view.ts";
 import type { Session } from "./session.ts";
 
-/** What the option of {@link addActOption} parses to. */
 export interface ActOptions {
   readonly output: OutputFormat;
 }
@@ -30,7 +29,6 @@ const actView: ListView<Act> = {
   json: ({ act, target, outcome, details }) => ({ act, target, outcome, ...details }),
 };
 
-/** `-o`, for commands that do something. */
 export function addActOption(command: Command): Command {
   return command.addOption(
     choiceOption("-o, --output <format>", "json, yaml, name: print what was done", outputFormats).default("table"),

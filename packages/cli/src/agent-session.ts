@@ -1,4 +1,3 @@
-/** How a command finds this host's agent, and what it does where there is none. */
 import { accessSync, constants } from "node:fs";
 import type { AgentClient } from "@berth/agent/api/client";
 import { observerSocket } from "@berth/runtime/config/agent-config";
@@ -10,13 +9,11 @@ import { readAgentPaths } from "./host-config.ts";
 import type { HostOptions } from "./options.ts";
 import type { Session } from "./session.ts";
 
-/** What the options of {@link addAgentOptions} parse to. */
 export interface AgentOptions {
   readonly socket?: string;
   readonly config?: string;
 }
 
-/** `--socket` and `--config`, for every command that asks the agent. */
 export function addAgentOptions(command: Command): Command {
   return addSocketOption(command).option("--config <file>", "configuration file (otherwise /etc/berth/config.yaml)");
 }

@@ -27,7 +27,6 @@ export type CliErrorCode =
   /** The simulation will not do this. */
   | "SIMULATION_REFUSED";
 
-/** What a {@link CliError} carries beside its message. */
 export interface CliErrorInit {
   /** One sentence that says what to do about it. */
   readonly remedy?: string;
@@ -38,7 +37,6 @@ export interface CliErrorInit {
   readonly unknown?: UnknownWord;
 }
 
-/** A word of the user's that is none of the known ones. */
 export interface UnknownWord {
   readonly word: string;
   readonly known: readonly string[];

@@ -1,13 +1,11 @@
 import type { Command } from "commander";
 import type { Session } from "./session.ts";
 
-/** What the file of a sub-command exports. */
 export interface CommandModule {
   /** Adds arguments, options, help and the action to `command`, which has its name and summary already. */
   define(command: Command, session: Session): void;
 }
 
-/** One sub-command as `berth --help` lists it. */
 export interface CommandEntry {
   readonly name: string;
   readonly summary: string;

@@ -3,12 +3,10 @@ import type { Command } from "commander";
 import { CliError } from "./cli-error.ts";
 import type { Session } from "./session.ts";
 
-/** What the option of {@link addConfirmOption} parses to. */
 export interface ConfirmOptions {
   readonly yes?: true;
 }
 
-/** `--yes`, for commands that stop guests or hosts. */
 export function addConfirmOption(command: Command): Command {
   return command.option("-y, --yes", "do not ask");
 }

@@ -15,5 +15,4 @@ export const exitCodes = {
   usage: 64,
 } as const;
 
-/** One of the numbers of {@link exitCodes}. */
 export type ExitCode = (typeof exitCodes)[keyof typeof exitCodes];

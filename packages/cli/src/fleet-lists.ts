@@ -1,4 +1,3 @@
-/** `berth get` of the fleet, as this host's agent sees it. */
 import type { AgentClient, ListItems } from "@berth/agent/api/client";
 import { refuseMissing } from "./host-lists.ts";
 import { outputChoice } from "./options.ts";
@@ -26,7 +25,6 @@ const views: { readonly [Kind in Kinds]: ListView<ListItems[Kind]> } = {
   peers: peerView,
 };
 
-/** What is to be listed. */
 export interface FleetListRequest<Kind extends Kinds> {
   readonly kind: Kind;
   /** Empty for all. */

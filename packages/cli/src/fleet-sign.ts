@@ -1,4 +1,3 @@
-/** Whether this host belongs to a fleet, as far as the user who types can see. */
 import { statSync } from "node:fs";
 import { join } from "node:path";
 
@@ -10,7 +9,6 @@ export function fleetSign(stateDir: string): FleetSign {
   return signOf(join(stateDir, "fleet.json"));
 }
 
-/** The same of any file. */
 export function signOf(path: string): FleetSign {
   try {
     return statSync(path, { throwIfNoEntry: false }) === undefined ? "absent" : "there";

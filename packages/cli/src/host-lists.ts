@@ -1,4 +1,3 @@
-/** `berth get` of one host, without an agent: what its hypervisors say beside what policy promises. */
 import { CliError } from "./cli-error.ts";
 import { exitCodes } from "./exit-code.ts";
 import { readHostView } from "./host-view.ts";
@@ -12,11 +11,9 @@ import { guestView } from "./views/guest-view.ts";
 import { networkView } from "./views/network-view.ts";
 import { promiseView } from "./views/promise-view.ts";
 
-/** What one host can be asked for. */
 export const hostKinds = ["guests", "networks", "promises"] as const;
 export type HostKind = (typeof hostKinds)[number];
 
-/** Options of the one-host forms. */
 export type HostListOptions = HostOptions & OutputChoice & { readonly file?: readonly string[] };
 
 interface Request {

@@ -43,7 +43,6 @@ function invokedCommand(program: Command, argv: readonly string[]): Command {
   return command;
 }
 
-/** As it is typed: `berth fleet join`. */
 function nameOf(command: Command | undefined): string {
   if (command === undefined) return "berth";
   return command.parent === null ? command.name() : `${nameOf(command.parent)} ${command.name()}`;

@@ -3,13 +3,11 @@ import { CliError } from "./cli-error.ts";
 import { outputFormats } from "./output/list-view.ts";
 import type { OutputChoice } from "./session.ts";
 
-/** What the options of {@link addClassOptions} parse to. */
 export interface ClassOptions {
   readonly config?: string;
   readonly define?: readonly string[];
 }
 
-/** What the options of {@link addHostOptions} parse to. */
 export interface HostOptions extends ClassOptions {
   /** `type=URI` as typed. */
   readonly uri?: readonly string[];
@@ -36,19 +34,16 @@ function knownChoice(where: string, text: string, choices: readonly string[]): s
   });
 }
 
-/** `-o` and `--no-headers`, for every command that prints data. */
 export function addOutputOptions(command: Command): Command {
   return command
     .addOption(choiceOption("-o, --output <format>", "how to print", outputFormats).default("table"))
     .option("--no-headers", "leave out the line of column titles");
 }
 
-/** The part of a command's options that decides how data is printed. */
 export function outputChoice({ output, headers }: OutputChoice): OutputChoice {
   return { output, headers };
 }
 
-/** Which configuration applies and which classes hold: for commands that evaluate policy. */
 export function addClassOptions(command: Command): Command {
   return command
     .option("--config <file>", "configuration file (otherwise /etc/berth/config.yaml)")
@@ -71,7 +66,6 @@ export function addHostOptions(command: Command): Command {
     .option("--state-dir <dir>", "folder for locks and for the embedded hypervisor's state");
 }
 
-/** What the options of {@link addPassOptions} parse to. */
 export interface PassOptions extends HostOptions {
   readonly negate?: readonly string[];
   readonly bundlesequence?: readonly string[];

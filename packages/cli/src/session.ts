@@ -7,7 +7,6 @@ import { printableLines } from "./output/printable.ts";
 import { type Column, renderTable } from "./output/table.ts";
 import type { Terminal, TextSink } from "./terminal.ts";
 
-/** What `-o` and `--no-headers` came to. */
 export interface OutputChoice {
   readonly output: OutputFormat;
   readonly headers: boolean;
@@ -16,7 +15,6 @@ export interface OutputChoice {
 /** What an answer says beside its items; `asSeenBy` is this host where it is left out. */
 export type ListRest = Partial<Pick<ListOptions, "unreachable" | "extra" | "asSeenBy">>;
 
-/** What a session needs from its caller. */
 export interface SessionComponents {
   readonly terminal: Terminal;
   /** Runs another command line in this process, on the same terminal. */
@@ -25,7 +23,6 @@ export interface SessionComponents {
   readonly wholeProgram: () => Promise<Command>;
 }
 
-/** One run of one sub-command: its streams, its colours and the exit code that it comes to. */
 export class Session {
   readonly terminal: Terminal;
   readonly run: SessionComponents["run"];
@@ -42,13 +39,11 @@ export class Session {
     this.wholeProgram = components.wholeProgram;
   }
 
-  /** Takes `--color` from the parsed command line. */
   useOptionsOf(command: Command): void {
     const { color } = command.optsWithGlobals<{ color?: ColourMode }>();
     this.colourMode = color ?? "auto";
   }
 
-  /** The painter for data. */
   get paint(): Painter {
     return painter(this.wantsColourOn(this.terminal.stdout));
   }
@@ -69,12 +64,10 @@ export class Session {
     this.terminal.stderr.write(`${painter(this.wantsColourOn(this.terminal.stderr))(colour, printableLines(text))}\n`);
   }
 
-  /** Writes items to stdout as `-o` wants them. */
   async list<T>(view: ListView<T>, items: readonly T[], choice: OutputChoice, rest: ListRest = {}): Promise<void> {
     this.data(await this.render(view, items, choice, rest));
   }
 
-  /** Items as `-o` wants them, as one text. */
   async render<T>(view: ListView<T>, items: readonly T[], choice: OutputChoice, rest: ListRest = {}): Promise<string> {
     const { output: format, headers } = choice;
     return await renderList(view, items, {

@@ -17,13 +17,11 @@ export interface Terminal {
   readonly person?: Person;
 }
 
-/** Who sits at the terminal. */
 export interface Person {
   /** One line; undefined when the person gives up (Ctrl-C, Ctrl-D). `hidden`: what is typed is not shown. */
   ask(question: string, hidden?: boolean): Promise<string | undefined>;
 }
 
-/** One output stream. */
 export interface TextSink {
   readonly isTerminal: boolean;
   /** Columns of the terminal, where it is one. */

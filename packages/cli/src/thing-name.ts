@@ -1,10 +1,8 @@
 import { CliError } from "./cli-error.ts";
 
-/** What can be named as `kind/name`. */
 export const thingKinds = ["guest", "host", "network"] as const;
 export type ThingKind = (typeof thingKinds)[number];
 
-/** One thing of the fleet. */
 export interface ThingName {
   readonly kind: ThingKind;
   readonly name: string;

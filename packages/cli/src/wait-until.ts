@@ -1,15 +1,11 @@
-/** Waits for what a command has only asked for, and says how far it is. */
 import { CliError } from "./cli-error.ts";
 import { formatDuration } from "./output/units.ts";
 import type { Session } from "./session.ts";
 
-/** Between two looks. */
 const periodMs = 500;
 
-/** What one look found: done, or what is left, in a few words. */
 export type Progress = { readonly done: true } | { readonly done: false; readonly left: string };
 
-/** What to wait for, and how long. */
 export interface Wait {
   readonly look: () => Promise<Progress>;
   readonly timeoutSeconds: number;

@@ -1,8 +1,6 @@
-/** One answer, shown once or again and again. */
 import type { Command } from "commander";
 import type { Session } from "./session.ts";
 
-/** What one look at the agent comes to. */
 export interface Screen {
   /** Data, for stdout. */
   readonly text: string;
@@ -10,7 +8,6 @@ export interface Screen {
   readonly notes: readonly string[];
 }
 
-/** What `-w` parses to. */
 export interface WatchOptions {
   readonly watch?: true;
 }
@@ -20,7 +17,6 @@ const periodMs = 2_000;
 /** Cursor to the upper left corner, and everything from there on erased. */
 const clear = "\u001b[H\u001b[J";
 
-/** `-w`. */
 export function addWatchOption(command: Command): Command {
   return command.option("-w, --watch", "show it again every two seconds, until interrupted");
 }

@@ -104,7 +104,6 @@ function isEmbedded(uri: string): boolean {
   return uri.startsWith("embedded:");
 }
 
-/** The driver that serves a type with this configuration. */
 export function driverOf(type: GuestType, config: BerthConfig): HypervisorDriver {
   return isEmbedded(uriOf(type, config) ?? "") ? embedded : drivers[type];
 }
@@ -131,7 +130,6 @@ export async function openGuestMover(
   return migrate(hypervisor, guest, runDir);
 }
 
-/** Whether the dead-man can stop the guests behind a URI. */
 export function isFenced(uri: string, config: BerthConfig): boolean {
   return guestTypes.some((type) => {
     const { fence, fences }: HypervisorDriver = drivers[type];

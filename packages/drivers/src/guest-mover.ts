@@ -18,7 +18,6 @@ export interface RunningDisk {
   readonly backing: readonly string[];
 }
 
-/** A guest as it runs at the source. */
 export interface RunningGuest {
   readonly xml: string;
   /** For its next start; absent where it is transient. */

@@ -21,7 +21,6 @@ export interface XmlAnswers {
 /** A definition as the hypervisor normalises it, or its reason for rejecting it. */
 export type ReadDefinition = { readonly xml: string } | { readonly refused: string };
 
-/** How many steps are worth doing at the same moment. */
 export interface StepConcurrency {
   /** Starts and all other changes, which are CPU-bound. */
   readonly changes: number;
@@ -29,7 +28,6 @@ export interface StepConcurrency {
   readonly stops: number;
 }
 
-/** See {@link Hypervisor.observe}. */
 export interface PollOptions {
   readonly sizes?: boolean;
   readonly skipMonitor?: boolean;
@@ -72,7 +70,6 @@ export interface Hypervisor {
    * does not concern the others.
    */
   domainXml(names: readonly string[], view: XmlView, options?: XmlOptions): Promise<XmlAnswers>;
-  /** The XML of the named networks, as for domains. */
   networkXml(names: readonly string[], view: XmlView, options?: XmlOptions): Promise<XmlAnswers>;
   /** The XML that the hypervisor would return for this domain or network if it were defined. Some drivers define it briefly to find out. */
   readDefinition(xml: string): Promise<ReadDefinition>;
@@ -84,7 +81,6 @@ export interface Hypervisor {
   efiImages(paths: readonly string[]): Promise<ReadonlySet<string>>;
   /** Describes the disks whose I/O errors have paused a domain. Absent if the hypervisor does not report them. */
   failedDisks?(name: string): Promise<readonly string[]>;
-  /** libvirt's host capabilities XML. */
   capabilitiesXml(): Promise<string>;
   /**
    * Carries out exactly this step, and returns when its effect is there. A step whose effect is there already succeeds,

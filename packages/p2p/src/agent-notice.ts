@@ -24,11 +24,9 @@ export interface HostFactsNotice {
   readonly hears: readonly { readonly host: HostId; readonly up: boolean; readonly heardAgeMs?: number }[];
 }
 
-/** Conditions on a host that need an operator's attention. */
 export interface HostHealth {
   /** Problems of the host itself, one sentence each. */
   readonly host: readonly string[];
-  /** Guests that failed to start. */
   readonly guests: readonly { readonly guest: GuestId; readonly why: string }[];
   readonly pending?: readonly DeferredChange[];
   /** The host has the fleet key. */
@@ -47,7 +45,6 @@ export interface HealthCondition {
   readonly why: string;
 }
 
-/** A promise that a host's last reconciliation did not keep. */
 export interface FailedPromise {
   /** With its kind: `network/default`. */
   readonly name: string;
@@ -69,7 +66,6 @@ export interface DeferredChange {
   readonly tag: string;
 }
 
-/** An entry of the sender's event log. */
 export interface ReportedEvent {
   /** Unique within that log. */
   readonly id: number;

@@ -32,7 +32,6 @@ import { guardMs, StreamGuard } from "./transport/stream-guard.ts";
 /** Holes in a row that only pulls filled: gossip with this peer is dead although its streams look open. */
 const deafPulls = 3;
 
-/** What the engine is made of. */
 export interface PeerEngineParts {
   readonly node: PeerNode;
   readonly fleet: string;
@@ -47,7 +46,6 @@ export interface PeerEngineParts {
   readonly members: () => MemberList;
 }
 
-/** What the engine tells. */
 export interface PeerEngineEvents {
   readonly onMessage: (member: Member, message: Message) => void;
   readonly onNotice: (member: Member, notice: AgentNotice) => void;

@@ -168,7 +168,6 @@ export interface PeerNetwork {
   onMessage(listener: (from: HostId, message: Message) => void): () => void;
   onPeerUp(listener: (event: PeerUp) => void): () => void;
   onPeerDown(listener: (event: PeerDown) => void): () => void;
-  /** Every member except this host. */
   members(): readonly MemberStatus[];
   /** Removed members are disconnected at once. */
   replaceMembers(members: readonly Member[]): void;

@@ -12,7 +12,6 @@
 
 export interface PeerTiming {
   readonly tickMs: number;
-  /** Heartbeat interval in a small fleet. */
   readonly beatMs: number;
   /** Minimum heartbeat interval per `beatPeersMax` peers. */
   readonly turnMs: number;

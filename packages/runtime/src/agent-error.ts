@@ -58,7 +58,6 @@ export type AgentErrorCode =
   /** The agent refuses this caller. */
   | "NOT_AUTHORISED";
 
-/** The error class for I/O failures in the agent and the packages below it. */
 export class AgentError extends Error {
   readonly code: AgentErrorCode;
   /** What the operator can do, as an imperative clause. */

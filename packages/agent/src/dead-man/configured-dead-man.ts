@@ -18,7 +18,6 @@ export function configuredDeadMan({ config, agent }: DeadManSources): DeadManSet
   };
 }
 
-/** The same as options of its process (`main.ts`). */
 export function deadManOptions({ runDir, stateDir, uri, watchdog }: DeadManSettings): string[] {
   const options = ["--run-dir", runDir, "--state-dir", stateDir, "--uri", uri];
   return watchdog === undefined ? options : [...options, "--watchdog", watchdog];

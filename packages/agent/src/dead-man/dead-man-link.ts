@@ -23,7 +23,6 @@ export interface DeadManHeartbeat {
   readonly withoutDisks?: readonly GuestId[];
 }
 
-/** What the agent may conclude from the last heartbeat. */
 export type DeadManSign =
   /** A poll that was not seen before, recent by this process's own clocks. Becomes one `dead-man-alive` event. */
   | { readonly kind: "alive"; readonly heartbeat: DeadManHeartbeat }

@@ -18,7 +18,6 @@ export class FreedDisks {
     return [...this.#guests];
   }
 
-  /** Takes what the dead-man's machine says. */
   hear({ code, guest }: Note): void {
     if (guest === undefined) return;
     if (code === "DISK_LET_GO") this.#guests.add(guest);

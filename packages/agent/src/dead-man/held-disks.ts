@@ -4,7 +4,6 @@ import type { GuestId, Note } from "@berth/claims";
 export class HeldDisks {
   readonly #guests = new Set<GuestId>();
 
-  /** Takes what the dead-man's machine says. */
   hear({ code, guest }: Note): void {
     if (code === "DEADLINE_AHEAD") this.#guests.clear();
     if (guest === undefined) return;

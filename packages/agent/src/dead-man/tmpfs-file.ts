@@ -5,7 +5,6 @@
 import { readFileSync, renameSync, writeFileSync } from "node:fs";
 import { checksummedLine, readChecksummedLine } from "@berth/runtime/state/checksummed-line";
 
-/** Number of the layout of both files; another one is not read. */
 const layout = 1;
 
 /** Replaces the file. Throws what the file system throws. */

@@ -12,7 +12,6 @@ export type WatchdogState = "fed" | "stopped" | "failed" | "absent";
 /** An open attempt that failed is repeated this often. */
 const retryMs = 1_000;
 
-/** One device, or none where no path is configured. */
 export class WatchdogDevice {
   readonly #path: string | undefined;
   #file: number | undefined;
@@ -34,7 +33,6 @@ export class WatchdogDevice {
     return this.#state === "failed" ? this.#reason : "";
   }
 
-  /** Opens it if need be, and feeds it. */
   feed(nowMs: number): void {
     if (this.#path === undefined) return;
     try {

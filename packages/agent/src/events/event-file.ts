@@ -34,14 +34,12 @@ export interface KeptEvent extends AgentEvent {
   readonly bootMs: number;
 }
 
-/** What was found in the files. */
 export interface KeptEvents {
   readonly events: readonly KeptEvent[];
   /** Lines that are not what was written. */
   readonly damaged: number;
 }
 
-/** Where the last life ended. */
 export interface EventFileEnd {
   /** 0 where there is none. */
   readonly lastId: number;
@@ -50,7 +48,6 @@ export interface EventFileEnd {
   readonly isTorn: boolean;
 }
 
-/** The newer file of the two; the older one has `.1` at its end. */
 export class EventFile {
   readonly #path: string;
   readonly #onProblem: (error: unknown, dropped: number) => void;

@@ -12,11 +12,8 @@ const idStep = 1_000;
 export interface EventLogInit {
   readonly log: Logger;
   readonly path: string;
-  /** The kernel's boot id. */
   readonly bootId: string;
-  /** Boot time, ms. */
   readonly bootMs: () => number;
-  /** Wall clock, ms. */
   readonly wallMs: () => number;
 }
 
@@ -28,7 +25,6 @@ interface Entry {
   readonly ms: number;
 }
 
-/** The events of this run of the agent and of earlier ones, newest last. */
 export class EventLog {
   readonly #init: EventLogInit;
   readonly #file: EventFile;

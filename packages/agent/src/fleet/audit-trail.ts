@@ -3,7 +3,6 @@ import { appendFile } from "node:fs/promises";
 import { join } from "node:path";
 import { AgentError, reasonOf } from "@berth/runtime/agent-error";
 
-/** One act of an operator: on the guests, on who belongs to the fleet, on its keys and its policy. */
 export interface AuditEntry {
   /** RFC 3339. */
   readonly at: string;

@@ -7,7 +7,6 @@ import { type Diagnostic, type EnvironmentPromise, hypervisorOf } from "@berth/m
 import { dependenciesOf } from "@berth/policy";
 import type { BerthConfig } from "@berth/runtime/config/berth-config";
 
-/** Codes of {@link fleetFindings}. */
 export const fleetFindingCodes: ReadonlySet<string> = new Set([
   "FLEET_NOT_OWNED_STATE",
   "FLEET_OUTCOME_CLASSES",

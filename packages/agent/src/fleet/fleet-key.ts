@@ -17,7 +17,6 @@ export interface FleetKey {
   readonly signer: KeyObject;
 }
 
-/** Name of the key's file in the state directory of the hosts that may sign. */
 export const fleetKeyFile = "fleet.key";
 const kind: KeyFileKind = {
   header: "berth-fleet-key-1",
@@ -61,7 +60,6 @@ export function readCopiedKeyFile(path: string): Uint8Array | undefined {
 
 /** A rotation in two steps: the next key lies beside the present one until the list that names it is on the disk. */
 export interface NextFleetKey extends FleetKey {
-  /** Puts it in the place of the present one. */
   install(): void;
 }
 

@@ -36,12 +36,10 @@ export function holdAgainst(command: OperatorCommand, host: HostId, standing: St
   }
 }
 
-/** `the fleet`, `host h2`, `guest db1`. */
 export function subjectText(subject: string): string {
   return subject === "fleet" ? "the fleet" : subject.replace("/", " ");
 }
 
-/** What ends it. */
 export function endCommand(subject: HoldSubject): string {
   return subject === "fleet" ? "berth hold --end" : `berth hold ${subject} --end`;
 }
@@ -51,7 +49,6 @@ export function timeOfDay(moment: number | string): string {
   return new Date(moment).toTimeString().slice(0, 5);
 }
 
-/** Why something is not done. */
 export function heldText({ subject, remainingMs }: Pick<HoldOrder, "subject" | "remainingMs">): string {
   return `${subjectText(subject)} is held until ${timeOfDay(Date.now() + remainingMs)}`;
 }

@@ -27,7 +27,6 @@ const backupSchema = z.object({
   sealed: sealedSchema.exactOptional(),
 });
 
-/** Whose backup it is, and of when. */
 export interface HostBackup {
   readonly fleet: string;
   readonly host: string;
@@ -35,7 +34,6 @@ export interface HostBackup {
   readonly at: string;
 }
 
-/** How a backup is made. */
 export interface BackupInit {
   /** A file that is not there yet. */
   readonly file: string;

@@ -7,7 +7,6 @@ import { fleetKeyOf } from "./fleet-ledger.ts";
 import { createToken, type TokenRecord } from "./token-book.ts";
 import { formatToken } from "./token-text.ts";
 
-/** What a token shall be good for. */
 export interface Invitation {
   /** @default a day: long enough to set a host up, short enough to be forgotten */
   readonly ttlMs?: number;

@@ -27,7 +27,6 @@ export class JoinService {
     this.#watch = new FileWatch(fleetPaths(options.stateDir).tokens);
   }
 
-  /** Empty while not listening. */
   get addresses(): readonly string[] {
     return this.#listener?.addresses ?? [];
   }

@@ -12,7 +12,6 @@ const copiesSchema = z.object({
   copies: z.array(z.object({ fleetKey: z.string(), at: z.string(), where: z.string() })).max(1_000),
 });
 
-/** One copy that is known here. */
 export interface KeyCopy {
   /** Public part: after a rotation the copies of before are worth nothing. */
   readonly fleetKey: string;
@@ -22,7 +21,6 @@ export interface KeyCopy {
   readonly where: string;
 }
 
-/** Where the copies are written down. */
 export function keyCopiesPath(stateDir: string): string {
   return join(stateDir, "fleet-key-copies.json");
 }
@@ -44,7 +42,6 @@ export function recordKeyCopy(stateDir: string, copy: KeyCopy): void {
   writeJson(keyCopiesPath(stateDir), { format: 1, copies: [...others, copy].slice(-1_000) });
 }
 
-/** What is known of the key on one host. */
 export interface KeySituation {
   readonly members: Pick<MemberDocument, "members" | "fleetKey">;
   /** This host has the key. */

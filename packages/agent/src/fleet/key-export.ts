@@ -29,7 +29,6 @@ const exportSchema = z.object({
 });
 type KeyExport = z.infer<typeof exportSchema>;
 
-/** What an export or import came to. */
 export interface CopiedKey {
   readonly fleet: string;
   readonly self: string;
@@ -37,7 +36,6 @@ export interface CopiedKey {
   readonly fingerprint: string;
 }
 
-/** How a copy is made. */
 export interface ExportInit {
   /** A file that is not there yet. */
   readonly file: string;

@@ -7,7 +7,6 @@ const settleMs = 3_000;
 /** Between two wishes: a change copies registers to all new voters, and may meet another one. Milliseconds. */
 const pauseMs = 15_000;
 
-/** What the keeper of the voters needs. */
 export interface VoterKeeperParts {
   readonly members: () => MemberDocument;
   readonly config: () => Configuration;

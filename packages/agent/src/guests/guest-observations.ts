@@ -33,7 +33,6 @@ export function guestObservations(
   return guests;
 }
 
-/** How much a domain in this state executes. */
 function guestState({ state, run }: Pick<ObservedDomain, "state" | "run">): GuestObservation["state"] {
   switch (state) {
     case "running":

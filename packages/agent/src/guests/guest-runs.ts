@@ -57,7 +57,6 @@ export class GuestRuns {
     else this.#known.set(name, { ...known, atMs: Number.NEGATIVE_INFINITY });
   }
 
-  /** Keeps what is still active. */
   retain(active: ReadonlySet<string>): void {
     for (const name of this.#known.keys()) if (!active.has(name)) this.#known.delete(name);
   }

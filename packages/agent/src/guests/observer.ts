@@ -8,7 +8,6 @@ import { LookOrder } from "@berth/claims";
 import { reasonOf } from "@berth/runtime/agent-error";
 import type { HostLook } from "./host-hypervisors.ts";
 
-/** Whom the observer asks and tells. */
 export interface ObserverComponents {
   readonly look: () => Promise<HostLook>;
   readonly onLook: (look: HostLook) => void;
@@ -29,7 +28,6 @@ const retryMostMs = 2_000;
 const restFactor = 3;
 const restMostMs = 300;
 
-/** One host's looking. */
 export class Observer {
   readonly #parts: ObserverComponents;
   readonly #order = new LookOrder();

@@ -9,12 +9,10 @@ import { renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { GuestId } from "@berth/claims";
 
-/** Where the names are. */
 export function ownStartsPath(runDir: string): string {
   return join(runDir, "own-starts");
 }
 
-/** The starts under way. */
 export class OwnStarts {
   readonly #path: string;
   readonly #guests = new Map<GuestId, number>();

@@ -12,7 +12,6 @@ interface Dependencies extends Pick<HostContext, "policy" | "ownership"> {
   readonly observer: Pick<Observer, "request">;
 }
 
-/** Of one run of a guest. */
 export interface RunDetail {
   agentUp?: boolean;
   memoryKib?: number;

@@ -12,7 +12,6 @@ import type { HookVerdict } from "../api/running-agent.ts";
 import { ownedGuestsPath, readOwnedGuests } from "../store/owned-guests-file.ts";
 import { readPromisedGuests } from "../store/promised-guests-file.ts";
 
-/** What is asked, and where to look. */
 export interface HookRequest {
   readonly guest: string;
   /** libvirt's word: prepare, start, restore, migrate, stopped, release, reconnect, attach, started. */

@@ -7,7 +7,6 @@ import type { GossipEntry, GuestId, HostId, PromisedGuest } from "@berth/claims"
 import { childNamed, guestDisks, normalUuid, parseXml, textOf } from "@berth/domain-xml";
 import { classifyDisk, type DiskHost } from "@berth/storage";
 
-/** What a start would use. */
 export interface StartIdentity {
   readonly uuid: string | undefined;
   /** Names of the disks that it would write on alone. */

@@ -9,7 +9,6 @@ import type { GuestId, GuestView, HostId } from "@berth/claims";
 import type { GuestPromise } from "@berth/model";
 import type { HookVerdict } from "../api/running-agent.ts";
 
-/** What the verdict depends on. */
 export interface HookQuestion {
   readonly guest: GuestId;
   readonly self: HostId;
@@ -17,7 +16,6 @@ export interface HookQuestion {
   readonly promise: GuestPromise | undefined;
   /** Policy in force promises it on other hosts only. */
   readonly isGuarded: boolean;
-  /** What the protocol knows of it. */
   readonly view: GuestView | undefined;
   /** The hypervisor is being told by this agent to start it, paused. */
   readonly isOwnStart: boolean;
@@ -30,7 +28,6 @@ export interface HookQuestion {
 
 const allowed: HookVerdict = { kind: "allowed" };
 
-/** The verdict on a start, a restore or an incoming migration. */
 export function hookVerdict(question: HookQuestion): HookVerdict {
   const { promise, isGuarded, view, isOwnStart, leased, policyKnown, promisedBefore } = question;
   if (isOwnStart && leased) return allowed;

@@ -2,7 +2,6 @@ import { readdirSync } from "node:fs";
 import { networkInterfaces } from "node:os";
 import { readTextOrUndefined } from "@berth/runtime/state/read-text";
 
-/** One interface of this host as policy sees it. */
 export interface InterfaceFacts {
   readonly name: string;
   readonly up: boolean;

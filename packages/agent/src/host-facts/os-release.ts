@@ -3,7 +3,6 @@ export interface Distribution {
   readonly id: string;
   readonly versionId?: string;
   readonly codename?: string;
-  /** Everything that stands there, by name. */
   readonly values: ReadonlyMap<string, string>;
 }
 

@@ -6,7 +6,6 @@ import { type AppliedDefinition, appliedAfter, type DefinitionKnowledge, type Pr
 import type { AppliedDefinitions } from "../definitions/applied-definitions.ts";
 import type { ItemResult } from "./plan-execution.ts";
 
-/** What a pass found, planned and did. */
 export interface AppliedRequest {
   readonly hypervisor: Hypervisor;
   readonly applied: AppliedDefinitions;

@@ -17,18 +17,14 @@ import { canonify } from "@berth/policy";
 import type { BerthHost, HostObservation } from "./converge.ts";
 import { type Existing, importedPolicy } from "./imported-policy.ts";
 
-/** Which guests, and for which hosts. */
 export interface ImportRequest {
-  /** What the hypervisors of this host have. */
   readonly answers: readonly HostObservation[];
   readonly isWanted: (domain: ObservedDomain) => boolean;
-  /** Name of this host. */
   readonly hostname: string;
   /** Class of the hosts that may have the guests. @default that of this host's name */
   readonly environmentHost?: string | undefined;
 }
 
-/** The policy, and what a person should know about it. */
 export interface ImportedGuests {
   readonly existing: readonly Existing[];
   readonly policy: string;
@@ -117,7 +113,6 @@ function stateOf(state: ObservedDomain["state"]): Existing["state"] {
   return state === "paused" || state === "pm-suspended" ? "suspended" : "create";
 }
 
-/** Names of the virtual networks that a guest is plugged into. */
 function networksIn(xml: string): readonly string[] {
   const parse = parseXml(xml);
   const devices = parse.ok ? childNamed(parse.root, "devices") : undefined;

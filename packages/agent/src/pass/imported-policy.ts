@@ -1,7 +1,5 @@
-/** Policy text that promises guests and networks as they are now. */
 import { canonify } from "@berth/policy";
 
-/** A guest or network, and how its hypervisor defines it. */
 export interface Existing {
   readonly name: string;
   /** `kvm`, `kvm_net`, ... */
@@ -11,14 +9,12 @@ export interface Existing {
   readonly xml: string;
 }
 
-/** What the policy says of all of them. */
 export interface ImportInit {
   readonly existing: readonly Existing[];
   /** Class of the hosts that may have them. */
   readonly environmentHost: string;
 }
 
-/** One policy that stands alone: promises first, for people, then the definitions. */
 export function importedPolicy({ existing, environmentHost }: ImportInit): string {
   const bodies = new Map<Existing, string>();
   const taken = new Set<string>();

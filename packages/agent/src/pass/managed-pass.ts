@@ -20,7 +20,6 @@ import { Pass } from "./pass.ts";
 import type { PromiseReport } from "./pass-report.ts";
 import { reportUnplanned } from "./promise-outcome.ts";
 
-/** Whether this host manages a guest, or who does and why. */
 type Management = { readonly here: true } | { readonly here: false; readonly reason: string; readonly fault?: true };
 
 interface Dependencies extends Pick<HostContext, "config" | "home" | "ownership"> {

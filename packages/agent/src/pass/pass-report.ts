@@ -22,7 +22,6 @@ export interface PassReport {
   readonly counts: Readonly<Record<Outcome, number>>;
 }
 
-/** One promise of the policy and what became of it. */
 export interface PromiseReport {
   readonly name: string;
   readonly kind: EnvironmentPromise["kind"];
@@ -49,7 +48,6 @@ export interface PromiseReport {
   readonly comment?: string;
 }
 
-/** One step of a plan and what became of it. */
 export interface StepReport {
   readonly step: Step;
   /** `planned` in a dry run; `not-run` after a failed step of the same promise, or after a signal. */
@@ -58,16 +56,13 @@ export interface StepReport {
   readonly error?: FailureReport;
 }
 
-/** Why something failed. */
 export interface FailureReport {
   /** A code of `AgentError`, or one of the plan checker's. */
   readonly code: string;
   readonly message: string;
-  /** What the reader can do, where Berth knows. */
   readonly remedy?: string;
 }
 
-/** One hypervisor type that the pass used, or could not use. */
 export interface HypervisorReport {
   readonly type: GuestType;
   /** Absent where the configuration names no host for the type. */

@@ -17,7 +17,6 @@ export interface OutcomeInput {
   readonly explain: boolean;
 }
 
-/** The report of a promise that was planned. */
 export function reportItem({ item, result, violation, explain }: OutcomeInput): PromiseReport {
   const { outcome, reason, failure } = judge(item, result, violation);
   return {
@@ -42,7 +41,6 @@ function withoutPasswords(report: StepReport): StepReport {
   return xml === step.xml ? report : { ...report, step: { ...step, xml } };
 }
 
-/** The report of a promise that did not get as far as a plan. */
 export function reportUnplanned(
   promise: EnvironmentPromise,
   outcome: Extract<Outcome, "failed" | "skipped">,

@@ -32,7 +32,6 @@ export class EditedPolicies {
     this.#config = config;
   }
 
-  /** The text of a file as it stands in the editor now. */
   edit(file: string, text: string): void {
     this.#texts.set(file, text);
   }
@@ -52,19 +51,16 @@ export class EditedPolicies {
     return load;
   }
 
-  /** What may be written at an offset. */
   async suggestionsAt(file: string, offset: number): Promise<readonly Suggestion[]> {
     return suggestionsAt(this.#place(file, offset), await this.#knowledge(file));
   }
 
-  /** What the word at an offset means, and that word's place. */
   async meaningAt(file: string, offset: number): Promise<(Meaning & { readonly place: PolicyPlace }) | undefined> {
     const place = this.#place(file, offset);
     const meaning = meaningAt(place, await this.#knowledge(file));
     return meaning === undefined ? undefined : { ...meaning, place };
   }
 
-  /** Where the bundle or body at an offset is defined. */
   async definitionsAt(file: string, offset: number): Promise<readonly DefinedName[]> {
     return definitionsAt(this.#place(file, offset), await this.#knowledge(file));
   }

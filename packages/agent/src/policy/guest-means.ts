@@ -9,7 +9,6 @@ import { classifyDisk, type DiskHost } from "@berth/storage";
 import { promisedDefinition } from "./promised-definition.ts";
 import type { GuestMeans } from "./promised-guests.ts";
 
-/** What the host knows beside the promise. */
 export interface MeansContext {
   /** All hypervisors answer now. */
   readonly hypervisorUp: boolean;
@@ -21,7 +20,6 @@ export interface MeansContext {
   readonly identitySeed: string;
   /** The UUID under which a guest in a cloud is managed. */
   readonly managedUuid: (guest: string) => string;
-  /** How this host finds out what a disk is. */
   readonly disks: DiskHost;
 }
 
@@ -44,7 +42,6 @@ export function promisedMemoryKib(promise: GuestPromise): number | undefined {
   return promisedDefinition(promise).memoryKib;
 }
 
-/** The means for one guest. */
 export function guestMeans(promise: GuestPromise, context: MeansContext): GuestMeans {
   if (isManagedType(promise.type)) {
     return { reachable: true, definable: true, uuid: context.managedUuid(promise.name), memoryKib: 0, disks: [] };

@@ -29,13 +29,11 @@ export function withoutDelay(evaluate: (hooks: EvaluationHooks) => PolicyLoad): 
   });
 }
 
-/** What the other thread is given. */
 export interface BesidesRequest {
   readonly init: PolicyLoadInit;
   readonly facts: HostFacts;
 }
 
-/** What it answers: the load, and which paths it looked at. */
 export interface BesidesAnswer {
   readonly load: PolicyLoad;
   readonly paths: readonly string[];

@@ -12,13 +12,11 @@ import type { PolicyLoad, PolicyLoadInit } from "./policy-load-types.ts";
 
 /** What a caller may have called while a policy is evaluated. What it throws ends the evaluation. */
 export interface EvaluationHooks {
-  /** Now and then. */
   readonly onProgress?: () => void;
   /** Before a command is run, or anything else that takes as long. */
   readonly onCommand?: () => void;
 }
 
-/** Evaluates the files of a policy for a host, in this thread. */
 export function evaluateFiles(
   init: PolicyLoadInit,
   facts: HostFacts,
@@ -91,7 +89,6 @@ function withHook(world: PolicyWorld, onCommand: (() => void) | undefined): Poli
   };
 }
 
-/** A policy of which nothing is known but why. */
 export function failedLoad(diagnostic: Diagnostic): PolicyLoad {
   return {
     promises: [],

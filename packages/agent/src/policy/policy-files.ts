@@ -49,7 +49,6 @@ function linkOf(path: string): NonNullable<FileDetails["link"]> {
   return { text, target: answerOf(() => realpathSync(path)) ?? text };
 }
 
-/** The names in a folder. */
 export const folderNames: Answer<"folderNames"> = (path) => answerOf(() => readdirSync(path));
 
 /** What is free for programs that are not root's. */
@@ -61,7 +60,6 @@ export const freeKibibytes: Answer<"freeKibibytes"> = (path) => {
 /** Largest file that is hashed: reading 1 GiB takes a second, and a device would never end. */
 const hashedBytesMax = 1024 ** 3;
 
-/** The digest of a text or of a regular file. */
 export const digest: Answer<"digest"> = (name, of) => {
   if ("text" in of) return createHash(name).update(of.text).digest("hex");
   const status = answerOf(() => statSync(of.file));

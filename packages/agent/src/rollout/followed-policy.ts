@@ -5,7 +5,6 @@ import type { BerthConfig } from "@berth/runtime/config/berth-config";
 import { writeFileAtomically } from "@berth/runtime/state/atomic-file";
 import { pushedPolicyPath } from "../fleet/pushed-policy-path.ts";
 
-/** The pushed policy that this host follows. */
 export interface FollowedPolicy {
   readonly number: number;
   readonly digest: string;
@@ -30,7 +29,6 @@ export function follow(stateDir: string, followed: FollowedPolicy | undefined): 
   else writeFileAtomically(markOf(stateDir), `${JSON.stringify({ format: 1, ...followed })}\n`);
 }
 
-/** The configuration with the policy that this host follows in the place of its own file. */
 export function withFollowedPolicy(config: BerthConfig): BerthConfig {
   const path = readFollowed(config.stateDir)?.path ?? config.policyPath;
   return path === config.policyPath ? config : { ...config, policyPath: path };

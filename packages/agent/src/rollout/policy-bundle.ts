@@ -1,4 +1,3 @@
-/** The files of a policy as one text, and back. */
 import { createHash } from "node:crypto";
 import { mkdirSync, readdirSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { dirname, isAbsolute, join, relative, sep } from "node:path";
@@ -7,7 +6,6 @@ import type { PolicyDocument } from "@berth/p2p/pushed-policy";
 import { bundleCharsMax } from "@berth/p2p/schemas/policy-schema";
 import { AgentError, reasonOf } from "@berth/runtime/agent-error";
 
-/** The part of a document that says what the policy is. */
 export type PolicyContent = Pick<PolicyDocument, "entry" | "bundle" | "digest">;
 
 /** Each host reads its own files. */

@@ -10,13 +10,11 @@ import { fleetKeyOf } from "../fleet/fleet-ledger.ts";
 import { ownFiles, type PolicyContent } from "./policy-bundle.ts";
 import { keepDocument, keptNumbers, newestDocument, readDocument } from "./policy-shelf.ts";
 
-/** Who pushes, and when. */
 export interface Pusher {
   readonly by: string;
   readonly nowMs: number;
 }
 
-/** What shall be pushed, beside the newest one that this host knows. */
 export type PolicyWish = (newest: PolicyDocument | undefined) => PolicyContent & {
   readonly first?: HostId | undefined;
   /** @default the next one */
@@ -69,7 +67,6 @@ export function earlierPolicy(stateDir: string, to?: number): PolicyContent & { 
   );
 }
 
-/** The policy with its signature. */
 export function signPolicy(body: PolicyDocumentBody, key: FleetKey): PolicyDocument {
   return { ...body, signature: signText(policyText(body), key) };
 }

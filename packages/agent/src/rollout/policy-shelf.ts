@@ -8,7 +8,6 @@ import { pushedPolicyPath } from "../fleet/pushed-policy-path.ts";
 import { readFollowed } from "./followed-policy.ts";
 import { type PolicyContent, unpackPolicy } from "./policy-bundle.ts";
 
-/** How many are kept to go back to. */
 const keptMost = 20;
 
 /** The folder with one file for each, which changes with every new one. */

@@ -59,7 +59,6 @@ export class RolloutKeeper implements Service {
     this.#followed = readFollowed(dependencies.config.stateDir);
   }
 
-  /** What a person is shown. */
   get view(): RolloutView {
     const { network } = this.#deps;
     const hosts = new Map([[network.self, this.#standing()], ...this.#peers]);

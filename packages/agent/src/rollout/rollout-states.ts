@@ -7,7 +7,6 @@ import type { RolloutView } from "@berth/p2p/pushed-policy";
 /** `current`: it follows the newest that is for it. `keeps`: it follows none, and passes it on. */
 export type RolloutState = "current" | "behind" | "refused" | "waits" | "unheard" | "too-old" | "own" | "keeps";
 
-/** One host. */
 export interface HostRollout {
   readonly host: HostId;
   readonly state: RolloutState;
@@ -17,7 +16,6 @@ export interface HostRollout {
   readonly reason?: string;
 }
 
-/** What is known of the fleet. */
 export interface RolloutSources {
   readonly self: HostId;
   readonly members: readonly FleetMember[];

@@ -8,7 +8,6 @@ import type { EntryChange } from "./store-contents.ts";
 /** What one write may tear. Every entry begins at a multiple of it, so that no write touches an entry that was acknowledged. */
 export const pageBytes = 4096;
 
-/** One commit. */
 export interface JournalEntry {
   readonly commit: number;
   /** Absent for a commit that was too big for the journal and is in level. */
@@ -20,7 +19,6 @@ export function encodeEntry(entry: JournalEntry, diskId: string): Buffer {
   return Buffer.from(`${checksummedLine(JSON.stringify(entry), diskId)}\n`);
 }
 
-/** Pages that an entry of this size takes. */
 export function pagesOf(bytes: number): number {
   return Math.ceil(bytes / pageBytes);
 }

@@ -85,7 +85,6 @@ export class Journal {
     return pagesOf(bytes) <= halfPages;
   }
 
-  /** Whether it fits into what is left of this half. */
   hasRoom(bytes: number): boolean {
     return this.#taken + pagesOf(bytes) <= halfPages;
   }

@@ -17,16 +17,13 @@ export const levelMemory = { cacheSize: 64 * 1024, writeBufferSize: 1024 * 1024 
 /** Bytes that must be free before level is made anew, beside four times what it is to hold. @default 4 MiB: its own log and tables */
 const roomLeast = 4_194_304;
 
-/** What it needs. */
 export interface LevelKeeperParts {
-  /** Level's folder. */
   readonly folder: string;
   /** Absent where the disk has no room to open it. */
   readonly level: Pick<Level<string, string>, "batch" | "close"> | undefined;
   readonly spare: Pick<SpareFiles, "save" | "clear" | "keepRoom" | "close">;
 }
 
-/** See above. One call at a time. */
 export class LevelKeeper {
   readonly #folder: string;
   readonly #spare: LevelKeeperParts["spare"];

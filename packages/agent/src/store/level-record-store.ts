@@ -12,7 +12,6 @@ interface Waiting {
   readonly reject: (error: AgentError) => void;
 }
 
-/** What an open store is made of; see `open-record-store.ts`. */
 export interface StoreComponents {
   readonly path: string;
   readonly level: LevelKeeper;

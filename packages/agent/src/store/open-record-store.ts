@@ -17,7 +17,6 @@ import { levelContents, savedContents } from "./stored-contents.ts";
 /** How long a second opener waits for the first to end. @default 2 s: a restart overlaps a little, a mistake lasts */
 const lockWaitMs = 2_000;
 
-/** How a store is opened. */
 export interface StoreOpening {
   /** Patience with another process that has it open. */
   readonly waitMs?: number;

@@ -9,7 +9,6 @@ import { AgentError, reasonOf } from "@berth/runtime/agent-error";
 import { type GuestNamesReading, readGuestNames, writeGuestNames } from "./guest-names-file.ts";
 import type { RecordStore } from "./record-store.ts";
 
-/** Where the list lives. */
 export function ownedGuestsPath(stateDir: string): string {
   return join(stateDir, "owned-guests");
 }

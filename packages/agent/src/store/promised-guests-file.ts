@@ -6,7 +6,6 @@ import { join } from "node:path";
 import type { GuestId } from "@berth/claims";
 import { type GuestNamesReading, readGuestNames, writeGuestNames } from "./guest-names-file.ts";
 
-/** Where the names are. */
 export function promisedGuestsPath(stateDir: string): string {
   return join(stateDir, "promised-guests");
 }

@@ -17,7 +17,6 @@ export const storeSchema = 2;
 /** Key of the head in level. Keys of records begin with `r/`. */
 export const headKey = "head";
 
-/** What the head says of all records. */
 export interface StoreHead {
   readonly schema: number;
   readonly diskId: string;
@@ -27,7 +26,6 @@ export interface StoreHead {
   readonly digest: string;
 }
 
-/** One change of the store, as level takes it. */
 export type EntryChange =
   | { readonly type: "put"; readonly key: string; readonly value: string }
   | { readonly type: "del"; readonly key: string };
@@ -57,7 +55,6 @@ export class StoreContents {
     return this.#commit;
   }
 
-  /** How much the entries are together. */
   get bytes(): number {
     return this.#bytes;
   }
@@ -66,7 +63,6 @@ export class StoreContents {
     return [...this.#held.values()].map(({ record }) => record);
   }
 
-  /** Every record as it was written. */
   entries(): readonly (readonly [key: string, value: string])[] {
     return [...this.#held].map(([key, { record, commit }]) => [key, textOf(key, commit, record)]);
   }
@@ -137,7 +133,6 @@ function textOf(key: string, commit: number, record: DurableRecord): string {
   return checksummedLine(`${commit} ${JSON.stringify(record)}`, key);
 }
 
-/** The head as it is written. */
 export function encodeHead(head: StoreHead): string {
   return checksummedLine(JSON.stringify(head), headKey);
 }

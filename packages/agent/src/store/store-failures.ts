@@ -1,11 +1,9 @@
-/** Why a store is not opened, and what to do. */
 import { AgentError, reasonOf } from "@berth/runtime/agent-error";
 
 /** The kernel's words (strerror(3)) for a disk that cannot be used now; whatever else level says is about its files. */
 const unusableWords =
   /no space left|quota exceeded|permission denied|read-only file system|too many open files|cannot allocate memory|input\/output error/i;
 
-/** What a person should read of level's error. */
 export function levelFailure(path: string, error: unknown): AgentError {
   const cause = error instanceof Error && error.cause !== undefined ? error.cause : error;
   const code = (cause as { code?: unknown }).code;
@@ -14,7 +12,6 @@ export function levelFailure(path: string, error: unknown): AgentError {
   return unusableWords.test(text) ? unavailable(path, cause) : corrupt(path, `level says: ${text}`, error);
 }
 
-/** @returns STORE_CORRUPT */
 export function corrupt(path: string, why: string, cause?: unknown): AgentError {
   const message = `the store ${path} is damaged and not used: ${why}`;
   const remedy =
@@ -23,7 +20,6 @@ export function corrupt(path: string, why: string, cause?: unknown): AgentError 
   return new AgentError("STORE_CORRUPT", message, cause === undefined ? { remedy } : { cause, remedy });
 }
 
-/** @returns STORE_LOCKED */
 export function locked(path: string, cause: unknown): AgentError {
   const message = `the store ${path} is open in another process: ${reasonOf(cause)}`;
   return new AgentError("STORE_LOCKED", message, {
@@ -32,7 +28,6 @@ export function locked(path: string, cause: unknown): AgentError {
   });
 }
 
-/** @returns STORE_UNAVAILABLE */
 export function unavailable(path: string, cause: unknown): AgentError {
   const message = `the store ${path} cannot be opened: ${reasonOf(cause)}`;
   return new AgentError("STORE_UNAVAILABLE", message, {

@@ -6,7 +6,6 @@ import { Journal } from "./journal.ts";
 import { encodeHead, headKey, StoreContents, storeSchema } from "./store-contents.ts";
 import { writeMarker } from "./store-marker.ts";
 
-/** The parts of a store's folder. */
 export function storePaths(path: string): {
   readonly marker: string;
   /** Two files that say the same. */

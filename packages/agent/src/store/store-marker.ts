@@ -5,13 +5,11 @@
 import { readFile, writeFile } from "node:fs/promises";
 import { checksummedLine, readChecksummedLine } from "@berth/runtime/state/checksummed-line";
 
-/** What the marker says. */
 export interface StoreMarker {
   readonly schema: number;
   readonly diskId: string;
 }
 
-/** What is found where the marker should be. */
 export type MarkerReading = { readonly kind: "marker"; readonly marker: StoreMarker } | { readonly kind: "damaged" };
 
 /** Writes the marker of a store that is being founded. The caller syncs. Throws what the file system throws. */

@@ -8,7 +8,6 @@ import type { OutputChoice, Session } from "../session.ts";
 
 type Options = FleetOptions & OutputChoice & { readonly since?: string };
 
-/** `berth audit`: operators' acts, oldest first. */
 export function define(command: Command, session: Session): void {
   addFleetOptions(addOutputOptions(command))
     .option("--since <period>", "only what is not older, such as 7d")

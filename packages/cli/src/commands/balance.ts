@@ -19,7 +19,6 @@ interface Options extends AgentOptions, ActOptions, ConfirmOptions, MoveOptions 
   readonly operator?: string;
 }
 
-/** `berth balance`: guests move from the fullest hosts until the fleet is even enough. */
 export function define(command: Command, session: Session): void {
   command
     .option("--boot", "also guests that cannot go live: they are shut down and boot there")

@@ -13,7 +13,6 @@ interface Options extends PassOptions, OutputChoice {
   readonly verbose?: true;
 }
 
-/** `berth converge [FILE...]`: one pass on this host, with cf-agent's letters. */
 export function define(command: Command, session: Session): void {
   command
     .argument("[file...]", "policy files (otherwise the one of the configuration)")

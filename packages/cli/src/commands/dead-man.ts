@@ -10,7 +10,6 @@ interface Options extends HostOptions {
   readonly cgroupRoot?: string;
 }
 
-/** `berth dead-man`: the process that stops the guests of a host which lost its lease. */
 export function define(command: Command, session: Session): void {
   addHostOptions(command)
     .option("--run-dir <dir>", "folder in tmpfs that it shares with the agent (otherwise /run/berth)")

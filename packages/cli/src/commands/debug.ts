@@ -1,4 +1,3 @@
-/** `berth debug bundle`: what a maintainer needs to find a fault, in one file, without secrets. */
 import { spawnSync } from "node:child_process";
 import {
   existsSync,
@@ -31,7 +30,6 @@ interface Part {
   readonly read: () => Promise<string> | string;
 }
 
-/** Adds the sub-command. */
 export function define(command: Command, session: Session): void {
   addFleetOptions(
     addActOption(command.command("bundle").argument("[file]", "otherwise berth-debug-HOST-TIME.tar.gz here")),

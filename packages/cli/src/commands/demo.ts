@@ -103,7 +103,6 @@ function demoSteps(policy: string, here: readonly string[]): readonly DemoStep[]
   ];
 }
 
-/** The path as it can be typed where the user is. */
 function shortPath(path: string): string {
   const fromHere = relative(process.cwd(), path);
   return fromHere.startsWith("..") ? path : fromHere;

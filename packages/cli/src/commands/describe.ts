@@ -10,7 +10,6 @@ import { addWatchOption, show, type WatchOptions } from "../watch.ts";
 
 type Item = Readonly<Record<string, unknown>>;
 
-/** `berth describe guest/NAME`: everything that is known of one thing. */
 export function define(command: Command, session: Session): void {
   command.argument("<thing>", "guest/NAME, host/NAME or network/NAME; a bare name is a guest's");
   addWatchOption(addAgentOptions(addOutputOptions(command)))

@@ -24,7 +24,6 @@ interface Options extends AgentOptions, ActOptions, ConfirmOptions, MoveOptions 
   readonly operator?: string;
 }
 
-/** `berth drain [HOST]`: a host gives its guests up in order and takes none. */
 export function define(command: Command, session: Session): void {
   command
     .argument("[host]", "which host (otherwise this one)")

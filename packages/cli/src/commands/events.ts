@@ -15,7 +15,6 @@ interface Options extends AgentOptions, OutputChoice {
   readonly since?: string;
 }
 
-/** `berth events [-F] [--since 1h] [guest/NAME]`: what happened, and why. */
 export function define(command: Command, session: Session): void {
   command
     .argument("[guest]", "only about guest/NAME")

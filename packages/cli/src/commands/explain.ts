@@ -13,7 +13,6 @@ import { addWatchOption, show, type WatchOptions } from "../watch.ts";
 
 type Options = AgentOptions & OutputChoice & WatchOptions & { readonly on?: string };
 
-/** `berth explain guest/NAME [--on HOST]`: why it is, or is not, there. */
 export function define(command: Command, session: Session): void {
   command
     .argument("<guest>", "guest/NAME, or its bare name")

@@ -6,7 +6,6 @@ import { defineLeaveCommand } from "../membership/leave-command.ts";
 import { defineMemberCommands } from "../membership/member-commands.ts";
 import type { Session } from "../session.ts";
 
-/** `berth fleet`: founding, joining, and who belongs to it. */
 export function define(command: Command, session: Session): void {
   defineEntryCommands(command, session);
   defineLeaveCommand(command, session);

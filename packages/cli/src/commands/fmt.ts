@@ -23,7 +23,6 @@ interface Options extends ActOptions {
   readonly check?: true;
 }
 
-/** `berth fmt FILE...`: one layout for policy files. */
 export function define(command: Command, session: Session): void {
   addActOption(command)
     .argument("<path...>", "policy files, or folders: every .cf file in them and below")

@@ -24,7 +24,6 @@ interface Options extends AgentOptions, ActOptions, ConfirmOptions {
   readonly operator?: string;
 }
 
-/** `berth hold [HOST|guest/NAME] --for 4h`: nothing pauses, is taken over or moves. */
 export function define(command: Command, session: Session): void {
   command
     .argument("[target]", "HOST or guest/NAME (otherwise the fleet)")

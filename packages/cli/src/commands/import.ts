@@ -12,7 +12,6 @@ import type { OutputChoice, Session } from "../session.ts";
 
 type ImportOptions = HostOptions & OutputChoice & { readonly all?: true; readonly host?: string };
 
-/** `berth import [GUEST...|--all]`: policy on stdout after which a pass has nothing to do. */
 export function define(command: Command, session: Session): void {
   command.argument("[guest...]", "guests to write policy for; the networks that they use come with them");
   addHostOptions(addOutputOptions(command))

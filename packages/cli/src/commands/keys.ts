@@ -16,7 +16,6 @@ interface RotateOptions extends FleetOptions, ActOptions {
   readonly wait: string;
 }
 
-/** `berth keys`: what proves who is who. */
 export function define(command: Command, session: Session): void {
   addFleetOptions(addOutputOptions(command.command("show")))
     .summary("show the keys of this host and of its fleet")

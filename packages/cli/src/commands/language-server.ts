@@ -3,7 +3,6 @@ import { readHostConfig } from "../host-config.ts";
 import { addClassOptions, type ClassOptions } from "../options.ts";
 import type { Session } from "../session.ts";
 
-/** `berth language-server`: an editor starts it and speaks with it over standard input and output. */
 export function define(command: Command, session: Session): void {
   addClassOptions(command)
     .option("--stdio", "speak over standard input and output, as it always does: many editors add this")

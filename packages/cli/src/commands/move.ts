@@ -23,7 +23,6 @@ interface Options extends AgentOptions, ActOptions, ConfirmOptions, MoveOptions 
   readonly operator?: string;
 }
 
-/** `berth move [GUEST] [--to HOST]`: the guest changes hosts while it runs. */
 export function define(command: Command, session: Session): void {
   command
     .argument("[guest]", "guest/NAME, or its bare name (otherwise the fleet's moves are listed)")

@@ -5,7 +5,6 @@ import { addOutputOptions } from "../options.ts";
 import type { OutputChoice, Session } from "../session.ts";
 import { addWatchOption, show, type WatchOptions } from "../watch.ts";
 
-/** `berth peers`: how this agent hears the others, and whom they hear. */
 export function define(command: Command, session: Session): void {
   command.argument("[name...]", "only these");
   addWatchOption(addAgentOptions(addOutputOptions(command)))

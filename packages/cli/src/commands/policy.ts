@@ -1,4 +1,3 @@
-/** `berth policy`: one policy for the whole fleet, signed and numbered. */
 import { statSync } from "node:fs";
 import { basename, join, resolve } from "node:path";
 import type { HostRollout } from "@berth/agent/rollout/rollout-states";
@@ -30,7 +29,6 @@ interface PushOptions extends SignOptions {
   readonly rest?: true;
 }
 
-/** Adds the sub-commands. */
 export function define(command: Command, session: Session): void {
   addSignOptions(command.command("push").argument("[path]", "a policy file, or a folder with promises.cf in it"))
     .summary("give this policy to every host of the fleet")
@@ -101,7 +99,6 @@ async function rollBack(options: SignOptions & { readonly to?: number }, session
   await sign({ act: "policy rollback", options }, wish, session);
 }
 
-/** What was typed. */
 interface Typed {
   readonly act: "policy push" | "policy rollback";
   readonly options: SignOptions;

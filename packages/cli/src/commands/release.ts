@@ -16,7 +16,6 @@ interface Options extends AgentOptions, ActOptions, ConfirmOptions {
   readonly operator?: string;
 }
 
-/** `berth release GUEST [--to HOST]`: the guest is stopped where it is and its claim handed on. */
 export function define(command: Command, session: Session): void {
   command
     .argument("<guest>", "guest/NAME, or its bare name")

@@ -7,7 +7,6 @@ import type { ListView } from "../output/list-view.ts";
 import { formatCount } from "../output/units.ts";
 import type { OutputChoice, Session } from "../session.ts";
 
-/** `berth reload`: the agent reads its policy now. */
 export function define(command: Command, session: Session): void {
   addAgentOptions(addOutputOptions(command))
     .addHelpText("after", help)

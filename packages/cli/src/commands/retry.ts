@@ -9,7 +9,6 @@ interface Options extends AgentOptions, ActOptions {
   readonly operator?: string;
 }
 
-/** `berth retry GUEST`: its owner forgets what went wrong, and starts it now. */
 export function define(command: Command, session: Session): void {
   command.argument("<guest>", "guest/NAME, or its bare name");
   addAgentOptions(addActOption(addOperatorOption(command)))

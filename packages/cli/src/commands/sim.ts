@@ -6,7 +6,6 @@ import { choiceOption } from "../options.ts";
 import type { Session } from "../session.ts";
 import type { ControlRequest } from "../simulation/control.ts";
 
-/** `berth sim`: a fleet of real agents on this machine, and what one can do to it. */
 export function define(command: Command, session: Session): void {
   command.addHelpText("after", help);
   defineUp(command, session);

@@ -10,7 +10,6 @@ import { addWatchOption, type Screen, show, type WatchOptions } from "../watch.t
 
 type Options = AgentOptions & OutputChoice & WatchOptions & { readonly detailedExitcode?: true };
 
-/** `berth status`: one screen. */
 export function define(command: Command, session: Session): void {
   addWatchOption(addAgentOptions(addOutputOptions(command)))
     .option("--detailed-exitcode", "exit 2 when there is something to look at")

@@ -21,7 +21,6 @@ interface RevokeOptions extends FleetOptions, ActOptions {
   readonly all?: true;
 }
 
-/** `berth token`: the words by which hosts come into the fleet. */
 export function define(command: Command, session: Session): void {
   addFleetOptions(addActOption(command.command("create")))
     .summary("make a join token")

@@ -8,7 +8,6 @@ interface Options extends AgentOptions, ActOptions {
   readonly operator?: string;
 }
 
-/** `berth undrain [HOST]`: a host takes guests again. */
 export function define(command: Command, session: Session): void {
   command.argument("[host]", "which host (otherwise this one)");
   addAgentOptions(addActOption(addOperatorOption(command)))

@@ -9,7 +9,6 @@ import { addAddressOptions, enterFleet, type JoinOptions } from "../membership/e
 import { tokenSources } from "../membership/given-token.ts";
 import type { Session } from "../session.ts";
 
-/** `berth witness [TOKEN]`: joins where it has not yet, and sees to it that the agent runs. */
 export function define(command: Command, session: Session): void {
   addAddressOptions(command.argument("[token]", tokenSources))
     .option("--wait <time>", "how long to look for the host that made the token", "60s")

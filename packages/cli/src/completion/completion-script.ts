@@ -1,6 +1,5 @@
 /** Each shell hands the words of its line to `berth completion`, and shows what that offers: a word on each line, and after a tab what it is. */
 
-/** Shells that `berth completion` writes for. */
 export const shells = ["bash", "zsh", "fish"] as const;
 export type Shell = (typeof shells)[number];
 

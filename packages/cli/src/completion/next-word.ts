@@ -1,7 +1,6 @@
 /** What may be typed next, taken from the commands themselves: no option is offered that a command lacks, and none is missed. */
 import type { Command, Option } from "commander";
 
-/** One word, and what it is. */
 export interface Offer {
   readonly word: string;
   readonly summary?: string;

@@ -1,4 +1,3 @@
-/** Findings in the form that editors show. */
 import type { Diagnostic, SourcePosition } from "@berth/model";
 import { DiagnosticSeverity, type Diagnostic as EditorDiagnostic, type Range } from "vscode-languageserver/node";
 

@@ -34,7 +34,6 @@ const itemKinds = {
 /** Texts of open documents, by address. */
 type OpenTexts = Map<string, string>;
 
-/** Answers on a connection until the editor ends it. */
 export function serve(connection: Connection, policies: EditedPolicies): void {
   const texts: OpenTexts = new Map();
   connection.onInitialize(() => capabilities);
@@ -43,7 +42,6 @@ export function serve(connection: Connection, policies: EditedPolicies): void {
   connection.listen();
 }
 
-/** Follows what is typed, and tells what is wrong with it. */
 function tellFindings(connection: Connection, policies: EditedPolicies, texts: OpenTexts): void {
   const waiting = new Map<string, NodeJS.Timeout>();
   /** Files with findings, by the document whose check found them. */
@@ -85,7 +83,6 @@ function tellFindings(connection: Connection, policies: EditedPolicies, texts: O
   });
 }
 
-/** What may stand here, what does this mean, where is it defined. */
 function answerQuestions(connection: Connection, policies: EditedPolicies, texts: OpenTexts): void {
   const asked = ({ textDocument: { uri }, position }: TextDocumentPositionParams): [string, number] => {
     return [fileOf(uri), offsetAt(texts.get(uri) ?? "", position)];

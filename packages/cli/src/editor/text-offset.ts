@@ -18,7 +18,6 @@ export function offsetAt(text: string, { line, character }: EditorPosition): num
   return Math.min(start + character, end === -1 ? text.length : end);
 }
 
-/** The position of an offset. */
 export function positionAt(text: string, offset: number): EditorPosition {
   const before = text.slice(0, offset);
   const newline = before.lastIndexOf("\n");

@@ -10,7 +10,6 @@ import { prepare } from "../operation.ts";
 import type { Session } from "../session.ts";
 import { type Progress, waitUntil } from "../wait-until.ts";
 
-/** What an act works with. */
 export interface HoldScene {
   readonly client: AgentClient;
   readonly session: Session;

@@ -5,7 +5,6 @@ import type { Session } from "../session.ts";
 const unit = "berth-agent.service";
 const unitStateDir = "/var/lib/berth";
 
-/** What became of the agent's unit. */
 export type AgentUnit = "started" | "failed" | "absent";
 
 /**

@@ -1,4 +1,3 @@
-/** `berth fleet backup|restore`: what makes this host a member, in a file. */
 import { isAbsolute, join } from "node:path";
 import type { Command } from "commander";
 import { type ActOptions, addActOption, tellActs } from "../act-answer.ts";
@@ -10,7 +9,6 @@ import { addPassphraseOptions, newPassphrase, oldPassphrase, type PassphraseOpti
 
 type BackupOptions = FleetOptions & ActOptions & PassphraseOptions;
 
-/** Adds the sub-commands. */
 export function defineBackupCommands(fleet: Command, session: Session): void {
   const backup = fleet.command("backup").argument("<file>", "a file that is not there yet");
   addPassphraseOptions(addFleetOptions(addActOption(backup)))

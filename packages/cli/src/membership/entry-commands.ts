@@ -1,4 +1,3 @@
-/** `berth fleet init|join`: how a host comes into a fleet. */
 import type { Command } from "commander";
 import { Option } from "commander";
 import { type ActOptions, addActOption, tellActs } from "../act-answer.ts";
@@ -28,14 +27,12 @@ interface InitOptions extends PlaceOptions {
   readonly networkKey?: true;
 }
 
-/** What `berth fleet join` is told. */
 export interface JoinOptions extends PlaceOptions {
   readonly observer?: true;
   readonly member?: true;
   readonly wait: string;
 }
 
-/** Adds the sub-commands. */
 export function defineEntryCommands(fleet: Command, session: Session): void {
   addPlaceOptions(fleet.command("init"))
     .summary("found a fleet with this host as its first member")
@@ -63,7 +60,6 @@ function addPlaceOptions(command: Command): Command {
   return addAddressOptions(addActOption(command)).option("--witness", "no hypervisor here: this agent only votes");
 }
 
-/** Who and where this host is. */
 export function addAddressOptions(command: Command): Command {
   return addFleetOptions(command)
     .option("--host <name>", "name of this host in the fleet (otherwise its host name)")

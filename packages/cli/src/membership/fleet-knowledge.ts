@@ -10,7 +10,6 @@ import { askerName, operatorName, prepare } from "../operation.ts";
 import type { Session } from "../session.ts";
 import { type FleetOptions, stateDirOf } from "./fleet-options.ts";
 
-/** Who votes, and who says so. */
 export interface VotersKnown {
   readonly config: DiskView["config"];
   /** The store's word may be old: no process has listened since the agent ended. */

@@ -3,12 +3,10 @@ import { type AgentOptions, addAgentOptions } from "../agent-session.ts";
 import { readHostConfig } from "../host-config.ts";
 import type { Session } from "../session.ts";
 
-/** What the options of {@link addFleetOptions} parse to. */
 export interface FleetOptions extends AgentOptions {
   readonly stateDir?: string;
 }
 
-/** Where the fleet's files are, and where the agent is asked what it knows. */
 export function addFleetOptions(command: Command): Command {
   return addAgentOptions(command).option(
     "--state-dir <dir>",

@@ -9,7 +9,6 @@ import { addPassphraseOptions, newPassphrase, oldPassphrase, type PassphraseOpti
 
 type KeyOptions = FleetOptions & ActOptions & PassphraseOptions;
 
-/** Adds the sub-commands. */
 export function defineKeyCommands(fleet: Command, session: Session): void {
   const key = fleet
     .command("key")

@@ -1,5 +1,3 @@
-/** `berth fleet leave`: how a host comes out of its fleet. */
-
 import { readdirSync } from "node:fs";
 import { join } from "node:path";
 import type { Command } from "commander";
@@ -16,7 +14,6 @@ import { addFleetOptions, type FleetOptions, stateDirOf } from "./fleet-options.
 
 type LeaveOptions = FleetOptions & ActOptions & ConfirmOptions & Insistence;
 
-/** The host that leaves, as its files have it. */
 interface Leaver {
   readonly stateDir: string;
   readonly self: string;
@@ -29,7 +26,6 @@ interface Leaver {
 /** An agent ends within some seconds; a busy host may need longer. */
 const leaveSeconds = 60;
 
-/** Adds the sub-command. */
 export function defineLeaveCommand(fleet: Command, session: Session): void {
   addFleetOptions(addActOption(addConfirmOption(fleet.command("leave"))))
     .summary("take this host out of its fleet")

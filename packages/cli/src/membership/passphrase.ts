@@ -4,13 +4,11 @@ import type { Command } from "commander";
 import { CliError } from "../cli-error.ts";
 import type { Session } from "../session.ts";
 
-/** What the options of {@link addPassphraseOptions} parse to. */
 export interface PassphraseOptions {
   readonly passphrase?: true;
   readonly passphraseFile?: string;
 }
 
-/** For commands that write such a file. */
 export function addPassphraseOptions(command: Command): Command {
   return command
     .option("--passphrase", "protect it by a passphrase too, which is asked for")

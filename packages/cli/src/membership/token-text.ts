@@ -9,7 +9,6 @@ export interface MadeToken {
   readonly record: TokenRecord;
 }
 
-/** A token just made, in JSON and YAML. */
 export function tokenDetails({ text, record }: MadeToken): object {
   const { id, role, forHost, expiresMs } = record;
   return { id, token: text, role, for: forHost ?? null, expires: new Date(expiresMs).toISOString() };

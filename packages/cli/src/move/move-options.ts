@@ -1,11 +1,9 @@
-/** The options of every command that moves guests. */
 import type { MoveTuning } from "@berth/runtime/config/move-settings";
 import type { Command } from "commander";
 import { CliError } from "../cli-error.ts";
 import { choiceOption } from "../options.ts";
 import { parsePeriod } from "../period.ts";
 
-/** What the options of {@link addMoveOptions} parse to. */
 export interface MoveOptions {
   readonly dryRun?: true;
   readonly bandwidth?: string;

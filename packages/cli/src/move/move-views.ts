@@ -9,7 +9,6 @@ const route: readonly Column<MovePlan | MoveItem>[] = [
   { title: "TO", cell: ({ to }) => to ?? "-" },
 ];
 
-/** How guests would go. */
 export const planView: ListView<MovePlan> = {
   kind: "MovePlanList",
   columns: [...route, { title: "HOW", cell: ({ how }) => how }, { title: "DETAILS", cell: planDetails }],
@@ -17,7 +16,6 @@ export const planView: ListView<MovePlan> = {
   json: (plan) => plan,
 };
 
-/** How moves stand. */
 export const moveView: ListView<MoveItem> = {
   kind: "MoveList",
   columns: [...route, { title: "PHASE", cell: ({ phase }) => phase }, { title: "DETAILS", cell: moveDetails }],
@@ -30,12 +28,10 @@ function planDetails({ how, reason, remedy, memory_bytes, disk_bytes }: MovePlan
   return `${formatBytes(memory_bytes)} of memory${disk_bytes > 0 ? `, ${formatBytes(disk_bytes)} of local disks` : ""}`;
 }
 
-/** Whether bytes are on their way. */
 export function isFlowing({ phase }: MoveItem): boolean {
   return phase === "disks" || phase === "memory" || phase === "post-copy";
 }
 
-/** What there is to say beside the phase. */
 export function moveDetails(item: MoveItem): string {
   if (item.phase === "arrived" && item.stale_disks.length > 0)
     return `${item.from} keeps the old disks until you remove them: rm ${item.stale_disks.join(" ")}`;

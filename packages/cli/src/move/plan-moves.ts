@@ -1,5 +1,3 @@
-/** Asks the owners how guests would go, shows it, and has them go so. */
-
 import type { AgentClient } from "@berth/agent/api/client";
 import type { MovePlan, Question } from "@berth/agent/move/move-calls";
 import { AgentError } from "@berth/runtime/agent-error";

@@ -3,11 +3,9 @@
  * a terminal, off in a pipe, off with `NO_COLOR`, and as `--color` says where that is given.
  */
 
-/** Values of `--color`. */
 export const colourModes = ["auto", "always", "never"] as const;
 export type ColourMode = (typeof colourModes)[number];
 
-/** What decides about colour on one stream. */
 export interface ColourConditions {
   readonly mode: ColourMode;
   /** The variable `NO_COLOR`; any text but the empty one switches colour off (no-color.org). */
@@ -25,10 +23,8 @@ export function wantsColour(conditions: ColourConditions): boolean {
 }
 
 const sequences = { red: 31, green: 32, yellow: 33, cyan: 36, bold: 1, dim: 2 } as const;
-/** Names of the colours that the output uses. */
 export type Colour = keyof typeof sequences;
 
-/** A function that colours a text, or returns it as it is. */
 export type Painter = (colour: Colour | undefined, text: string) => string;
 
 /** @returns a painter that writes SGR sequences when `enabled` */

@@ -3,11 +3,9 @@ import { envelope, type Unreachable } from "./envelope.ts";
 import type { Column } from "./table.ts";
 import { renderTable } from "./table.ts";
 
-/** Values of `-o`. */
 export const outputFormats = ["table", "wide", "json", "yaml", "name"] as const;
 export type OutputFormat = (typeof outputFormats)[number];
 
-/** How items of one kind are shown, in every format. */
 export interface ListView<T> {
   /** The envelope's kind, such as `GuestList`. */
   readonly kind: string;
@@ -18,7 +16,6 @@ export interface ListView<T> {
   readonly json: (item: T) => object;
 }
 
-/** Everything that decides about the text beside the items themselves. */
 export interface ListOptions {
   readonly format: OutputFormat;
   readonly headers: boolean;
@@ -32,7 +29,6 @@ export interface ListOptions {
   readonly extra?: object;
 }
 
-/** @returns the whole answer as one text, ready for stdout */
 export async function renderList<T>(view: ListView<T>, items: readonly T[], options: ListOptions): Promise<string> {
   switch (options.format) {
     case "table":

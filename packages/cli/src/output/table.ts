@@ -5,7 +5,6 @@
 import { colourOf, type Painter } from "./colour.ts";
 import { printable } from "./printable.ts";
 
-/** One column of a table over items of type `T`. */
 export interface Column<T> {
   /** Upper case, as shown. */
   readonly title: string;
@@ -16,7 +15,6 @@ export interface Column<T> {
   readonly coloured?: boolean;
 }
 
-/** How a table is laid out. */
 export interface TableOptions {
   readonly wide: boolean;
   readonly headers: boolean;
@@ -72,7 +70,6 @@ function narrowed(
   return columns.map(({ now }) => now);
 }
 
-/** One row as the lines that it takes. */
 function folded(row: readonly string[], widths: readonly number[]): string[][] {
   const cells = row.map(
     (cell, index) => cell.match(new RegExp(`[^ ].{0,${Math.max(0, (widths[index] ?? 0) - 1)}}(?= |$)`, "gsu")) ?? [],

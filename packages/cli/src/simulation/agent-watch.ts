@@ -5,7 +5,6 @@ import { monotonicMs } from "@berth/drivers/embedded/index";
 import { AgentError } from "@berth/runtime/agent-error";
 import type { AgentWord } from "./simulation-status.ts";
 
-/** What an agent told of an event. */
 export interface AgentTold {
   readonly at: string;
   readonly level: string;
@@ -17,7 +16,6 @@ export interface AgentTold {
 /** States of a promise in which a guest runs where its host's class holds. */
 const runs: ReadonlySet<string> = new Set(["create", "running"]);
 
-/** The last word of one agent. */
 export class AgentWatch {
   readonly #client: AgentClient;
   readonly #onEvent: (event: AgentTold) => void;

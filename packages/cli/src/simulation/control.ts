@@ -9,7 +9,6 @@ import { CliError } from "../cli-error.ts";
 import { exitCodes } from "../exit-code.ts";
 import type { SimulationStatus } from "./simulation-status.ts";
 
-/** What can be asked of a simulation. */
 export type ControlRequest =
   | { readonly kind: "status" }
   | { readonly kind: "partition"; readonly groups: readonly (readonly string[])[] }
@@ -21,7 +20,6 @@ export type ControlRequest =
   | { readonly kind: "start"; readonly host: string }
   | { readonly kind: "down" };
 
-/** What comes back. */
 export type ControlAnswer =
   | { readonly kind: "status"; readonly status: SimulationStatus }
   /** What was done, and what to look at now. */

@@ -20,7 +20,6 @@ const darkMs = 3_000;
 /** A slow machine may take this long for what takes seconds. */
 const patienceMs = 60_000;
 
-/** Starts the fleet, for the demonstration and for a user who wants to go on with it. */
 export function startDemonstrationFleet(folder: string, session: Session): Promise<Simulation> {
   const onLine = (line: StoryLine) => {
     if (line.weight !== "detail") session.data(`${storyText(line, session.paint)}\n`);

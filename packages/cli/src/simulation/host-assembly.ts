@@ -1,4 +1,3 @@
-/** How a host, its processes and the story of the simulation are put together. */
 import { readFileSync } from "node:fs";
 import { agentClient } from "@berth/agent/api/client";
 import { AgentWatch } from "./agent-watch.ts";
@@ -11,7 +10,6 @@ import type { Story } from "./story.ts";
 /** How long an agent may take to answer one question before it counts as silent. */
 const answerMs = 1_000;
 
-/** What a host of the simulation reaches of its surroundings. */
 export interface HostSurroundings {
   readonly guardian: Guardian;
   readonly story: Story;
@@ -37,7 +35,6 @@ function lastLine(log: string): string {
   return readFileSync(log, "utf8").trimEnd().split("\n").at(-1)?.slice(0, 300) ?? "";
 }
 
-/** The watch over its agent. */
 export function agentWatch(host: SimulatedHost, story: Story): AgentWatch {
   return new AgentWatch({
     client: agentClient({ socketPath: host.places.socketPath, deadlineMs: answerMs }),

@@ -3,7 +3,6 @@ import type { Painter } from "../output/colour.ts";
 import { type Column, renderTable } from "../output/table.ts";
 import type { OverlapStatus, StoryLine } from "./simulation-status.ts";
 
-/** One effect and its cause. */
 export interface IncidentRow {
   readonly cause: string;
   readonly host: string;
@@ -24,7 +23,6 @@ export function incidentRows(story: readonly StoryLine[]): readonly IncidentRow[
   return rows;
 }
 
-/** The rows as a table, a cause named once, and the measured overlap below. */
 export function renderIncidents(story: readonly StoryLine[], overlap: OverlapStatus, paint: Painter): string {
   const rows = incidentRows(story).map((row, index, all) => ({
     ...row,

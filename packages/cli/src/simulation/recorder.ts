@@ -12,7 +12,6 @@ import {
 } from "@berth/drivers/embedded/index";
 import type { OverlapStatus } from "./simulation-status.ts";
 
-/** One entry of a host's journal. */
 export interface Recorded extends ExecutionEntry {
   readonly host: string;
 }
@@ -24,7 +23,6 @@ interface Track {
   nextByte: number;
 }
 
-/** Follows the journals of all hosts. */
 export class Recorder {
   readonly #tracks: readonly Track[];
 
@@ -53,7 +51,6 @@ export class Recorder {
     return this.#tracks.flatMap(({ host, entries }) => executionIntervals(host, entries));
   }
 
-  /** The measure so far. */
   overlap(): OverlapStatus {
     const intervals = this.intervals();
     const overlaps = executionOverlaps(intervals, monotonicMs());

@@ -1,4 +1,3 @@
-/** `berth sim up`: the simulation in this process until the user ends it, or in one of its own. */
 import { spawn } from "node:child_process";
 import { closeSync, mkdtempSync, openSync, readFileSync } from "node:fs";
 import { tmpdir } from "node:os";

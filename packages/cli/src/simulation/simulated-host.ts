@@ -9,13 +9,11 @@ import type { Guardian } from "./guardian.ts";
 import { SimulatedWatchdog } from "./simulated-watchdog.ts";
 import type { HostPlaces } from "./simulation-plan.ts";
 
-/** The two processes of a host. */
 export type Role = "agent" | "dead-man";
 
 /** What a process does: `off` without power, `ended` where it ended by itself and is about to be started again. */
 export type ProcessState = "running" | "frozen" | "ended" | "off";
 
-/** What a host is made of. */
 export interface HostComponents {
   readonly guardian: Guardian;
   /** Told when a process ends that the simulation did not end. */
@@ -108,7 +106,6 @@ export class SimulatedHost {
     this.#signal(role, "SIGKILL");
   }
 
-  /** The orderly end of the simulation. */
   async stop(): Promise<void> {
     this.#powered = false;
     this.#watchdog?.close();

@@ -6,13 +6,11 @@
 import { once } from "node:events";
 import { connect, createServer, type Server, type Socket } from "node:net";
 
-/** An address of this machine. */
 export interface LinkEnd {
   readonly address: string;
   readonly port: number;
 }
 
-/** Where a link listens, and where it leads. */
 export interface LinkInit {
   /** What the dialling host dials. */
   readonly near: LinkEnd;

@@ -54,7 +54,6 @@ export class SimulatedNetwork {
     }
   }
 
-  /** Multiaddr that a host listens on. */
   listenAddress(host: string): string {
     return `/ip4/${addressOf(this.#subnet, this.#index(host))}/tcp/${peerPort}`;
   }
@@ -86,7 +85,6 @@ export class SimulatedNetwork {
     this.#apply();
   }
 
-  /** Takes back every cut. */
   heal(): void {
     this.#cut.clear();
     this.#apply();

@@ -7,7 +7,6 @@ import { constants, openSync } from "node:fs";
 import { Socket } from "node:net";
 import { CliError } from "../cli-error.ts";
 
-/** What a watchdog is made with. */
 export interface WatchdogInit {
   readonly path: string;
   /** W of the profile: how long it waits for the next write. */

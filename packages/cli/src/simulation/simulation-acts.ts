@@ -7,7 +7,6 @@ import type { SimulatedNetwork } from "./simulated-network.ts";
 import type { SimulationPlan } from "./simulation-plan.ts";
 import type { Story } from "./story.ts";
 
-/** What is acted upon. */
 export interface ActParts {
   readonly plan: SimulationPlan;
   readonly network: SimulatedNetwork;
@@ -16,7 +15,6 @@ export interface ActParts {
   readonly story: Story;
 }
 
-/** A request that does something to the fleet. */
 export type ActRequest = Exclude<ControlRequest, { readonly kind: "status" | "down" }>;
 
 /** Carries acts out, and writes each into the story. */
@@ -64,7 +62,6 @@ export class SimulationActs {
     this.#parts.watches.get(host.name)?.forget();
   }
 
-  /** Gives a host its power back. */
   async powerOn(host: SimulatedHost): Promise<void> {
     this.#parts.network.power(host.name, true);
     await host.powerOn();

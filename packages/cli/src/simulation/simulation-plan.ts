@@ -1,12 +1,6 @@
-/** What a simulation is made of, decided before anything is started. */
-
-/** The fixed part of one simulation. */
 export interface SimulationPlan {
-  /** Names of the hosts, `h1` onwards. */
   readonly hosts: readonly string[];
-  /** Name of the fleet's profile. */
   readonly profile: string;
-  /** The policy that every host gets. */
   readonly policy: string;
   /** Holds everything that outlives a power cut, and the logs. */
   readonly folder: string;
@@ -18,7 +12,6 @@ export interface SimulationPlan {
   readonly watchdog?: boolean;
 }
 
-/** Where the parts of one host lie. */
 export interface HostPlaces {
   readonly folder: string;
   readonly stateDir: string;
@@ -34,7 +27,6 @@ export interface HostPlaces {
   readonly watchdog: string;
 }
 
-/** The places of a host. */
 export function placesOf(plan: SimulationPlan, host: string): HostPlaces {
   const folder = `${plan.folder}/${host}`;
   const runDir = `${plan.runFolder}/${host}`;

@@ -3,9 +3,7 @@ import type { Session } from "../session.ts";
 import type { SimulationStatus, StoryLine } from "./simulation-status.ts";
 import { overlapText, renderSimulation, storyText } from "./simulation-view.ts";
 
-/** A view that is on. */
 export interface SimulationScreen {
-  /** A line of the story, as it happens. */
   tell(line: StoryLine): void;
   show(status: SimulationStatus): void;
   /** Gives the terminal back as it was. */
@@ -15,7 +13,6 @@ export interface SimulationScreen {
 /** How often a live view is renewed. */
 export const renewMs = 250;
 
-/** The screen that fits where the output goes. */
 export function openScreen(session: Session, footer: string): SimulationScreen {
   return session.terminal.stdout.isTerminal ? new LiveScreen(session, footer) : new PlainScreen(session);
 }

@@ -5,7 +5,6 @@ import type { Way } from "./simulated-network.ts";
 /** A guest on one host, as the host's hypervisor has it. `undefined-there`: it knows no such guest. */
 export type GuestState = "running" | "paused" | "off" | "undefined-there";
 
-/** One host at one moment. */
 export interface HostStatus {
   readonly name: string;
   readonly powered: boolean;
@@ -30,7 +29,6 @@ export interface AgentWord {
   readonly wanted: readonly string[];
 }
 
-/** A guest over all hosts. */
 export interface GuestStatus {
   readonly name: string;
   /** It shall run, and some host may run it. */
@@ -39,7 +37,6 @@ export interface GuestStatus {
   readonly states: Readonly<Record<string, GuestState>>;
 }
 
-/** One line of the story. */
 export interface StoryLine {
   /** Since the simulation began, ms. */
   readonly atMs: number;
@@ -57,7 +54,6 @@ export interface OverlapStatus {
   readonly worst?: { readonly guest: string; readonly hosts: readonly [string, string]; readonly durationMs: number };
 }
 
-/** Everything at one moment. */
 export interface SimulationStatus {
   readonly upMs: number;
   readonly profile: string;
@@ -70,12 +66,10 @@ export interface SimulationStatus {
   readonly overlap: OverlapStatus;
 }
 
-/** Guests that execute on exactly one host. */
 export function executingOnce(status: SimulationStatus): readonly string[] {
   return status.guests.filter((guest) => executingOn(guest).length === 1).map(({ name }) => name);
 }
 
-/** The hosts on which a guest executes now. */
 export function executingOn(guest: GuestStatus): readonly string[] {
   return Object.entries(guest.states)
     .filter(([, state]) => state === "running")

@@ -5,14 +5,11 @@ import { formatCount, formatDuration } from "../output/units.ts";
 import type { ProcessState } from "./simulated-host.ts";
 import type { GuestState, HostStatus, OverlapStatus, SimulationStatus, StoryLine } from "./simulation-status.ts";
 
-/** How much is shown. */
 export interface ViewOptions {
   readonly paint: Painter;
-  /** Lines of the story. */
   readonly storyLines: number;
   /** Whether it is shown why "never twice" is weaker than it should be. */
   readonly degraded: boolean;
-  /** Columns of the terminal. */
   readonly columns: number;
 }
 

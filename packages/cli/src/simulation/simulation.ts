@@ -15,12 +15,10 @@ import type { SimulationPlan } from "./simulation-plan.ts";
 import type { SimulationStatus, StoryLine } from "./simulation-status.ts";
 import { Story } from "./story.ts";
 
-/** What a simulation is started with. */
 export interface SimulationInit extends Omit<SimulationPlan, "runFolder"> {
   readonly onLine?: (line: StoryLine) => void;
 }
 
-/** How often the journals are looked at. */
 const lookMs = 200;
 /** A host that was reset is back after this long. */
 const bootMs = 2_000;

@@ -4,13 +4,11 @@ import type { AgentTold } from "./agent-watch.ts";
 import type { Recorded } from "./recorder.ts";
 import type { StoryLine } from "./simulation-status.ts";
 
-/** Lines that are kept; older ones are forgotten. */
 const linesMost = 2_000;
 
 /** What the hypervisors' journals, or the command itself, tell more exactly. */
 const toldBetter: ReadonlySet<string> = new Set(["GUEST_STARTED", "GUEST_RESUMED", "OPERATOR"]);
 
-/** Collects the lines. */
 export class Story {
   readonly #beganMs = monotonicMs();
   readonly #wallOffsetMs = Date.now() - monotonicMs();
@@ -31,12 +29,10 @@ export class Story {
     return this.#lines.toSorted((left, right) => left.atMs - right.atMs);
   }
 
-  /** Something that a user did to the simulation. */
   command(text: string): void {
     this.#add({ atMs: this.upMs, who: "you", text, weight: "cause" });
   }
 
-  /** Something that the simulation saw by itself. */
   notice(who: string, text: string, weight: StoryLine["weight"] = "alarm"): void {
     this.#add({ atMs: this.upMs, who, text, weight });
   }

@@ -5,7 +5,6 @@
 import { printable } from "../output/printable.ts";
 import { formatBytes, formatDuration } from "../output/units.ts";
 
-/** @returns the lines of one description */
 export function descriptionScreen(item: Readonly<Record<string, unknown>>): string {
   return lines(item, 0).join("\n").concat("\n");
 }
@@ -32,7 +31,6 @@ function field(name: string, value: unknown, depth: number, width: number): stri
   return [`${head}:`.padEnd(indent.length + width) + scalar(name, value)];
 }
 
-/** One object on one line. */
 function inline(item: Readonly<Record<string, unknown>>): string {
   if ("at" in item && "text" in item) return printable(`${item.at}  ${item.code}  ${item.text}`);
   const facts = Object.entries(item).filter(([, value]) => value !== null && typeof value !== "object" && value !== "");

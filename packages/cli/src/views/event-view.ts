@@ -1,7 +1,6 @@
 import type { EventItem } from "@berth/agent/api/answers";
 import type { ListView } from "../output/list-view.ts";
 
-/** How the journal is shown: in the order in which things happened. */
 export const eventView: ListView<EventItem> = {
   kind: "EventList",
   columns: [

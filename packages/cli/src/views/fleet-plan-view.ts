@@ -1,4 +1,3 @@
-/** The fleet's plan: who takes which guest. */
 import type { FleetPlan, PlannedGuest } from "@berth/agent/api/views/fleet-plan";
 import type { ListView } from "../output/list-view.ts";
 import { formatCount } from "../output/units.ts";
@@ -18,7 +17,6 @@ export function fleetPlanView(without: readonly string[]): ListView<PlannedGuest
   };
 }
 
-/** What is to be said of the whole. */
 export function fleetPlanNotes({ guests, voters }: FleetPlan, without: readonly string[]): readonly string[] {
   const stranded = guests.filter(({ next }) => next === null).map(({ guest }) => guest);
   const { left, needed, total } = voters;

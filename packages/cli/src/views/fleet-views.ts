@@ -4,7 +4,6 @@ import type { ListView } from "../output/list-view.ts";
 import type { Column } from "../output/table.ts";
 import { formatBytes, formatDuration } from "../output/units.ts";
 
-/** Guests: a row for each copy. */
 export const fleetGuestView: ListView<GuestItem> = {
   kind: "GuestList",
   columns: [
@@ -37,7 +36,6 @@ function promisedCell({ promised, protected: isProtected }: GuestItem): string {
   return promised ?? (isProtected ? "elsewhere" : "-");
 }
 
-/** Hosts, with what each says of itself. */
 export const fleetHostView: ListView<HostItem> = {
   kind: "HostList",
   columns: [
@@ -77,7 +75,6 @@ function hostState({ state, state_reason, draining, held_until }: HostItem): str
   return draining === true ? `${state} (draining)` : state;
 }
 
-/** Claims: who may run what. */
 export const claimView: ListView<ClaimItem> = {
   kind: "ClaimList",
   columns: [
@@ -98,7 +95,6 @@ export const claimView: ListView<ClaimItem> = {
   json: (item) => item,
 };
 
-/** Networks of the answering host. */
 export const fleetNetworkView: ListView<NetworkItem> = {
   kind: "NetworkList",
   columns: [
@@ -115,7 +111,6 @@ export const fleetNetworkView: ListView<NetworkItem> = {
   json: (item) => item,
 };
 
-/** Promises of the policy in force, and what became of them. */
 export const fleetPromiseView: ListView<PromiseItem> = {
   kind: "PromiseList",
   columns: [
@@ -140,7 +135,6 @@ function holdsOn({ kind, holds_on, holds_here }: PromiseItem): string {
   return holds_here ? "here" : "not here";
 }
 
-/** Agents as this one hears them. */
 export const peerView: ListView<PeerItem> = {
   kind: "PeerList",
   columns: [

@@ -3,7 +3,6 @@ import type { ListView } from "../output/list-view.ts";
 import { formatBytes } from "../output/units.ts";
 import { ageColumn, commonJson, promisedCell, stateOf, uriColumn, yesNo } from "./host-columns.ts";
 
-/** How guests are shown. */
 export const guestView: ListView<GuestRow> = {
   kind: "GuestList",
   columns: [

@@ -1,4 +1,3 @@
-/** Columns and fields that guests and networks share. */
 import type { HostRow } from "../host-view.ts";
 import type { Column } from "../output/table.ts";
 import { formatDuration } from "../output/units.ts";
@@ -23,7 +22,6 @@ export function yesNo(value: boolean | undefined): string {
 /** The last column: how old the knowledge is. */
 export const ageColumn: Column<HostRow<unknown>> = { title: "AGE", cell: (row) => formatDuration(row.ageSeconds) };
 
-/** The connection, for `-o wide`. */
 export const uriColumn: Column<HostRow<unknown>> = { title: "URI", cell: (row) => row.uri ?? "-", wide: true };
 
 /** Fields that end every item in JSON. */

@@ -3,7 +3,6 @@ import type { NetworkRow } from "../host-view.ts";
 import type { ListView } from "../output/list-view.ts";
 import { ageColumn, commonJson, promisedCell, stateOf, uriColumn, yesNo } from "./host-columns.ts";
 
-/** How networks are shown. */
 export const networkView: ListView<NetworkRow> = {
   kind: "NetworkList",
   columns: [

@@ -3,7 +3,6 @@ import { formatPosition } from "@berth/model";
 import type { ListView } from "../output/list-view.ts";
 import { formatBytes } from "../output/units.ts";
 
-/** How evaluated promises are shown. */
 export const promiseView: ListView<EnvironmentPromise> = {
   kind: "PromiseList",
   columns: [

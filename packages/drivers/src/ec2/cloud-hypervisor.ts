@@ -26,7 +26,6 @@ export interface CloudHypervisorInit {
 
 const nothingTold: XmlAnswers = { texts: new Map(), refused: new Map() };
 
-/** The hypervisor of the types `ec2` and `eucalyptus`. */
 export class CloudHypervisor implements Hypervisor {
   readonly uri: string;
   readonly alive = true;

@@ -20,7 +20,6 @@ const livingStates = ["pending", "running", "stopping", "stopped"];
 /** Lists are up to date after this long. @default 5 minutes, far more than was ever told of */
 const lagMs = 300_000;
 
-/** @returns the value of {@link guestTag} */
 export function guestMark(seed: string, name: string): string {
   return `${seed}/${name}`;
 }

@@ -25,7 +25,6 @@ export interface InstanceStepsInit {
 /** An instance that is still on its way after this long is left to the next pass. @default 10 minutes: EC2 ends a guest that does not stop by itself */
 const patienceMs = 600_000;
 
-/** Who may end a step early, and who says that it may begin. */
 export interface StepLeave {
   readonly mayBegin: MayBegin;
   readonly signal: AbortSignal | undefined;

@@ -8,7 +8,6 @@
 import { appendFileSync, closeSync, fstatSync, openSync, readSync } from "node:fs";
 import type { EmbeddedState } from "./embedded-state.ts";
 
-/** One change, as a line of JSON. */
 export interface ExecutionEntry {
   /** CLOCK_MONOTONIC, ms. */
   readonly ms: number;
@@ -51,7 +50,6 @@ export interface ExecutionChanges {
   readonly ends: readonly Change[];
 }
 
-/** The runs that begin and end between two states, including the end of a suspended run. */
 export function executionChanges(
   before: ReadonlyMap<string, ActiveRun>,
   after: ReadonlyMap<string, ActiveRun>,

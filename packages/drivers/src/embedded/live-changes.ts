@@ -92,7 +92,6 @@ const places: Readonly<Record<NetworkSection, readonly string[]>> = {
   portgroup: [],
 };
 
-/** The XML of an active network with one entry more, less or changed. */
 export function changedNetwork(
   xml: string,
   how: "attach" | "detach" | "update",

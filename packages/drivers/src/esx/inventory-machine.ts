@@ -15,7 +15,6 @@ import {
 import { typeOf } from "./vsphere-faults.ts";
 import type { ObjectProperties } from "./vsphere-session.ts";
 
-/** What has to be fetched of a guest for {@link readInventory}. */
 export const machinePaths = [
   "name",
   "config.uuid",

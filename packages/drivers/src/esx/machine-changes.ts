@@ -170,7 +170,6 @@ class DeviceChanges {
   }
 }
 
-/** Said of what Berth does not change in a guest that is there. */
 const inVsphere = "change it in vSphere, or delete the guest and create it anew";
 
 /** Every guest has these from the start. */
@@ -205,7 +204,6 @@ function withPart(device: XmlElement, part: XmlElement): XmlElement {
   return { ...device, children: device.children.map((node) => (node === at ? part : node)) };
 }
 
-/** The datastore in `[datastore1] web1/web1.vmdk`. */
 export function datastoreOf(file: string): string {
   return /^\[([^\]]+)\]/.exec(file)?.[1] ?? "";
 }

@@ -1,4 +1,3 @@
-/** Virtual switches of one ESX host. A vCenter with several hosts has none of its own. */
 import {
   childNamed,
   childrenNamed,

@@ -1,4 +1,3 @@
-/** Definitions in libvirt's words, read for vSphere. */
 import { parseXml, readMachine, readSwitch, type XmlElement } from "@berth/domain-xml";
 import { AgentError } from "@berth/runtime/agent-error";
 

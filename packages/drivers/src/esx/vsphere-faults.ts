@@ -46,7 +46,6 @@ export function faultOfTask(error: XmlElement): VsphereFault {
   return new VsphereFault(typeOf(childNamed(error, "fault"), "unknown fault"), text === undefined ? "" : textOf(text));
 }
 
-/** What `xsi:type` says, whatever prefixes the server chose. */
 export function typeOf(element: XmlElement | undefined, otherwise: string): string {
   const type = [...(element?.attributes ?? [])].find(([name]) => name.endsWith(":type"))?.[1];
   return type?.slice(type.indexOf(":") + 1) ?? element?.name.replace(/Fault$/, "") ?? otherwise;

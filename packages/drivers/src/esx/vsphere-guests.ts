@@ -1,4 +1,3 @@
-/** Guests in vSphere's inventory: which there are, how they are, and what they are made of. */
 import { type Machine, newElement, textOf, type XmlElement } from "@berth/domain-xml";
 import type { DomainState } from "@berth/model";
 import { AgentError } from "@berth/runtime/agent-error";

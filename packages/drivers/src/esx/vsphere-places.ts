@@ -9,7 +9,6 @@ import { type ManagedObject, type ObjectProperties, objectIn, type VsphereSessio
 export interface GuestPlace {
   readonly folder: ManagedObject;
   readonly pool: ManagedObject;
-  /** Where the URI names a host of a cluster. */
   readonly host?: ManagedObject;
   readonly datastore: string;
 }

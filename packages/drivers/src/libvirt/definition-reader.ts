@@ -14,7 +14,6 @@ export const readingPrefix = "berth-reading-";
 /** Drivers that keep a definition to themselves until it is started. On the others it would be a machine that its users see, or pay for. */
 const definesFreely = /^(?:qemu|test|xen|lxc|ch|bhyve)\b/;
 
-/** Reads texts on a connection that may change things. */
 export class DefinitionReader {
   readonly #connection: Connection;
   readonly #asks: boolean;

@@ -31,7 +31,6 @@ export class DomainStops {
     };
   }
 
-  /** A `stopped` event came. */
   stopped(uuid: string): void {
     for (const resolve of this.#waiting.get(uuid) ?? []) resolve("stopped");
   }

@@ -60,7 +60,6 @@ export function programOf(pid: number): string {
   }
 }
 
-/** Whether exactly this process still runs. */
 export function isAlive(process: ProcessIdentity): boolean {
   return processAt(process.pid)?.startTicks === process.startTicks;
 }

@@ -9,7 +9,6 @@ import { isLiveStep, type LiveStep } from "./live-changes.ts";
 import { performNetworkStep } from "./network-performer.ts";
 import { VolumePerformer } from "./volume-performer.ts";
 
-/** A connection that may change things, and what works over it. */
 export interface Performers {
   readonly connection: Connection;
   readonly domains: DomainPerformer;
@@ -41,7 +40,6 @@ export class LibvirtChanges {
     }
   }
 
-  /** As `Hypervisor.perform`, with libvirt's own errors. */
   async perform(step: Step, signal?: AbortSignal, mayBegin?: () => void): Promise<void> {
     const { connection, volumes, domains } = await this.open();
     if (isLiveStep(step)) await this.#askGuest(step);

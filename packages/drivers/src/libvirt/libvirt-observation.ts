@@ -4,7 +4,6 @@ import { type DomainWithState, readDomainStates } from "./domain-states.ts";
 import type { HaltedGuests } from "./halted-guests.ts";
 import { isAnswer } from "./libvirt-failure.ts";
 
-/** Everything that one observation found, with the handles that later calls need. */
 export interface LibvirtObservation {
   readonly domains: readonly ObservedDomain[];
   readonly networks: readonly ObservedNetwork[];
@@ -131,7 +130,6 @@ export async function withSizes(
   );
 }
 
-/** Sizes are unknown until each domain is asked. */
 function observedDomain(
   { domain, state }: DomainWithState,
   flags: Readonly<Record<"persistent" | "autostart" | "managedSave" | "halted", ReadonlySet<string>>>,

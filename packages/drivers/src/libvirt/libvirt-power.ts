@@ -30,7 +30,6 @@ export interface LibvirtPower {
   suspend(guest: NamedGuest): Promise<CallOutcome>;
   /** Done when the suspended guest holds none of its disks. @param program names its QEMU, which is asked once what it can do */
   releaseDisks(guest: NamedGuest, program: string): Promise<CallOutcome>;
-  /** As `FenceDriver.reacquireDisks`. */
   reacquireDisks(guest: NamedGuest, program: string, staysPaused: boolean): Promise<CallOutcome>;
   close(): Promise<void>;
 }
@@ -54,7 +53,6 @@ export function openLibvirtPower(uri: string): LibvirtPower {
   return new ManyConnections({ looks: keepConnected(uri, options), calls });
 }
 
-/** One connection for calls, and how many are out on it. */
 interface Lane {
   readonly keeper: ConnectionKeeper;
   underWay: number;
@@ -165,7 +163,6 @@ class ManyConnections implements LibvirtPower {
     await Promise.all([this.#looks, ...this.#calls.map(({ keeper }) => keeper)].map((keeper) => keeper.close()));
   }
 
-  /** The connection with the fewest calls out. */
   #freeLane(): Lane | undefined {
     const usable = this.#calls.filter(({ keeper }) => this.#usable(keeper) !== undefined);
     return usable.toSorted((a, b) => a.underWay - b.underWay)[0];

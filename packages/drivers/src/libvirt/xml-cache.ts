@@ -19,7 +19,6 @@ export class XmlCache {
     this.#passesUntilRefresh = passesUntilRefresh;
   }
 
-  /** A new observation begins. */
   beginPass(): void {
     this.#passes += 1;
     if (this.#passes % this.#passesUntilRefresh === 0) this.#entries.clear();
@@ -48,7 +47,6 @@ export class XmlCache {
     return xml;
   }
 
-  /** Something happened to this one. */
   invalidate(uuid: string): void {
     this.#generations.set(uuid, (this.#generations.get(uuid) ?? 0) + 1);
     this.#entries.delete(uuid);

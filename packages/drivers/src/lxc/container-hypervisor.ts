@@ -24,7 +24,6 @@ export interface ContainerHypervisorComponents {
   readonly cgroupRoot?: string;
 }
 
-/** The hypervisor of type `zone`. */
 export class ContainerHypervisor extends BehindLibvirt {
   readonly #cgroupRoot: string | undefined;
   /** The group of one of libvirt's containers was seen from here, so a missing one means something. */

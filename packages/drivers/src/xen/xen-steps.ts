@@ -9,7 +9,6 @@ import { domainOf, type XenDomain, type Xl } from "./xl.ts";
 
 type StepOf<Kind extends Step["kind"]> = Extract<Step, { readonly kind: Kind }>;
 
-/** How often Xen is asked whether a guest has gone. */
 const pollMs = 500;
 /** libvirt may take so long to begin a destroy. @default 10 s: after an unheard `virsh shutdown` it would take 60 */
 const destroyPatienceMs = 10_000;

@@ -49,7 +49,6 @@ export class Xl {
     await this.#must(["shutdown", "-F", String(id)], signal);
   }
 
-  /** Facts of the host, one a line. */
   info(): Promise<string> {
     return this.#must(["info"], AbortSignal.timeout(listDeadlineMs));
   }

@@ -79,7 +79,6 @@ export function faultOfAddress(address: string): string | undefined {
   return dialled.test(protocols) ? undefined : `"${address}" is not an IP address or DNS name with a TCP port`;
 }
 
-/** The first error, if any. */
 export function faultOfAddresses(addresses: readonly string[]): string | undefined {
   return addresses.map(faultOfAddress).find((fault) => fault !== undefined);
 }

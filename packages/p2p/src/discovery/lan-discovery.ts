@@ -17,7 +17,6 @@ const endsAfterMs = 60_000;
 /** Addresses that are kept of one member; a member that answers with more than that is not moving but lying. */
 const addressesMax = 8;
 
-/** What discovery needs. */
 export interface LanDiscoveryInit {
   readonly fleet: string;
   readonly members: () => MemberList;
@@ -28,7 +27,6 @@ export interface LanDiscoveryInit {
   readonly always: boolean;
 }
 
-/** What it takes of libp2p. */
 export interface LanComponents {
   readonly peerId: PeerId;
   readonly addressManager: { getAddresses(): readonly Multiaddr[] };

@@ -12,7 +12,6 @@ const intervalMs = 10_000;
 /** What one record of text holds (RFC 6763, 6.1). */
 const recordBytes = 255;
 
-/** Who asks, and who hears. */
 export interface LanQuestionsInit {
   /** What is asked for; who has another one does not answer. */
   readonly service: string;
@@ -20,13 +19,11 @@ export interface LanQuestionsInit {
   /** Asks again and again; else once, and answers others. */
   readonly asks: boolean;
   readonly peerId: string;
-  /** Own addresses, as they are now. */
   readonly addresses: () => readonly string[];
   /** Addresses without the peer's id at their end. */
   readonly onAnswer: (peerId: string, addresses: readonly string[]) => void;
 }
 
-/** One life of it. */
 export class LanQuestions {
   readonly #init: LanQuestionsInit;
   /** By own address: the socket of that network. */

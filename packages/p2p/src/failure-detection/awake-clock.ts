@@ -41,7 +41,6 @@ export class AwakeClock {
     return now - this.#tickedMs > 2 * this.#tickMs || now - this.#laggedMs < lagMemoryMs;
   }
 
-  /** Called by the timer, every `tickMs` when all is well. */
   tick(): void {
     const now = this.#read();
     const sinceTick = now - this.#tickedMs;

@@ -43,7 +43,6 @@ interface Known {
   seenMs: number;
 }
 
-/** See above. */
 export class CloneDetector {
   readonly #known = new Map<HostId, Known>();
 

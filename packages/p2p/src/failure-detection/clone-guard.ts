@@ -15,7 +15,6 @@ import { cut } from "./silent-links.ts";
 /** A run that was heard within this time was alive when another one greeted, ms. @default 5 s: more than the pause between two heartbeats */
 const aliveMs = 5_000;
 
-/** What it needs. */
 export interface CloneGuardParts {
   readonly node: PeerNode;
   readonly links: PeerLinks;
@@ -76,7 +75,6 @@ export class CloneGuard {
   }
 }
 
-/** The IP address, or name, in an address. */
 function hostOf(address: Multiaddr): string {
   return address.getComponents().find(({ name }) => name !== "ip6zone")?.value ?? "";
 }

@@ -10,7 +10,6 @@ import type { Suspicions } from "./suspicions.ts";
 /** A link that is replaced by another within this time was never down. Milliseconds. */
 const replaceMs = 200;
 
-/** What it needs. */
 export interface SilenceWatchParts {
   readonly clock: AwakeClock;
   readonly timing: PeerTiming;

@@ -7,7 +7,6 @@ import type { PeerRecord } from "./peer-record.ts";
 
 const silence = "cut for its silence";
 
-/** What it needs. */
 export interface SilentLinksParts {
   readonly timing: Pick<PeerTiming, "suspectMs" | "keptMs">;
   readonly connections: (member: Member) => readonly Connection[];

@@ -17,7 +17,6 @@ import type { PeerRecord } from "./peer-record.ts";
 /** Others that are asked about one peer: one of them may be cut off as well. */
 const witnessesMax = 3;
 
-/** What suspicion needs. */
 export interface SuspicionsParts {
   readonly self: HostId;
   readonly links: PeerLinks;

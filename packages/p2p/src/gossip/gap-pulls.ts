@@ -18,7 +18,6 @@ const answersMax = 64;
 const pullsMost = 4;
 const framing = { maxDataLength: frameBytesMax, maxBufferSize: readBufferBytes };
 
-/** What pulls need. */
 export interface GapPullsParts {
   readonly node: PeerNode;
   readonly names: ProtocolNames;

@@ -22,7 +22,6 @@ export class GossipHistory {
     return { life: this.life, seq: this.#seq + 1 };
   }
 
-  /** Keeps a batch that was made for `next`. */
   add(bytes: Uint8Array): void {
     this.#seq += 1;
     this.#batches.set(this.#seq, bytes);

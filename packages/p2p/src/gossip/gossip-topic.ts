@@ -16,7 +16,6 @@ import { GossipHistory } from "./gossip-history.ts";
 import type { Arrival } from "./gossip-sequence.ts";
 import { MeshWidth } from "./mesh-width.ts";
 
-/** What gossip needs. */
 export interface GossipTopicParts {
   readonly self: HostId;
   readonly node: PeerNode;
@@ -28,7 +27,6 @@ export interface GossipTopicParts {
   readonly commonMajor: () => number;
 }
 
-/** What gossip tells. */
 export interface GossipTopicEvents {
   /** Whether this member may publish as much as that now. */
   readonly isAllowed: (member: Member, bytes: number) => boolean;
@@ -39,7 +37,6 @@ export interface GossipTopicEvents {
 /** What a peer lacks to which gossipsub has no stream. */
 export const lacksOwnStream = "a gossip stream to it";
 
-/** Numbered batches to all peers over gossipsub, signed by their origin. */
 export class GossipTopic {
   readonly history: GossipHistory;
   readonly mesh: MeshWidth;
@@ -59,7 +56,6 @@ export class GossipTopic {
     this.history = new GossipHistory(Date.now());
   }
 
-  /** Subscribes. */
   start(): void {
     const { node, names } = this.#parts;
     for (const major of names.majors) {

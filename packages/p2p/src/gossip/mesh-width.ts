@@ -19,7 +19,6 @@ const wideMesh: MeshDegree = { D: 3, Dlo: 2, Dhi: 6, Dout: 0 };
 /** No peer is wanted any more; gossipsub tells those that are too many at its next heartbeat. */
 const leavingMesh: MeshDegree = { D: 0, Dlo: 0, Dhi: 0, Dout: 0 };
 
-/** One host's mesh on all its topics. */
 export class MeshWidth {
   readonly #gossip: GossipSub;
   readonly #topics: readonly string[];

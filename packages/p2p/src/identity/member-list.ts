@@ -10,7 +10,6 @@ import type { Member, MemberRole } from "../peer-network.ts";
  * `faults`: the list is signed and on every disk, so one that were refused for it would keep every agent from starting.
  */
 export class MemberList {
-  /** All members but this host. */
   readonly others: readonly Member[];
   /** Members with an address that is none, and what is wrong with it. */
   readonly faults: ReadonlyMap<HostId, string>;

@@ -40,7 +40,6 @@ export const memberDocumentSchema: z.ZodType<MemberDocument> = z.strictObject({
   signature,
 });
 
-/** What `fleet.json` holds. */
 export interface FleetFile {
   readonly version: 1;
   readonly fleet: string;

@@ -19,7 +19,6 @@ export interface Hello extends GossipPosition {
   readonly host: HostId;
   readonly features: readonly string[];
 }
-/** One message. */
 export interface MessageFrame {
   readonly t: "message";
   readonly m: Message;
@@ -54,7 +53,6 @@ export interface Heartbeat extends GossipPosition {
   readonly echo: number;
   readonly heldMs: number;
 }
-/** One message to all peers. */
 export interface GossipBatch extends GossipPosition {
   readonly t: "batch";
   readonly origin: HostId;
@@ -70,7 +68,6 @@ export interface Pull {
 
 const position = { life: counter, seq: counter };
 
-/** What may come first. */
 export const helloSchema: z.ZodType<Hello> = z.strictObject({
   t: z.literal("hello"),
   ...position,
@@ -96,14 +93,12 @@ const probed = z.strictObject({
   host: hostId,
   heardMs: z.number().nonnegative().exactOptional(),
 });
-/** What follows on a message stream. */
 export const linkFrameSchema: z.ZodType<LinkFrame> = z.discriminatedUnion("t", [
   z.strictObject({ t: z.literal("message"), m: messageSchema }),
   notice,
   z.strictObject({ t: z.literal("probe"), host: hostId }),
   probed,
 ]);
-/** What goes over a heartbeat stream. */
 export const heartbeatSchema: z.ZodType<Heartbeat> = z.strictObject({
   t: z.literal("beat"),
   ...position,
@@ -111,14 +106,12 @@ export const heartbeatSchema: z.ZodType<Heartbeat> = z.strictObject({
   echo: counter,
   heldMs: z.number().nonnegative(),
 });
-/** What is published. */
 export const batchSchema: z.ZodType<GossipBatch> = z.strictObject({
   t: z.literal("batch"),
   ...position,
   origin: hostId,
   m: messageSchema,
 });
-/** What opens a pull stream. */
 export const pullSchema: z.ZodType<Pull> = z.strictObject({
   t: z.literal("pull"),
   life: counter,

@@ -1,4 +1,3 @@
-/** Schemas of the gossip messages. */
 import { matchesMost } from "@berth/claims";
 import { z } from "zod";
 import { count, counter, guestId, head, hostId, short, text } from "./common-schema.ts";
@@ -39,7 +38,6 @@ const entry = z.strictObject({
 });
 const summaryItem = z.strictObject({ origin: hostId, key: short, life: counter, seq: counter });
 
-/** Each kind of gossip message. */
 export const gossipMessages = [
   z.strictObject({ kind: z.literal("gossip-push"), ...head, entries: z.array(entry).max(count) }),
   z.strictObject({ kind: z.literal("gossip-digest"), ...head, digests: z.array(counter).max(count) }),

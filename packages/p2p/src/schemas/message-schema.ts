@@ -183,7 +183,6 @@ const notice = z.strictObject({
   sealed: z.boolean(),
 });
 
-/** Any message. */
 export const messageSchema: z.ZodType<Message> = z.discriminatedUnion("kind", [
   ...requests,
   ...replies,

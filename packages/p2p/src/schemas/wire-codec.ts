@@ -16,7 +16,6 @@ const options: Options & { readonly skipValues: readonly unknown[] } = {
 };
 const packr = new Packr(options);
 
-/** Result of reading bytes from another host. */
 export type Decoded<T> =
   | { readonly kind: "ok"; readonly value: T }
   | { readonly kind: "oversize" }

@@ -7,9 +7,7 @@
  * not kept, and costs only the time to read it: so it may be more.
  */
 
-/** What flows, and what it costs. */
 export interface AllowanceRate {
-  /** Bytes at once. */
   readonly burstBytes: number;
   /** Bytes in a second after that. */
   readonly bytesPerSecond: number;
@@ -23,7 +21,6 @@ export const directRate: AllowanceRate = { burstBytes: 8 * 1024 * 1024, bytesPer
 /** What a frame costs however small it is, so that many tiny ones are a flood too. */
 const frameBytes = 1024;
 
-/** One member's allowance. */
 export class ByteAllowance {
   readonly #rate: AllowanceRate;
   #left: number;

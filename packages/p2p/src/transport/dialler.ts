@@ -31,7 +31,6 @@ interface Attempt {
   isLost?: boolean;
   /** Dials in a row that were given up, though something answered. */
   timeouts: number;
-  /** The dial under way. */
   dial: Dial | undefined;
 }
 
@@ -40,14 +39,12 @@ interface Dial {
   readonly limit: AbortController;
 }
 
-/** What the dialler needs. */
 export interface DiallerParts {
   readonly node: PeerNode;
   readonly links: PeerLinks;
   readonly tally: PeerTally;
   /** Pauses and patience are measured by it: a host that did other work has not waited, and one that is short of time dials more seldom. */
   readonly clock: AwakeClock;
-  /** Whether this host dials that member. */
   readonly isDialled: (member: Member) => boolean;
   /** Where the member can be dialled: what the list says, and what the local network does. */
   readonly addressesOf: (member: Member) => readonly string[];

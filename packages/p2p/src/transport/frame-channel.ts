@@ -5,20 +5,17 @@ import type { PeerTally } from "../peer-tally.ts";
 import { frameBytesMax } from "../schemas/wire-codec.ts";
 import { FrameReader, FrameTooLongError, joinFrames } from "./frame-reader.ts";
 
-/** A frame that waits. */
 interface Waiting {
   readonly bytes: Uint8Array;
   readonly untilMs: number;
 }
 
-/** What a channel tells its owner. */
 export interface FrameEvents {
   readonly onFrame: (bytes: Uint8Array) => void;
   /** Once, whichever side ended it. `error` is absent after an orderly end. */
   readonly onEnd: (error?: Error) => void;
 }
 
-/** How a channel treats what waits. */
 export interface FrameChannelInit {
   /** Frames that wait longer are dropped. Milliseconds. */
   readonly frameMs: number;

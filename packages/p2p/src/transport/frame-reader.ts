@@ -6,12 +6,10 @@
  * pieces is gathered in memory of its own, taken once its length is known: however small the pieces, each byte is copied once.
  */
 
-/** What was announced is longer than what may come. */
 export class FrameTooLongError extends Error {
   override readonly name = "FrameTooLongError";
 }
 
-/** Reads one direction of one stream. */
 export class FrameReader {
   readonly #bytesMax: number;
   #length = 0;

@@ -8,12 +8,10 @@ import { type HostId, largeRequestFrom, type Message } from "@berth/claims";
 import { Listeners } from "../listeners.ts";
 import { SlowLane } from "./slow-lane.ts";
 
-/** What it needs. */
 export interface InboxParts {
   /** Gossip without what no origin has signed. Not asked of what was dropped. */
   readonly checked: (from: HostId, message: Message) => Message;
   readonly onDropped: () => void;
-  /** Whether this host is late with its work. */
   readonly isLagging: () => boolean;
 }
 
@@ -22,7 +20,6 @@ interface Letter {
   readonly message: Message;
 }
 
-/** One for each host. */
 export class Inbox {
   readonly listeners = new Listeners<[HostId, Message]>();
   readonly #gossip: SlowLane<Letter>;

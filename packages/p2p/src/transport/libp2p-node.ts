@@ -19,10 +19,8 @@ import type { ProtocolNames } from "./protocol-names.ts";
 import { quickConnect } from "./quick-connect.ts";
 import { upgradeFailures } from "./upgrade-failures.ts";
 
-/** libp2p with the services that are used here. */
 export type PeerNode = Libp2p<{ readonly identify: Identify; readonly gossip: GossipSub }>;
 
-/** What a node is made of. */
 export interface PeerNodeParts {
   readonly init: PeerNetworkInit;
   readonly names: ProtocolNames;

@@ -102,7 +102,6 @@ export function featureOfNotice(notice: AgentNotice): string {
   return kind === "order" || kind === "order-answer" ? "orders" : "notices";
 }
 
-/** What a person reads of a notice that could not be sent. */
 export function nameOfNotice(notice: AgentNotice, to?: HostId): string {
   const what = notice.kind === "definition" ? `the definition of guest ${notice.guest}` : `a notice (${notice.kind})`;
   return to === undefined ? what : `${what} for ${to}`;

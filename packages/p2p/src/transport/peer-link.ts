@@ -25,7 +25,6 @@ const malformedMax = 32;
 /** Heartbeats whose sending time is remembered for the round trip. */
 const beatsRemembered = 16;
 
-/** What a link needs of its host. */
 export interface PeerLinkParts {
   readonly fleet: string;
   readonly tally: PeerTally;
@@ -35,9 +34,7 @@ export interface PeerLinkParts {
   readonly hello: () => Hello;
 }
 
-/** What a link tells its host. */
 export interface PeerLinkEvents {
-  /** The peer's hello came. */
   readonly onGreeted: (link: PeerLink, hello: Hello) => void;
   /** Anything valid came. */
   readonly onHeard: (link: PeerLink) => void;
@@ -51,7 +48,6 @@ export interface PeerLinkEvents {
   readonly onEnd: (link: PeerLink) => void;
 }
 
-/** What a link joins. */
 export interface PeerLinkEnds {
   readonly connection: Connection;
   readonly member: Member;
@@ -90,7 +86,6 @@ export class PeerLink {
     this.#messages.offer(encodeFrame(parts.hello()), "urgent");
   }
 
-  /** The peer's greeting, once it came. */
   get hello(): Hello | undefined {
     return this.#hello;
   }

@@ -8,7 +8,6 @@ import type { PeerNode } from "./libp2p-node.ts";
 import { PeerLink, type PeerLinkEvents, type PeerLinkParts } from "./peer-link.ts";
 import type { ProtocolNames } from "./protocol-names.ts";
 
-/** What the links need. */
 export interface PeerLinksParts extends PeerLinkParts {
   readonly node: PeerNode;
   readonly names: ProtocolNames;
@@ -37,7 +36,6 @@ export class PeerLinks {
     };
   }
 
-  /** Registers the two kinds of streams. */
   async start(): Promise<void> {
     const { node, names } = this.#parts;
     const options = { maxInboundStreams: 2, maxOutboundStreams: 2 };

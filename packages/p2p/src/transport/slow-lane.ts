@@ -10,15 +10,12 @@ const pauseMs = 250;
 /** Messages that wait at most: a fleet of ten says as much in some seconds when all its guests change. */
 const waitingMax = 512;
 
-/** What the lane needs. */
 export interface SlowLaneParts<T> {
   readonly deliver: (item: T) => void;
   readonly onDropped: () => void;
-  /** Whether this host is late with its work. */
   readonly isLagging: () => boolean;
 }
 
-/** One kind of inbound messages. */
 export class SlowLane<T> {
   readonly #parts: SlowLaneParts<T>;
   #waiting: T[] = [];

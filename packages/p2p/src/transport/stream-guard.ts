@@ -12,7 +12,6 @@ const lackMs = 1_000;
 /** The longest patience with a peer that was cut again and again and never became whole. Milliseconds. */
 const lackMostMs = 32_000;
 
-/** What the guard needs. */
 export interface StreamGuardParts {
   readonly tally: PeerTally;
   /** Time that setting up a stream may take; a fresh connection has as much more. Milliseconds. */

@@ -34,7 +34,6 @@ const moves = z.strictObject({
   at_shutdown: z.number().min(0).max(1_500).optional(),
 });
 
-/** Keys of the daemon in the configuration file, beside those of every command. */
 export const agentFileShape = {
   run_dir: absolutePath.optional(),
   socket: absolutePath.optional(),

@@ -10,7 +10,6 @@ export interface MoveTuning {
   readonly postCopyAfter: number;
 }
 
-/** `moves` of the configuration. */
 export interface MoveSettings extends MoveTuning {
   /** Open while a guest moves here. @default 7949 */
   readonly port: number;

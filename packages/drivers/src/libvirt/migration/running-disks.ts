@@ -1,4 +1,3 @@
-/** The disks in the XML of a running domain, as a migration sees them. */
 import {
   childNamed,
   childrenNamed,
@@ -24,7 +23,6 @@ export function devicesOf(root: XmlElement, kind: string): readonly XmlElement[]
   return childrenNamed(childNamed(root, "devices") ?? root, kind);
 }
 
-/** An attribute of a child. */
 export function stated(element: XmlElement, child: string, attribute: string): string | undefined {
   return childNamed(element, child)?.attributes.get(attribute);
 }
