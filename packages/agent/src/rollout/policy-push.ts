@@ -1,8 +1,8 @@
 /** Signing a policy for the whole fleet, on a host with the fleet key, and what makes another host believe it. */
 import type { HostId } from "@berth/claims";
+import { canonicalJson } from "@berth/p2p/canonical-json";
 import type { PolicyDocument, PolicyDocumentBody, RolloutStatus } from "@berth/p2p/pushed-policy";
 import { AgentError } from "@berth/runtime/agent-error";
-import { canonicalJson } from "../fleet/canonical-json.ts";
 import { lockFleetFiles } from "../fleet/fleet-files.ts";
 import { openFleetHome } from "../fleet/fleet-home.ts";
 import { type FleetKey, isSignedBy, signText } from "../fleet/fleet-key.ts";

@@ -1,9 +1,9 @@
 /** What happens on one host is known on the others, also when that host is gone. */
 
 import type { AgentNotice } from "@berth/p2p/agent-notice";
+import { noticeSchema } from "@berth/p2p/schemas/notice-schema";
+import { featureOfNotice } from "@berth/p2p/transport/notice-parts";
 import { describe, expect, it } from "vitest";
-import { noticeSchema } from "../../../p2p/src/schemas/notice-schema.ts";
-import { featureOfNotice } from "../../../p2p/src/transport/notice-parts.ts";
 import type { AgentEvent } from "../../src/events/event-file.ts";
 import { EventFeed } from "../../src/peer-status/event-feed.ts";
 import { deliver } from "./host-context.ts";

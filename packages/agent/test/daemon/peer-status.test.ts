@@ -1,8 +1,8 @@
 import type { HostEvent } from "@berth/claims";
 import { type AgentNotice, maxNoticeLength } from "@berth/p2p/agent-notice";
+import { noticeSchema } from "@berth/p2p/schemas/notice-schema";
+import { featureOfNotice } from "@berth/p2p/transport/notice-parts";
 import { describe, expect, it } from "vitest";
-import { noticeSchema } from "../../../p2p/src/schemas/notice-schema.ts";
-import { featureOfNotice } from "../../../p2p/src/transport/notice-parts.ts";
 import { OwnStatus, type StatusSources } from "../../src/peer-status/own-status.ts";
 import { PeerStatus } from "../../src/peer-status/peer-status.ts";
 import { deliver, hostContext, peer } from "./host-context.ts";

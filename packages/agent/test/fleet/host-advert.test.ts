@@ -1,7 +1,7 @@
 import { type Configuration, createHost, profiles } from "@berth/claims";
+import { linkFrameSchema } from "@berth/p2p/schemas/frame-schema";
+import { decodeFrame, encodeFrame, frameBytesMax } from "@berth/p2p/schemas/wire-codec";
 import { expect, test } from "vitest";
-import { linkFrameSchema } from "../../../p2p/src/schemas/frame-schema.ts";
-import { decodeFrame, encodeFrame, frameBytesMax } from "../../../p2p/src/schemas/wire-codec.ts";
 import { placementKey } from "../../src/policy/placement-key.ts";
 
 /** A class of its own for each guest: fifty hosts by their full names. */

@@ -1,8 +1,8 @@
 import { createHostKey } from "@berth/p2p/identity/host-key";
+import { MemberList } from "@berth/p2p/identity/member-list";
 import { createPeerNetwork } from "@berth/p2p/libp2p-network";
 import type { Member, PeerLogLine } from "@berth/p2p/peer-network";
 import { describe, expect, it } from "vitest";
-import { MemberList } from "../../../p2p/src/identity/member-list.ts";
 import { peersOf } from "../../src/fleet/member-readings.ts";
 
 const [key, other] = [await createHostKey(), await createHostKey()];

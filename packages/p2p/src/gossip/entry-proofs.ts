@@ -1,7 +1,7 @@
 import { hash, type KeyObject, sign, verify } from "node:crypto";
-import { canonicalJson } from "@berth/agent/fleet/canonical-json";
 import type { GossipEntry, HostId, Message } from "@berth/claims";
 import { peerIdFromString } from "@libp2p/peer-id";
+import { canonicalJson } from "../canonical-json.ts";
 import { publicKeyOf } from "../identity/ed25519.ts";
 import type { HostKey } from "../identity/host-key.ts";
 import type { MemberList } from "../identity/member-list.ts";
