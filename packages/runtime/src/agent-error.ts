@@ -51,14 +51,13 @@ export type AgentErrorCode =
   | "TOKEN_REFUSED"
   /** No agent answers at the agent's socket. */
   | "AGENT_UNREACHABLE"
-  /** The operation would violate a hold, or a hold could not be guaranteed. */
+  /** The command is unsafe, would cause an outage, or conflicts with a hold. */
   | "REFUSED"
   /** The command must be run on another host. */
   | "ELSEWHERE"
   /** The agent refuses this caller. */
   | "NOT_AUTHORISED";
 
-/** The error class for I/O failures in the agent and the packages below it. */
 export class AgentError extends Error {
   readonly code: AgentErrorCode;
   /** What the operator can do, as an imperative clause. */

@@ -1,8 +1,8 @@
 /** Signing a policy for the whole fleet, on a host with the fleet key, and what makes another host believe it. */
 import type { HostId } from "@berth/claims";
+import { canonicalJson } from "@berth/p2p/canonical-json";
 import type { PolicyDocument, PolicyDocumentBody, RolloutStatus } from "@berth/p2p/pushed-policy";
 import { AgentError } from "@berth/runtime/agent-error";
-import { canonicalJson } from "../fleet/canonical-json.ts";
 import { lockFleetFiles } from "../fleet/fleet-files.ts";
 import { openFleetHome } from "../fleet/fleet-home.ts";
 import { type FleetKey, isSignedBy, signText } from "../fleet/fleet-key.ts";
@@ -10,13 +10,11 @@ import { fleetKeyOf } from "../fleet/fleet-ledger.ts";
 import { ownFiles, type PolicyContent } from "./policy-bundle.ts";
 import { keepDocument, keptNumbers, newestDocument, readDocument } from "./policy-shelf.ts";
 
-/** Who pushes, and when. */
 export interface Pusher {
   readonly by: string;
   readonly nowMs: number;
 }
 
-/** What shall be pushed, beside the newest one that this host knows. */
 export type PolicyWish = (newest: PolicyDocument | undefined) => PolicyContent & {
   readonly first?: HostId | undefined;
   /** @default the next one */
@@ -69,7 +67,6 @@ export function earlierPolicy(stateDir: string, to?: number): PolicyContent & { 
   );
 }
 
-/** The policy with its signature. */
 export function signPolicy(body: PolicyDocumentBody, key: FleetKey): PolicyDocument {
   return { ...body, signature: signText(policyText(body), key) };
 }
