@@ -3,6 +3,7 @@
  * fleet beside Pacemaker, Keepalived, Serf and etcd, in one run on one machine. Quote the ratios; the times belong to the
  * machine.
  */
+
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { cpus, loadavg, tmpdir } from "node:os";
 import { join } from "node:path";
@@ -19,6 +20,7 @@ import { measureKvmOnly } from "./kvm-only.ts";
 import { benchMove } from "./move.ts";
 import { measure, measureInTurns, type Program, requireTools } from "./process.ts";
 import { berthConverge, cfAgent, type RunPlace, virshList, virshStates } from "./programs.ts";
+import { benchRecordWindow } from "./record-window.ts";
 import { measureViews } from "./views.ts";
 import { measureWarmPass } from "./warm-pass.ts";
 
@@ -35,8 +37,8 @@ const { values } = parseArgs({
 if (!/^(host|checks|kvm|installed|views|fleet|host installed views fleet)$/.test(values.only)) {
   throw new Error(`--only is host, checks, kvm, installed, views or fleet, not ${values.only}`);
 }
-// It has a table of its own, and runs alone.
-if (values.case.join() === "move") values.only = "move";
+// These have tables of their own, and run alone.
+if (["move", "record-window"].includes(values.case.join())) values.only = values.case.join();
 const folder = mkdtempSync(join(tmpdir(), "berth-bench-"));
 const figures: Figure[] = [];
 const targets: Target[] = [];
@@ -63,6 +65,7 @@ try {
     await (values.only === "kvm" ? benchKvmOnly() : benchPolicyChecks());
     process.stdout.write(`${renderFigures(figures, targets)}\n${machine}\n`);
   }
+  if (values.only === "record-window") await benchRecordWindow(3 * runs);
   if (values.only === "move" && !(await benchMove(runs))) process.exitCode = 1;
   if (!targets.every(isMet)) process.exitCode = 1;
   keep();

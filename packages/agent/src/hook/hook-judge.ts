@@ -50,11 +50,12 @@ async function judgeData(
     const sources = disksOf(xml).map(({ source }) => source);
     const unfinished = await unfinishedCopyProblem(sources, diskHost(policy.resolveVolume));
     if (unfinished !== undefined) return { kind: "refused", sentence: unfinished };
-    const { obstacle } = await startCheck.check(guest, required, xml || undefined);
+    const { obstacle } = await startCheck.checkData(guest, required, xml || undefined);
     const unrestored = startCheck.awaitsRestore(guest, required)
       ? `its definition and firmware state from ${startCheck.recordOf(guest)?.host} are restored only when Berth starts it`
       : undefined;
-    startCheck.enforce(guest, obstacle ?? unrestored);
+    startCheck.enforce(guest, { obstacle: obstacle ?? unrestored });
+    startCheck.enforce(guest, await startCheck.checkChain(guest, xml));
     return { kind: "allowed" };
   } catch (error) {
     return { kind: "refused", sentence: `${guest} would not start from the state it last wrote: ${reasonOf(error)}` };

@@ -1,17 +1,17 @@
 import type { GuestId, StateVersion } from "@berth/claims";
 import { parseXml, withOverlay, writeXml } from "@berth/domain-xml";
+import { AgentError } from "@berth/runtime/agent-error";
 import { AppliedDefinitions } from "../definitions/applied-definitions.ts";
 import type { HostHypervisors } from "../guests/host-hypervisors.ts";
 import type { HostContext } from "../host/host-context.ts";
 import type { FleetPass } from "../pass/fleet-pass.ts";
-import { belowOverlay } from "../records/data-check.ts";
 import { hasOriginal, installFirmware } from "../records/firmware-state.ts";
-import { disksOf, type StartCheck, type StartVerdict } from "../records/start-check.ts";
+import type { StartCheck, StartVerdict } from "../records/start-check.ts";
 import type { StateRecordStore, StoredRecord } from "../records/state-record-store.ts";
 import type { StateRecorder } from "../records/state-recorder.ts";
 
 interface Dependencies extends Pick<HostContext, "config" | "policy"> {
-  readonly hypervisors: Pick<HostHypervisors, "of">;
+  readonly hypervisors: Pick<HostHypervisors, "of" | "hasMemory">;
   readonly records: Pick<StateRecordStore, "markApplied">;
   readonly startCheck: StartCheck;
   readonly recorder: Pick<StateRecorder, "recordStart">;
@@ -30,20 +30,19 @@ export class StartPreparer {
 
   /** @throws AgentError REFUSED if the guest would not start from the state it last wrote; what the hypervisor throws */
   async prepare(guest: GuestId, required: StateVersion | undefined): Promise<void> {
-    const { policy, startCheck, passes } = this.#deps;
+    const { policy, startCheck, passes, hypervisors } = this.#deps;
     if (policy.isManaged(guest)) return;
     const record = startCheck.recordOf(guest);
     // The host that made the record may have a newer definition than it could record before a crash.
     const own = record?.applied === true ? await this.#definitionOf(guest) : undefined;
-    const verdict = await startCheck.check(guest, required, own);
+    const verdict = await startCheck.checkData(guest, required, own);
     const current = startCheck.recordOf(guest);
     // A newer record has arrived meanwhile.
     if (current !== record && own !== undefined) return this.prepare(guest, required);
-    startCheck.enforce(guest, verdict.obstacle);
+    startCheck.enforce(guest, verdict);
     if (current !== undefined) await this.#restore(current, verdict, own);
     await passes.prepare(guest);
-    if (current === undefined || current.disks.length === 0 || verdict.obstacle !== undefined) return;
-    startCheck.enforce(guest, belowOverlay(current, disksOf((await this.#definitionOf(guest)) ?? "")));
+    if (hypervisors.hasMemory(guest)) await this.#checkChain(guest);
   }
 
   async onStarted(guest: GuestId): Promise<void> {
@@ -51,7 +50,7 @@ export class StartPreparer {
     this.#deps.startCheck.onStarted(guest);
   }
 
-  async #restore(record: StoredRecord, { facts, overlays }: StartVerdict, own: string | undefined): Promise<void> {
+  async #restore(record: StoredRecord, { facts }: StartVerdict, own: string | undefined): Promise<void> {
     const { policy, startCheck } = this.#deps;
     for (const [index, firmware] of record.firmware.entries()) {
       const here = facts?.firmware[index];
@@ -62,27 +61,36 @@ export class StartPreparer {
     const lacksDisks = facts?.disks.some(({ status }) => status.is === "missing") === true;
     const isUsable =
       !lacksDisks || startCheck.waiver(record.guest) === undefined || policy.needsDefinition(record.guest);
-    const accepted = startCheck.acceptanceOf(record.guest)?.usesOverlay === true ? overlays : [];
-    if (!isUsable || (own !== undefined && accepted.length === 0)) return;
-    const parse = accepted.length === 0 ? undefined : parseXml(record.xml);
-    const root = parse?.ok
-      ? accepted.reduce((xml, each) => withOverlay(xml, each.target, each.path), parse.root)
-      : undefined;
-    await this.#define(record, root === undefined ? record.xml : writeXml(root));
+    if (isUsable && own === undefined) await this.#define(record);
+  }
+
+  async #checkChain(guest: GuestId): Promise<void> {
+    const { startCheck } = this.#deps;
+    const xml = (await this.#definitionOf(guest)) ?? "";
+    const verdict = await startCheck.checkChain(guest, xml);
+    const { overlays = [] } = verdict;
+    const parse =
+      overlays.length > 0 && startCheck.acceptanceOf(guest)?.usesOverlay === true ? parseXml(xml) : undefined;
+    if (parse?.ok !== true) return startCheck.enforce(guest, verdict);
+    if (new Set(overlays.map(({ target }) => target)).size < overlays.length)
+      throw new AgentError("REFUSED", `${verdict.obstacle}; name the right one with \`virsh edit ${guest}\``);
+    const root = overlays.reduce((domain, { target, path }) => withOverlay(domain, target, path), parse.root);
+    await this.#perform(guest, writeXml(root), "an operator accepted its unrecorded overlay");
+    // The overlay may have one of its own.
+    await this.#checkChain(guest);
+  }
+
+  async #perform(guest: GuestId, xml: string, reason: string): Promise<void> {
+    const hypervisor = await this.#deps.hypervisors.of(guest);
+    await hypervisor.perform({ kind: "define-domain", domain: guest, xml, tag: "next boot", reason });
   }
 
   /** Policy then changes only what it has changed since the record's, as it would have on the old host. */
-  async #define(record: StoredRecord, xml: string): Promise<void> {
-    const { hypervisors, records } = this.#deps;
-    const { guest, uuid, policy } = record;
+  async #define(record: StoredRecord): Promise<void> {
+    const { records } = this.#deps;
+    const { guest, uuid, policy, xml } = record;
     const reason = `${record.host} recorded this definition in epoch ${record.epoch}`;
-    await (await hypervisors.of(guest)).perform({
-      kind: "define-domain",
-      domain: guest,
-      xml,
-      tag: "next boot",
-      reason,
-    });
+    await this.#perform(guest, xml, reason);
     const applied = policy?.applied ?? (await this.#definitionOf(guest)) ?? xml;
     try {
       if (policy === undefined) this.#applied.forget(uuid);

@@ -33,7 +33,7 @@ export function dataObstacle({ record, starting, disks, firmware }: StartFacts):
 }
 
 /** Whether the definition uses the recorded disk, directly or under an overlay. An operator may have detached or replaced it. */
-export function isInUse({ source }: RecordedDisk, starting: readonly WrittenDisk[]): boolean {
+function isInUse({ source }: RecordedDisk, starting: readonly WrittenDisk[]): boolean {
   return starting.some((disk) => disk.source.place === source.place || disk.backing.includes(source.place));
 }
 

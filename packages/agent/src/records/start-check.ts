@@ -9,7 +9,7 @@ import { diskHost, inspectDisks, newerOverlays } from "@berth/storage";
 import type { HostContext } from "../host/host-context.ts";
 import { promisedDefinition } from "../policy/promised-definition.ts";
 import { guestRule } from "../policy/promised-guests.ts";
-import { belowOverlay, dataObstacle, isInUse, type StartFacts, staleRecord } from "./data-check.ts";
+import { belowOverlay, dataObstacle, type StartFacts, staleRecord } from "./data-check.ts";
 import { inspectFirmware } from "./firmware-state.ts";
 import type { RecordExchange } from "./record-exchange.ts";
 import type { StateRecordStore, StoredRecord } from "./state-record-store.ts";
@@ -26,10 +26,10 @@ export interface Overlay {
 
 export interface StartVerdict {
   /** Why the start would not use the state that the guest last wrote. */
-  readonly obstacle?: string;
+  readonly obstacle?: string | undefined;
   readonly facts?: StartFacts;
-  /** Snapshots that the record lacks. */
-  readonly overlays: readonly Overlay[];
+  /** Snapshots that the definition lacks. */
+  readonly overlays?: readonly Overlay[];
 }
 
 /** An operator's permission, which the next start uses up. */
@@ -90,12 +90,13 @@ export class StartCheck {
   }
 
   /** Logs an obstacle that is waived. @throws AgentError REFUSED for any other */
-  enforce(guest: GuestId, obstacle: string | undefined): void {
+  enforce(guest: GuestId, { obstacle, overlays = [] }: StartVerdict): void {
     if (obstacle === undefined) return;
     const { eventLog, home } = this.#deps;
     const waiver = this.waiver(guest);
     if (waiver === undefined) {
-      const remedy = `\`berth accept-data ${guest}\` on ${home.self} starts it with the data there`;
+      const command = `berth accept-data ${guest}${overlays.length > 0 ? " --overlay" : ""}`;
+      const remedy = `\`${command}\` on ${home.self} starts it with the data there`;
       throw new AgentError("REFUSED", `${obstacle}; ${remedy}`);
     }
     const text = `${guest} starts on ${home.self} without the state it last wrote, because ${waiver}: ${obstacle}`;
@@ -118,21 +119,40 @@ export class StartCheck {
    * @param required the version that the guest's register names
    * @param xml the definition that starts. @default the recorded one
    */
-  async check(guest: GuestId, required: StateVersion | undefined, xml?: string): Promise<StartVerdict> {
+  async checkData(guest: GuestId, required: StateVersion | undefined, xml?: string): Promise<StartVerdict> {
     const stale = await this.#awaitRecord(guest, required);
     const record = this.recordOf(guest);
-    if (stale !== undefined || record === undefined) return { ...(stale && { obstacle: stale }), overlays: [] };
-    const [gathered] = await this.#gather([record]);
-    if (gathered === undefined) return { overlays: [] };
+    const [gathered] = stale === undefined && record !== undefined ? await this.#gather([record]) : [];
+    if (gathered === undefined) return { obstacle: stale };
     const facts = xml === undefined ? gathered : { ...gathered, starting: disksOf(xml) };
-    const obstacle = dataObstacle(facts) ?? belowOverlay(record, facts.starting);
-    if (obstacle !== undefined) return { obstacle, facts, overlays: [] };
-    const overlays = await this.#unrecordedOverlays(facts);
-    if (overlays === undefined) return { obstacle: "its storage does not respond", facts, overlays: [] };
-    const [first] = overlays;
-    if (first === undefined) return { facts, overlays };
-    const why = `${first.path} is a newer overlay on its disk ${first.target}: a snapshot that only ${record.host} knows of`;
-    return { obstacle: why, facts, overlays };
+    return { obstacle: dataObstacle(facts), facts };
+  }
+
+  /**
+   * Whether the final definition would write below a snapshot. It needs no record: a power cut between a snapshot and its record, an
+   * owner on an earlier release and a restored fleet all leave an overlay that only the old owner's libvirt knows.
+   */
+  async checkChain(guest: GuestId, xml: string): Promise<StartVerdict> {
+    const { records, policy, home } = this.#deps;
+    const [record, starting] = [this.recordOf(guest), disksOf(xml)];
+    const below = record && belowOverlay(record, starting);
+    if (below !== undefined || starting.length === 0) return { obstacle: below };
+    const host = diskHost(policy.resolveVolume);
+    const known = new Set([...records.places(guest), ...starting.map(({ source }) => source.place)]);
+    const inspected = await inspectDisks(
+      starting.map(({ source }) => source),
+      host,
+      home.self,
+    );
+    const overlays: Overlay[] = [];
+    for (const [index, { target }] of starting.entries()) {
+      const { path, inode } = inspected[index] ?? {};
+      const found = path === undefined || inode === undefined ? [] : await newerOverlays(path, host, known);
+      if (found === undefined) return { obstacle: `the storage of its disk ${path} does not respond` };
+      overlays.push(...found.map((overlay) => ({ target, path: overlay })));
+    }
+    const named = overlays.map(({ target, path }) => `${path} on its disk ${target}`).join(" and ");
+    return { obstacle: named === "" ? undefined : `it would start below a newer overlay: ${named}`, overlays };
   }
 
   async #awaitRecord(guest: GuestId, required: StateVersion | undefined): Promise<string | undefined> {
@@ -163,25 +183,6 @@ export class StartCheck {
         firmware: firmware.splice(0, record.firmware.length),
       };
     });
-  }
-
-  /** A power cut between a snapshot and its record leaves an overlay that only the old owner's libvirt knows. */
-  async #unrecordedOverlays({ record, starting, disks }: StartFacts): Promise<Overlay[] | undefined> {
-    const { records, policy } = this.#deps;
-    const host = diskHost(policy.resolveVolume);
-    const known = new Set([
-      ...records.places(),
-      ...starting.flatMap(({ source, backing }) => [source.place, ...backing]),
-    ]);
-    const overlays: Overlay[] = [];
-    for (const [index, disk] of record.disks.entries()) {
-      const { path, inode } = disks[index] ?? {};
-      if (path === undefined || inode === undefined || !isInUse(disk, starting)) continue;
-      const found = await newerOverlays(path, host, known);
-      if (found === undefined) return undefined;
-      overlays.push(...found.map((overlay) => ({ target: disk.target, path: overlay })));
-    }
-    return overlays;
   }
 }
 

@@ -47,10 +47,11 @@ export class StateRecordStore {
     return this.#kept.get(guest);
   }
 
-  /** Every place that a guest is known to write or to have below its disks. */
-  *places(): Iterable<string> {
-    for (const { disks } of this.#kept.values())
-      for (const { source, backing } of disks) yield* [source.place, ...backing];
+  /** The disks that all other guests write. */
+  places(except: GuestId): readonly string[] {
+    return [...this.#kept.values()].flatMap(({ guest, disks }) =>
+      guest === except ? [] : disks.map(({ source }) => source.place),
+    );
   }
 
   /** Keeps it if it is newer than the one held, or completes it. @throws AgentError STATE_FILE_UNAVAILABLE */

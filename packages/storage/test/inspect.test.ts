@@ -1,0 +1,87 @@
+import { execFileSync } from "node:child_process";
+import { copyFileSync, mkdtempSync, renameSync, rmSync, symlinkSync, utimesSync, writeFileSync } from "node:fs";
+import { writeFile } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { afterAll, describe, expect, it } from "vitest";
+import { diskHost, type InspectedDisk, inspectDisks, isSameDisk, newerOverlays, statPaths } from "../src/index.ts";
+import { parseMounts } from "../src/mounts.ts";
+import { runProbe } from "../src/probe-process.ts";
+
+const directory = mkdtempSync(join(tmpdir(), "berth-inspect-"));
+afterAll(() => rmSync(directory, { recursive: true }));
+const at = (name: string) => join(directory, name);
+
+/** This host, with the test's directory on a file system of this type. */
+function mounted(type: string, source = "/dev/sda") {
+  return {
+    ...diskHost(),
+    mounts: parseMounts(`1 0 8:0 / / rw - ext4 /dev/sdz rw\n2 1 8:1 / ${directory} rw - ${type} ${source} rw`),
+  };
+}
+
+async function inspect(name: string, host = mounted("ext4"), self = "h1"): Promise<InspectedDisk> {
+  const [disk] = await inspectDisks([{ type: "file", place: at(name), servers: [] }], host, self);
+  return disk ?? expect.fail();
+}
+
+it("tells present, missing and unreadable paths apart, whatever their names", async () => {
+  const odd = "-a: b'\nc";
+  writeFileSync(at(odd), "");
+  symlinkSync("loop", at("loop"));
+  const names = ["gone\nx", odd, "loop", `${odd}/below`];
+  const statuses = await statPaths(names.map(at), diskHost());
+  expect(names.map((name) => statuses.get(at(name))?.is)).toEqual(["missing", "present", "unknown", "missing"]);
+});
+
+it("gives up on a mount that hangs, starts no second process there, and recovers with it", async () => {
+  execFileSync("mkfifo", [at("fifo")]);
+  expect(await runProbe("/hung", ["cat", at("fifo")], 50)).toBeUndefined();
+  expect(await runProbe("/hung", ["true"])).toBeUndefined();
+  expect(await runProbe("/other", ["true"])).toBeDefined();
+  await writeFile(at("fifo"), "");
+  await expect.poll(() => runProbe("/hung", ["true"])).toBeDefined();
+});
+
+describe("a disk", () => {
+  it("stays the same while it is written to, and is another one once a copy has replaced it", async () => {
+    writeFileSync(at("local"), "a");
+    const before = await inspect("local");
+    writeFileSync(at("local"), "bb");
+    expect(isSameDisk(before, await inspect("local"))).toBe(true);
+    copyFileSync(at("local"), at("copy"));
+    renameSync(at("copy"), at("local"));
+    expect(isSameDisk(before, await inspect("local"))).toBe(false);
+  });
+
+  it("on NFS is the same for the export's clients and its server, but not under another export or an unmounted share", async () => {
+    writeFileSync(at("shared"), "");
+    const client = await inspect("shared", mounted("nfs4", "nas:/vm"));
+    expect(isSameDisk(client, await inspect("shared", mounted("nfs4", "nas:/vm/"), "h2"))).toBe(true);
+    expect(isSameDisk(client, await inspect("shared", mounted("xfs"), "nas"))).toBe(true);
+    expect(isSameDisk(client, await inspect("shared", mounted("nfs4", "backup:/vm"), "h2"))).toBe(false);
+    writeFileSync(at("under"), "");
+    renameSync(at("under"), at("shared"));
+    expect(isSameDisk(client, await inspect("shared", mounted("ext4"), "h2"))).toBe(false);
+  });
+});
+
+it("finds the overlays that were written after their backing image, by absolute and relative name", async () => {
+  const image = (name: string, backing: string | undefined, writtenAt: number) => {
+    const header = Buffer.alloc(65_536);
+    header.write("QFI\xfb", "latin1");
+    if (backing !== undefined) {
+      header.writeBigUInt64BE(512n, 8);
+      header.writeUInt32BE(header.write(backing, 512), 16);
+    }
+    writeFileSync(at(name), header);
+    utimesSync(at(name), writtenAt, writtenAt);
+  };
+  image("base", undefined, 100);
+  image("merged", at("base"), 50);
+  image("other", at("elsewhere"), 200);
+  image("absolute", at("base"), 200);
+  image("relative", "base", 200);
+  const found = await newerOverlays(at("base"), diskHost(), new Set());
+  expect(found?.toSorted()).toEqual([at("absolute"), at("relative")]);
+});
