@@ -19,7 +19,7 @@ beforeAll(async () => {
   fleet = await startMovingFleet({
     hosts: 2,
     guests: [],
-    later: ["thin", "tied", "wired", "own-cpu", "saved-shared", "saved-local"],
+    later: ["thin", "tied", "wired", "own-cpu", "saved-shared", "saved-local", "drifted"],
   });
   [h1, h2] = [fleet.host("h1"), fleet.host("h2")];
 });
@@ -111,6 +111,25 @@ it("a checkpoint without a bitmap is reported, and the guest moves all the same"
   await movesLive(name);
   const lost = (await agentOf(h1).events()).items.filter(({ code }) => code === "CHECKPOINTS_LOST");
   expect(lost).toMatchObject([{ text: expect.stringContaining("1 of 2 backup checkpoints") }]);
+});
+
+it("a moved disk is reported on every host, and stays moved through a migration, until policy names it", async () => {
+  const [old, copy] = [`${fleet.storage}/slow.qcow2`, `${fleet.storage}/fast.qcow2`];
+  const on = (path: string) => ({
+    name: "drifted",
+    devices: `<disk type='file'><driver type='qcow2' cache='none'/><source file='${path}'/><target dev='vda'/></disk>`,
+  });
+  const status = (host: FleetHost) => expect.poll(async () => (await berth(host, "status")).stdout, patient);
+  await h1.libvirtd.run("qemu-img", "create", "-f", "qcow2", old, "8M");
+  await promise(on(old));
+  await h1.libvirtd.virsh("blockcopy", "drifted", "vda", copy, "--wait", "--pivot", "--transient-job");
+  await agentOf(h1).reload();
+  for (const host of [h1, h2]) await status(host).toContain(`drifted on h1: vda is on ${copy}`);
+  await movesLive("drifted");
+  await status(h1).toContain(`drifted on h2: vda is on ${copy}`);
+  expect(await h2.libvirtd.virsh("domblklist", "drifted", "--inactive")).toContain(copy);
+  fleet.setPolicy([...fleet.promises.filter(({ name }) => name !== "drifted"), on(copy)]);
+  for (const host of [h1, h2]) await status(host).not.toContain("vda is on");
 });
 
 it("a device that cannot move is named", async () => {

@@ -17,13 +17,14 @@ export async function examine(
   if (refusal !== undefined) return { refusal, copied: [], lacksDisk: false };
   const paths = disks.flatMap(({ top, below }) => [top, ...below].map(({ path }) => path));
   const here = new Map(await Promise.all(paths.map(async (path) => [path, await imageAt(path)] as const)));
-  for (const [path, image] of here) {
-    if (image === undefined || (await imageAt(unfinishedMarkPath(path))) === undefined) continue;
+  const ways = disks.map((disk) => diskWay(disk, (path) => here.get(path)));
+  for (const [index, { path }] of disks.entries()) {
+    // A shared file that the guest runs from is complete, even while its mark is still there.
+    if (ways[index] === "there" || !here.get(path) || !(await imageAt(unfinishedMarkPath(path)))) continue;
     const remedy = `remove it and ${unfinishedMarkPath(path)} there`;
     const obstacle = { why: `${path} is an unfinished copy from an earlier migration`, remedy };
     return { obstacle, copied: [], lacksDisk: true, hasImages: false };
   }
-  const ways = disks.map((disk) => diskWay(disk, (path) => here.get(path)));
   const copied = disks.filter((_, index) => ways[index] === "copy");
   const obstacle =
     ways.find((way) => typeof way !== "string") ??

@@ -1,0 +1,29 @@
+import { mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { diskHost, markUnfinished, unfinishedCopyProblem, unfinishedMarkPath, unmarkUnfinished } from "@berth/storage";
+import { afterAll, expect, test } from "vitest";
+
+const directory = mkdtempSync(join(tmpdir(), "unfinished-"));
+const file = (name: string) => ({ type: "file", place: join(directory, name), servers: [] });
+
+afterAll(() => rmSync(directory, { recursive: true }));
+
+test("a marked disk is refused, as a file and as a pool volume, until the mark is removed", async () => {
+  const copy = file("copy.img");
+  const host = diskHost(() => copy);
+  const volume = { type: "volume", place: "pool/copy.img", servers: [] };
+  await markUnfinished(copy.place, "from h1");
+  expect(readFileSync(unfinishedMarkPath(copy.place), "utf8")).toBe("from h1\n");
+  expect(await unfinishedCopyProblem([file("other.img")], host)).toBeUndefined();
+  for (const disk of [copy, volume])
+    expect(await unfinishedCopyProblem([file("other.img"), disk], host)).toContain(
+      `${copy.place} is an unfinished copy`,
+    );
+  await unmarkUnfinished(copy.place);
+  expect(await unfinishedCopyProblem([copy, volume], host)).toBeUndefined();
+});
+
+test("a disk whose name leaves no room for a mark is not refused", async () => {
+  expect(await unfinishedCopyProblem([file("x".repeat(250))], diskHost())).toBeUndefined();
+});
