@@ -80,6 +80,8 @@ export interface GuestView {
   readonly owned: boolean;
   /** Of an owned guest: the version of the state record that its claim names, and whether a majority has yet to confirm it. */
   readonly record?: { readonly version: StateVersion; readonly isPending: boolean };
+  /** No record was made under this claim yet, and no start is under way that would make one: a paused copy is to be recorded as just started. */
+  readonly needsRecord?: true;
   /** The claim as far as this host knows. */
   readonly claim?: ClaimValue;
   /** One sentence: why it is (not) here. */

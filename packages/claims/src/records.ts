@@ -35,6 +35,8 @@ export interface OwnedClaim {
   readonly saved?: true;
   /** It was claimed with a copy that another host may have run past meanwhile: that copy must not be resumed. */
   readonly staleCopy?: true;
+  /** It was started paused on other data than its last confirmed record describes, and stays paused until a majority has the new version. */
+  readonly blocksResume?: true;
   /** In gossip mode: the claim that the voters had granted before, by its epoch. Their register names this host until it tells them otherwise. */
   readonly registered?: number;
 }

@@ -2,7 +2,7 @@
 
 import { shutdownMsOf } from "./guests/acts.ts";
 import { type GuestState, isActive } from "./guests/state.ts";
-import { claimedVersion } from "./guests/state-record.ts";
+import { claimedVersion, needsRecord } from "./guests/state-record.ts";
 import { troubleOf } from "./guests/trouble.ts";
 import { isSwitchedOff } from "./hold/held-guests.ts";
 import type { GuestView, HostStanding, HostView } from "./host.ts";
@@ -24,7 +24,8 @@ export function guestView(g: GuestState): GuestView {
     phase,
     reason,
     owned: claim.is === "owned",
-    ...(version && { record: { version, isPending: g.unconfirmed !== undefined } }),
+    ...(version && { record: { version, isPending: g.isVersionPending } }),
+    ...(needsRecord(g) && { needsRecord: true as const }),
     ...expected,
     ...(claim.is === "owned" && g.runs.short > 1 && { crashes: g.runs.short }),
   };

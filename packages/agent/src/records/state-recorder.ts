@@ -97,7 +97,15 @@ export class StateRecorder implements Service {
     const active = new Set(domains.flatMap(({ name, state }) => (isActive(state) ? [name] : [])));
     const stopped = [...this.#watchers.keys()].filter((guest) => !active.has(guest));
     for (const guest of stopped) this.#forget(guest);
-    await settledWithin(finalRecordMs, ...stopped.map((guest) => this.#tryRecord(guest)));
+    // The protocol also resumes a paused guest at once, even if the agent that started it ended before it could record it.
+    const started = domains.filter(
+      ({ name, state }) => state === "paused" && this.#deps.ownership.guest(name)?.needsRecord,
+    );
+    await settledWithin(
+      finalRecordMs,
+      ...stopped.map((guest) => this.#tryRecord(guest)),
+      ...started.map(({ name }) => this.recordStart(name)),
+    );
   }
 
   /** Embedded and test guests write nothing, so only a definition that policy leaves open is worth recording. */
@@ -249,7 +257,10 @@ export class StateRecorder implements Service {
       events.emit("record-changed", guest);
     }
     const hasState = content.disks.length + content.firmware.length > 0;
-    const isOtherData = held?.host !== next.host || !isDeepStrictEqual(held.disks, content.disks);
+    const isOtherData =
+      held?.host !== next.host ||
+      held.serial !== view.record?.version.serial ||
+      !isDeepStrictEqual(held.disks, content.disks);
     const version = { epoch: record.epoch, serial: record.serial, host: record.host };
     protocol.handle({ kind: "recorded", guest, version, blocksResume: isStart && hasState && isOtherData });
   }

@@ -14,7 +14,7 @@ export function become(parts: GuestParts, g: GuestState, claim: Claim): void {
   if (record !== undefined) parts.outbox.persist(record);
   g.claim = claim;
   if (claim.is !== "owned") {
-    g.unconfirmed = undefined;
+    g.isVersionPending = false;
     g.departure = undefined;
     g.heir = undefined;
     g.startWait = undefined;

@@ -1,7 +1,9 @@
 /** What the agent's last life left behind of its guests: claims on the disk, and the dead-man's list where it was the same boot. */
+
 import { runName } from "../claimant/unfenced.ts";
 import type { DeadManFeed } from "../ready.ts";
 import type { DurableRecord } from "../records.ts";
+import { stateVersionOf } from "../state-version.ts";
 import type { GuestId } from "../words.ts";
 import { bidMs } from "./adoption.ts";
 import type { Claim } from "./claim.ts";
@@ -20,6 +22,7 @@ export function recallGuests(
       g.claim = { is: "owned", claim: record.value };
       const { inc, epoch, runId } = record.value;
       g.known = { owner: parts.self, inc, epoch, runId: runName(runId) };
+      g.isVersionPending = record.value.by === "quorum" && stateVersionOf(runId) !== undefined;
       parts.advertChanged(g);
       g.nextTryMs = record.value.by === "gossip" ? untilMs : 0;
     } else if (record.kind === "released" && record.value !== null)

@@ -11,6 +11,7 @@ import { refreshDueMs, refreshMs, refreshSettledMs } from "./owned.ts";
 import type { GuestParts } from "./parts.ts";
 import { crashWord } from "./runs.ts";
 import { type GuestState, guestKey, isActive } from "./state.ts";
+import { onVersionConfirmed } from "./state-record.ts";
 
 /** Takes note of one outcome; what to do about it is decided at the next look. */
 export function onOutcome(parts: GuestParts, g: GuestState, outcome: Outcome, now: Now): void {
@@ -51,7 +52,7 @@ function onChosen(
   }
   if (intent === "refresh") {
     const isCurrent = value.runId === (ownedClaim(g)?.runId ?? value.runId);
-    if (isCurrent) g.unconfirmed = undefined;
+    if (isCurrent) onVersionConfirmed(parts, g);
     if (!isCurrent) g.nextRefreshMs = now.bootMs;
     else if (everywhere) g.nextRefreshMs = refreshDueMs(now, refreshSettledMs);
     return;

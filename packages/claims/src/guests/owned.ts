@@ -48,7 +48,7 @@ export function evaluateOwned(parts: GuestParts, g: GuestState, promise: Promise
   }
   g.isolatedSinceMs = undefined;
   // Also for a guest that is leaving: a migration or a shutdown may take minutes.
-  if (g.unconfirmed !== undefined) refresh(parts, g, now);
+  if (g.isVersionPending) refresh(parts, g, now);
   if (leave(parts, g, promise, now)) return;
   if (leaveToLibvirt(parts, g, now)) return;
   refresh(parts, g, now);
@@ -98,7 +98,7 @@ function refresh(parts: GuestParts, g: GuestState, now: Now): void {
   if (g.nextRefreshMs <= now.bootMs) {
     g.nextRefreshMs = refreshDueMs(now, refreshMs);
     const runId = ownedClaim(g)?.runId;
-    const isUrgent = g.unconfirmed !== undefined;
+    const isUrgent = g.isVersionPending;
     parts.claimant.propose(g.guest, { kind: "refresh", isUrgent, ...(runId !== undefined && { runId }) });
   }
   parts.wakeGuest(g, g.nextRefreshMs);
@@ -179,7 +179,7 @@ function resume(parts: GuestParts, g: GuestState, promise: PromisedGuest, now: N
     say(g, "isolated", alive ? "paused: no lease" : "paused: the dead-man is silent");
     return;
   }
-  if (promise.mode === "quorum" && parts.rules.awaitsRecord(g.unconfirmed?.blocksResume === true)) {
+  if (promise.mode === "quorum" && parts.rules.awaitsRecord(claim?.blocksResume === true)) {
     say(g, "starting", "paused until a majority has recorded its disks");
     return;
   }

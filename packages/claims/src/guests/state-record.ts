@@ -12,6 +12,13 @@ export function claimedVersion(g: GuestState): StateVersion | undefined {
   return stateVersionOf(ownedClaim(g)?.runId);
 }
 
+/** An agent that ended during a start, or whose start was reported as failed, leaves a paused copy of which there is no record. */
+export function needsRecord(g: GuestState): boolean {
+  const claim = ownedClaim(g);
+  if (claim?.by !== "quorum" || claim.staleCopy === true || g.act?.kind === "start-paused") return false;
+  return (claimedVersion(g)?.epoch ?? 0) < claim.epoch;
+}
+
 /** Persists the version with the claim, and repeats the claim at the voters now. */
 export function onRecorded(parts: GuestParts, event: Extract<HostEvent, { kind: "recorded" }>, now: Now): void {
   const g = parts.all.get(event.guest);
@@ -19,8 +26,21 @@ export function onRecorded(parts: GuestParts, event: Extract<HostEvent, { kind: 
   if (g === undefined || claim?.by !== "quorum") return;
   const before = claimedVersion(g);
   if (before !== undefined && compareStateVersions(event.version, before) <= 0) return;
-  become(parts, g, { is: "owned", claim: { ...claim, runId: withStateVersion(claim.runId, event.version) } });
-  g.unconfirmed = { blocksResume: event.blocksResume === true || g.unconfirmed?.blocksResume === true };
+  const runId = withStateVersion(claim.runId, event.version);
+  become(parts, g, {
+    is: "owned",
+    claim: { ...claim, runId, ...(event.blocksResume === true && { blocksResume: true }) },
+  });
+  g.isVersionPending = true;
   g.nextRefreshMs = now.bootMs;
   parts.touch(g);
+}
+
+/** A majority has the claim as this host has it. */
+export function onVersionConfirmed(parts: GuestParts, g: GuestState): void {
+  g.isVersionPending = false;
+  const claim = ownedClaim(g);
+  if (claim?.blocksResume !== true) return;
+  const { blocksResume: _confirmed, ...rest } = claim;
+  become(parts, g, { is: "owned", claim: rest });
 }

@@ -35,7 +35,7 @@ export interface GuestState {
   nextTryMs: number;
   nextRefreshMs: number;
   /** The claim names a state version that no majority is known to have yet. */
-  unconfirmed: { readonly blocksResume: boolean } | undefined;
+  isVersionPending: boolean;
   /** When the registers were last asked about an owner that does not confirm its claim (boot-time). */
   doubtedMs: number;
   /** When the voters were last asked for a claim because its owner was not heard of any more (boot-time). */
@@ -109,7 +109,7 @@ export function newGuestState(guest: GuestId): GuestState {
     counted: nothingCounted,
     nextTryMs: 0,
     nextRefreshMs: 0,
-    unconfirmed: undefined,
+    isVersionPending: false,
     doubtedMs: 0,
     silenceAskedMs: 0,
     act: undefined,

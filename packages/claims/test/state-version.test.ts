@@ -1,0 +1,107 @@
+/** The version of a guest's state record in its register (protocol, step 16). */
+import { expect, test } from "vitest";
+import { runName, unfencedAfter, unfencedOf, withUnfenced } from "../src/claimant/unfenced.ts";
+import { isRecordCurrent, nextStateVersion, stateVersionOf, withStateVersion } from "../src/index.ts";
+import { SmallFleet } from "./small-fleet.ts";
+import { promised } from "./small-machine.ts";
+
+const version = { epoch: 3, serial: 7, host: "h1.example.org" };
+const unfenced = [{ host: "h2", inc: 4 }];
+
+test("a run's name, its unfenced hosts and its version do not disturb each other", () => {
+  const runId = withStateVersion(withUnfenced("h1/5/1", unfenced), version);
+  expect([runName(runId), unfencedOf(runId), stateVersionOf(runId)]).toEqual(["h1/5/1", unfenced, version]);
+  expect(withUnfenced(withStateVersion("h1/5/1", version), unfenced)).toBe(runId);
+  expect(stateVersionOf(withUnfenced(runId, []))).toEqual(version);
+  expect(withStateVersion(runId, undefined)).toBe("h1/5/1\th2@4");
+  expect(stateVersionOf(withStateVersion(runId, { ...version, serial: 8 }))?.serial).toBe(8);
+  expect(stateVersionOf("h1/5/1\th2@4")).toBeUndefined();
+});
+
+test("a new version is above all that are known, even when epochs begin again after reset-quorum", () => {
+  const next = nextStateVersion("h2", 1, version, undefined, { epoch: 2, serial: 9, host: "h3" });
+  expect(next).toEqual({ epoch: 3, serial: 10, host: "h2" });
+  expect([isRecordCurrent(next, version), isRecordCurrent(version, next)]).toEqual([true, false]);
+  expect([isRecordCurrent(undefined, version), isRecordCurrent(undefined, undefined)]).toEqual([false, true]);
+});
+
+/** How release 500fbbe reads a `runId`, and whom it fences when no host has been confirmed dead or has begun a new incarnation. */
+function fencedByRelease(runId: string): string[] {
+  const [, ...entries] = runId.split("\t");
+  const hosts = entries.map((text) => {
+    const cut = text.lastIndexOf("@");
+    return { host: text.slice(0, cut), inc: Number(text.slice(cut + 1)) };
+  });
+  const confirmedOffInc = 0;
+  return hosts.filter(({ inc }) => !(confirmedOffInc >= inc)).map(({ host }) => host);
+}
+
+test("an agent of a release without state records fences nobody for the version", () => {
+  expect(fencedByRelease(withStateVersion("h1/5/1", { ...version, host: "odd@9" }))).toEqual([]);
+  expect(fencedByRelease(withStateVersion(withUnfenced("h1/5/1", unfenced), version))).toEqual(["h2"]);
+});
+
+test("the longest runId stays within the 512 characters that released agents accept", () => {
+  const most = Number.MAX_SAFE_INTEGER;
+  const self = "s".repeat(128);
+  const longest = nextStateVersion(self, most, { epoch: most, serial: most - 1, host: self });
+  const before = {
+    owner: "a".repeat(128),
+    inc: most,
+    epoch: 1,
+    runId: withUnfenced("", [{ host: "b".repeat(92), inc: most }]),
+  };
+  const hosts = unfencedAfter(before, self, true) ?? [];
+  expect(withUnfenced("", hosts)).toHaveLength(256);
+  expect(withStateVersion(withUnfenced(`${self}/${most}/${most}`, hosts), longest).length).toBeLessThanOrEqual(512);
+});
+
+/** One guest that its owner has just started paused, while no voter on another host accepts anything. */
+function startedPaused() {
+  const fleet = new SmallFleet({ hosts: ["h1", "h2", "h3"], guests: [promised("g")] });
+  const starting = () => [...fleet.machines.values()].find(({ acts }) => acts.includes("start-paused g"))?.name;
+  fleet.passUntil(() => starting() !== undefined, 10_000);
+  fleet.drop = (_from, _to, { kind }) => kind === "accept";
+  const owner = starting() ?? "";
+  return { fleet, owner, recorded: nextStateVersion(owner, 1), view: () => fleet.machine(owner).agent?.guest("g") };
+}
+
+test("a guest that was started on other data stays paused until a majority has the version, also across a restart of its agent", () => {
+  const { fleet, owner, recorded, view } = startedPaused();
+  fleet.give(owner, { kind: "recorded", guest: "g", version: recorded, blocksResume: true });
+  fleet.pass(1_000);
+  fleet.stopAgent(owner);
+  fleet.startAgent(owner);
+  fleet.pass(5_000);
+  expect(fleet.state(owner, "g")).toBe("paused");
+  expect(view()).toMatchObject({
+    reason: "paused until a majority has recorded its disks",
+    record: { isPending: true },
+  });
+  fleet.drop = () => false;
+  fleet.passUntil(() => fleet.state(owner, "g") === "running", 5_000);
+  expect(view()?.record).toEqual({ version: recorded, isPending: false });
+});
+
+test("an agent that finds a claim without a record of it is asked for one", () => {
+  const { fleet, owner, recorded, view } = startedPaused();
+  expect(view()?.needsRecord).toBeUndefined();
+  fleet.stopAgent(owner);
+  fleet.pass(500);
+  fleet.startAgent(owner);
+  expect(view()?.needsRecord).toBe(true);
+  fleet.give(owner, { kind: "recorded", guest: "g", version: recorded });
+  expect(view()?.needsRecord).toBeUndefined();
+});
+
+test("the next owner's start requires the version", () => {
+  const { fleet, owner, recorded } = startedPaused();
+  fleet.drop = () => false;
+  fleet.give(owner, { kind: "recorded", guest: "g", version: recorded });
+  fleet.pass(6_000);
+  fleet.powerOff(owner);
+  const start = () =>
+    [...fleet.machines.keys()].map((host) => fleet.lastAct(host)).find((act) => act?.kind === "start-paused");
+  fleet.passUntil(() => start() !== undefined, 15_000);
+  expect(start()).toMatchObject({ requires: recorded });
+});
