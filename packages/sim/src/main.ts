@@ -19,6 +19,7 @@ const usage = `usage: npm run sim -- [options]
   --lasting                      one host of every fleet does not come back, and the others must have everything
   --people                       promises under guards, dropped and renamed guests, virsh, one host's policy broken after a power cut
   --maintenance                  live moves and holds, with the faults in their midst
+  --data                         snapshots, disk moves, firmware writes, stale copies and hosts that lack something
   --jobs J                       threads; all cores when there are many seeds
   --scenario NAME|all [--update] run one story and compare its log with the golden one (or write it)
   --mutant NAME|all              run one weakened protocol until the oracle catches it
@@ -60,6 +61,7 @@ function readArguments() {
         lasting: { type: "boolean" },
         people: { type: "boolean" },
         maintenance: { type: "boolean" },
+        data: { type: "boolean" },
         jobs: { type: "string" },
         scenario: { type: "string" },
         mutant: { type: "string" },
@@ -82,6 +84,7 @@ function drawOptions(): DrawOptions {
     ...(values.rare === undefined ? {} : { rare: values.rare }),
     ...(values.lasting === undefined ? {} : { lasting: values.lasting }),
     ...(values.maintenance === undefined ? {} : { maintenance: values.maintenance }),
+    ...(values.data === undefined ? {} : { data: values.data }),
     ...(values.people === undefined ? {} : { people: values.people }),
   };
 }
@@ -92,7 +95,7 @@ function sameDraw(): string {
   for (const name of ["hosts", "profile", "timing"] as const) {
     if (values[name] !== undefined) parts.push(` --${name} ${values[name]}`);
   }
-  for (const name of ["rare", "lasting", "people", "maintenance"] as const)
+  for (const name of ["rare", "lasting", "people", "maintenance", "data"] as const)
     if (values[name] === true) parts.push(` --${name}`);
   return parts.join("");
 }
@@ -124,7 +127,7 @@ async function seeds(count: number): Promise<number> {
   if (sums.failed === undefined) {
     const days = (sums.virtualMs / 86_400_000).toFixed(2);
     const text = `${sums.ran} fleets (seeds ${first} to ${first + count - 1}), ${days} virtual days, ${sums.takeovers} takeovers, ${sums.events} events: no violation; ${speed(sums)}, ${duration(sums.realMs / 1000)}`;
-    return say(text, 0);
+    return say(values.data === true ? `${text}\n${windowText(sums)}` : text, 0);
   }
   const failure = runSeed(sums.failed, drawOptions());
   if (failure === undefined) return say(`seed ${sums.failed} failed in a worker and not here: not deterministic`, 1);
@@ -166,6 +169,13 @@ function list(): number {
   say(`scenarios:\n  ${scenarioNames().join("\n  ")}`, 0);
   say(`mutants:\n  ${mutants.map(({ name, weakens }) => `${name}: ${weakens}`).join("\n  ")}`, 0);
   return say(`measurements:\n  ${measurementNames.join("\n  ")}`, 0);
+}
+
+function windowText({ data }: ManySeeds): string {
+  const sorted = data.windowsMs.toSorted((a, b) => a - b);
+  const at = (share: number) => `${Math.round(sorted[Math.ceil(share * sorted.length) - 1] ?? 0)} ms`;
+  const sizes = `median ${at(0.5)}, 90th percentile ${at(0.9)}, longest ${at(1)}`;
+  return `${sorted.length} changes of data until a majority had their record: ${sizes}; ${data.staleInWindow} starts on older data inside such a window`;
 }
 
 function speed(sums: ManySeeds): string {

@@ -91,6 +91,16 @@ export interface FaultShapes {
   readonly reboot: OnHostLasting;
   /** Wherever it runs, the guest ends by itself, again and again for this long. */
   readonly "guest-crash": Lasting & { readonly guest: number };
+  /** An operator takes an external snapshot where the guest runs. */
+  readonly snapshot: { readonly guest: number };
+  /** An operator moves the disk of the running guest with `blockcopy`. */
+  readonly "disk-move": { readonly guest: number; readonly to: "shared" | "local" };
+  /** The running guest writes a UEFI variable or to its TPM. */
+  readonly "firmware-write": { readonly guest: number };
+  /** This host has a copy of the guest's disk at the same path. At a shared path, it hides the share. */
+  readonly "stale-copy": GuestOnHost & Lasting;
+  /** This host lacks something that the guest needs, such as a bridge. */
+  readonly lacks: GuestOnHost & Lasting;
   /** An operator says that a host is off. */
   readonly "confirm-dead": OnHost;
   /** An operator founds a new voter set from this host when no majority is left. */

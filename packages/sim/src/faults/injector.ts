@@ -1,3 +1,5 @@
+import type { GuestData } from "../data/guest-data.ts";
+import type { GuestProcess } from "../host/guest-process.ts";
 import type { Operation } from "../host/hypervisor.ts";
 import type { Machine } from "../host/machine.ts";
 import { policyHeardMs } from "../oracle/facts.ts";
@@ -198,7 +200,42 @@ const maintenance = {
   },
 } satisfies Partial<Injectors>;
 
-const injectors: Injectors = { ...maintenance, ...networkFaults, ...processFaults, ...machineFaults, ...changes };
+const dataFaults = {
+  snapshot: ({ guest }, { fleet }) => changeData(fleet, guest, (data, node, process) => data.snapshot(node, process)),
+  "disk-move": ({ guest, to }, { fleet }) =>
+    changeData(fleet, guest, (data, node, process) => data.moveDisk(node, process, to === "shared")),
+  "firmware-write": ({ guest }, { fleet }) => {
+    if (fleet.spec.guests[guest]?.data?.firmware !== true) return;
+    changeData(fleet, guest, (data, node) => {
+      data.on(node).firmware.generation = fleet.queue.scheduled;
+    });
+  },
+  "stale-copy": ({ guest, host, forMs }, { fleet }) => {
+    const writer = writerOf(fleet, guest);
+    if (writer === undefined || writer.machine.node === host) return;
+    const { oracle, machine, process } = writer;
+    const image = oracle.data.imageOf(machine.node, process);
+    if (!oracle.data.copyTo(host, image)) return;
+    oracle.wrote(machine, process);
+    const { images } = oracle.data.on(host);
+    const copy = images.get(image.path);
+    fleet.queue.after(forMs, (path: string) => images.get(path) === copy && images.delete(path), image.path);
+  },
+  lacks: ({ guest, host, forMs }, { fleet }) =>
+    during(fleet, forMs, "", (by) => {
+      const files = fleet.oracle.data.get(guestName(fleet, guest))?.data.on(host);
+      if (files !== undefined) files.lacks += by;
+    }),
+} satisfies Partial<Injectors>;
+
+const injectors: Injectors = {
+  ...dataFaults,
+  ...maintenance,
+  ...networkFaults,
+  ...processFaults,
+  ...machineFaults,
+  ...changes,
+};
 
 /** Makes one fault happen, and schedules its end. */
 export function injectFault(fleet: Fleet, operator: Operator, fault: Fault): void {
@@ -269,6 +306,29 @@ function byHand(operation: Operation, { host, guest }: { host: number; guest: nu
   // An agent without a policy could not tell whose the copy is, so libvirt's hook refuses the start.
   if (operation === "start" && isPolicyBroken) return;
   hypervisor.call(operation, guestName(fleet, guest), true, () => {});
+}
+
+/** The owner's copy of a guest with data, while it executes. */
+function writerOf(fleet: Fleet, guest: number) {
+  const name = guestName(fleet, guest);
+  const oracle = fleet.oracle.data.get(name);
+  const machine = fleet.machineNamed(fleet.oracle.claims.owner(name)?.value.owner ?? "");
+  const process = machine?.hypervisor.processes.get(name);
+  if (oracle === undefined || machine === undefined || process === undefined) return undefined;
+  return machine.hypervisor.isExecuting(process) ? { oracle, machine, process } : undefined;
+}
+
+function changeData(
+  fleet: Fleet,
+  guest: number,
+  change: (data: GuestData, node: number, process: GuestProcess) => void,
+): void {
+  const writer = writerOf(fleet, guest);
+  if (writer === undefined || writer.process.isMoving || !writer.machine.hypervisor.libvirtdUp) return;
+  const { oracle, machine, process } = writer;
+  change(oracle.data, machine.node, process);
+  oracle.changed(machine, process);
+  machine.agent?.observe();
 }
 
 function guestName(fleet: Fleet, guest: number): string {

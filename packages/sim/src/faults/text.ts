@@ -59,6 +59,11 @@ const texts: { readonly [K in FaultKind]: (fault: FaultShapes[K], names: Names) 
     `an operator on ${n.host(f.host)} ${f.forMs === 0 ? `ends the hold of ${f.subject}` : `holds ${f.subject} for ${seconds(f.forMs)}`}`,
   reboot: (f, n) => `${n.host(f.host)} is shut down in order; it is up again after ${seconds(f.forMs)}`,
   "guest-crash": (f, n) => `${n.guest(f.guest)} does not stay up, for ${seconds(f.forMs)}`,
+  snapshot: (f, n) => `an operator takes an external snapshot of ${n.guest(f.guest)}`,
+  "disk-move": (f, n) => `an operator moves the disk of ${n.guest(f.guest)} to ${f.to} storage`,
+  "firmware-write": (f, n) => `${n.guest(f.guest)} writes its firmware state`,
+  "stale-copy": (f, n) => `${n.host(f.host)} has a copy of the disk of ${n.guest(f.guest)}, for ${seconds(f.forMs)}`,
+  lacks: (f, n) => `${n.host(f.host)} lacks the bridge of ${n.guest(f.guest)}, for ${seconds(f.forMs)}`,
   "confirm-dead": (f, n) => `an operator confirms that ${n.host(f.host)} is dead`,
   "reset-quorum": (f, n) =>
     `an operator founds a new voter set on ${n.host(f.host)}: voters ${n.hosts(f.voters)}; dead: ${n.hosts(f.dead) || "none"}`,

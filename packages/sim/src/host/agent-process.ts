@@ -16,6 +16,8 @@ import {
   type Note,
   recordKey,
 } from "@berth/claims";
+import { RecordService } from "../data/record-service.ts";
+import type { Notice, StoredRecord } from "../data/state-record.ts";
 import type { Scheduled } from "../time/event-queue.ts";
 import type { HostPorts, ProcessHost } from "./host-ports.ts";
 
@@ -38,6 +40,8 @@ export class AgentProcess {
   readonly machine: ProcessHost;
   /** Guests of which this life has said that their process does not answer. */
   readonly stuck = new Set<string>();
+  /** Only in fleets whose guests have data. */
+  readonly records: RecordService | undefined;
   readonly #ports: HostPorts;
   readonly #core: Host;
   readonly #loop: HostLoop;
@@ -58,8 +62,12 @@ export class AgentProcess {
     this.handle({ kind: "wake" });
   };
   #onHousekeeping = (): void => this.#housekeeping();
-  #onObserved = (event: HostEvent): void => {
-    if (this.#looks.end(() => this.handle(event))) this.observe();
+  #onObserved = (event: ReturnType<ProcessHost["observation"]>): void => {
+    const end = (): void => {
+      if (this.#looks.end(() => this.handle(event))) this.observe();
+    };
+    if (this.records === undefined) end();
+    else this.whenAwake(() => this.records?.onPolled(event.guests, end));
   };
 
   constructor(machine: ProcessHost, ports: HostPorts) {
@@ -75,6 +83,7 @@ export class AgentProcess {
     });
     this.#gossip = new GossipHold((push) => ports.send(machine.node, "*", push), this.#timer());
     this.#loop = new HostLoop({ machine: this.#core, ports: this.#loopPorts() });
+    this.records = ports.data.size === 0 ? undefined : new RecordService(this, ports);
   }
 
   get core(): Host {
@@ -92,12 +101,14 @@ export class AgentProcess {
 
   start(): void {
     const { machine } = this;
-    const durable = [...machine.disk.records.values()] as DurableRecord[];
+    const stored = [...machine.disk.records.values()] as (DurableRecord | StoredRecord)[];
+    const durable = stored.filter((record) => record.kind !== "state-record");
     const feed = machine.feed;
     const nonce = machine.drawNonce();
     const base = { kind: "start" as const, durable, bootId: machine.bootId, config: machine.configFile, nonce };
     this.handle(feed === undefined ? base : { ...base, feed });
     this.handle({ kind: "members", hosts: this.#ports.members() });
+    this.records?.start();
     if (!machine.isPolicyBroken) this.handle({ kind: "policy", guests: machine.policy });
     this.#housekeeping();
     this.#common();
@@ -143,6 +154,11 @@ export class AgentProcess {
     }
     if (event.kind === "policy") this.machine.policyHeardMs = this.#ports.queue.nowMs;
     this.#loop.handle(event);
+    if (event.kind === "peer-connected") this.records?.onPeerConnected(event.host);
+  }
+
+  onNotice(from: string, notice: Notice): void {
+    this.whenAwake(() => this.records?.onNotice(from, notice));
   }
 
   /** Something changed at the hypervisor, or time has passed: look at the whole list. */
@@ -171,7 +187,7 @@ export class AgentProcess {
           key: recordKey(record),
           value: record.value === null ? undefined : record,
         }));
-        machine.disk.write(writes, flaws.sendsBeforePersist === true ? () => {} : () => this.#whenAwake(done));
+        machine.disk.write(writes, flaws.sendsBeforePersist === true ? () => {} : () => this.whenAwake(done));
         if (flaws.sendsBeforePersist === true) done();
       },
       stored: () => {},
@@ -195,14 +211,14 @@ export class AgentProcess {
     return {
       nowMs: () => queue.nowMs,
       after: (ms, work) => {
-        const waiting = queue.after(ms, () => this.#whenAwake(work), undefined);
+        const waiting = queue.after(ms, () => this.whenAwake(work), undefined);
         return () => queue.cancel(waiting);
       },
     };
   }
 
   /** The kernel keeps what a stopped process does not fetch. */
-  #whenAwake(work: () => void): void {
+  whenAwake(work: () => void): void {
     if (!this.#alive) return;
     if (this.halted) this.#held.push(work);
     else work();
@@ -233,7 +249,7 @@ export class AgentProcess {
     }
     switch (act.kind) {
       case "start-paused":
-        hypervisor.call(act.restores === true ? "restore" : "start", act.guest, false, answered);
+        this.#start(act, answered);
         return;
       case "resume":
         this.#resume(act, answered);
@@ -265,6 +281,27 @@ export class AgentProcess {
         this.#ports.queue.after(1, answered, "done" as const);
         return;
     }
+  }
+
+  #start(act: Extract<Act, { kind: "start-paused" }>, answered: (answer: ActOutcome | "held") => void): void {
+    const { records, machine } = this;
+    const operation = act.restores === true ? "restore" : "start";
+    if (records === undefined) {
+      machine.hypervisor.call(operation, act.guest, false, answered);
+      return;
+    }
+    const started = (answer: ActOutcome | "held"): void => {
+      if (answer === "done") this.whenAwake(() => records.onStarted(act.guest, () => answered(answer)));
+      else answered(answer);
+    };
+    records.prepareStart(act, (reason) => {
+      if (reason === undefined) {
+        machine.hypervisor.call(operation, act.guest, false, started);
+        return;
+      }
+      this.#ports.say(machine.name, `does not start ${act.guest}: ${reason}`);
+      this.#ports.queue.after(1, () => this.#actEnded({ kind: "act-done", act, outcome: "failed", reason }), undefined);
+    });
   }
 
   #actEnded(end: HostEvent): void {

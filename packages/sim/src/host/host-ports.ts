@@ -11,6 +11,8 @@ import type {
   PeerHeard,
   PromisedGuest,
 } from "@berth/claims";
+import type { GuestData } from "../data/guest-data.ts";
+import type { Notice, StateRecord } from "../data/state-record.ts";
 import type { HostStorage } from "../storage/host-storage.ts";
 import type { EventQueue } from "../time/event-queue.ts";
 import type { Prng } from "../time/prng.ts";
@@ -70,6 +72,11 @@ export interface HostPorts {
   readonly steady: boolean;
   /** Sends to one machine by name, or to every other one by `*`. */
   send(from: number, to: string, message: Message): void;
+  notify(from: number, to: string, notice: Notice): void;
+  /** The guests whose data is modelled. */
+  readonly data: ReadonlyMap<string, GuestData>;
+  /** An owner has made a record, which is not on its disk yet. */
+  recorded(record: StateRecord): void;
   /** One line for the journal. Costs nothing when there is none. */
   say(where: string, text: string): void;
   /** Whether {@link say} goes anywhere: callers skip the making of text. */

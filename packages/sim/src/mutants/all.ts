@@ -4,6 +4,7 @@ import { drawFleet } from "../seeds/draw-fleet.ts";
 import { runFleet } from "../seeds/run-fleet.ts";
 import { changeOfMindMutants } from "./change-of-mind.ts";
 import { clockMutants } from "./clock.ts";
+import { dataMutants } from "./data.ts";
 import { guestMutants } from "./guest.ts";
 import { maintenanceMutants } from "./maintenance.ts";
 import type { Mutant } from "./mutant.ts";
@@ -19,6 +20,7 @@ export const mutants: readonly Mutant[] = [
   ...quorumMutants,
   ...guestMutants,
   ...storageMutants,
+  ...dataMutants,
   ...peopleMutants,
   ...changeOfMindMutants,
   ...storyMutants,

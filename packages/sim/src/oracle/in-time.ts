@@ -49,7 +49,8 @@ export function inTimeMs(fleet: Fleet): number {
 function lookAt(fleet: Fleet, guest: GuestSpec, index: number, good: readonly Machine[]): string | undefined {
   const wish = fleet.wishes[index];
   if (guest.mode !== "quorum" || wish?.wanted !== "running" || !wish.promised) return undefined;
-  const able = good.filter(({ node }) => wish.eligible.includes(node) && !fleet.draining.has(node));
+  const eligible = good.filter(({ node }) => wish.eligible.includes(node) && !fleet.draining.has(node));
+  const able = eligible.filter((machine) => fleet.oracle.data.get(guest.name)?.canStartOn(machine, good) !== false);
   if (able.length === 0) return undefined;
   const twin = twinOf(fleet.spec.guests, index);
   if (twin !== undefined && fleet.oracle.executions.copiesOf(twin.name).length === 1) return undefined;

@@ -1,10 +1,13 @@
 import type { DurableRecord, Message, VoterId } from "@berth/claims";
+import type { GuestData } from "../data/guest-data.ts";
 import type { EndedBy, GuestProcess } from "../host/guest-process.ts";
 import type { Machine } from "../host/machine.ts";
 import type { EventQueue } from "../time/event-queue.ts";
 import { type ChosenClaim, ClaimOracle, fencedBy } from "./claims.ts";
+import { type DataFigures, DataOracle } from "./data.ts";
 import { type Copy, type Excuse, ExecutionOracle } from "./executions.ts";
 import { LeaseOracle } from "./leases.ts";
+import { ObstacleOracle } from "./obstacles.ts";
 import type { Violation, ViolationCode } from "./violation.ts";
 import { WriteOracle } from "./writes.ts";
 
@@ -39,6 +42,8 @@ export interface GuestFacts {
 
 /** A slow destroy of a guest. */
 const destroyTakesMs = 2_000;
+/** A message may wait this long behind the writes of a slow disk. */
+const slowSendMs = 10_000;
 /** The product tries for two minutes, at least every 4 s. */
 const refusedMs = 100_000;
 
@@ -55,6 +60,10 @@ export class Oracle {
   readonly leases: LeaseOracle;
   readonly executions: ExecutionOracle;
   readonly writes: WriteOracle;
+  /** By guest, for those whose data is modelled. */
+  readonly data = new Map<string, DataOracle>();
+  readonly dataFigures: DataFigures = { windowsMs: [], staleInWindow: 0 };
+  obstacles: ObstacleOracle | undefined;
   /** Changes of a guest's chosen owner from one host to another, with the time. */
   readonly takeovers: { readonly atMs: number; readonly guest: string; readonly from: string; readonly to: string }[] =
     [];
@@ -99,12 +108,22 @@ export class Oracle {
     for (const [guest, fact] of facts) this.executions.addGuest(guest, () => fact.gossip);
   }
 
+  watchData(guests: Iterable<GuestData>): void {
+    const report = (code: ViolationCode, text: string): void => this.report(code, text);
+    const parts = { queue: this.#queue, machines: this.#machines, claims: this.claims, report };
+    for (const data of guests) this.data.set(data.name, new DataOracle(data, parts, this.dataFigures));
+    if (this.data.size === 0) return;
+    const graceMs = this.#times.fenceMs + slowSendMs;
+    this.obstacles = new ObstacleOracle({ ...parts, guests: [...this.#facts.keys()], graceMs });
+  }
+
   report(code: ViolationCode, text: string): void {
     this.violations.push({ code, atMs: this.#queue.nowMs, text });
   }
 
   /** A message leaves. A voter's grant is judged against that voter's own disk. */
   sent(from: Machine, to: string, message: Message): void {
+    this.obstacles?.sent(from, message);
     this.leases.sent(from.name, message, this.#queue.nowMs);
     if (message.kind !== "renew-reply" || message.verdict.kind !== "ack") return;
     const known = from.disk.records.get(`voter-host/${to}`) as DurableRecord | undefined;
@@ -148,6 +167,8 @@ export class Oracle {
     this.#mayWrite(copy);
     if (excuse === "wake-up") this.#queue.after(this.#times.wakeGraceMs, this.#onWakeOver, copy);
     this.#checkCopy(copy);
+    // A host that wakes without the claim is stopped at once, and its writes are the write oracle's matter.
+    if (planted || this.#owns(machine, process.guest)) this.data.get(process.guest)?.began(machine, process, planted);
     this.onExecution?.(process.guest, machine.node, true);
   }
 
@@ -247,6 +268,7 @@ export class Oracle {
   #chosen(guest: string, now: ChosenClaim, before: ChosenClaim | undefined): void {
     // A repeated claim is the same claim: it dates from when it was first chosen.
     if (before?.value.epoch !== now.value.epoch) this.#chosenAtMs.set(guest, this.#queue.nowMs);
+    this.data.get(guest)?.chosen(now, before);
     const from = before?.value.owner;
     const to = now.value.owner;
     if (from !== undefined && from !== null && to !== null && from !== to && this.#facts.has(guest)) {

@@ -10,6 +10,10 @@ export type ViolationCode =
   | "LATE_WRITE"
   /** A copy that came by a move executed although its source had run on since. */
   | "STALE_MEMORY"
+  /** A guest executed on other data than it last wrote, outside the stated window. */
+  | "STALE_DATA"
+  /** A host claimed a guest, or fenced another host, although it had found that it cannot start the guest. */
+  | "CLAIMED_UNREADY"
   /** Two guests of different names wrote on one disk at the same time. */
   | "TWO_WRITERS"
   /** A copy executed later than the host's last majority-acknowledged renewal allows. */

@@ -49,8 +49,20 @@ function lookAt(fleet: Fleet, guest: GuestSpec, index: number): string | undefin
   if (wish.wanted === "down") {
     return holders.length === 0 || stuck ? undefined : `${guest.name} is wanted down and exists on ${names}`;
   }
-  const able = fleet.machines.filter((machine) => wish.eligible.includes(machine.node) && inGoodOrder(fleet, machine));
-  if (able.length === 0) return undefined;
+  const eligible = fleet.machines.filter(
+    (machine) => wish.eligible.includes(machine.node) && inGoodOrder(fleet, machine),
+  );
+  const data = fleet.oracle.data.get(guest.name);
+  const peers = fleet.members().filter(({ answering }) => answering);
+  const able = eligible.filter((machine) => data?.canStartOn(machine, peers) !== false);
+  if (
+    data?.isInWindow === true &&
+    executing.length === 1 &&
+    !stuck &&
+    holders.every((each) => inGoodOrder(fleet, each))
+  )
+    return `${guest.name} executes on ${names}, and no majority has the record of its data`;
+  if (able.length === 0) return holders.length === 0 ? unexplained(guest.name, eligible) : undefined;
   // Gossip mode has no fence: a copy that cannot be killed executes on beside the one that stays.
   if (stuck && wish.mode === "gossip") return undefined;
   if (executing.length === 0 && holders.some((machine) => isPausedByHand(machine, guest.name))) return undefined;
@@ -61,6 +73,13 @@ function lookAt(fleet: Fleet, guest: GuestSpec, index: number): string | undefin
     return `${guest.name} ${where}${names === "" ? "" : ` (exists on ${names})`}; ${could} could run it`;
   }
   return holders.length === 1 || stuck ? undefined : `${guest.name} executes on ${executing[0]} and exists on ${names}`;
+}
+
+/** A guest that stays off for want of its data says why: a host that may run it names its obstacle, or the start that failed. */
+function unexplained(guest: string, eligible: readonly Machine[]): string | undefined {
+  const reasons = eligible.map(({ agent }) => agent?.core.guest(guest)?.reason ?? "");
+  const isExplained = reasons.some((reason) => /missing|data is on|only on|last start here failed/.test(reason));
+  return eligible.length === 0 || isExplained ? undefined : `${guest} stays off and says: ${reasons.join(" / ")}`;
 }
 
 /** A guest that policy no longer names goes on where it is: an owner that paused it for want of a lease resumes it. */

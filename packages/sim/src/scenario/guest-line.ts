@@ -16,6 +16,7 @@ const options: Readonly<Record<string, (words: Words, guest: GuestSpec) => Parti
   "newest-epoch": () => ({ keep: "newest_epoch" }),
   isolated: (w) => ({ onIsolated: readIsolated(w) }),
   disk: (w) => ({ disk: readDisk(w) }),
+  data: (w) => ({ data: { storage: w.storage(), firmware: w.take("firmware") } }),
   later: () => ({ comesLater: true }),
   gib: (w) => ({ memoryMib: w.number() * 1024 }),
   live: (_, guest) => promised(guest, { movable: true }),

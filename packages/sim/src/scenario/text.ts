@@ -103,6 +103,11 @@ export class Words {
     return this.#guestOf(word) ?? this.fail(`there is no guest "${word}"`);
   }
 
+  storage(): "shared" | "local" {
+    const word = this.word("shared or local");
+    return word === "shared" || word === "local" ? word : this.fail(`"${word}" is not shared or local`);
+  }
+
   forMs(): number {
     this.expect("for");
     return this.timeMs();
@@ -146,6 +151,11 @@ const readers: Readonly<Record<FaultBody["kind"], (words: Words) => FaultBody>> 
     w.expect("in");
     return { kind: "delay", host, outMs, inMs: w.timeMs(), forMs: w.forMs() };
   },
+  snapshot: (w) => ({ kind: "snapshot", guest: w.guest() }),
+  "disk-move": (w) => ({ kind: "disk-move", guest: w.guest(), to: w.storage() }),
+  "firmware-write": (w) => ({ kind: "firmware-write", guest: w.guest() }),
+  "stale-copy": (w) => ({ kind: "stale-copy", host: w.node(), guest: w.guest(), forMs: w.forMs() }),
+  lacks: (w) => ({ kind: "lacks", host: w.node(), guest: w.guest(), forMs: w.forMs() }),
   "agent-crash": (w) => ({ kind: "agent-crash", host: w.node(), forMs: w.forMs() }),
   "agent-stop": (w) => ({ kind: "agent-stop", host: w.node(), forMs: w.forMs() }),
   "deadman-stop": (w) => ({ kind: "deadman-stop", host: w.node(), forMs: w.forMs() }),

@@ -1,4 +1,5 @@
 import { grantMs, profiles } from "@berth/claims";
+import { withData } from "../faults/data.ts";
 import { endOf, type Fault, type FaultKind } from "../faults/faults.ts";
 import { withLastBlow } from "../faults/last-blow.ts";
 import { withLostHost } from "../faults/lasting.ts";
@@ -48,6 +49,8 @@ export interface DrawOptions {
   readonly people?: boolean;
   /** Also live moves and holds, with the faults in their midst. */
   readonly maintenance?: boolean;
+  /** Also the guests' data: snapshots, disk moves, stale copies and hosts that lack something. */
+  readonly data?: boolean;
   /** Disks, faults of their storage and a last blow also where kinds or extra faults are given; for mutants. */
   readonly storage?: boolean;
   /** Every fleet gets one of the rare faults (a copied disk, `confirm-dead`, `reset-quorum`), not one in five. */
@@ -84,7 +87,8 @@ export function drawFleet(seed: number, options: DrawOptions = {}): FleetSpec {
   if (options.kinds !== undefined || options.extra !== undefined) return options.storage === true ? stored(spec) : spec;
   const rare = withModeChange(withRareFault(spec, { ...window, always: options.rare === true }), times);
   const plain = stored(options.people === true ? withPeople(rare, window) : rare);
-  const fleet = options.maintenance === true ? withMaintenance(plain, window) : plain;
+  const maintained = options.maintenance === true ? withMaintenance(plain, window) : plain;
+  const fleet = options.data === true ? withData(maintained, window) : maintained;
   return options.lasting === true ? withLostHost(fleet, settleMs(leaseMs), 15 * fenceMs) : fleet;
 }
 

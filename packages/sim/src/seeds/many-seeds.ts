@@ -1,5 +1,6 @@
 import { availableParallelism } from "node:os";
 import { Worker } from "node:worker_threads";
+import type { DataFigures } from "../oracle/data.ts";
 import { type BlockResult, runBlock, type SeedBlock, type SeedWorkerData } from "./seed-worker.ts";
 
 /** Sums of a run over many seeds. */
@@ -10,6 +11,7 @@ export interface ManySeeds {
   readonly virtualMs: number;
   readonly events: number;
   readonly takeovers: number;
+  readonly data: DataFigures;
   readonly realMs: number;
 }
 
@@ -61,7 +63,15 @@ async function work(blocks: Generator<SeedBlock>, init: ManySeedsInit, sums: Sum
 }
 
 class Sums {
-  total: ManySeeds = { ran: 0, failed: undefined, virtualMs: 0, events: 0, takeovers: 0, realMs: 0 };
+  total: ManySeeds = {
+    ran: 0,
+    failed: undefined,
+    virtualMs: 0,
+    events: 0,
+    takeovers: 0,
+    data: { windowsMs: [], staleInWindow: 0 },
+    realMs: 0,
+  };
   #startedMs = performance.now();
   #onProgress: ((soFar: ManySeeds) => void) | undefined;
 
@@ -73,7 +83,10 @@ class Sums {
   add(block: BlockResult): boolean {
     const { total } = this;
     const failed = [total.failed, block.failed].filter((seed) => seed !== undefined);
+    total.data.windowsMs.push(...block.data.windowsMs);
+    total.data.staleInWindow += block.data.staleInWindow;
     this.total = {
+      data: total.data,
       ran: total.ran + (block.failed === undefined ? block.count : block.failed - block.first + 1),
       failed: failed.length === 0 ? undefined : Math.min(...failed),
       virtualMs: total.virtualMs + block.virtualMs,

@@ -1,3 +1,4 @@
+import type { DataFigures } from "../oracle/data.ts";
 import { inTimeMs, whatIsLate } from "../oracle/in-time.ts";
 import type { Violation, ViolationCode } from "../oracle/violation.ts";
 import { whatIsMissing } from "../oracle/wholeness.ts";
@@ -15,6 +16,7 @@ export interface FleetResult {
   readonly virtualMs: number;
   readonly events: number;
   readonly takeovers: number;
+  readonly data: DataFigures;
   readonly overlaps: readonly { readonly cause: string; readonly forMs: number }[];
 }
 
@@ -48,6 +50,7 @@ export function runFleet(spec: FleetSpec, options: WorldOptions = {}): FleetResu
     virtualMs: world.queue.nowMs,
     events: world.queue.scheduled,
     takeovers: world.oracle.takeovers.length,
+    data: world.oracle.dataFigures,
     overlaps: world.oracle.executions.overlaps,
   };
 }

@@ -1,4 +1,5 @@
 import type { HostInit, PromisedGuest } from "@berth/claims";
+import type { DataSpec } from "../data/guest-data.ts";
 import type { Fault } from "../faults/faults.ts";
 import type { DiskSpec } from "../storage/guest-disk.ts";
 
@@ -56,6 +57,8 @@ export interface GuestSpec {
   readonly runsAlreadyOn: readonly number[];
   /** What its disk lies on. @default no locks, and QEMU itself is the client */
   readonly disk?: DiskSpec;
+  /** Its images and firmware state are modelled, and agents keep a state record of it. @default no record */
+  readonly data?: DataSpec;
   /** A new owner keeps the old one from the disk before it starts the guest. @default false */
   readonly fencesDisk?: boolean;
   /** Its promise stands under a class guard: other hosts know of it and never want it. @default false */

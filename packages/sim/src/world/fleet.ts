@@ -1,4 +1,5 @@
 import type { Message, PromisedGuest } from "@berth/claims";
+import type { Notice } from "../data/state-record.ts";
 import type { Machine } from "../host/machine.ts";
 import type { Oracle } from "../oracle/oracle.ts";
 import type { EventQueue } from "../time/event-queue.ts";
@@ -23,7 +24,7 @@ export interface Wish {
 export interface Fleet {
   readonly spec: FleetSpec;
   readonly queue: EventQueue;
-  readonly network: Network<Message>;
+  readonly network: Network<Message | Notice>;
   readonly machines: readonly Machine[];
   readonly oracle: Oracle;
   /** By guest number. */

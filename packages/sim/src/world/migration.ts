@@ -1,4 +1,5 @@
 import type { Act } from "@berth/claims";
+import type { GuestData } from "../data/guest-data.ts";
 import type { AgentProcess } from "../host/agent-process.ts";
 import type { GuestProcess } from "../host/guest-process.ts";
 import type { MoveEnd } from "../host/host-ports.ts";
@@ -114,7 +115,7 @@ export class Migration {
   /** @returns why the phase failed */
   #finish(phase: Phase, source: GuestProcess): string | undefined {
     const [from, to] = [this.#from, this.#to];
-    if (phase === "offer") return this.#offer();
+    if (phase === "offer") return this.#offer(source);
     if (phase !== "answer" && to.agent?.core.guest(source.guest)?.arrival?.ticket !== this.#ticket)
       return "it is expected no more";
     switch (phase) {
@@ -135,6 +136,7 @@ export class Migration {
           copiedAfter: source.executions,
           pausedByHand: source.pausedByHand,
         });
+        if (this.#copy !== undefined) this.#data()?.migrate(from.node, source, to.node, this.#copy);
         break;
       case "answer":
         from.hypervisor.end(source, "move");
@@ -144,7 +146,12 @@ export class Migration {
     return undefined;
   }
 
-  #offer(): string | undefined {
+  #data(): GuestData | undefined {
+    return this.#fleet.oracle.data.get(this.#act.guest)?.data;
+  }
+
+  #offer(source: GuestProcess): string | undefined {
+    if (this.#data()?.canReceive(this.#from.node, source, this.#to.node) === false) return "it cannot run there";
     const { guest, pausedByHand = false } = this.#act;
     const { agent } = this.#to;
     const from = this.#from.identity;

@@ -7,6 +7,8 @@ import {
   type PromisedGuest,
   profiles,
 } from "@berth/claims";
+import { GuestData } from "../data/guest-data.ts";
+import { isNotice, type Notice } from "../data/state-record.ts";
 import type { Fault } from "../faults/faults.ts";
 import { injectFault } from "../faults/injector.ts";
 import { type Builds, type LoopFlaws, productionBuilds } from "../host/builds.ts";
@@ -46,7 +48,7 @@ export class World implements Fleet {
   readonly spec: FleetSpec;
   readonly queue = new EventQueue();
   readonly hash = new TraceHash();
-  readonly network: Network<Message>;
+  readonly network: Network<Message | Notice>;
   readonly machines: readonly Machine[];
   readonly oracle: Oracle;
   readonly operator: Operator;
@@ -64,6 +66,7 @@ export class World implements Fleet {
   readonly #steadyHypervisors: boolean;
   readonly #ownGuestsOnly: boolean;
   readonly #guardedIsUnknown: boolean;
+  readonly #data = new Map<string, GuestData>();
   #disks = new Map<string, GuestDisk>();
   #byName = new Map<string, Machine>();
   #planting = false;
@@ -92,11 +95,13 @@ export class World implements Fleet {
     );
     if (spec.timing === "steady") this.network.weather = { ...fairWeather, delayLowMs: 0.5, delayHighMs: 0.5 };
     this.wipedVoterKeepsName = options.wipedVoterKeepsName === true;
+    for (const { name, data } of spec.guests) if (data !== undefined) this.#data.set(name, new GuestData(name, data));
     const ports = this.#ports(options.builds ?? productionBuilds, options.loop ?? {});
     const config = firstConfig(spec, this.profile);
     this.machines = Array.from({ length: size }, (_, node) => this.#makeMachine(node, ports, config));
     for (const machine of this.machines) this.#byName.set(machine.name, machine);
     this.oracle = new Oracle(this.queue, oracleTimes(spec, this.profile), this.machines, this.#facts());
+    this.oracle.watchData(this.#data.values());
     this.oracle.claims.addConfig(config);
     this.operator = new Operator(this);
     foundVoters(config, (host) => this.#byName.get(host)?.disk);
@@ -203,19 +208,24 @@ export class World implements Fleet {
     for (const { agent } of this.machines) agent?.handle({ kind: "members", hosts });
   }
 
-  #arrive(envelope: Envelope<Message>): void {
+  #arrive(envelope: Envelope<Message | Notice>): void {
     const from = this.machineAt(envelope.from);
     const to = this.machineAt(envelope.to);
     if (to.agent === undefined) return;
     this.hash.addTime(this.queue.nowMs);
     this.hash.add(envelope.from * 64 + envelope.to);
     this.hash.addName(envelope.message.kind);
+    if (isNotice(envelope.message)) {
+      to.agent.onNotice(from.identity, envelope.message);
+      return;
+    }
     this.oracle.arrived(to, envelope.message);
     to.agent.handle({ kind: "message", from: from.identity, message: envelope.message });
   }
 
-  #send(from: Machine, to: string, message: Message): void {
-    this.oracle.sent(from, to, message);
+  #send(from: Machine, to: string, message: Message | Notice): void {
+    if (isNotice(message)) this.oracle.obstacles?.notified(from, message);
+    else this.oracle.sent(from, to, message);
     if (to !== "*") {
       const target = this.#byName.get(to);
       if (target !== undefined) this.#sendOne(from, target, message);
@@ -225,9 +235,9 @@ export class World implements Fleet {
     for (const target of this.machines) if (target !== from && target.member) this.#sendOne(from, target, message);
   }
 
-  #sendOne(from: Machine, to: Machine, message: Message): void {
+  #sendOne(from: Machine, to: Machine, message: Message | Notice): void {
     this.sentByKind.set(message.kind, (this.sentByKind.get(message.kind) ?? 0) + 1);
-    if (this.#dropped?.(message) === true) return;
+    if (!isNotice(message) && this.#dropped?.(message) === true) return;
     this.network.send(from.node, to.node, message);
   }
 
@@ -242,6 +252,12 @@ export class World implements Fleet {
       adversarial: spec.timing === "adversarial",
       steady: spec.timing === "steady",
       send: (from, to, message) => this.#send(this.machineAt(from), to, message),
+      notify: (from, to, notice) => this.#send(this.machineAt(from), to, notice),
+      data: this.#data,
+      recorded: (record) => {
+        this.say(record.host, `records ${record.guest} on ${record.image.path} as ${record.epoch}.${record.serial}`);
+        this.oracle.data.get(record.guest)?.recorded(record);
+      },
       say: (where, text) => this.say(where, text),
       verbose: this.verbose,
       members: () => memberList(spec, this.machines),

@@ -1,0 +1,312 @@
+/** What one life of an agent does about state records: it makes, stores, replicates and checks them, and reports readiness. */
+import {
+  type Act,
+  compareStateVersions,
+  type GuestObservation,
+  type Host,
+  type HostEvent,
+  isRecordCurrent,
+  nextStateVersion,
+} from "@berth/claims";
+import type { HostPorts, ProcessHost } from "../host/host-ports.ts";
+import type { GuestData } from "./guest-data.ts";
+import {
+  type Notice,
+  newerOverlay,
+  type Obstacle,
+  obstacleOf,
+  type StateRecord,
+  type StoredRecord,
+  storedKey,
+} from "./state-record.ts";
+
+/** The agent around the service. */
+export interface RecordingAgent {
+  readonly machine: ProcessHost;
+  readonly core: Host;
+  handle(event: HostEvent): void;
+  /** Runs `work` unless the process has ended; a stopped process runs it when it continues. */
+  whenAwake(work: () => void): void;
+}
+
+/** As in the agent. */
+const debounceMs = 20;
+const recordWaitMs = 1_000;
+const exchangeMs = 30_000;
+/** Readiness is checked and sent again this often. */
+const readinessMs = 5_000;
+
+export class RecordService {
+  readonly #agent: RecordingAgent;
+  readonly #machine: ProcessHost;
+  readonly #ports: HostPorts;
+  readonly #held = new Map<string, StoredRecord>();
+  /** Changes of the store, one at a time. */
+  readonly #changes: ((done: () => void) => void)[] = [];
+  /** Guests that the last poll found active. */
+  readonly #active = new Set<string>();
+  /** By peer: when it made the newest readiness report that has arrived. */
+  readonly #reportedMs = new Map<string, number>();
+  #obstacles: readonly Obstacle[] = [];
+
+  constructor(agent: RecordingAgent, ports: HostPorts) {
+    this.#agent = agent;
+    this.#machine = agent.machine;
+    this.#ports = ports;
+    for (const guest of ports.data.keys()) {
+      const stored = agent.machine.disk.records.get(storedKey(guest)) as StoredRecord | undefined;
+      if (stored !== undefined) this.#held.set(guest, stored);
+    }
+  }
+
+  /** What this host has reported that it cannot start. */
+  get obstacles(): readonly Obstacle[] {
+    return this.#obstacles;
+  }
+
+  start(): void {
+    this.#checkReadiness();
+    this.#every(readinessMs, () => {
+      this.#checkReadiness();
+      this.#report("*");
+    });
+    this.#every(exchangeMs, () => this.#exchange());
+  }
+
+  onPeerConnected(peer: string): void {
+    for (const guest of this.#ports.data.keys()) this.#ask(peer, guest);
+    this.#report(peer);
+  }
+
+  onNotice(from: string, notice: Notice): void {
+    if (notice.kind === "state-record") {
+      const { record } = notice;
+      this.#serially((done) => (this.#isNews(record) ? this.#store(record, false, done) : done()));
+    } else if (notice.kind === "state-want") {
+      const record = this.#held.get(notice.guest)?.record;
+      if (record !== undefined && !isRecordCurrent(notice.held, record)) this.#send(from, record);
+    } else if (notice.atMs >= (this.#reportedMs.get(from) ?? 0)) {
+      this.#reportedMs.set(from, notice.atMs);
+      this.#agent.handle({ kind: "readiness", host: from, obstacles: notice.obstacles });
+    }
+  }
+
+  /** Calls `next` when the protocol may see the poll: it releases a stopped guest at once, and resumes a paused one. */
+  onPolled(observed: readonly GuestObservation[], next: () => void): void {
+    let waiting = 1;
+    const done = (): void => {
+      waiting -= 1;
+      if (waiting === 0) next();
+    };
+    for (const data of this.#ports.data.values()) {
+      const state = observed.find(({ guest }) => guest === data.name)?.state ?? "off";
+      const hasStopped = state === "off" && this.#active.delete(data.name);
+      const isStart = state === "paused" && this.#agent.core.guest(data.name)?.needsRecord === true;
+      if (state !== "off") this.#active.add(data.name);
+      if (hasStopped || isStart) {
+        waiting += 1;
+        this.#record(data, isStart, done);
+      } else if (state !== "off") this.#after(debounceMs, () => this.#record(data, false, () => {}));
+    }
+    done();
+  }
+
+  /** Checks the record and restores the definition and the firmware state from it. `next` gets the reason of a refusal. */
+  prepareStart({ guest, requires }: Extract<Act, { kind: "start-paused" }>, next: (refusal?: string) => void): void {
+    const data = this.#ports.data.get(guest);
+    if (data === undefined) {
+      next();
+      return;
+    }
+    const isCurrent = (): boolean => isRecordCurrent(this.#held.get(guest)?.record, requires);
+    const check = (waitedMs: number): void => {
+      if (isCurrent()) this.#serially((done) => this.#restore(data, done, next));
+      else if (waitedMs < recordWaitMs) this.#after(100, () => check(waitedMs + 100));
+      else next(`its last state was recorded on ${requires?.host}, and that record has not reached this host`);
+    };
+    if (!isCurrent()) this.#ask("*", guest);
+    check(0);
+  }
+
+  onStarted(guest: string, next: () => void): void {
+    const data = this.#ports.data.get(guest);
+    if (data === undefined) next();
+    else this.#record(data, true, next);
+  }
+
+  #restore(data: GuestData, done: () => void, next: (refusal?: string) => void): void {
+    const { node } = this.#machine;
+    const files = data.on(node);
+    const held = this.#held.get(data.name);
+    const path = held === undefined || held.applied ? files.definition : held.record.definition;
+    const refusal = obstacleOf(data, node, held?.record, path) ?? (held && newerOverlay(data, node, path));
+    const finish = (): void => {
+      done();
+      next(refusal);
+    };
+    if (refusal === undefined) {
+      files.definition = path;
+      files.opened = data.at(node, path);
+      if (held?.record.firmware !== undefined && held.record.firmwareFile !== files.firmware)
+        files.firmware = { generation: held.record.firmware };
+    }
+    if (refusal === undefined && held?.applied === false) this.#store(held.record, true, finish);
+    else finish();
+  }
+
+  #record(data: GuestData, isStart: boolean, next: () => void): void {
+    this.#serially((done) =>
+      this.#commit(data, isStart, () => {
+        done();
+        next();
+      }),
+    );
+  }
+
+  #commit(data: GuestData, isStart: boolean, done: () => void): void {
+    const guest = data.name;
+    const content = this.#describe(data, isStart);
+    if (content === undefined) {
+      done();
+      return;
+    }
+    const view = this.#agent.core.guest(guest);
+    const claimed = view?.record?.version;
+    const stored = this.#held.get(guest);
+    const held = stored?.record;
+    const next = nextStateVersion(this.#machine.identity, view?.claim?.epoch ?? 0, held, claimed);
+    const isOwn = held !== undefined && stored?.applied === true && held.host === next.host;
+    const isCurrent = isOwn && held.epoch === next.epoch && isSame(held, content) && isRecordCurrent(held, claimed);
+    const record = isCurrent ? held : { ...content, ...next };
+    const isOtherData = held?.host !== next.host || held.image !== content.image || held.serial !== claimed?.serial;
+    const announce = (): void => {
+      const version = { epoch: record.epoch, serial: record.serial, host: record.host };
+      if (!isRecordCurrent(claimed, version))
+        this.#agent.handle({ kind: "recorded", guest, version, blocksResume: isStart && isOtherData });
+      done();
+    };
+    if (isCurrent) {
+      announce();
+      return;
+    }
+    this.#ports.recorded(record);
+    this.#store(record, true, () => {
+      for (const peer of this.#peers()) this.#send(peer, record);
+      announce();
+    });
+  }
+
+  /** Undefined while what this host's hypervisor has may be older than the record. */
+  #describe(data: GuestData, isStart: boolean): Content | undefined {
+    const { node, identity, hypervisor } = this.#machine;
+    const guest = data.name;
+    const view = this.#agent.core.guest(guest);
+    if (view?.owned !== true || !hypervisor.libvirtdUp) return undefined;
+    const stored = this.#held.get(guest);
+    const held = stored?.record;
+    const claimed = view.record?.version;
+    const isOwn = held?.host === identity;
+    if (!isStart && !isOwn && Math.max(view.claim?.epoch ?? 0, claimed?.epoch ?? 0) < (held?.epoch ?? 0))
+      return undefined;
+    const process = hypervisor.processes.get(guest);
+    const isLive = process !== undefined && (isStart || !["starting", "isolated"].includes(view.phase));
+    const isSettled = isOwn && stored?.applied === true && isRecordCurrent(held, claimed);
+    const image = isLive ? data.imageOf(node, process) : isSettled ? held?.image : undefined;
+    const { definition, firmware } = data.on(node);
+    return image && { guest, definition, image, firmwareFile: firmware, firmware: firmware.generation };
+  }
+
+  #isNews(record: StateRecord): boolean {
+    const held = this.#held.get(record.guest)?.record;
+    const order = held === undefined ? 1 : compareStateVersions(record, held);
+    return order > 0 || (order === 0 && held?.firmware === undefined && record.firmware !== undefined);
+  }
+
+  #store(record: StateRecord, applied: boolean, done: () => void): void {
+    const value: StoredRecord = { kind: "state-record", record, applied };
+    this.#machine.disk.write([{ key: storedKey(record.guest), value }], () =>
+      this.#agent.whenAwake(() => {
+        this.#held.set(record.guest, value);
+        this.#checkReadiness();
+        done();
+      }),
+    );
+  }
+
+  #send(to: string, record: StateRecord): void {
+    const isWitness = this.#ports.members().some(({ host, hypervisor }) => host === to && !hypervisor);
+    const isSecret = isWitness && this.#ports.data.get(record.guest)?.spec.firmware === true;
+    const sent = isSecret ? { ...record, firmware: undefined } : record;
+    this.#ports.notify(this.#machine.node, to, { kind: "state-record", record: sent });
+  }
+
+  #ask(peer: string, guest: string): void {
+    const record = this.#held.get(guest)?.record;
+    const held = this.#machine.isHypervisor && record?.firmware === undefined ? undefined : record;
+    this.#ports.notify(this.#machine.node, peer, { kind: "state-want", guest, held });
+  }
+
+  /** Asks each guest's owner, or any peer if the owner is unreachable. */
+  #exchange(): void {
+    const peers = this.#peers();
+    if (peers.length === 0) return;
+    const any = this.#ports.random.pick(peers);
+    for (const guest of this.#ports.data.keys()) {
+      const view = this.#agent.core.guest(guest);
+      if (view?.owned !== true) this.#ask(peers.find((peer) => peer === view?.claim?.owner) ?? any, guest);
+    }
+  }
+
+  #checkReadiness(): void {
+    const { node, identity, isHypervisor } = this.#machine;
+    if (!isHypervisor) return;
+    const obstacles = [...this.#ports.data].flatMap(([guest, data]) => {
+      const why = obstacleOf(data, node, this.#held.get(guest)?.record);
+      return why === undefined ? [] : [{ guest, why }];
+    });
+    if (JSON.stringify(obstacles) === JSON.stringify(this.#obstacles)) return;
+    this.#obstacles = obstacles;
+    this.#agent.handle({ kind: "readiness", host: identity, obstacles });
+    this.#report("*");
+  }
+
+  #report(to: string): void {
+    if (!this.#machine.isHypervisor) return;
+    const atMs = this.#ports.queue.nowMs;
+    this.#ports.notify(this.#machine.node, to, { kind: "readiness", atMs, obstacles: this.#obstacles });
+  }
+
+  #peers(): string[] {
+    return this.#ports.heardPeers(this.#machine.node).map(({ host }) => host);
+  }
+
+  #serially(change: (done: () => void) => void): void {
+    const done = (): void => {
+      this.#changes.shift();
+      this.#changes[0]?.(done);
+    };
+    if (this.#changes.push(change) === 1) change(done);
+  }
+
+  #after(ms: number, work: () => void): void {
+    this.#ports.queue.after(ms, () => this.#agent.whenAwake(work), undefined);
+  }
+
+  #every(ms: number, work: () => void): void {
+    this.#after(ms, () => {
+      work();
+      this.#every(ms, work);
+    });
+  }
+}
+
+type Content = Omit<StateRecord, "epoch" | "serial" | "host">;
+
+function isSame(a: Content, b: Content): boolean {
+  return (
+    a.definition === b.definition &&
+    a.image === b.image &&
+    a.firmwareFile === b.firmwareFile &&
+    a.firmware === b.firmware
+  );
+}

@@ -1,0 +1,67 @@
+/** The simulated state record, the notices that carry it, and the start check. The agent's own are in `packages/agent/src/records`. */
+import type { StateVersion } from "@berth/claims";
+import { chainOf, type Firmware, type GuestData, type Image } from "./guest-data.ts";
+
+export interface StateRecord extends StateVersion {
+  readonly guest: string;
+  /** The path in the persistent definition. */
+  readonly definition: string;
+  /** Stands for the fingerprint of the disk that the guest wrote to. Agents compare it, and never read its generation. */
+  readonly image: Image;
+  /** Stands for the fingerprint of the owner's firmware files. */
+  readonly firmwareFile: Firmware;
+  /** Their content. A witness does not get it. */
+  readonly firmware: number | undefined;
+}
+
+/** On a host's disk. */
+export interface StoredRecord {
+  readonly kind: "state-record";
+  readonly record: StateRecord;
+  /** This host's definition is that of the record, or newer. */
+  readonly applied: boolean;
+}
+
+export interface Obstacle {
+  readonly guest: string;
+  readonly why: string;
+}
+
+/** What agents send each other beside the protocol. */
+export type Notice =
+  | { readonly kind: "state-record"; readonly record: StateRecord }
+  | { readonly kind: "state-want"; readonly guest: string; readonly held: StateVersion | undefined }
+  | { readonly kind: "readiness"; readonly atMs: number; readonly obstacles: readonly Obstacle[] };
+
+export function isNotice(message: { readonly kind: string }): message is Notice {
+  return message.kind === "state-record" || message.kind === "state-want" || message.kind === "readiness";
+}
+
+export function storedKey(guest: string): string {
+  return `state-record/${guest}`;
+}
+
+/** Why the host cannot start the guest from `path`, as far as readiness can tell. */
+export function obstacleOf(
+  data: GuestData,
+  node: number,
+  record: StateRecord | undefined,
+  path = record?.definition,
+): string | undefined {
+  if (data.on(node).lacks > 0) return "its bridge is missing";
+  if (record === undefined || path === undefined) return undefined;
+  const { image, host } = record;
+  const starting = data.at(node, path);
+  if (starting === undefined) return `its disk ${path} is missing; the data is on ${host}`;
+  const isInUse = chainOf(starting).some((each) => each.path === image.path);
+  if (isInUse && data.at(node, image.path) !== image)
+    return `${image.path} is not the disk that it last wrote; the data is on ${host}`;
+  const hasFirmware = record.firmware !== undefined || data.on(node).firmware === record.firmwareFile;
+  return hasFirmware ? undefined : `its firmware state is only on ${host}`;
+}
+
+/** Only a start looks for a snapshot that was never recorded. */
+export function newerOverlay(data: GuestData, node: number, path: string): string | undefined {
+  const overlay = data.at(node, path)?.overlay;
+  return overlay && `${overlay.path} is a newer overlay on its disk`;
+}

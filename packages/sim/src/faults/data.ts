@@ -1,0 +1,76 @@
+import { Prng } from "../time/prng.ts";
+import type { FleetSpec, GuestSpec } from "../world/fleet-spec.ts";
+import { type Fault, type FaultBody, forEverMs } from "./faults.ts";
+import { drawDuration, type FaultTimes } from "./plan.ts";
+
+interface DataWindow {
+  readonly times: FaultTimes;
+  readonly fromMs: number;
+}
+
+/** A host that failed to start a guest avoids it for a minute, and a missed record is asked for every 30 s. */
+const catchUpMs = 90_000;
+
+/**
+ * Gives guests data, and draws snapshots, disk moves, firmware writes, stale copies and unlike hosts from a stream of their own. Most come
+ * shortly before one of the other faults, so that it meets the record on its way.
+ */
+export function withData(spec: FleetSpec, window: DataWindow): FleetSpec {
+  // Two machines of one name make records that no version tells apart.
+  if (spec.faults.some(({ kind }) => kind === "clone")) return spec;
+  const random = Prng.stream(spec.seed, "data");
+  const guests = spec.guests.map((guest, index): GuestSpec => {
+    const data = { storage: random.pick(["shared", "shared", "local"] as const), firmware: random.chance(0.5) };
+    return hasOneWriter(spec, guest, index) ? { ...guest, data } : guest;
+  });
+  const chosen = guests.flatMap(({ data }, index) => (data === undefined ? [] : [index]));
+  if (chosen.length === 0) return spec;
+  const moments = [window.fromMs + 5_000, ...spec.faults.map(({ atMs }) => atMs)];
+  const changes = Array.from({ length: 2 + random.below(10) }, (): Fault => {
+    const atMs = Math.round(random.pick(moments) - random.pick([30, 500, 6_000]) * random.between(-0.5, 1));
+    return { atMs: Math.max(0, atMs), ...drawChange(random, spec, random.pick(chosen), window.times) };
+  });
+  // libvirt's hook checks a start by hand, and the simulator has no hook; a resume by hand passes no check at all.
+  const isByHand = (fault: Fault) =>
+    (fault.kind === "hand-start" || fault.kind === "hand-resume") && chosen.includes(fault.guest);
+  const faults = [...spec.faults.filter((fault) => !isByHand(fault)), ...changes, ...drawEarly(random, spec, window)];
+  return { ...spec, guests, faults: faults.sort((a, b) => a.atMs - b.atMs), tailMs: spec.tailMs + catchUpMs };
+}
+
+/** Gossip mode, duplicates and renames give up "the state it last wrote" along with "one copy". */
+function hasOneWriter({ guests }: FleetSpec, guest: GuestSpec, index: number): boolean {
+  const hasTwin = guest.twinOf !== undefined || guests.some(({ twinOf }) => twinOf === index);
+  return guest.mode === "quorum" && guest.changesMode !== true && guest.runsAlreadyOn.length < 2 && !hasTwin;
+}
+
+function drawChange(random: Prng, { hosts }: FleetSpec, guest: number, times: FaultTimes): FaultBody {
+  const host = random.below(hosts);
+  const forMs = random.chance(0.4) ? forEverMs : drawDuration(random, times);
+  return random.pick<FaultBody>([
+    { kind: "snapshot", guest },
+    { kind: "snapshot", guest },
+    { kind: "disk-move", guest, to: "shared" },
+    { kind: "disk-move", guest, to: "local" },
+    { kind: "firmware-write", guest },
+    { kind: "stale-copy", guest, host, forMs },
+    { kind: "lacks", guest, host, forMs },
+  ]);
+}
+
+/** The first start is the one on other data than any record describes, and no other fault comes that early. */
+function drawEarly(random: Prng, { hosts, faults }: FleetSpec, { times }: DataWindow): Fault[] {
+  if (!random.chance(0.4) || faults.some(({ kind }) => kind === "deadman-stop")) return [];
+  const host = random.below(hosts);
+  const atMs = Math.round(times.leaseMs + random.between(0, 2_000));
+  const forMs = drawDuration(random, times);
+  return [
+    { atMs: atMs - 500, kind: "slow-disk", host, slowMs: random.pick([0, 300]), forMs: 3_000 },
+    { atMs, kind: "agent-restart", host },
+    {
+      atMs: atMs + Math.round(random.between(0, 1_500)),
+      kind: random.pick(["power-loss", "mute"] as const),
+      host,
+      forMs,
+    },
+  ];
+}

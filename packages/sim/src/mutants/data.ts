@@ -1,0 +1,124 @@
+import { productionRules } from "@berth/claims/testing";
+import type { DataSpec } from "../data/guest-data.ts";
+import { type Fault, forEverMs } from "../faults/faults.ts";
+import type { FleetSpec } from "../world/fleet-spec.ts";
+import { type Mutant, withRules } from "./mutant.ts";
+import { anyHost, story } from "./story-fleet.ts";
+
+const { placement } = productionRules;
+
+function withData(storage: DataSpec["storage"], faults: readonly Fault[], tailMs = 25_000): FleetSpec {
+  const fleet = story(faults);
+  return { ...fleet, guests: fleet.guests.map((guest) => ({ ...guest, data: { storage, firmware: false } })), tailMs };
+}
+
+/** The disk moves, and a majority has the version, but h1's record reaches no host that may run the guest. */
+const recordIsMissed = withData("shared", [
+  { atMs: 10_000, kind: "class", guest: 0, hosts: [0, 1] },
+  { atMs: 19_900, kind: "one-way", from: 0, to: 1, forMs: forEverMs },
+  { atMs: 20_000, kind: "disk-move", guest: 0, to: "shared" },
+  { atMs: 21_000, kind: "power-loss", host: 0, forMs: forEverMs },
+]);
+
+/** h1's first start is on a local disk, and nothing that it sends from then on arrives. */
+function firstStartUnheard(more: readonly Fault[]): FleetSpec {
+  return withData("local", [
+    { atMs: 0, kind: "hang", host: 0, operation: "start", forMs: 20_000 },
+    anyHost,
+    { atMs: 20_000, kind: "mute", host: 0, forMs: 30_000 },
+    ...more,
+  ]);
+}
+
+/** Weakenings of "a guest starts from the state it last wrote", and of readiness. */
+export const dataMutants: readonly Mutant[] = [
+  withRules(
+    {
+      name: "claim-drops-version",
+      weakens: "a claim does not keep the state version that it finds",
+      seeds: 0,
+      directed: [recordIsMissed],
+    },
+    { inheritedVersion: () => undefined },
+  ),
+  withRules(
+    {
+      name: "start-requires-nothing",
+      weakens: "a start makes do with the record that its host has",
+      seeds: 0,
+      directed: [recordIsMissed],
+    },
+    { requiredVersion: () => undefined },
+  ),
+  withRules(
+    {
+      name: "release-drops-version",
+      weakens: "a release keeps the register's state version, although its owner has a newer one",
+      seeds: 0,
+      // h1 is not heard from the disk move until it has given the guest up, and h2 never gets the record from it.
+      directed: [
+        withData("shared", [
+          { atMs: 10_000, kind: "class", guest: 0, hosts: [0, 1] },
+          { atMs: 19_900, kind: "one-way", from: 0, to: 1, forMs: 20_000 },
+          { atMs: 19_900, kind: "mute", host: 0, forMs: 700 },
+          { atMs: 20_000, kind: "disk-move", guest: 0, to: "shared" },
+          { atMs: 20_100, kind: "guest-crash", guest: 0, forMs: 1 },
+          { atMs: 20_100, kind: "release", guest: 0, to: 1 },
+        ]),
+      ],
+    },
+    { releasedVersion: (_own, found) => found },
+  ),
+  withRules(
+    {
+      name: "resumes-unrecorded",
+      weakens: "a guest that was started on other data is resumed before a majority knows",
+      seeds: 0,
+      // The protocol also has to hold when the agent restarts during the start, or between the record and its confirmation.
+      directed: [[], [20_100], [20_700]].map((restarts) =>
+        firstStartUnheard(restarts.map((atMs) => ({ atMs, kind: "agent-restart", host: 0 }))),
+      ),
+    },
+    { awaitsRecord: () => false },
+  ),
+  withRules(
+    {
+      name: "claims-despite-obstacle",
+      weakens: "a host claims a guest that it cannot start",
+      seeds: 0,
+      // h1 is back from a reboot, and nobody else may run its guest.
+      directed: [
+        withData("shared", [
+          { atMs: 15_000, kind: "lacks", host: 0, guest: 0, forMs: forEverMs },
+          { atMs: 20_000, kind: "power-loss", host: 0, forMs: 2_000 },
+          { atMs: 22_001, kind: "deaf", host: 0, forMs: 20_000 },
+        ]),
+      ],
+    },
+    { claimsDespite: () => true },
+  ),
+  withRules(
+    {
+      name: "plan-without-ready",
+      weakens: 'the plan lacks its rule "ready"',
+      seeds: 0,
+      // One of three hosts can start the guest, and must not wait for the others' turns.
+      directed: [
+        [1, 2],
+        [1, 3],
+        [2, 3],
+      ].map((unready) =>
+        withData(
+          "shared",
+          [
+            { atMs: 10_000, kind: "class", guest: 0, hosts: [0, 1, 2, 3] },
+            ...unready.map((host): Fault => ({ atMs: 10_000, kind: "lacks", host, guest: 0, forMs: forEverMs })),
+            { atMs: 20_000, kind: "power-loss", host: 0, forMs: forEverMs },
+          ],
+          7_000,
+        ),
+      ),
+    },
+    { placement: { ...placement, conditions: placement.conditions.filter(({ name }) => name !== "ready") } },
+  ),
+];

@@ -1,0 +1,135 @@
+/**
+ * A guest starts from the state it last wrote. Every write gets the next generation, and a copy that begins to execute must find the
+ * last one on its disk and in its firmware state.
+ *
+ * The guarantee has a stated window: from a change under a running guest (a snapshot, a disk move, a firmware write, a migration with a
+ * local disk, an adoption) until a majority has the version of a record of it. `reset-quorum` loses what the majority had, and opens the
+ * window again. A start on older data inside the window is counted and is no violation.
+ */
+import { compareStateVersions, type DurableRecord, isRecordCurrent, recordKey, stateVersionOf } from "@berth/claims";
+import type { GuestData, Image } from "../data/guest-data.ts";
+import { type StateRecord, type StoredRecord, storedKey } from "../data/state-record.ts";
+import type { GuestProcess } from "../host/guest-process.ts";
+import type { Machine } from "../host/machine.ts";
+import type { EventQueue } from "../time/event-queue.ts";
+import type { ChosenClaim, ClaimOracle } from "./claims.ts";
+import type { ViolationCode } from "./violation.ts";
+
+export interface DataFigures {
+  /** From each change until a majority had its version, in virtual ms. */
+  readonly windowsMs: number[];
+  /** Starts on older data inside a window. */
+  staleInWindow: number;
+}
+
+interface Parts {
+  readonly queue: EventQueue;
+  readonly machines: readonly Machine[];
+  readonly claims: ClaimOracle;
+  readonly report: (code: ViolationCode, text: string) => void;
+}
+
+export class DataOracle {
+  readonly data: GuestData;
+  readonly #parts: Parts;
+  readonly #figures: DataFigures;
+  /** Every record that was made, in the order of versions. */
+  readonly #records: StateRecord[] = [];
+  /** Undefined until the guest has written. */
+  #last: { readonly image: Image; readonly firmware: number } | undefined;
+  #generation = 0;
+  /** Changes that no majority has a record of. `undefined` stands for one whose window is not measured. */
+  #changedMs: (number | undefined)[] = [];
+  #era = 0;
+
+  constructor(data: GuestData, parts: Parts, figures: DataFigures) {
+    this.data = data;
+    this.#parts = parts;
+    this.#figures = figures;
+  }
+
+  get isInWindow(): boolean {
+    return this.#changedMs.length > 0;
+  }
+
+  recorded(record: StateRecord): void {
+    this.#records.push(record);
+    this.#records.sort(compareStateVersions);
+  }
+
+  /** The owner's copy, or one from before the fleet, begins to execute. */
+  began(machine: Machine, process: GuestProcess, isPlanted: boolean): void {
+    const last = this.#last;
+    const image = this.data.imageOf(machine.node, process);
+    const firmware = this.data.on(machine.node).firmware.generation;
+    const isStale = last !== undefined && (image.generation !== this.#generation || firmware !== last.firmware);
+    if (isStale && this.isInWindow) {
+      this.#figures.staleInWindow += 1;
+      this.#changedMs = [undefined];
+    } else if (isStale) {
+      const found = `write ${image.generation} on ${image.path} and firmware state ${firmware}`;
+      const wrote = `${this.#generation} on ${last.image.path} and ${last.firmware}`;
+      this.#parts.report("STALE_DATA", `${process.guest} executes on ${machine.name} with ${found}; it wrote ${wrote}`);
+    }
+    if (isPlanted) this.#changedMs.push(undefined);
+    else if (process.copiedAfter !== undefined && image !== last?.image) this.#changedMs.push(this.#parts.queue.nowMs);
+    this.wrote(machine, process);
+    this.#closeWindow(this.#parts.claims.owner(process.guest));
+  }
+
+  wrote({ node }: Machine, process: GuestProcess): void {
+    const image = this.data.imageOf(node, process);
+    this.#generation += 1;
+    image.generation = this.#generation;
+    this.#last = { image, firmware: this.data.on(node).firmware.generation };
+  }
+
+  /** The executing copy has another disk or other firmware state from now on. */
+  changed(machine: Machine, process: GuestProcess): void {
+    this.#changedMs.push(this.#parts.queue.nowMs);
+    this.wrote(machine, process);
+  }
+
+  chosen(now: ChosenClaim, before: ChosenClaim | undefined): void {
+    if (now.era !== this.#era && this.#last !== undefined) this.#changedMs.push(undefined);
+    this.#era = now.era;
+    this.#closeWindow(now);
+    if (now.value.owner !== null) return;
+    // A release carries the owner's last version, so it closes the window even if the version is missing from it.
+    const owner = this.#parts.machines.find(({ identity }) => identity === before?.value.owner);
+    const key = recordKey({ kind: "released", guest: this.data.name, value: null });
+    const released = owner?.disk.records.get(key) as DurableRecord | undefined;
+    if (released?.kind === "released") this.#confirm(released.value?.version);
+  }
+
+  /** Whether the guest has to run on this machine if it runs nowhere else: the data is there, and one of `peers` has its record. */
+  canStartOn({ node }: Machine, peers: readonly Machine[]): boolean {
+    const newest = this.#records.at(-1);
+    if (this.data.on(node).lacks > 0) return false;
+    if (newest === undefined) return !this.isInWindow;
+    if (this.isInWindow && !this.#describesLast(newest)) return false;
+    const image = this.#last?.image ?? newest.image;
+    const hasRecord = peers.some(({ disk }) => {
+      const held = (disk.records.get(storedKey(this.data.name)) as StoredRecord | undefined)?.record;
+      return isRecordCurrent(held, newest) && held?.firmware !== undefined;
+    });
+    return hasRecord && this.data.at(node, image.path) === image;
+  }
+
+  #closeWindow(chosen: ChosenClaim | undefined): void {
+    this.#confirm(stateVersionOf(chosen?.value.runId));
+  }
+
+  /** A start may use any record from this version on. */
+  #confirm(version: ReturnType<typeof stateVersionOf>): void {
+    if (version === undefined || !this.isInWindow) return;
+    if (!this.#records.every((record) => !isRecordCurrent(record, version) || this.#describesLast(record))) return;
+    for (const atMs of this.#changedMs)
+      if (atMs !== undefined) this.#figures.windowsMs.push(this.#parts.queue.nowMs - atMs);
+    this.#changedMs = [];
+  }
+
+  #describesLast({ image, firmware }: StateRecord): boolean {
+    return image === this.#last?.image && firmware === this.#last.firmware;
+  }
+}
