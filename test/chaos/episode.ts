@@ -1,4 +1,5 @@
 /** One episode of the campaign: from calm, one to three faults that overlap in time, and calm again. */
+
 import type { Fleet } from "../support/fleet/fleet.ts";
 import type { FleetHost } from "../support/fleet/fleet-host.ts";
 import { nowMs } from "../support/fleet/recorder.ts";
@@ -12,6 +13,7 @@ import {
   type RunRecord,
   timeToExactlyOne,
 } from "../support/fleet/run-record.ts";
+import type { DataChanges } from "./data-changes.ts";
 import { type EpisodeInit, type PlannedFault, planEpisode } from "./episode-plan.ts";
 import type { FaultScene } from "./fault.ts";
 import { whileGuestsMove } from "./moves-meanwhile.ts";
@@ -40,13 +42,16 @@ export interface EpisodeReport {
 }
 
 /** Carries out one episode, on a fleet that is calm. */
-export async function runEpisode(fleet: Fleet, init: EpisodeInit): Promise<EpisodeReport> {
+export async function runEpisode(fleet: Fleet, init: EpisodeInit, data?: DataChanges): Promise<EpisodeReport> {
   const { number, boundMs } = init;
   const { plan, choice } = planEpisode(fleet, init, await busiestFirst(fleet));
   const before = await fleet.incarnations();
   const said = fleet.hosts.map((host) => host.deadManLog().length);
   const problems: string[] = [];
   const notes: string[] = [];
+  const planned = plan.map(describePlanned);
+  if (data !== undefined)
+    await withoutError(problems, async () => planned.unshift(await data.begin(init, plan[0]?.host)));
   const strayBefore = fleet.diskFaults();
   const sinceMs = nowMs();
   const note = (text: string) => notes.push(`${(nowMs() - sinceMs).toFixed(0)} ms ${text}`);
@@ -59,6 +64,7 @@ export async function runEpisode(fleet: Fleet, init: EpisodeInit): Promise<Episo
   const faults = Promise.all(plan.map((each) => withoutError(problems, () => stage(each, sceneOf(each), powerCuts))));
   if (init.moves) await withoutError(problems, () => whileGuestsMove(fleet, faults, init, note));
   await faults;
+  if (data !== undefined) await withoutError(problems, () => data.end());
   const healedMs = nowMs();
   problems.push(...(await reviveDaemons(fleet)));
   const settled = await withoutError(problems, () =>
@@ -88,6 +94,10 @@ export async function runEpisode(fleet: Fleet, init: EpisodeInit): Promise<Episo
   const isByHand = (fault: string) => handActs.some(({ guest }) => fault.startsWith(`${guest}: `));
   const strays = fleet.diskFaults().filter((fault) => !strayBefore.includes(fault) && !isByHand(fault));
   problems.push(...strays.map((fault) => `WRITE ${fault}`));
+  if (data !== undefined && calm) {
+    const lost = await data.faults().catch((error: unknown) => [String(error)]);
+    problems.push(...lost.filter((fault) => !isByHand(fault)).map((fault) => `DATA ${fault}`));
+  }
   problems.push(
     ...figures.ended.filter(({ why }) => why === unexplained).map(({ what }) => `${what} ended without need`),
   );
@@ -95,7 +105,7 @@ export async function runEpisode(fleet: Fleet, init: EpisodeInit): Promise<Episo
   const isEach = times.every((time) => time !== undefined);
   const settledMs = settled && calm && isEach ? Math.max(0, ...times) : undefined;
   if (settled && calm && !isEach) problems.push(`not on exactly one host after calm:\n${fleet.describe(record)}`);
-  return { number, plan: plan.map(describePlanned).join(" + "), settledMs, ...figures, problems, notes };
+  return { number, plan: planned.join(" + "), settledMs, ...figures, problems, notes };
 }
 
 /** `guest on host` for every kill that a dead-man told of, from these lengths of their logs on. */

@@ -1,12 +1,14 @@
 /**
  * A campaign of faults on real hosts: private libvirtds with real guests, agents and dead-men as processes, and a recorder
  * that sees every guest execute. Ends with status 1 when two copies executed at once, when a guest was not on exactly one
- * host in time, or when something was destroyed without need.
+ * host in time, when something was destroyed without need, or when a boot did not continue from the last write.
  *
  *     npm run chaos -- --minutes 30 --seed 7
  *     npm run chaos -- --moves                             guests move live while the faults strike
+ *     npm run chaos -- --data                              snapshots, disk moves, stale copies and unlike hosts come first
  *     npm run chaos -- --seed 7 --from 12 --episodes 1     one episode again
  */
+
 import { copyFileSync, mkdtempSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -16,6 +18,7 @@ import { withBallast } from "../move/moving-guests.ts";
 import { Fleet } from "../support/fleet/fleet.ts";
 import { launcher } from "../support/fleet/fleet-host.ts";
 import { nowMs } from "../support/fleet/recorder.ts";
+import { DataChanges, makeMedium, withData } from "./data-changes.ts";
 import { type EpisodeReport, runEpisode } from "./episode.ts";
 import { tally } from "./tally.ts";
 
@@ -31,6 +34,7 @@ const { values } = parseArgs({
     // The wall clock belongs to the whole machine, so it is set only where the command line says so.
     clock: { type: "boolean", default: false },
     moves: { type: "boolean", default: false },
+    data: { type: "boolean", default: false },
     "bound-seconds": { type: "string", default: "60" },
   },
 });
@@ -45,10 +49,11 @@ const guests = Array.from({ length: Number(values.guests) }, (_, index) => ({
   // On half of the disks a lock keeps a second copy out; on the others only Berth does.
   disk: index % 2 === 0 ? ("locked" as const) : ("unlocked" as const),
   ...(values.moves && { edit: withBallast }),
-}));
+})).map((guest) => (values.data ? withData(guest) : guest));
 
 const reports: EpisodeReport[] = [];
-const fleet = await Fleet.start({ hosts: Number(hosts), profile, guests, prepare: setClasses });
+const fleet = await Fleet.start({ hosts: Number(hosts), profile, guests, prepare });
+const data = values.data ? new DataChanges(fleet) : undefined;
 process.once("SIGINT", () => void finish());
 console.log(
   `chaos: seed ${seed}, ${hosts} hosts, ${guests.length} guests, profile ${profile} (D_A ${grantMs(fleet.profile)} ms)`,
@@ -56,13 +61,17 @@ console.log(
 await fleet.calm(fleet.guests, 120_000);
 const endMs = nowMs() + Number(minutes) * 60_000;
 for (let number = Number(from); number < last && nowMs() < endMs; number += 1) {
-  const report = await runEpisode(fleet, {
-    seed: Number(seed),
-    number,
-    boundMs,
-    clock: values.clock,
-    moves: values.moves,
-  });
+  const report = await runEpisode(
+    fleet,
+    {
+      seed: Number(seed),
+      number,
+      boundMs,
+      clock: values.clock,
+      moves: values.moves,
+    },
+    data,
+  );
   reports.push(report);
   const settled = report.settledMs === undefined ? "NOT SETTLED" : `calm after ${report.settledMs.toFixed(0)} ms`;
   console.log(
@@ -72,7 +81,7 @@ for (let number = Number(from); number < last && nowMs() < endMs; number += 1) {
   console.log(`  ${report.notes.join("\n  ")}`);
   for (const problem of report.problems) console.log(`  PROBLEM ${problem}`);
   console.log(
-    `  again: npm run chaos -- --seed ${seed} --from ${number} --episodes 1 --profile ${profile} --hosts ${hosts} --guests ${guests.length}${values.moves ? " --moves" : ""}`,
+    `  again: npm run chaos -- --seed ${seed} --from ${number} --episodes 1 --profile ${profile} --hosts ${hosts} --guests ${guests.length}${values.moves ? " --moves" : ""}${values.data ? " --data" : ""}`,
   );
   console.log(`  logs are kept in ${await keepLogs()}`);
   // Without calm the next episode would not begin where its plan says.
@@ -80,8 +89,11 @@ for (let number = Number(from); number < last && nowMs() < endMs; number += 1) {
 }
 await finish();
 
-function setClasses(all: Fleet["hosts"]): void {
-  for (const host of all) host.setClass("web", true);
+function prepare(all: Fleet["hosts"]): void {
+  for (const host of all) {
+    host.setClass("web", true);
+    if (values.data) for (const { name } of guests) makeMedium(host, name);
+  }
 }
 
 /** What the daemons said, and why each guest is where it is: the fleet's folder goes with the fleet. */
@@ -100,7 +112,7 @@ async function keepLogs(): Promise<string> {
 }
 
 async function finish(): Promise<never> {
-  for (const line of tally(reports)) console.log(line);
+  for (const line of tally(reports, data?.windowsMs)) console.log(line);
   const { lagMaxMs } = await fleet.recorder.look(nowMs());
   console.log(`recorder: at most ${lagMaxMs.toFixed(0)} ms late; a sign of life every 20 ms`);
   await fleet.stop();

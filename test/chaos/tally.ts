@@ -3,7 +3,7 @@ import { quantile } from "../support/fleet/run-record.ts";
 import type { EpisodeReport } from "./episode.ts";
 
 /** The report as lines of text. */
-export function tally(reports: readonly EpisodeReport[]): readonly string[] {
+export function tally(reports: readonly EpisodeReport[], windowsMs: readonly number[] = []): readonly string[] {
   const ends = new Map<string, number>();
   for (const { why } of reports.flatMap(({ ended }) => ended)) ends.set(why, (ends.get(why) ?? 0) + 1);
   const overlaps = reports.flatMap((report) => report.overlaps);
@@ -16,6 +16,7 @@ export function tally(reports: readonly EpisodeReport[]): readonly string[] {
     `overlap: ${overlaps.reduce((sum, { ms }) => sum + ms, 0).toFixed(0)} ms in ${overlaps.length} cases`,
     `overlap after a resume by hand: ${spread(byHand.map(({ ms }) => ms))}`,
     `live moves: ${moves("begun")} begun, ${moves("completed")} completed`,
+    `snapshot or disk move to its record at a majority: ${spread(windowsMs)}`,
     `power cut to executing elsewhere: ${spread(reports.flatMap((r) => r.afterPowerCutMs))}`,
     `interruption of a guest that moved: ${spread(moved)}; the shortest ${moved.length === 0 ? "none" : `${Math.min(...moved).toFixed(0)} ms`}`,
     `pauses of guests that stayed: ${spread(reports.flatMap((r) => r.pausesMs))}`,

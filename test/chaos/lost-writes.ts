@@ -1,0 +1,9 @@
+import type { DiskRecord } from "../support/fleet/disk-record.ts";
+
+/** The writes on an earlier image of a guest, or on a copy, that the image it uses now lacks: some boot did not continue from the last one. */
+export function lostWrites(earlier: DiskRecord, current: DiskRecord): string[] {
+  return earlier.boots.flatMap(({ host, first, last }) => {
+    const kept = current.boots.find((boot) => boot.host === host && boot.first === first)?.last ?? first - 1;
+    return kept >= last ? [] : [`writes ${kept + 1} to ${last} by ${host} are not on the disk that it uses now`];
+  });
+}
