@@ -7,13 +7,13 @@ import {
   type HostEvent,
   isRecordCurrent,
   nextStateVersion,
+  type StartObstacle,
 } from "@berth/claims";
 import type { HostPorts, ProcessHost } from "../host/host-ports.ts";
 import type { GuestData } from "./guest-data.ts";
 import {
   type Notice,
   newerOverlay,
-  type Obstacle,
   obstacleOf,
   type StateRecord,
   type StoredRecord,
@@ -47,7 +47,7 @@ export class RecordService {
   readonly #active = new Set<string>();
   /** By peer: when it made the newest readiness report that has arrived. */
   readonly #reportedMs = new Map<string, number>();
-  #obstacles: readonly Obstacle[] = [];
+  #obstacles: readonly StartObstacle[] = [];
 
   constructor(agent: RecordingAgent, ports: HostPorts) {
     this.#agent = agent;
@@ -57,11 +57,6 @@ export class RecordService {
       const stored = agent.machine.disk.records.get(storedKey(guest)) as StoredRecord | undefined;
       if (stored !== undefined) this.#held.set(guest, stored);
     }
-  }
-
-  /** What this host has reported that it cannot start. */
-  get obstacles(): readonly Obstacle[] {
-    return this.#obstacles;
   }
 
   start(): void {
@@ -139,7 +134,7 @@ export class RecordService {
     const files = data.on(node);
     const held = this.#held.get(data.name);
     const path = held === undefined || held.applied ? files.definition : held.record.definition;
-    const refusal = obstacleOf(data, node, held?.record, path) ?? (held && newerOverlay(data, node, path));
+    const refusal = obstacleOf(data, node, held?.record, path)?.why ?? newerOverlay(data, node, path);
     const finish = (): void => {
       done();
       next(refusal);
@@ -260,10 +255,9 @@ export class RecordService {
   #checkReadiness(): void {
     const { node, identity, isHypervisor } = this.#machine;
     if (!isHypervisor) return;
-    const obstacles = [...this.#ports.data].flatMap(([guest, data]) => {
-      const why = obstacleOf(data, node, this.#held.get(guest)?.record);
-      return why === undefined ? [] : [{ guest, why }];
-    });
+    const obstacles = [...this.#ports.data].flatMap(
+      ([guest, data]) => obstacleOf(data, node, this.#held.get(guest)?.record) ?? [],
+    );
     if (JSON.stringify(obstacles) === JSON.stringify(this.#obstacles)) return;
     this.#obstacles = obstacles;
     this.#agent.handle({ kind: "readiness", host: identity, obstacles });

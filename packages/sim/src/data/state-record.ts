@@ -1,5 +1,5 @@
 /** The simulated state record, the notices that carry it, and the start check. The agent's own are in `packages/agent/src/records`. */
-import type { StateVersion } from "@berth/claims";
+import type { StartObstacle, StateVersion } from "@berth/claims";
 import { chainOf, type Firmware, type GuestData, type Image } from "./guest-data.ts";
 
 export interface StateRecord extends StateVersion {
@@ -22,16 +22,11 @@ export interface StoredRecord {
   readonly applied: boolean;
 }
 
-export interface Obstacle {
-  readonly guest: string;
-  readonly why: string;
-}
-
 /** What agents send each other beside the protocol. */
 export type Notice =
   | { readonly kind: "state-record"; readonly record: StateRecord }
   | { readonly kind: "state-want"; readonly guest: string; readonly held: StateVersion | undefined }
-  | { readonly kind: "readiness"; readonly atMs: number; readonly obstacles: readonly Obstacle[] };
+  | { readonly kind: "readiness"; readonly atMs: number; readonly obstacles: readonly StartObstacle[] };
 
 export function isNotice(message: { readonly kind: string }): message is Notice {
   return message.kind === "state-record" || message.kind === "state-want" || message.kind === "readiness";
@@ -47,9 +42,14 @@ export function obstacleOf(
   node: number,
   record: StateRecord | undefined,
   path = record?.definition,
-): string | undefined {
-  if (data.on(node).lacks > 0) return "its bridge is missing";
-  if (record === undefined || path === undefined) return undefined;
+): StartObstacle | undefined {
+  const guest = data.name;
+  if (data.on(node).lacks > 0) return { guest, why: "its bridge is missing" };
+  const why = record && path && missingData(data, node, record, path);
+  return why ? { guest, why, ...(record.image.isShared ? {} : { kind: "local-data" }) } : undefined;
+}
+
+function missingData(data: GuestData, node: number, record: StateRecord, path: string): string | undefined {
   const { image, host } = record;
   const starting = data.at(node, path);
   if (starting === undefined) return `its disk ${path} is missing; the data is on ${host}`;
