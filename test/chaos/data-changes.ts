@@ -70,8 +70,8 @@ export class DataChanges {
     const path = await this.#change(kind, guest, owner, `${guest}-${number}`, boundMs);
     const others = fleet.hosts.filter((host) => host !== owner);
     const unfit = others.length === 0 ? undefined : choice.of(others);
-    const obstacle = choice.of(["stale copy", "no medium", undefined] as const);
-    if (unfit === undefined || obstacle === undefined) return `${kind} of ${guest}`;
+    const obstacle = choice.of(["stale copy", "no medium", "none"] as const);
+    if (unfit === undefined || obstacle === "none") return `${kind} of ${guest}`;
     if (obstacle === "stale copy") await this.#hide(guest, path, unfit);
     else {
       rmSync(unfit.disk(mediumOf(guest)));
