@@ -59,7 +59,7 @@ export function addHostOptions(command: Command): Command {
   return addClassOptions(command)
     .addOption(
       new Option("--uri <type=URI>", "connection for a type, such as kvm=qemu:///session; may be repeated").argParser(
-        (text: string, before: readonly string[] = []) => [...before, text],
+        repeated,
       ),
     )
     .option("--embedded", "serve every type by the hypervisor in this process, for trying things out")
@@ -98,4 +98,9 @@ function collectClasses(text: string, before: readonly string[] = []): readonly 
     }
   }
   return [...before, ...names];
+}
+
+/** Parser of an option that may be given several times. */
+export function repeated(text: string, before: readonly string[] = []): readonly string[] {
+  return [...before, text];
 }

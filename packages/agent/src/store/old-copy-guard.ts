@@ -2,10 +2,11 @@
  * A store that was put back has forgotten what its voter promised since, and could let two hosts have one guest. Its own sums cannot tell, so three
  * things outside of them do: when its files were born, how far it had come in this boot, and how far other hosts have seen it come.
  */
-import { readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
+import { rmSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { AgentError } from "@berth/runtime/agent-error";
 import { writeFileAtomically } from "@berth/runtime/state/atomic-file";
+import { readOrUndefined } from "@berth/runtime/state/read-text";
 import type { RecordStore } from "./record-store.ts";
 import { storePaths } from "./store-founding.ts";
 
@@ -19,10 +20,10 @@ const verdictFile = "set-back";
  * @throws AgentError STORE_SET_BACK
  */
 export function refuseOldCopy(store: RecordStore, path: string, runDir: string): RecordStore {
-  const verdict = textOf(join(path, verdictFile));
+  const verdict = readOrUndefined(join(path, verdictFile));
   if (verdict !== undefined) throw setBack(path, verdict);
   const mark = join(runDir, `commit-${store.diskId}`);
-  const reached = Number(textOf(mark) ?? 0);
+  const reached = Number(readOrUndefined(mark) ?? 0);
   if (reached > store.commit) throw condemnStore(path, `it is at commit ${store.commit}, and was at ${reached}`);
   refuseNewFiles(path);
   const remember = () => ifPossible(() => writeFileSync(mark, String(store.commit)));
@@ -54,7 +55,7 @@ function refuseNewFiles(path: string): void {
   const born = birthOf(storePaths(path).journals[0] ?? "");
   if (born === undefined) return;
   const file = join(path, birthFile);
-  const known = textOf(file);
+  const known = readOrUndefined(file);
   if (known === undefined) ifPossible(() => writeFileAtomically(file, born));
   else if (known !== born) {
     throw new AgentError("STORE_SET_BACK", `the store ${path} is a copy of one that was in use, and is not used`, {
@@ -77,14 +78,6 @@ function setBack(path: string, why: string): AgentError {
 
 function beginAnew(path: string): string {
   return `move ${path} away; this host then begins with an empty one, and the fleet gives it a new vote`;
-}
-
-function textOf(file: string): string | undefined {
-  try {
-    return readFileSync(file, "utf8");
-  } catch {
-    return undefined;
-  }
 }
 
 /** A full disk costs one of three signs, and must not cost the agent. */

@@ -9,6 +9,7 @@ import { type FileHandle, open } from "node:fs/promises";
 import { AgentError } from "@berth/runtime/agent-error";
 import { checksummedLine, readChecksummedLine } from "@berth/runtime/state/checksummed-line";
 import { isNoSpace } from "@berth/runtime/state/no-space";
+import { writeAll } from "./journal.ts";
 
 /** Bytes of one file at least. @default 512 KiB: some thousand records */
 const bytesLeast = 524_288;
@@ -103,11 +104,5 @@ export class SpareFiles {
     const end = bytes[0] === 0 ? -1 : bytes.indexOf("\n");
     const text = end < 0 ? undefined : readChecksummedLine(bytes.toString("utf8", 0, end), this.#diskId);
     return text === undefined ? undefined : (JSON.parse(text) as SavedRecords);
-  }
-}
-
-async function writeAll(file: FileHandle, bytes: Buffer, at: number): Promise<void> {
-  for (let written = 0; written < bytes.length; ) {
-    written += (await file.write(bytes, written, bytes.length - written, at + written)).bytesWritten;
   }
 }

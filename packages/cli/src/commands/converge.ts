@@ -1,5 +1,5 @@
 import type { Command } from "commander";
-import { addOutputOptions, addPassOptions, type PassOptions } from "../options.ts";
+import { addOutputOptions, addPassOptions, type PassOptions, repeated } from "../options.ts";
 import { runPass } from "../pass-command.ts";
 import type { OutputChoice, Session } from "../session.ts";
 import { passColumns, planColumns } from "../views/pass-view.ts";
@@ -16,7 +16,7 @@ interface Options extends PassOptions, OutputChoice {
 export function define(command: Command, session: Session): void {
   command
     .argument("[file...]", "policy files (otherwise the one of the configuration)")
-    .option("-f, --file <file>", "policy file; the same as naming it", collect)
+    .option("-f, --file <file>", "policy file; the same as naming it", repeated)
     .option("-n, --dry-run", "find out and show, change nothing")
     .option("-K, --no-lock", "evaluate every promise, whatever its ifelapsed says")
     .option("-I, --inform", "tell each repair as it is made")
@@ -24,10 +24,6 @@ export function define(command: Command, session: Session): void {
   addPassOptions(addOutputOptions(command))
     .addHelpText("after", help)
     .action((files: string[], options: Options) => converge(files, options, session));
-}
-
-function collect(file: string, before: readonly string[] = []): readonly string[] {
-  return [...before, file];
 }
 
 async function converge(files: readonly string[], options: Options, session: Session): Promise<void> {

@@ -4,11 +4,11 @@ import type { Command } from "commander";
 import { type AgentOptions, addAgentOptions, connect } from "../agent-session.ts";
 import { CliError } from "../cli-error.ts";
 import { addOutputOptions, outputChoice } from "../options.ts";
+import type { ListView } from "../output/list-view.ts";
 import { printable } from "../output/printable.ts";
 import { parseMoment } from "../period.ts";
 import type { OutputChoice, Session } from "../session.ts";
 import { parseGuest } from "../thing-name.ts";
-import { eventView } from "../views/event-view.ts";
 
 interface Options extends AgentOptions, OutputChoice {
   readonly follow?: true;
@@ -67,3 +67,25 @@ The journal goes back over restarts of the agent, about 10,000 entries (2 MiB on
 the system. LIFE_BEGINS and LIFE_ENDS stand around each life of the agent; a life without an end was cut off. \`--since\`
 goes by the machine's uptime where it can: setting the clock hides nothing.
 `;
+
+const eventView: ListView<EventItem> = {
+  kind: "EventList",
+  columns: [
+    { title: "TIME", cell: ({ at }) => at },
+    { title: "LEVEL", cell: ({ level }) => level, coloured: true },
+    { title: "CODE", cell: ({ code }) => code },
+    { title: "ABOUT", cell: about },
+    { title: "LIFE", cell: ({ life }) => String(life), wide: true },
+    { title: "ID", cell: ({ id }) => String(id), wide: true },
+    { title: "TEXT", cell: ({ text, said_by: host }) => (host === undefined ? text : `${host}: ${text}`) },
+  ],
+  name: ({ id }) => `event/${id}`,
+  json: (item) => item,
+};
+
+function about({ guest, host }: EventItem): string {
+  return (
+    [...(guest === undefined ? [] : [`guest/${guest}`]), ...(host === undefined ? [] : [`host/${host}`])].join(" ") ||
+    "-"
+  );
+}

@@ -1,14 +1,16 @@
-import type { ExplanationItem } from "@berth/agent/api/answers";
+import type { ExplainStep, ExplanationItem } from "@berth/agent/api/answers";
 import type { AgentClient } from "@berth/agent/api/client";
 import type { Command } from "commander";
 import { type AgentOptions, addAgentOptions, connect } from "../agent-session.ts";
 import { CliError } from "../cli-error.ts";
 import { knownNames, withKnownNames } from "../known-names.ts";
 import { addOutputOptions, outputChoice } from "../options.ts";
+import type { Painter } from "../output/colour.ts";
 import type { ListView } from "../output/list-view.ts";
+import { printable } from "../output/printable.ts";
+import { type Column, renderTable } from "../output/table.ts";
 import type { OutputChoice, Session } from "../session.ts";
 import { parseGuest } from "../thing-name.ts";
-import { explanationScreen } from "../views/explanation-screen.ts";
 import { addWatchOption, show, type WatchOptions } from "../watch.ts";
 
 type Options = AgentOptions & OutputChoice & WatchOptions & { readonly on?: string };
@@ -55,3 +57,24 @@ const help = `
 The checks stand in the order in which they decide; the first "no" is the reason. Of another host this one knows what
 that host gossips, and says what it cannot know.
 `;
+
+interface Row extends ExplainStep {
+  readonly decides: boolean;
+}
+
+const columns: readonly Column<Row>[] = [
+  { title: "CHECK", cell: ({ check }) => check },
+  { title: "ANSWER", cell: ({ verdict }) => verdict, coloured: true },
+  { title: "WHY", cell: ({ text, decides }) => (decides ? `${text}   <- decides` : text) },
+];
+
+/** The sentence first, then the questions that lead to it, then what cannot be known from here. */
+function explanationScreen(item: ExplanationItem, headers: boolean, paint: Painter, room?: number): string {
+  const rows = item.steps.map((step) => ({ ...step, decides: step.check === item.decided_by }));
+  const table = renderTable(columns, rows, { wide: false, headers, paint, room });
+  const obstacles = (item.nowhere ?? [])
+    .map(({ hosts, why }) => `  ${printable(`${hosts.join(", ")}: ${why}`)}\n`)
+    .join("");
+  const spots = item.blind_spots.map((spot) => `  ${printable(spot)}\n`).join("");
+  return `${paint("bold", printable(item.conclusion))}\n\n${table}${obstacles === "" ? "" : `\nIt runs on no host:\n${obstacles}`}${spots === "" ? "" : `\nWhat this host cannot know:\n${spots}`}`;
+}

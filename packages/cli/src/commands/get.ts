@@ -3,7 +3,7 @@ import { type AgentOptions, addSocketOption, connect, isInFleet } from "../agent
 import { CliError } from "../cli-error.ts";
 import { lookAtFleet } from "../fleet-lists.ts";
 import { type HostListOptions, hostKinds, listHost } from "../host-lists.ts";
-import { addHostOptions, addOutputOptions, choiceArgument } from "../options.ts";
+import { addHostOptions, addOutputOptions, choiceArgument, repeated } from "../options.ts";
 import type { Session } from "../session.ts";
 import { addWatchOption, show, type WatchOptions } from "../watch.ts";
 
@@ -18,14 +18,10 @@ export function define(command: Command, session: Session): void {
     .addArgument(choiceArgument("<kind>", "what to list", kinds))
     .argument("[name...]", "only these")
     .option("--local", "ask this host's hypervisors and policy alone, not its agent")
-    .option("-f, --file <file>", "with --local: policy file (otherwise the configured one, if it exists)", collect);
+    .option("-f, --file <file>", "with --local: policy file (otherwise the configured one, if it exists)", repeated);
   addWatchOption(addSocketOption(addHostOptions(addOutputOptions(command))))
     .addHelpText("after", help)
     .action((kind: Kind, names: string[], options: Options) => get(kind, names, options, session));
-}
-
-function collect(file: string, before: readonly string[] = []): readonly string[] {
-  return [...before, file];
 }
 
 async function get(kind: Kind, names: readonly string[], options: Options, session: Session): Promise<void> {

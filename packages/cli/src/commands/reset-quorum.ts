@@ -4,6 +4,7 @@ import { type AgentOptions, addAgentOptions, connect } from "../agent-session.ts
 import { CliError } from "../cli-error.ts";
 import { requireFenced } from "../confirm.ts";
 import { operatorName, prepare } from "../operation.ts";
+import { repeated } from "../options.ts";
 import type { Session } from "../session.ts";
 
 interface Options extends AgentOptions, ActOptions {
@@ -17,8 +18,8 @@ interface Options extends AgentOptions, ActOptions {
 /** `berth reset-quorum`: a new set of voters from this host's own, when no majority of the old set will ever answer again. */
 export function define(command: Command, session: Session): void {
   command
-    .option("--dead <host>", "a host that is off for good, or until it is wiped; once for each", collect)
-    .option("--i-have-fenced <host>", "the same names again: you have made sure that they are off", collect)
+    .option("--dead <host>", "a host that is off for good, or until it is wiped; once for each", repeated)
+    .option("--i-have-fenced <host>", "the same names again: you have made sure that they are off", repeated)
     .option(
       "--operator <name>",
       "who vouches; the configuration of the fleet keeps it (otherwise the user who is signed in)",
@@ -28,10 +29,6 @@ export function define(command: Command, session: Session): void {
   addAgentOptions(addActOption(command))
     .addHelpText("after", help)
     .action((options: Options) => reset(options, session));
-}
-
-function collect(host: string, before: readonly string[] = []): readonly string[] {
-  return [...before, host];
 }
 
 async function reset(options: Options, session: Session): Promise<void> {

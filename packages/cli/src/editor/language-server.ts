@@ -5,7 +5,6 @@ import type { Connection, InitializeResult, TextDocumentPositionParams } from "v
 import { CompletionItemKind, TextDocumentSyncKind } from "vscode-languageserver/node";
 import { version } from "../version.ts";
 import { editorDiagnostics } from "./editor-diagnostics.ts";
-import { offsetAt, positionAt } from "./text-offset.ts";
 
 /** A person who types is not interrupted before a pause this long. */
 const pauseMs = 150;
@@ -124,4 +123,28 @@ function fileOf(uri: string): string {
 
 function uriOf(file: string): string {
   return file.startsWith("/") ? pathToFileURL(file).href : file;
+}
+
+/** A place as the Language Server Protocol writes it. */
+interface EditorPosition {
+  readonly line: number;
+  readonly character: number;
+}
+
+/** The offset of a position; of the nearest one that the text has. */
+function offsetAt(text: string, { line, character }: EditorPosition): number {
+  let start = 0;
+  for (let passed = 0; passed < line; passed++) {
+    const end = text.indexOf("\n", start);
+    if (end === -1) return text.length;
+    start = end + 1;
+  }
+  const end = text.indexOf("\n", start);
+  return Math.min(start + character, end === -1 ? text.length : end);
+}
+
+function positionAt(text: string, offset: number): EditorPosition {
+  const before = text.slice(0, offset);
+  const newline = before.lastIndexOf("\n");
+  return { line: before.split("\n").length - 1, character: offset - newline - 1 };
 }

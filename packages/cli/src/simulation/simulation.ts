@@ -4,15 +4,15 @@ import { reasonOf } from "@berth/runtime/agent-error";
 import { CliError } from "../cli-error.ts";
 import { type ControlAnswer, type ControlRequest, ControlServer } from "./control.ts";
 import { Guardian } from "./guardian.ts";
-import { guestsOf } from "./guest-states.ts";
 import { agentWatch, simulatedHost } from "./host-assembly.ts";
 import { profileOf, writeHostFiles } from "./host-files.ts";
 import { Recorder } from "./recorder.ts";
+import type { SimulatedHost } from "./simulated-host.ts";
 import { SimulatedNetwork } from "./simulated-network.ts";
 import { type ActParts, SimulationActs } from "./simulation-acts.ts";
 import { takeFolder } from "./simulation-folder.ts";
 import type { SimulationPlan } from "./simulation-plan.ts";
-import type { SimulationStatus, StoryLine } from "./simulation-status.ts";
+import type { AgentWord, GuestState, GuestStatus, SimulationStatus, StoryLine } from "./simulation-status.ts";
 import { Story } from "./story.ts";
 
 export interface SimulationInit extends Omit<SimulationPlan, "runFolder"> {
@@ -181,4 +181,24 @@ export class Simulation {
         return await this.#acts.carryOut(request);
     }
   }
+}
+
+/** Every guest that a hypervisor has or a policy promises, in the order of their names. */
+function guestsOf(hosts: readonly SimulatedHost[], words: readonly AgentWord[]): readonly GuestStatus[] {
+  const states = hosts.map((host) => ({ host: host.name, domains: host.hypervisor.read().domains }));
+  const names = [
+    ...new Set([...words.flatMap(({ promised }) => promised), ...states.flatMap(({ domains }) => [...domains.keys()])]),
+  ].sort();
+  const wanted = new Set(words.flatMap((word) => word.wanted));
+  return names.map((name) => ({
+    name,
+    wanted: wanted.has(name),
+    states: Object.fromEntries(states.map(({ host, domains }) => [host, stateOf(domains.get(name))])),
+  }));
+}
+
+function stateOf(domain: { readonly state: string; readonly active?: unknown } | undefined): GuestState {
+  if (domain === undefined) return "undefined-there";
+  if (domain.active === undefined) return "off";
+  return domain.state === "paused" ? "paused" : "running";
 }

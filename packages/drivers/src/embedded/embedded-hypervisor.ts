@@ -3,7 +3,7 @@ import { existsSync } from "node:fs";
 import { setTimeout as delay } from "node:timers/promises";
 import { childNamed, parseXml, textOf } from "@berth/domain-xml";
 import type { Observation, ObservedDomain } from "@berth/model";
-import type { Step, VolumeStep } from "@berth/planner";
+import type { DomainStep, Step, VolumeStep } from "@berth/planner";
 import { AgentError } from "@berth/runtime/agent-error";
 import type {
   Hypervisor,
@@ -17,7 +17,6 @@ import { embeddedCapabilitiesXml } from "./capabilities.ts";
 import { readDomainDefinition } from "./domain-definition.ts";
 import { applyDomainStep } from "./domain-steps.ts";
 import type { EmbeddedDomain, EmbeddedState } from "./embedded-state.ts";
-import { lifecycleChange } from "./lifecycle.ts";
 import { readNetworkDefinition } from "./network-definition.ts";
 import { applyNetworkStep } from "./network-steps.ts";
 import type { StateStore } from "./state-store.ts";
@@ -292,4 +291,18 @@ function observedDomain(domain: EmbeddedDomain): ObservedDomain {
     vcpus: definition?.vcpus ?? none,
     memoryKib: definition?.memoryKib ?? none,
   };
+}
+
+/** The event that libvirt would send for a step: none where nothing of the domain's life changed. */
+function lifecycleChange(
+  before: EmbeddedDomain | undefined,
+  after: EmbeddedDomain | undefined,
+  step: DomainStep,
+): LifecycleEvent["change"] | undefined {
+  if (step.kind === "define-domain") return "defined";
+  if (before?.active !== undefined && after?.active === undefined) return "stopped";
+  if (before?.active === undefined && after?.active !== undefined) return "started";
+  if (before?.inactive !== undefined && after?.inactive === undefined) return "undefined";
+  if (before?.state === after?.state) return undefined;
+  return after?.state === "paused" ? "suspended" : "resumed";
 }

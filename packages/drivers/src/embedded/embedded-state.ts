@@ -29,7 +29,7 @@ export interface EmbeddedDomain {
   readonly run?: string;
 }
 
-/** A definition as libvirt would print it, with the numbers that a bulk call needs at hand. */
+/** A definition as libvirt would print it, with the numbers that a bulk call needs. */
 export interface EmbeddedDefinition extends EmbeddedSize {
   readonly xml: string;
   /** Networks that must be active before the guest starts. */

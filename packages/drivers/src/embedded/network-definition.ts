@@ -32,7 +32,7 @@ export function readNetworkDefinition(
       `XML error: ${mode} forwarding requested, but no IP address provided for network '${name}'`,
     );
   }
-  // A network on an existing bridge, or one that hands out host devices, has no bridge of its own.
+  // A network on an existing bridge, or one that assigns host devices, has no bridge of its own.
   const bridged = mode === undefined || ["nat", "route", "open"].includes(mode);
   return { uuid, xml: writeXml(bridged ? fillInBridge(withUuid, name, others) : withUuid) };
 }

@@ -1,7 +1,7 @@
 /** Guests that an ESX host starts by itself when it boots. */
-import { childNamed, elementsOf, newElement, textOf, type XmlElement } from "@berth/domain-xml";
+import { childNamed, elementsOf, newElement, textOf } from "@berth/domain-xml";
 import { AgentError } from "@berth/runtime/agent-error";
-import { type ManagedObject, objectIn, reference, type VsphereSession } from "./vsphere-session.ts";
+import { type ManagedObject, objectIn, reference, textIn, type VsphereSession } from "./vsphere-session.ts";
 
 export class StartWithHost {
   readonly #session: VsphereSession;
@@ -61,8 +61,3 @@ export class StartWithHost {
 
 /** Order and delays are the operator's: -1 leaves them to the host. */
 const asTheHostHasIt = { startOrder: "-1", startDelay: "-1", waitForHeartbeat: "systemDefault" };
-
-function textIn(element: XmlElement, name: string): string {
-  const child = childNamed(element, name);
-  return child === undefined ? "" : textOf(child);
-}

@@ -10,7 +10,7 @@ import {
 } from "@berth/domain-xml";
 import type { ObservedNetwork } from "@berth/model";
 import { AgentError } from "@berth/runtime/agent-error";
-import { type ManagedObject, objectIn, type VsphereSession } from "./vsphere-session.ts";
+import { type ManagedObject, objectIn, textIn, type VsphereSession } from "./vsphere-session.ts";
 
 /** Ports that a switch has at least; the host gives it more as guests need them. */
 const portsLeast = 128;
@@ -127,9 +127,4 @@ function switchSpec({ uplinks }: VirtualSwitch): XmlElement {
     newElement("numPorts", {}, [String(portsLeast)]),
     cards.length === 0 ? undefined : newElement("bridge", { "xsi:type": "HostVirtualSwitchBondBridge" }, cards),
   ]);
-}
-
-function textIn(element: XmlElement, name: string): string {
-  const child = childNamed(element, name);
-  return child === undefined ? "" : textOf(child);
 }

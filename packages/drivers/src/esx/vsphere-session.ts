@@ -264,3 +264,8 @@ function propertiesIn(found: XmlElement): ObjectProperties {
   });
   return { object: objectIn(childNamed(found, "obj") ?? found), properties: new Map(values) };
 }
+
+export function textIn(element: XmlElement, name: string): string {
+  const child = childNamed(element, name);
+  return child === undefined ? "" : textOf(child);
+}

@@ -65,7 +65,7 @@ export class VsphereTransport {
   }
 }
 
-/** Hands a connection over only once the server has shown who it is. */
+/** Releases a connection for use only after the server has been authenticated. */
 class CheckingAgent extends Agent {
   readonly #target: VsphereTarget;
 

@@ -7,7 +7,7 @@ export interface ExpectedStop {
   cancel(): void;
 }
 
-/** Hands lifecycle events to those who wait for a domain to stop. */
+/** Dispatches lifecycle events to callers that wait for a domain to stop. */
 export class DomainStops {
   readonly #waiting = new Map<string, Set<(outcome: StopOutcome) => void>>();
 

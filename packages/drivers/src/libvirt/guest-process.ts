@@ -2,9 +2,10 @@
  * Hypervisor processes without libvirt: found, recognised, killed. A pid alone names no process, because the kernel gives it
  * out again; a pid with its start time names one process for as long as the machine is up.
  */
-import { readdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
+import { readdirSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { GuestId, ProcessIdentity } from "@berth/claims";
+import { readOrUndefined } from "@berth/runtime/state/read-text";
 import type { NamedGuest } from "../fence-driver.ts";
 
 export interface ProcessPaths {
@@ -168,12 +169,4 @@ function names(command: readonly string[], { guest, uuid }: NamedGuest): boolean
   const given = after("-name");
   const rest = given.slice(name.length);
   return command.includes("-name") && given.startsWith(name) && (rest === "" || /^,(?!,)/.test(rest));
-}
-
-function readOrUndefined(path: string): string | undefined {
-  try {
-    return readFileSync(path, "utf8");
-  } catch {
-    return undefined;
-  }
 }

@@ -2,8 +2,9 @@
  * Containers as the kernel has them: the control group of each, with all of its processes. libvirt's pid file names a helper that may
  * die and leave the container running, and libvirt's word on the state is wrong for one that was frozen past it. The group is the fact.
  */
-import { readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { readdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { readOrUndefined } from "@berth/runtime/state/read-text";
 
 /** The control group that libvirt made for a container, with at least one process in it. */
 export interface ContainerGroup {
@@ -122,9 +123,5 @@ function isGone(error: unknown): boolean {
 }
 
 function textOf(path: string): string {
-  try {
-    return readFileSync(path, "utf8");
-  } catch {
-    return "";
-  }
+  return readOrUndefined(path) ?? "";
 }

@@ -119,15 +119,15 @@ export class LanDiscovery {
   }
 }
 
-/** Lets a wish become the mode: soon where more is wanted, and late where less is. */
+/** Debounces the mode: more discovery starts soon, less only after a longer delay. */
 export class LanSwitch {
   #mode: LanMode;
-  #wish: LanMode;
+  #wanted: LanMode;
   #sinceMs = 0;
 
   constructor(mode: LanMode) {
     this.#mode = mode;
-    this.#wish = mode;
+    this.#wanted = mode;
   }
 
   get mode(): LanMode {
@@ -135,15 +135,15 @@ export class LanSwitch {
   }
 
   /** The new mode when it changes. */
-  look(nowMs: number, wish: LanMode): LanMode | undefined {
-    if (wish !== this.#wish) {
-      this.#wish = wish;
+  look(nowMs: number, wanted: LanMode): LanMode | undefined {
+    if (wanted !== this.#wanted) {
+      this.#wanted = wanted;
       this.#sinceMs = nowMs;
     }
     const rank = ["off", "answers", "asks"];
-    const delayMs = rank.indexOf(wish) > rank.indexOf(this.#mode) ? beginsAfterMs : endsAfterMs;
-    if (wish === this.#mode || nowMs - this.#sinceMs < delayMs) return undefined;
-    this.#mode = wish;
-    return wish;
+    const delayMs = rank.indexOf(wanted) > rank.indexOf(this.#mode) ? beginsAfterMs : endsAfterMs;
+    if (wanted === this.#mode || nowMs - this.#sinceMs < delayMs) return undefined;
+    this.#mode = wanted;
+    return wanted;
   }
 }

@@ -13,6 +13,7 @@ import {
 } from "node:fs";
 import { dirname } from "node:path";
 import { AgentError } from "@berth/runtime/agent-error";
+import { syncDirectory } from "@berth/runtime/state/atomic-file";
 
 export interface KeyFileKind {
   /** First field of the file, such as `berth-host-key-1`. */
@@ -101,13 +102,4 @@ function readPrivateFile(path: string, { noun }: KeyFileKind): string | undefine
 
 function checksum(raw: Uint8Array): string {
   return createHash("sha256").update(raw).digest("hex").slice(0, 16);
-}
-
-function syncDirectory(path: string): void {
-  const directory = openSync(path, "r");
-  try {
-    fsyncSync(directory);
-  } finally {
-    closeSync(directory);
-  }
 }

@@ -49,10 +49,6 @@ export class FrameChannel {
     stream.addEventListener("close", (event) => this.end(event.error));
   }
 
-  get isOpen(): boolean {
-    return !this.#ended;
-  }
-
   get queuedBytes(): number {
     return this.#queuedBytes;
   }

@@ -1,6 +1,6 @@
 import { type GossipSub, gossipsub } from "@libp2p/gossipsub";
 import { type Identify, identify } from "@libp2p/identify";
-import type { Libp2p } from "@libp2p/interface";
+import type { ConnectionGater, Libp2p, MultiaddrConnection, PeerId } from "@libp2p/interface";
 import { preSharedKey } from "@libp2p/pnet";
 import { createLibp2p } from "libp2p";
 import type { LanDiscovery } from "../discovery/lan-discovery.ts";
@@ -14,7 +14,7 @@ import * as limits from "../peer-limits.ts";
 import type { PeerNetworkInit } from "../peer-network.ts";
 import type { PeerTally } from "../peer-tally.ts";
 import { peerTiming } from "../peer-timing.ts";
-import { connectionRules } from "./connection-rules.ts";
+import { HandshakeSlots } from "./handshake-slots.ts";
 import type { ProtocolNames } from "./protocol-names.ts";
 import { quickConnect } from "./quick-connect.ts";
 import { upgradeFailures } from "./upgrade-failures.ts";
@@ -149,4 +149,33 @@ function gossipService(names: ProtocolNames, guards: PeerGuards) {
 
 function latin1(bytes: Uint8Array | undefined): string {
   return bytes === undefined ? "" : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength).toString("latin1");
+}
+
+/**
+ * Who may connect. Noise has proved by then that the other side holds the private key of its peer id; the list says whether
+ * that peer id is a member; of two machines with one key, the first is let in. Nothing is dialled that is not on the list either.
+ */
+function connectionRules(members: () => MemberList, tally: PeerTally, isClone: ClonePredicate): ConnectionGater {
+  const isStranger = (peerId: PeerId) => members().peer(peerId.toString()) === undefined;
+  const refuse = (peerId: PeerId) => {
+    if (!isStranger(peerId)) return false;
+    tally.warn("unknown-peer", `${peerId} is not on the member list`);
+    return true;
+  };
+  const refuseCloneToo = (peerId: PeerId, { remoteAddr }: MultiaddrConnection) =>
+    refuse(peerId) || isClone(peerId, remoteAddr);
+  const places = new HandshakeSlots(members);
+  return {
+    denyInboundConnection: (connection) => !places.enter(connection),
+    denyInboundUpgradedConnection: (_peerId, connection) => {
+      places.leave(connection);
+      return false;
+    },
+    denyDialPeer: isStranger,
+    denyDialMultiaddr: () => false,
+    denyInboundEncryptedConnection: refuseCloneToo,
+    denyOutboundEncryptedConnection: refuseCloneToo,
+    // Addresses come from the member list only; what peers say of themselves and others is not kept.
+    filterMultiaddrForPeer: () => false,
+  };
 }

@@ -19,3 +19,12 @@ export function readTextOrUndefined(path: string): string | undefined {
     });
   }
 }
+
+/** Undefined after any error, transient ones included. */
+export function readOrUndefined(path: string): string | undefined {
+  try {
+    return readFileSync(path, "utf8");
+  } catch {
+    return undefined;
+  }
+}
