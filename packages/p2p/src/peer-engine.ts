@@ -29,7 +29,7 @@ import { PeerLinks } from "./transport/peer-links.ts";
 import type { ProtocolNames } from "./transport/protocol-names.ts";
 import { guardMs, StreamGuard } from "./transport/stream-guard.ts";
 
-/** Holes in a row that only pulls filled: gossip with this peer is dead although its streams look open. */
+/** Consecutive holes that only pulls filled: gossip with this peer is dead although its streams appear open. */
 const deafPulls = 3;
 
 export interface PeerEngineParts {
@@ -53,7 +53,7 @@ export interface PeerEngineEvents {
   readonly onDown: (event: PeerDown) => void;
 }
 
-/** Keeps every member connected and whole: one tick looks at silence, holes, dials and guards. */
+/** Keeps every member connected: each tick checks silence, holes, dials and guards. */
 export class PeerEngine {
   readonly node: PeerNode;
   readonly links: PeerLinks;
@@ -145,7 +145,7 @@ export class PeerEngine {
     });
   }
 
-  /** Whether a connection is of a second machine with the key of a member that is heard. */
+  /** Whether a connection comes from a second machine with the key of a reachable member. */
   isClone(peerId: PeerId, address: Multiaddr): boolean {
     const member = this.#parts.members().peer(peerId.toString());
     return member !== undefined && this.#clones.refuses(member, address, this.#record(member).state === "up");
@@ -229,7 +229,7 @@ export class PeerEngine {
     return this.node.getConnections(this.#peerId(member));
   }
 
-  /** Read once: the guard looks at every member twice a second, and a key's text costs as much to read as a heartbeat. */
+  /** Cached: the guard checks every member twice a second, and parsing a key costs as much as a heartbeat. */
   #peerId({ peerId }: Member): PeerId {
     const known = this.#peerIds.get(peerId);
     if (known !== undefined) return known;
@@ -257,7 +257,7 @@ export class PeerEngine {
     if (event !== undefined) this.#events.onUp(event);
   }
 
-  /** A peer that connects anew has given up the connection before, whether we know that already or not. */
+  /** A peer that reconnects has given up its previous connection, even if that has not been noticed here. */
   #onConnection(connection: Connection): void {
     if (connection.direction !== "inbound" || !this.#parts.internals.guards.endOlder) return;
     const older = this.node.getConnections(connection.remotePeer).filter(({ id }) => id !== connection.id);
@@ -280,7 +280,7 @@ export class PeerEngine {
     if (lost > 0) this.#parts.tally.count("gap-lost", lost);
   }
 
-  /** Not heard here, and heard by another host: what it says must come through others. */
+  /** Unreachable from here but reachable from another host, so its gossip must be relayed. */
   #isLinkBroken(record: PeerRecord, now: number): boolean {
     return record.state !== "up" && record.reachableFromSince(this.#suspicions.sinceMs(record, now)).length > 0;
   }
@@ -299,7 +299,7 @@ export class PeerEngine {
     return true;
   }
 
-  /** Why a connected member has nothing to say to this host: its identify protocol has the fleet's name and no version. */
+  /** Why a connected member is incompatible. Its identify protocol has the fleet's name and no version. */
   async #diagnose(member: Member): Promise<string | undefined> {
     const connection = this.#connections(member)[0];
     if (connection === undefined || this.links.get(member.hostId) !== undefined) return undefined;

@@ -9,9 +9,9 @@ import { protocolFeatures, protocolMajors } from "./transport/protocol-names.ts"
  * that the loss is real.
  */
 export interface PeerGuards {
-  /** An older connection is ended when its peer connects anew. Off: both stay, and gossip lives on one of them only. */
+  /** An older connection is closed when its peer reconnects. Off: both stay, and gossip uses only one of them. */
   readonly endOlder: boolean;
-  /** A connected peer that lacks a stream or subscription is cut and dialled anew. */
+  /** A connected peer that lacks a stream or subscription is disconnected and redialled. */
   readonly cutSilent: boolean;
   /** What is too big is never published: gossip's receiver would close the stream for good. */
   readonly checkSize: boolean;

@@ -10,7 +10,7 @@ export const dialMs = 2_000;
 export const dialMostMs = 16_000;
 /** From an accepted socket to an encrypted, multiplexed connection: what a host needs that does other work for seconds. */
 export const upgradeMs = 8_000;
-/** What a peer may take to choose a protocol on a stream that it opened, and to greet. To wait costs nothing. */
+/** Time for a peer to choose a protocol on a stream that it opened and to send its hello. Waiting costs nothing. */
 export const greetingTimeoutMs = 8_000;
 /** Choosing a stream's protocol. libp2p allows 10 s, and opens gossip's streams one after another: one frozen peer holds up all. */
 export const negotiationMs = 2_000;
@@ -42,7 +42,7 @@ export const pullMs = 2_000;
 /** Members that the limits on connections allow for at least, so that a fleet may grow while it runs. */
 const membersMin = 32;
 
-/** Connections at once: two of each member while one replaces another, and room for handshakes. */
+/** Concurrent connections: two per member while one replaces the other, plus handshakes. */
 export function connectionsMax(members: number): number {
   return 2 * Math.max(members, membersMin) + pendingConnectionsMax;
 }

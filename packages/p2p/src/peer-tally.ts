@@ -47,7 +47,7 @@ export class PeerTally {
     this.#counts.set(name, (this.#counts.get(name) ?? 0) + by);
   }
 
-  /** Counts, and says why. */
+  /** Counts, and logs the reason. */
   warn(name: PeerCounter, text: string, host?: HostId): void {
     this.count(name);
     const now = performance.now();

@@ -1,9 +1,9 @@
 /**
- * The journal on the disk, so that `berth events` knows what earlier lives of the agent did, the last words before a crash included.
+ * The event log on disk, so that `berth events` covers earlier agent runs, up to a crash.
  *
- * Two files, the older one whole and the newer one growing: together they are bounded. A line is appended without a sync and without
- * any caller waiting for it, since the journal is for people and renewals are not to wait for a disk. So a power cut may take the last seconds,
- * and may leave half a line; every line has a sum, what does not hold is left out and counted, and the rest is read all the same.
+ * Two files of bounded size; the older ends in `.1`. Appends are neither synced nor awaited, because lease renewals
+ * must not wait for a disk. A power cut may lose the last seconds or tear a line; lines with a wrong checksum are
+ * skipped and counted.
  */
 import { closeSync, fstatSync, openSync, readSync } from "node:fs";
 import { appendFile, rename, stat } from "node:fs/promises";
@@ -23,10 +23,10 @@ export interface AgentEvent extends Note {
 const fileBytes = 1_048_576;
 /** Lines that wait for a disk that does not write; more are dropped and counted. */
 const waitingMost = 2_000;
-/** What is read at a start: the newest entry stands in it. */
+/** Read at startup to find the newest entry. */
 const tailBytes = 65_536;
 
-/** An entry as it lies on the disk, with the clock that no administrator sets. */
+/** A stored entry, with boot time, which unlike the wall clock cannot be set. */
 export interface KeptEvent extends AgentEvent {
   /** The kernel's boot id. */
   readonly boot: string;
@@ -36,7 +36,7 @@ export interface KeptEvent extends AgentEvent {
 
 export interface KeptEvents {
   readonly events: readonly KeptEvent[];
-  /** Lines that are not what was written. */
+  /** Lines with a wrong checksum. */
   readonly damaged: number;
 }
 
@@ -60,7 +60,7 @@ export class EventFile {
   #bytes: number | undefined;
   #writing: Promise<void> | undefined;
 
-  /** @param components.onProblem told once when writing begins to fail */
+  /** @param components.onProblem called once when writing begins to fail */
   constructor(components: {
     readonly path: string;
     readonly onProblem: (error: unknown, dropped: number) => void;
@@ -71,7 +71,7 @@ export class EventFile {
     this.#fileBytes = components.fileBytes ?? fileBytes;
   }
 
-  /** How the newest file ends. What a torn line was is lost; the next line begins on its own. */
+  /** How the newest file ends. A torn line is lost; the next entry starts a new line. */
   end(): EventFileEnd {
     const text = readTail(this.#path);
     const isTorn = text !== "" && !text.endsWith("\n");
@@ -82,7 +82,7 @@ export class EventFile {
 
   /** What is kept, oldest first, and no more than twice what the files should hold. Reads the disk. */
   read(): KeptEvents {
-    // A file that no disk let be put aside, or that others wrote to, may be of any size; the end of it is what is asked for.
+    // A file that could not be rotated, or that others wrote to, may be of any size, so read only its end.
     const files = [older(this.#path), this.#path].map((path) => parse(readTail(path, 2 * this.#fileBytes)));
     return {
       events: files.flatMap(({ events }) => events),
@@ -102,7 +102,7 @@ export class EventFile {
     await this.#writing;
   }
 
-  /** One at a time. Whatever comes meanwhile is in the next round; what comes after the last look begins another. */
+  /** One write at a time. Entries added meanwhile go into the next round; later ones start a new drain. */
   async #write(): Promise<void> {
     // The first round begins later, so that `#writing` is set when the last one unsets it.
     await undefined;
@@ -141,7 +141,7 @@ function older(path: string): string {
   return `${path}.1`;
 }
 
-/** Lines that hold. One that the text begins within, as a tail does, does not and is not damage. */
+/** The valid lines. A partial first line, as in a tail, is skipped and does not count as damage. */
 function parse(text: string): KeptEvents {
   const events: KeptEvent[] = [];
   let damaged = 0;
@@ -153,7 +153,7 @@ function parse(text: string): KeptEvents {
   return { events, damaged };
 }
 
-/** The sum has proven that an agent wrote it: what is missing from an older layout is looked for, and no more. */
+/** The checksum proves that an agent wrote it, so only fields that an older layout lacks are checked. */
 function eventOf(text: string | undefined): KeptEvent | undefined {
   if (text === undefined) return undefined;
   const value = JSON.parse(text) as Partial<KeptEvent>;

@@ -32,7 +32,7 @@ export class EventLog {
   readonly #run: number;
   readonly #firstId: number;
   #events: Entry[] = [];
-  /** Read when an operator asks for the first time: a start has no time for it. */
+  /** Loaded on first request, to keep startup fast. */
   #earlier: readonly Entry[] | undefined;
   #lastId: number;
 
@@ -75,8 +75,8 @@ export class EventLog {
   }
 
   /**
-   * Oldest first: those after `id`, and of these only what is not older than `sinceMs` of the wall clock as it is now. Within this boot the age is
-   * that of the boot clock, so a step of the wall clock hides nothing and brings nothing back; before it, only what the wall clock said is known.
+   * Events after `id` and not older than `sinceMs` on the current wall clock, oldest first. Within this boot ages come
+   * from the boot clock, so a step of the wall clock does not change the result.
    */
   since(id: number, sinceMs = Number.NEGATIVE_INFINITY): readonly AgentEvent[] {
     const { bootMs, wallMs } = this.#init;

@@ -1,8 +1,6 @@
 /**
- * What libvirt's hook is told: the agent's verdict, or, where the agent does not answer, one by the files that it left.
- *
- * Without an agent this host does not know who owns a guest now. What this host owned, or what policy promised when the agent last
- * ran, may run elsewhere meanwhile, so it is refused; everything else is not Berth's and passes.
+ * The answer to libvirt's hook: the agent's verdict or, if the agent does not respond, one based on its files. Current
+ * ownership is then unknown, so guests that this host owned or that policy promised are refused, and all others pass.
  */
 
 import { AgentError, reasonOf } from "@berth/runtime/agent-error";
@@ -14,7 +12,7 @@ import { readPromisedGuests } from "../store/promised-guests-file.ts";
 
 export interface HookRequest {
   readonly guest: string;
-  /** libvirt's word: prepare, start, restore, migrate, stopped, release, reconnect, attach, started. */
+  /** libvirt's operation: prepare, start, restore, migrate, stopped, release, reconnect, attach, started. */
   readonly operation: string;
   /** `begin`, `end` or `-`. */
   readonly subOperation: string;

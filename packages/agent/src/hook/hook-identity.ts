@@ -1,6 +1,6 @@
 /**
- * Whose are the name, the UUID and the disks of a guest that is about to start here? For guests that this host's policy does not name: they may be
- * another guest under a new name, or one that only other hosts know.
+ * Checks the name, UUID and disks of a guest that this host's policy does not name: it may be another guest under a
+ * new name, or one that only other hosts know.
  */
 
 import type { GossipEntry, GuestId, HostId, PromisedGuest } from "@berth/claims";
@@ -21,7 +21,7 @@ export interface IdentityQuestion extends StartIdentity {
   readonly promised: readonly PromisedGuest[];
   /** The owner of a guest that policy names; undefined where it has none. */
   readonly ownerOf: (guest: GuestId) => HostId | undefined;
-  /** What all hosts say of guests. */
+  /** The guests that all hosts report. */
   readonly gossip: readonly GossipEntry[];
 }
 
@@ -53,7 +53,7 @@ function conflictByPolicy({ guest, self, uuid, disks, promised, ownerOf }: Ident
   return undefined;
 }
 
-/** The newest claim of each guest counts: a host that was cut off may speak of an older one. */
+/** The newest claim of each guest counts: a partitioned host may report an older one. */
 function conflictByGossip({ guest, self, uuid, gossip }: IdentityQuestion): string | undefined {
   const newest = new Map<GuestId, Extract<GossipEntry["body"], { readonly kind: "guest" }>>();
   for (const { body } of gossip) {

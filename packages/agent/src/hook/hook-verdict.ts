@@ -1,9 +1,7 @@
 /**
- * May a guest be started here by hand?
- *
- * libvirt asks before each start, also before those that Berth orders. What Berth starts itself at this moment is known. A guest that
- * is protected may be started by hand only on the host that owns it, while its lease runs; anywhere else it could be the
- * second copy, so the start is refused with a sentence that says who owns it and what to do instead.
+ * Decides whether a guest may start here; libvirt asks before every start, including Berth's own. A protected guest
+ * may be started by hand only on its owner, while the lease runs. Anywhere else it could be a second copy, so the
+ * start is refused with the owner's name and a remedy.
  */
 import type { GuestId, GuestView, HostId } from "@berth/claims";
 import type { GuestPromise } from "@berth/model";
@@ -17,11 +15,11 @@ export interface HookQuestion {
   /** Policy in force promises it on other hosts only. */
   readonly isGuarded: boolean;
   readonly view: GuestView | undefined;
-  /** The hypervisor is being told by this agent to start it, paused. */
+  /** This agent is starting it, paused. */
   readonly isOwnStart: boolean;
   /** The lease runs, or the guest needs none: gossip mode. */
   readonly leased: boolean;
-  /** False while no policy was ever good in this life: then what earlier ones promised counts. */
+  /** False until this run has loaded a valid policy; until then the promises of earlier runs count. */
   readonly policyKnown: boolean;
   readonly promisedBefore: boolean;
 }

@@ -11,7 +11,7 @@ import { LanQuestions } from "./lan-questions.ts";
 const defaultPort = 5353;
 /** Members of a fleet in which all answer while one is missing. In a larger one so many answers would be a flood. */
 const answeringMost = 32;
-/** Before it begins, and before it ends, when nothing else is set. Milliseconds: an ordinary restart is over by then, and others still look. */
+/** Default delays before discovery starts and stops, in ms: an ordinary restart is over by then, and peers may still be querying. */
 const beginsAfterMs = 5_000;
 const endsAfterMs = 60_000;
 /** Addresses that are kept of one member; a member that answers with more than that is not moving but lying. */
@@ -23,7 +23,7 @@ export interface LanDiscoveryInit {
   readonly tally: PeerTally;
   /** UDP port. @default 5353, mDNS's own; tests take another */
   readonly port?: number | undefined;
-  /** Also while all members are heard. */
+  /** Also while all members are reachable. */
   readonly always: boolean;
 }
 
@@ -35,7 +35,7 @@ export interface LanComponents {
 /** `asks`: asks and answers. */
 export type LanMode = "off" | "answers" | "asks";
 
-/** What a host does that hears so many of its peers: one that hears no other looks for them, and the others let themselves be found. */
+/** A host that reaches no peer queries for them; the others only answer. */
 export function wantedMode({ heard, all }: { readonly heard: number; readonly all: number }): LanMode {
   if (heard === all) return "off";
   if (heard === 0) return "asks";
@@ -78,7 +78,7 @@ export class LanDiscovery {
     };
   }
 
-  /** To be called at every tick, with how many peers are heard. */
+  /** Call at every tick, with the number of reachable peers. */
   look(nowMs: number, peers: { readonly heard: number; readonly all: number }): void {
     if (this.#init.always || this.#components === undefined) return;
     const mode = this.#switch.look(nowMs, wantedMode(peers));

@@ -7,7 +7,7 @@ import { multiaddr } from "@multiformats/multiaddr";
 import multicastDns, { type MulticastDNS, type QueryPacket, type ResponsePacket } from "multicast-dns";
 import { hostNetworks } from "./addresses.ts";
 
-/** Between two questions, and between two looks at the networks that this machine has. Milliseconds. */
+/** Interval between queries, and between scans of this machine's networks, in ms. */
 const intervalMs = 10_000;
 /** What one record of text holds (RFC 6763, 6.1). */
 const recordBytes = 255;
@@ -60,9 +60,9 @@ export class LanQuestions {
   }
 
   #open(network: string): MulticastDNS {
-    // Bound to all addresses: one that is bound to its own hears no multicast.
+    // Bound to all addresses: a socket bound to its own address receives no multicast.
     const socket = multicastDns({ port: this.#init.port, interface: network, bind: "0.0.0.0" });
-    // A port that is taken, or a network that went: the next look tries again, and the member list is asked all the while.
+    // The port is taken or the network is gone: the next scan retries, and the member list is used meanwhile.
     socket.on("error", () => {
       if (this.#sockets.get(network) === socket) this.#sockets.delete(network);
       void closed(socket);

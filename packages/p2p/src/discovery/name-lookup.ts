@@ -1,6 +1,6 @@
 /**
- * Where the names of silent members lead now. A host gets a new address more often than a new name, and DNS or `/etc/hosts` follows; the member list
- * cannot, while its signer is not heard. What answers there must prove the member's key like any other.
+ * Resolves the names of unreachable members. Addresses change more often than names, and the member list cannot follow
+ * while its signer is unreachable. A host found this way must still prove the member's key.
  */
 import type { HostId } from "@berth/claims";
 import type { Member } from "../peer-network.ts";
@@ -35,7 +35,7 @@ export class NameLookup {
     return this.#silent.get(hostId)?.addresses.filter((address) => !addresses.includes(address)) ?? [];
   }
 
-  /** To be called at every tick, with the members that are not heard. */
+  /** Call at every tick, with the unreachable members. */
   look(nowMs: number, silent: readonly Member[]): void {
     if (silent.length === 0 && this.#silent.size === 0) return;
     const hosts = new Set(silent.map(({ hostId }) => hostId));

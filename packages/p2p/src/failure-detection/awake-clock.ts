@@ -1,9 +1,6 @@
 /**
- * A clock that stands still while this process does.
- *
- * A process that was stopped, starved or busy for three seconds has heard no peer for three seconds, and that says
- * nothing about the others. So every tick compares when it came with when it was due, and what is too much is taken off all
- * ages: silence counts only while this process was listening.
+ * A clock that stands still while this process does. A process that was stopped, starved or busy received nothing,
+ * which is no evidence against its peers. So each tick's lateness is subtracted from all ages.
  */
 
 /** So long after it was late a process counts as short of time. Milliseconds. */

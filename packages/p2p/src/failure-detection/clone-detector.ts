@@ -1,14 +1,14 @@
 /**
- * Two machines with one key: a host that was restored from another one's image or backup, beside the one that it is a copy of.
+ * Detects two machines with one key, such as a host restored from an image while the original still runs.
  *
- * Each run of an agent greets with a number of its own. One that was replaced by another run never greets again, unless both run. So a number
- * that comes back tells of two. The one that was there first is kept; the other is not let in as long as the first is heard.
+ * Each agent run has its own number in its hello. A replaced run never sends another hello, so a number that returns
+ * means two machines. The first is kept, and the second is refused while the first is reachable.
  */
 import type { HostId } from "@berth/claims";
 import type { PeerId } from "@libp2p/interface";
 import type { Multiaddr } from "@multiformats/multiaddr";
 
-/** One run of a host's agent, as it greeted. */
+/** One run of a host's agent, as announced in its hello. */
 export interface Greeting {
   readonly life: number;
   /** IP address that it came from. */
@@ -21,7 +21,7 @@ export interface Clones {
   readonly refused: Greeting;
 }
 
-/** What a greeting says. `moved`: another run, from another address; whether the former still runs is worth a question. */
+/** What a hello implies. `moved`: a new run from another address; the former run should be probed. */
 export type GreetingVerdict =
   | { readonly kind: "ordinary" }
   | { readonly kind: "moved"; readonly former: Greeting }
@@ -29,10 +29,10 @@ export type GreetingVerdict =
 
 /** Runs that are remembered of one host. */
 const runsMost = 8;
-/** So long after the last sign of the second machine it is no longer told, ms. */
+/** A clone is reported for this long after its last activity, in ms. */
 const toldMs = 120_000;
 
-/** Whom the rules for connections ask: whether a connection is of a second machine with the key of a member that is heard. */
+/** Whether a connection comes from a second machine with the key of a reachable member. */
 export type ClonePredicate = (peerId: PeerId, address: Multiaddr) => boolean;
 
 interface Known {
@@ -46,7 +46,7 @@ interface Known {
 export class CloneDetector {
   readonly #known = new Map<HostId, Known>();
 
-  /** @param isFormerHeard the run before was heard until just now: it is replaced, and not only gone */
+  /** @param isFormerHeard the previous run was reachable until just now, so it is being replaced */
   greeted(host: HostId, greeting: Greeting, isFormerHeard: boolean, nowMs: number): GreetingVerdict {
     const known = this.#known.get(host);
     if (known === undefined) {
@@ -66,12 +66,12 @@ export class CloneDetector {
       return { kind: "clones", clones: known.clones };
     }
     known.runs = [...runs, greeting].slice(-runsMost);
-    // The kept machine's agent was started anew.
+    // The agent of the accepted machine was restarted.
     if (known.clones?.kept.at === greeting.at) known.clones = { ...known.clones, kept: greeting };
     return current.at === greeting.at || !isFormerHeard ? { kind: "ordinary" } : { kind: "moved", former: current };
   }
 
-  /** Whether a connection in this host's name is of the second machine. `isHeard`: the first one is heard. */
+  /** Whether a connection in this host's name comes from the clone. `isHeard`: the first machine is reachable. */
   refuses(host: HostId, at: string, isHeard: boolean, nowMs: number): boolean {
     const known = this.#known.get(host);
     if (known?.clones === undefined || !isHeard) return false;

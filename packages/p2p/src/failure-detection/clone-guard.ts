@@ -12,7 +12,7 @@ import { CloneDetector, type Clones } from "./clone-detector.ts";
 import type { PeerRecord } from "./peer-record.ts";
 import { cut } from "./silent-links.ts";
 
-/** A run that was heard within this time was alive when another one greeted, ms. @default 5 s: more than the pause between two heartbeats */
+/** A run seen within this time counts as alive when another sends its hello, in ms. @default 5 s: more than the heartbeat interval */
 const aliveMs = 5_000;
 
 export interface CloneGuardParts {
@@ -32,7 +32,7 @@ export class CloneGuard {
     this.#parts = parts;
   }
 
-  /** To be called with each greeting, before the record takes it for a sign of life. */
+  /** Call with each hello, before the peer record counts it as activity. */
   greeted({ member, connection }: PeerLink, { life }: Hello, record: PeerRecord): void {
     const { clock, tally, connections } = this.#parts;
     const now = clock.nowMs;

@@ -1,9 +1,6 @@
 /**
- * Whether the other host's kernel takes what this one sends.
- *
- * A peer that says nothing is dead, or the way to it is broken, or it is short of time. In the first two cases nothing
- * acknowledges what is sent to it, and the kernel knows that: the bytes wait to be sent once more. Node does not tell; the
- * kernel's own table does, without a packet and without any work for the peer. Format of the table: proc(5), `/proc/net/tcp`.
+ * Whether the peer's kernel acknowledges what this host sends. That separates an overloaded peer from a dead one or a
+ * broken path. Node does not expose retransmissions; `/proc/net/tcp` (proc(5)) does, at no cost to the peer.
  */
 import { readFile } from "node:fs/promises";
 import { SocketAddress } from "node:net";
@@ -24,7 +21,7 @@ export type Arrival = "arrived" | "under-way" | "repeated";
 /** By remote address and port. */
 export type KernelAcks = ReadonlyMap<string, Arrival>;
 
-/** Looks at every connection of this host; where there is no such table, at none. */
+/** Covers every connection of this host; empty where the kernel has no such table. */
 export async function readKernelAcks(): Promise<KernelAcks> {
   const texts = await Promise.all(tables.map((path) => readFile(path, "latin1").catch(() => "")));
   return parseKernelAcks(texts.join("\n"));

@@ -10,11 +10,11 @@ export class PeerRecord {
   readonly allowance = new ByteAllowance();
   /** For what comes over its link. */
   readonly direct = new ByteAllowance(directRate);
-  /** When it and others were asked whether it lives; undefined while it is heard. */
+  /** When the peer was probed, directly and through others; undefined while it is reachable. */
   suspectedMs: number | undefined;
   /** When the others were asked last. */
   askedMs = Number.NEGATIVE_INFINITY;
-  /** When it was last decided to keep the link although nothing is heard over it. */
+  /** When it was last decided to keep the link although nothing arrives over it. */
   keptMs = Number.NEGATIVE_INFINITY;
   /** When the link was lost; undefined while there is one, and before the first. */
   lostMs: number | undefined;
@@ -23,7 +23,7 @@ export class PeerRecord {
   #sinceMs: number;
   #heardMs: number | undefined;
   #features: readonly string[] = [];
-  /** Others that heard it, and when. */
+  /** Other hosts that reached it, and when. */
   readonly #heardBy = new Map<HostId, number>();
 
   constructor(member: Member, nowMs: number) {
@@ -53,13 +53,13 @@ export class PeerRecord {
     if (this.#heardBy.size > 0) this.#heardBy.clear();
   }
 
-  /** Another host answers when it heard this one; undefined when it does not. */
+  /** Records another host's probe reply: when it last reached this peer, or undefined. */
   heardThrough(host: HostId, atMs: number | undefined): void {
     if (atMs === undefined) this.#heardBy.delete(host);
     else this.#heardBy.set(host, atMs);
   }
 
-  /** Who has heard it since then. */
+  /** The hosts that have reached it since then. */
   reachableFromSince(sinceMs: number): HostId[] {
     return [...this.#heardBy].filter(([, atMs]) => atMs >= sinceMs).map(([host]) => host);
   }
@@ -73,7 +73,7 @@ export class PeerRecord {
     return nowMs - (this.#heardMs ?? this.#sinceMs);
   }
 
-  /** The event to tell, unless it was up already. `isSameLink`: it greeted long ago, and has only been silent. */
+  /** The event to emit, unless it was up already. `isSameLink`: the link was only silent, and there was no new hello. */
   up(nowMs: number, features: readonly string[], isSameLink: boolean): PeerUp | undefined {
     const wasHeard = this.#heardMs !== undefined;
     const downMs = nowMs - this.#sinceMs;
@@ -85,7 +85,7 @@ export class PeerRecord {
     return { kind: "up", host: this.#member.hostId, ...(wasHeard && { downMs }), isSameLink, features };
   }
 
-  /** The event to tell, unless it was not up. What others said since `sinceMs` counts. */
+  /** The event to emit, unless it was not up. Only probe replies since `sinceMs` count. */
   down(nowMs: number, reason: PeerDown["reason"], sinceMs: number): PeerDown | undefined {
     if (this.#state !== "up") return undefined;
     this.#enter("down", nowMs);
@@ -95,12 +95,12 @@ export class PeerRecord {
     return { kind: "down", host: this.#member.hostId, reason, heardAgeMs: this.silentMs(nowMs), heardBy };
   }
 
-  /** Connected, and nothing to say to each other. */
+  /** Connected, but without a common protocol version. */
   incompatible(nowMs: number): void {
     if (this.#state === "down") this.#enter("incompatible", nowMs);
   }
 
-  /** `sinceMs`: what others heard before that is old. */
+  /** `sinceMs`: earlier probe replies are stale. */
   status(
     nowMs: number,
     sinceMs: number,

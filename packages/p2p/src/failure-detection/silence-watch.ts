@@ -20,7 +20,7 @@ export interface SilenceWatchParts {
   readonly onDown: (event: PeerDown) => void;
 }
 
-/** Notices who is not heard any more, and sees to the connections of those. */
+/** Detects unreachable peers and handles their connections. */
 export class SilenceWatch {
   readonly #parts: SilenceWatchParts;
   readonly #silent: SilentLinks;
@@ -31,7 +31,7 @@ export class SilenceWatch {
     this.#silent = new SilentLinks(parts);
   }
 
-  /** Looks at every peer, and once more in time for whom something is due before the next tick: a dead peer waits for no tick. */
+  /** Checks every peer, and schedules an extra check for a deadline that falls before the next tick. */
   look(now: number): void {
     const { clock, timing, suspicions, records } = this.#parts;
     clearTimeout(this.#due);
@@ -45,7 +45,7 @@ export class SilenceWatch {
     this.#due = setTimeout(() => this.look(clock.nowMs), Math.max(0, dueMs - now) + 1).unref();
   }
 
-  /** Tells that a peer is down, unless it was. */
+  /** Reports a peer as down, unless it already was. */
   tellDown(record: PeerRecord, reason: PeerDown["reason"]): void {
     const { clock, suspicions, onDown } = this.#parts;
     const now = clock.nowMs;

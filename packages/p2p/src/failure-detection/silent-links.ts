@@ -15,12 +15,11 @@ export interface SilentLinksParts {
 }
 
 /**
- * What becomes of the connection to a peer that is called down for its silence.
+ * Handles the connection to a peer that was declared down for its silence.
  *
- * Behind a broken path it is cut, for TCP repeats itself so seldom there that a new connection is sooner after the heal. But a peer whose kernel
- * acknowledges what it is sent has a path and no time. A new connection would cost it, and this host, twenty times what reading a
- * heartbeat does: in a fleet that is short of processor time each cut makes more hosts silent. So that one is kept, and the peer
- * is up again with its next word.
+ * Behind a broken path it is closed: TCP backs off so far that a new connection recovers sooner. If the peer's kernel
+ * still acknowledges data, the peer is only overloaded and the connection is kept. Reconnecting costs both sides
+ * twenty times as much as a heartbeat, so in an overloaded fleet it would silence more hosts.
  */
 export class SilentLinks {
   readonly #parts: SilentLinksParts;
@@ -42,7 +41,7 @@ export class SilentLinks {
 
   async #cutIfBroken(record: PeerRecord): Promise<void> {
     const held = this.#parts.connections(record.member);
-    // All peers of a host that was cut off fall silent at once: one look is for all of them.
+    // All peers of a partitioned host fall silent at once, so one read serves them all.
     this.#reading ??= (this.#parts.readAcks ?? readKernelAcks)().finally(() => {
       this.#reading = undefined;
     });

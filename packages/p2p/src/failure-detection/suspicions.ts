@@ -1,10 +1,9 @@
 /**
- * Suspect first, then confirm.
+ * Suspect first, then confirm (after SWIM, Das et al. 2002, and Lifeguard).
  *
- * Silence between two hosts has two reasons: one of them is dead, or the way between them is. So a silent peer is asked directly,
- * and three others are asked whether they hear it. An answer of its own ends the suspicion; what the others say goes
- * with the news that it is down, so that a broken link is not taken for a dead host. No other host's word delays the news, and
- * none of it decides about guests: only a lease's end does. (SWIM, Das et al. 2002, and Lifeguard for what it takes from it.)
+ * A silent peer is probed directly and through three others. Only its own reply ends the suspicion. The other replies
+ * are attached to the down event, so that a broken link is not taken for a dead host, but never delay it. None of this
+ * decides about guests: only the expiry of a lease does.
  */
 import type { HostId } from "@berth/claims";
 import type { PeerTally } from "../peer-tally.ts";
@@ -34,8 +33,8 @@ export class Suspicions {
   }
 
   /**
-   * What others heard before this says nothing of now: too long ago, or not clearly after this host heard it last. (When a host
-   * dies, each of the others has heard it for the last time within one turn of heartbeats.)
+   * Earlier sightings by other hosts are stale: too old, or not clearly later than this host's last one. (When a host
+   * dies, all others last received from it within one round of heartbeats.)
    */
   sinceMs(record: PeerRecord, nowMs: number): number {
     const { suspectMs, confirmMs, tickMs } = this.#parts.timing;
@@ -43,7 +42,7 @@ export class Suspicions {
     return Math.max(nowMs - 2 * (suspectMs + confirmMs), lastHeardMs + this.#parts.links.beatPauseMs + tickMs);
   }
 
-  /** When the next look at a peer that is up can find something: until then it is well, or has its time to answer. */
+  /** The earliest time at which checking a peer that is up can change anything. */
   dueMs(record: PeerRecord, nowMs: number): number {
     const { timing, links } = this.#parts;
     const { suspectedMs } = record;
@@ -51,7 +50,7 @@ export class Suspicions {
     return nowMs - record.silentMs(nowMs) + suspicionMs(timing, links.beatPauseMs);
   }
 
-  /** Looks at one peer. True when it was asked, had its time and did not answer. */
+  /** True if the peer was probed and did not answer in time. */
   isGone(record: PeerRecord, nowMs: number): boolean {
     const { timing, links } = this.#parts;
     if (record.suspectedMs === undefined && record.silentMs(nowMs) > suspicionMs(timing, links.beatPauseMs)) {
@@ -68,7 +67,7 @@ export class Suspicions {
     if (nowMs - record.askedMs > suspectMs + confirmMs) this.#askOthers(record, nowMs);
   }
 
-  /** A peer asks. If this host did not hear that one either, and would have waited longer, it looks for itself at once. */
+  /** Answers a peer's probe. If the target is silent here too, this host probes it at once instead of waiting. */
   answer(from: PeerLink, { host }: Probe, nowMs: number): void {
     const { self, record, timing, links } = this.#parts;
     if (host === self) {
@@ -79,12 +78,12 @@ export class Suspicions {
     if (asked === undefined) return;
     const isHeard = asked.state === "up" && asked.suspectedMs === undefined;
     from.sendProbe({ t: "probed", host, ...(isHeard && { heardMs: asked.silentMs(nowMs) }) });
-    // Heard just now is alive; anything longer is worth one question, because its own turn may be far off.
+    // A target seen just now is alive; otherwise probe it, because its next heartbeat may be far off.
     const isStale = asked.silentMs(nowMs) > timing.turnMs;
     if (isHeard && isStale && links.beatPauseMs > timing.beatMs) this.#suspect(asked, nowMs);
   }
 
-  /** An answer. What a host says of itself is heard anyway. */
+  /** Takes a probe reply. A reply about the sender itself has already counted as activity. */
   take(from: HostId, { host, heardMs }: ProbeReply, nowMs: number): void {
     if (host === from) return;
     this.#parts.record(host)?.heardThrough(from, heardMs === undefined ? undefined : nowMs - heardMs);

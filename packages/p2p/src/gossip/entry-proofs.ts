@@ -13,8 +13,8 @@ const provedMax = 16_384;
 const rememberedMax = 8_192;
 
 /**
- * Signatures of gossip entries. An entry travels on through others, so the connection it comes over proves nothing about
- * its origin; the signature does. It covers the fleet, the origin, the life, the number, the key and the body.
+ * Gossip entries are relayed, so only a signature proves their origin. It covers the fleet, the origin, the run, the
+ * number, the key and the body.
  */
 export class EntryProofs {
   readonly #fleet: string;

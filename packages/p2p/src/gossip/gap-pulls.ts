@@ -51,7 +51,7 @@ export class GapPulls {
     return !this.#pulling.has(host) && this.#pulling.size < pullsMost;
   }
 
-  /** Asks for a hole; what comes is delivered like gossip, and what does not is asked for again by the next look. */
+  /** Pulls a hole. What arrives is delivered like gossip; the rest is requested again at the next check. */
   async pull(member: Member, connection: Connection, major: number, hole: Hole): Promise<void> {
     if (this.#pulling.has(member.hostId)) return;
     this.#pulling.add(member.hostId);

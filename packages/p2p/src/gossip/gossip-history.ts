@@ -8,7 +8,7 @@ export class GossipHistory {
   #bytes = 0;
   #seq = 0;
 
-  /** @param life larger than that of any earlier network of this host; a clock that was set back costs one digest round. */
+  /** @param life the run number, larger than any earlier one of this host; a clock that was set back costs one digest round. */
   constructor(life: number) {
     this.life = life;
   }

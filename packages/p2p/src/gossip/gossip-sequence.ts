@@ -1,9 +1,6 @@
 /**
- * Which of one host's gossip batches came, and which are missing.
- *
- * Every batch has its sender's number, one higher each time, and heartbeats say how high it stands. So a lost batch shows, be it
- * in the middle or the last one, and a repeated one shows too. Batches overtake each other on different paths through the
- * mesh, so a hole counts only once it is a little old.
+ * Tracks which of one host's gossip batches are missing. Batches are numbered and heartbeats carry the latest number,
+ * so both losses and duplicates show. The mesh reorders batches, so a hole counts only after a short delay.
  */
 import type { GossipPosition } from "../schemas/frame-schema.ts";
 
@@ -53,14 +50,14 @@ export class GossipSequence {
     return this.#pullsWithoutGossip;
   }
 
-  /** The origin itself says over its own connection in which life it is and how far: whatever was before is not asked for. */
+  /** The origin reports its run and position over its own connection; earlier batches are not requested. */
   greet(position: GossipPosition): void {
     if (position.life === this.#life) this.announce(position);
     else this.#begin(position.life, position.seq);
     this.#pullsWithoutGossip = 0;
   }
 
-  /** The origin says how far it is. */
+  /** The origin reports its position. */
   announce(position: GossipPosition): void {
     if (position.life !== this.#life || position.seq <= this.#highest) return;
     this.#raise(position.seq);

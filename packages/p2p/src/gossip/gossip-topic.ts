@@ -52,7 +52,7 @@ export class GossipTopic {
       node.services.gossip,
       names.majors.map((major) => names.topic(major)),
     );
-    // The wall clock only tells one start of this host from the next; peers take a smaller one from a greeting.
+    // The wall clock only distinguishes this host's runs; peers accept a smaller value from a hello.
     this.history = new GossipHistory(Date.now());
   }
 

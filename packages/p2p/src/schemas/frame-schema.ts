@@ -1,11 +1,11 @@
-/** The frames around messages: greeting, heartbeat, notice, probe, gossip batch, and the pull of a batch that got lost. */
+/** The frames around messages: hello, heartbeat, notice, probe, gossip batch, and the pull of a lost batch. */
 import type { HostId, Message } from "@berth/claims";
 import { z } from "zod";
 import { maxNoticeLength } from "../agent-notice.ts";
 import { counter, hostId, id } from "./common-schema.ts";
 import { messageSchema } from "./message-schema.ts";
 
-/** Where a host's gossip stands: batches are numbered within one life of the sender's network. */
+/** A host's gossip position: batches are numbered within one run (`life`) of the sender. */
 export interface GossipPosition {
   readonly life: number;
   /** Number of the last batch, 0 before the first. */
@@ -33,20 +33,20 @@ export interface NoticeFrame {
   readonly parts: number;
   readonly text: string;
 }
-/** Do you hear this host? Asked of it itself, an answer is enough. */
+/** Asks whether the receiver reaches this host. If it is the receiver itself, any reply is enough. */
 export interface Probe {
   readonly t: "probe";
   readonly host: HostId;
 }
-/** How long ago the asked one heard that host; absent when it does not. */
+/** How long ago the sender last reached that host; absent if it is unreachable. */
 export interface ProbeReply {
   readonly t: "probed";
   readonly host: HostId;
   readonly heardMs?: number;
 }
-/** What follows the greeting on a message stream. */
+/** What follows the hello on a message stream. */
 export type LinkFrame = MessageFrame | NoticeFrame | Probe | ProbeReply;
-/** I live, my gossip stands at `seq`, and your heartbeat `echo` waited `heldMs` here. */
+/** `seq` is the sender's gossip position; it held the receiver's heartbeat `echo` for `heldMs`. */
 export interface Heartbeat extends GossipPosition {
   readonly t: "beat";
   readonly n: number;
@@ -58,7 +58,7 @@ export interface GossipBatch extends GossipPosition {
   readonly origin: HostId;
   readonly m: Message;
 }
-/** Please send your batches `from` to `to` of this life again. */
+/** Requests the batches `from` to `to` of the run `life` again. */
 export interface Pull {
   readonly t: "pull";
   readonly life: number;

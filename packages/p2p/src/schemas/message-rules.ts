@@ -2,7 +2,7 @@
 import type { Message } from "@berth/claims";
 import type { MemberRole } from "../peer-network.ts";
 
-/** Whether a member of this role may say this. An observer asks for gossip; its own word, and any vote, is refused. */
+/** Whether this role may send the message. An observer may request gossip, but neither publish nor vote. */
 export function isAllowed(role: MemberRole, message: Message): boolean {
   if (role !== "observer") return true;
   return message.kind === "gossip-digest" || message.kind === "gossip-summary" || message.kind === "gossip-want";

@@ -1,4 +1,4 @@
-/** The schema of every message of the protocol: what another agent may say, key by key. Anything else is refused. */
+/** The schema of every protocol message, key by key. Anything else is refused. */
 import type { AcceptReply, Ballot, ClaimValue, Configuration, Message, SnapshotPage } from "@berth/claims";
 import { z } from "zod";
 import { count, counter, guestId, head, holdSubject, hostId, id, short, text } from "./common-schema.ts";
@@ -34,7 +34,7 @@ const profile = z.strictObject({
   pollMs: z.number(),
   clockResolutionMs: z.number(),
 });
-/** The configuration that all members live by. */
+/** The configuration that all members share. */
 export const configurationSchema: z.ZodType<Configuration> = z.strictObject({
   number: counter,
   voters,

@@ -3,7 +3,7 @@ import type { PolicyDocument, RolloutStatus } from "../pushed-policy.ts";
 import { counter, hostId, text } from "./common-schema.ts";
 import { plainName } from "./fleet-schema.ts";
 
-/** Leaves room for the rest of the document in one notice. Policy compresses to a fifth or less. */
+/** Leaves space for the rest of the document in one notice. Policy compresses to a fifth or less. */
 export const bundleCharsMax = 500_000;
 
 export const policyDocumentSchema: z.ZodType<PolicyDocument> = z.strictObject({

@@ -6,7 +6,7 @@ import { isPlainMessagePack } from "./wire-shape.ts";
 export const frameBytesMax = 64 * 1024;
 
 // Records would be state shared with a peer; maps as objects and 64-bit numbers as bigint leave one reading for each byte string.
-// An absent property and one that is `undefined` mean the same, and only the former can be told.
+// An absent property and one that is `undefined` mean the same, and only the former can be encoded.
 const options: Options & { readonly skipValues: readonly unknown[] } = {
   useRecords: false,
   mapsAsObjects: true,

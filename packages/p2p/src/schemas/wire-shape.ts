@@ -1,10 +1,9 @@
 /**
- * A look at MessagePack bytes before anything is built from them.
+ * Validates MessagePack bytes before they are decoded.
  *
- * The decoder believes lengths: five bytes that announce an array of thirty million elements make it ask for the memory first
- * and find out later, and nested arrays use its stack. It also makes dates, sets, regular expressions and references
- * for any sender that asks for them. So the bytes are walked once, without building: everything that is announced must be there,
- * nesting is bounded, and only nil, booleans, numbers, text, arrays and maps occur.
+ * The decoder trusts lengths: five bytes can make it allocate an array of thirty million elements, and nested arrays
+ * use its stack. It also builds dates, sets, regular expressions and references on request. So everything announced
+ * must be present, nesting is bounded, and only nil, booleans, numbers, strings, arrays and maps may occur.
  */
 
 /** Nesting that a message may have; the deepest of ours has 7. */

@@ -1,10 +1,9 @@
 /**
- * How much one member may say.
+ * Rate limit per member (a token bucket).
  *
- * gossipsub keeps every accepted message for some seconds and every sender's name for it for minutes, so a member that publishes without
- * end fills the memory of all others. Each origin has an allowance that refills steadily: a whole fleet of guests may
- * change at once, and a flood stops here, before it is decoded or passed on. What goes over a stream to this host alone is
- * not kept, and costs only the time to read it: so it may be more.
+ * gossipsub keeps accepted messages for seconds and their ids for minutes, so one member could fill the memory of all
+ * others. The burst lets all guests change at once; a flood is dropped before it is decoded or relayed. Direct
+ * messages are not kept, so their limit is higher.
  */
 
 export interface AllowanceRate {
@@ -13,7 +12,7 @@ export interface AllowanceRate {
   readonly bytesPerSecond: number;
 }
 
-/** Gossip: at once a thousand guests told about six times. */
+/** Gossip: the burst covers about six updates each for a thousand guests. */
 export const gossipRate: AllowanceRate = { burstBytes: 2 * 1024 * 1024, bytesPerSecond: 512 * 1024 };
 /** Messages over a link: 4,000 small ones in a second keep a fifth of a core busy; a claim of a thousand guests needs 40. */
 export const directRate: AllowanceRate = { burstBytes: 8 * 1024 * 1024, bytesPerSecond: 4 * 1024 * 1024 };

@@ -20,14 +20,14 @@ const turnMostMs = 8_000;
 const hopelessPauseMs = 30_000;
 
 interface Attempt {
-  /** Whom it is for and where: another key or address on the list begins anew, and nothing that was found out before holds. */
+  /** The member's key and addresses: a change to either resets this state. */
   readonly target: string;
   /** Earliest moment of the next dial, of the awake clock. */
   nextMs: number;
   /** Of a turn it waits this much, 1 in the mean: so some host is dialled at any time. */
   place: number;
   failures: number;
-  /** Its link stood in this life, and is gone. */
+  /** Its link was up in this run, and is gone. */
   isLost?: boolean;
   /** Dials in a row that were given up, though something answered. */
   timeouts: number;
@@ -43,12 +43,12 @@ export interface DiallerParts {
   readonly node: PeerNode;
   readonly links: PeerLinks;
   readonly tally: PeerTally;
-  /** Pauses and patience are measured by it: a host that did other work has not waited, and one that is short of time dials more seldom. */
+  /** Measures backoff and timeouts: time spent on other work does not count, so an overloaded host dials less often. */
   readonly clock: AwakeClock;
   readonly isDialled: (member: Member) => boolean;
-  /** Where the member can be dialled: what the list says, and what the local network does. */
+  /** The member's addresses, from the member list and from local discovery. */
   readonly addressesOf: (member: Member) => readonly string[];
-  /** The member answers, but shares no protocol with this host: says why it is hopeless for now, or undefined. */
+  /** For a member that answers but shares no protocol with this host: why a retry is pointless for now, or undefined. */
   readonly diagnose: (member: Member) => Promise<string | undefined>;
 }
 

@@ -53,7 +53,7 @@ export class FrameChannel {
     return this.#queuedBytes;
   }
 
-  /** Queues a frame; false when only more urgent ones wait and there is no room. */
+  /** Queues a frame; false if the queue is full of more urgent ones. */
   offer(bytes: Uint8Array, priority: "urgent" | "bulk"): boolean {
     if (this.#ended) return false;
     while (!this.#hasRoom(bytes)) {

@@ -1,13 +1,12 @@
 /**
- * Who may be in the middle of a handshake, when more want to be than there are places.
+ * Assigns handshake slots. libp2p refuses every caller while all slots are taken, so a few idle sockets could lock out
+ * each member that reconnects. Two rules prevent that:
  *
- * A caller has a place before anything is known of it. libp2p counts places and refuses every caller while all are taken, so a stranger with
- * a few sockets that say nothing would keep out each member whose link broke. Here two rules stand before that:
+ * 1. The oldest caller that has sent nothing gives way to a new one. A real host sends as soon as it is connected, and
+ * no work is lost.
  *
- * - A caller that has said nothing gives way to the next one, the first of them first. A host speaks in the moment in which it is connected, however far it
- *   is; and nothing was done for it yet that would have to be done again.
- * - Where all have spoken, the address of a member still has places of its own. Not without end, as libp2p's list of allowed addresses has it: a
- *   member's guests connect from its address too.
+ * 2. A member's address has reserved slots. They are limited, unlike libp2p's allow list, because the member's guests
+ * connect from that address too.
  */
 
 import { AgentError } from "@berth/runtime/agent-error";

@@ -31,7 +31,7 @@ export interface PeerNodeParts {
   readonly lan?: LanDiscovery;
 }
 
-/** A libp2p node with limits, not yet started. Nothing is discovered: the member list says who there is. */
+/** A libp2p node with limits, not yet started. It discovers nothing: peers come from the member list. */
 export function createPeerNode(parts: PeerNodeParts): Promise<PeerNode> {
   const { init, names, guards, tally, members, lan } = parts;
   const memberCount = members().others.length;
@@ -54,7 +54,7 @@ export function createPeerNode(parts: PeerNodeParts): Promise<PeerNode> {
     ...(init.networkKey !== undefined && { connectionProtector: preSharedKey({ psk: init.networkKey }) }),
     streamMuxers: [
       patchedYamux({
-        // Its pings tell nothing that our heartbeats do not, and each wakes both hosts.
+        // Its pings add nothing to our heartbeats, and each wakes both hosts.
         enableKeepAlive: false,
         maxInboundStreams: limits.streamsMax,
         maxOutboundStreams: limits.streamsMax,
@@ -121,7 +121,7 @@ function gossipService(names: ProtocolNames, guards: PeerGuards) {
     doPX: false,
     emitSelf: false,
     ...narrowMesh,
-    // Telling others what one has: here batches have numbers, heartbeats tell the last one, and holes are pulled.
+    // Advertising message ids is not needed: batches are numbered, heartbeats carry the last number, and holes are pulled.
     Dlazy: 0,
     gossipFactor: 0,
     maxInboundStreams: 2,
@@ -152,8 +152,8 @@ function latin1(bytes: Uint8Array | undefined): string {
 }
 
 /**
- * Who may connect. Noise has proved by then that the other side holds the private key of its peer id; the list says whether
- * that peer id is a member; of two machines with one key, the first is let in. Nothing is dialled that is not on the list either.
+ * Noise has already proved that the remote side holds the key of its peer id. Only members may connect or be dialled,
+ * and of two machines with one key only the first.
  */
 function connectionRules(members: () => MemberList, tally: PeerTally, isClone: ClonePredicate): ConnectionGater {
   const isStranger = (peerId: PeerId) => members().peer(peerId.toString()) === undefined;
@@ -175,7 +175,7 @@ function connectionRules(members: () => MemberList, tally: PeerTally, isClone: C
     denyDialMultiaddr: () => false,
     denyInboundEncryptedConnection: refuseCloneToo,
     denyOutboundEncryptedConnection: refuseCloneToo,
-    // Addresses come from the member list only; what peers say of themselves and others is not kept.
+    // Addresses come from the member list only; those that peers advertise are not kept.
     filterMultiaddrForPeer: () => false,
   };
 }

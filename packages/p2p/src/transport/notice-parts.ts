@@ -85,7 +85,7 @@ const membersOnly: ReadonlySet<AgentNotice["kind"]> = new Set([
   "set-back",
 ] as const);
 
-/** Whether a member of this role may say this, or be told it. */
+/** Whether a member of this role may send or receive the notice. */
 export function isNoticeAllowed(role: "voter" | "member" | "observer", notice: AgentNotice): boolean {
   return role !== "observer" || !membersOnly.has(notice.kind);
 }

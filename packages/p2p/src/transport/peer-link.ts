@@ -30,7 +30,7 @@ export interface PeerLinkParts {
   readonly tally: PeerTally;
   readonly timing: PeerTiming;
   readonly clock: AwakeClock;
-  /** This host's own greeting, with its gossip's position of now. */
+  /** This host's hello, with its current gossip position. */
   readonly hello: () => Hello;
 }
 
@@ -42,7 +42,7 @@ export interface PeerLinkEvents {
   readonly onNotice: (link: PeerLink, notice: AgentNotice) => void;
   readonly onProbe: (link: PeerLink, probe: Probe) => void;
   readonly onProbed: (link: PeerLink, reply: ProbeReply) => void;
-  /** Whether this member may say as much as that now. */
+  /** Whether this many bytes are within the member's rate limit. */
   readonly isAllowed: (link: PeerLink, bytes: number) => boolean;
   readonly onPosition: (link: PeerLink, position: GossipPosition) => void;
   readonly onEnd: (link: PeerLink) => void;
@@ -90,7 +90,7 @@ export class PeerLink {
     return this.#hello;
   }
 
-  /** Both streams are open and the peer has greeted. */
+  /** Both streams are open and the peer's hello has arrived. */
   get isWhole(): boolean {
     return !this.#ended && this.#hello !== undefined && this.#beats !== undefined;
   }
@@ -115,12 +115,12 @@ export class PeerLink {
     return this.#messages.offer(bytes, priority);
   }
 
-  /** What the peer's release says that it can. */
+  /** Whether the peer announced the feature. */
   can(feature: string): boolean {
     return this.#hello?.features.includes(feature) === true;
   }
 
-  /** Sends a notice, in as many frames as it needs; false when there is no room. */
+  /** Sends a notice, in as many frames as it needs; false if the queue is full. */
   sendNotice(text: string): boolean {
     this.#noticeNumber += 1;
     const pieces = cutText(text);
@@ -130,7 +130,7 @@ export class PeerLink {
     });
   }
 
-  /** Asks the peer whether it hears a host, or answers that. */
+  /** Sends a probe or a probe reply. */
   sendProbe(frame: Probe | ProbeReply): void {
     this.#messages.offer(encodeFrame(frame), "urgent");
   }

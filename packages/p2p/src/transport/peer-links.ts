@@ -12,7 +12,7 @@ export interface PeerLinksParts extends PeerLinkParts {
   readonly node: PeerNode;
   readonly names: ProtocolNames;
   readonly members: () => MemberList;
-  /** What a peer may take to greet. */
+  /** Timeout for a peer's hello. */
   readonly greetMs: number;
   /** Peers that get every heartbeat; with more, each has its turn. */
   readonly beatPeersMax: number;
@@ -73,7 +73,7 @@ export class PeerLinks {
     return beatPauseMs(this.#parts.timing, this.#links.size, this.#parts.beatPeersMax);
   }
 
-  /** Sends heartbeats that are due, and ends links whose peer does not greet. */
+  /** Sends heartbeats that are due, and ends links whose peer sends no hello. */
   tick(nowMs: number): void {
     const pauseMs = this.beatPauseMs;
     // Where they take turns each link has its own moment, evenly spread: of those that wait for a dead peer, one waits only a moment.

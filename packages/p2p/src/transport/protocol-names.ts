@@ -1,9 +1,9 @@
 /**
- * What the wire protocol is called, and which releases understand each other.
+ * Names and versions of the wire protocol.
  *
- * The major version is part of the names of streams and topics: two releases talk in the highest major that both have, so a
- * release that introduces a major keeps the one before, and neighbours always share one. Smaller additions are
- * *features*, told in the hello: no host sends what the other side has not said it knows.
+ * The major version is part of stream and topic names. Two releases use the highest major they share, so a release
+ * that adds a major keeps the previous one. Smaller additions are *features*, announced in the hello: a host sends
+ * nothing that its peer has not announced.
  */
 import { AgentError } from "@berth/runtime/agent-error";
 
@@ -11,17 +11,17 @@ import { AgentError } from "@berth/runtime/agent-error";
 export const protocolMajors: readonly number[] = [1];
 
 /**
- * `gap-pull`: answers for gossip batches that got lost on the way. `notices`: takes what agents tell each other beside the protocol.
- * `probe`: says whether it hears another host. `orders`: takes what an operator asks of it from another host. `troubles`: takes what others
- * have to complain of. `policy`: takes policy that was pushed to the whole fleet. `journals`: takes what happened on others.
- * `moves`: takes part in live moves. `holds`: grants and takes long leases. `retry`: takes that order. `failed-promises`: takes that notice.
+ * `gap-pull`: resends lost gossip batches. `probe`: answers probes. `moves`: takes part in live migration. `holds`:
+ * grants and accepts long leases. The others name what a host accepts: `notices` (messages outside the protocol),
+ * `orders` (remote commands), `troubles` (health conditions), `policy` (pushed policy), `journals` (events), `retry`
+ * (that command) and `failed-promises` (that notice).
  */
 export const protocolFeatures: readonly string[] = [
   ...["gap-pull", "notices", "probe", "orders", "troubles", "policy", "journals", "moves", "holds", "retry"],
   "failed-promises",
 ];
 
-/** Names of one fleet. The fleet's id is in each of them, so that agents of two fleets have nothing to say to each other. */
+/** Names of one fleet. Each contains the fleet's id, so that agents of two fleets share no protocol. */
 export class ProtocolNames {
   readonly majors: readonly number[];
   readonly #root: string;

@@ -5,13 +5,11 @@ type TransportMaker = ReturnType<typeof tcp>;
 type Dial = ReturnType<TransportMaker>["dial"];
 
 /**
- * TCP that gives up sooner on a host that does not answer at all, and on nothing else.
+ * TCP with a short timeout for the SYN only.
  *
- * The kernel repeats a lost SYN after one second, then after two more. So a host that dials through a partition and waits is
- * found up to two seconds after the heal; one that gives up after `connectMs` and dials anew is there sooner. The answer to
- * a SYN comes from the other kernel, however busy that host is; what follows it, the handshakes, keeps its longer limit.
- *
- * An answer may be there while this process was held up. So the limit is judged after the event loop has looked once more.
+ * The kernel repeats a lost SYN after one second, then after two more, so redialling after `connectMs` recovers from a
+ * partition sooner. The remote kernel answers a SYN however busy its host is; later handshakes keep their longer
+ * limit. The timeout is judged after one more turn of the event loop, in case this process was stalled.
  */
 export function quickConnect(init: Parameters<typeof tcp>[0], connectMs: number): TransportMaker {
   const make = tcp(init);

@@ -1,13 +1,13 @@
 /**
- * Messages that wait behind everything else. They are taken in slices, after whatever else came in the same turn; while this host is
- * late with its work they get one slice now and then, and the oldest makes room.
+ * Low-priority messages, processed in time slices after everything else in the same turn. While this host lags they
+ * get only an occasional slice, and the oldest are dropped.
  */
 
 /** Work on them in one turn of the event loop. Milliseconds. */
 const sliceMs = 5;
 /** Between two slices while this host is late with its work. Milliseconds. */
 const pauseMs = 250;
-/** Messages that wait at most: a fleet of ten says as much in some seconds when all its guests change. */
+/** Queue limit: a fleet of ten sends this many in a few seconds when all its guests change. */
 const waitingMax = 512;
 
 export interface SlowLaneParts<T> {

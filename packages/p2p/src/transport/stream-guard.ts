@@ -5,11 +5,11 @@ import { crowding } from "../peer-limits.ts";
 import type { Member } from "../peer-network.ts";
 import type { PeerTally } from "../peer-tally.ts";
 
-/** Between two looks. Milliseconds. */
+/** Interval between checks, in ms. */
 export const guardMs = 500;
 /** A peer that once was whole may lack a stream for this long. Milliseconds. */
 const lackMs = 1_000;
-/** The longest patience with a peer that was cut again and again and never became whole. Milliseconds. */
+/** The longest timeout for a peer that was repeatedly disconnected and never had all its streams, in ms. */
 const lackMostMs = 32_000;
 
 export interface StreamGuardParts {
@@ -21,7 +21,7 @@ export interface StreamGuardParts {
   readonly lackOf: (member: Member) => string | undefined;
   /** Asks for what is lacking once more over the connection that stands; false where that cannot be. */
   readonly reopen: (member: Member, lack: string) => boolean;
-  /** Finds out and says why, while the connection still stands. */
+  /** Logs the cause while the connection is still open. */
   readonly diagnose: (member: Member) => Promise<unknown>;
 }
 
@@ -35,10 +35,9 @@ interface Lack {
 }
 
 /**
- * Looks for connected peers with whom something has silently stopped: gossip whose stream died with another connection or was
- * closed over one bad message is never opened again by libp2p. Such a peer is cut, and dialled anew with everything. To one that
- * never was whole gossip's stream is first asked for once more; it may only be overloaded, and a new connection is more work
- * for it. For the same reason it gets twice as long after each cut.
+ * Finds connected peers that lack a stream: libp2p never reopens a gossip stream that died with another connection or
+ * was closed over a bad message. Such a peer is disconnected and redialled. One that never had all streams may only be
+ * overloaded, so its gossip stream is first requested again, and its timeout doubles with each disconnect.
  */
 export class StreamGuard {
   readonly #parts: StreamGuardParts;
@@ -48,7 +47,7 @@ export class StreamGuard {
     this.#parts = parts;
   }
 
-  /** One look at every peer. `nowMs` is of the awake clock: a host that slept finds no peer at fault. */
+  /** Checks every peer. `nowMs` is of the awake clock, so a host that was suspended blames no peer. */
   look(members: readonly Member[], nowMs: number): void {
     for (const member of members) {
       const connections = this.#parts.connections(member);

@@ -4,8 +4,8 @@ import type { PeerTally } from "../peer-tally.ts";
 const inboundErrors = "libp2p_connection_manager_dials_inbound_errors_total";
 
 /**
- * libp2p refuses connections deep inside: too many, too fast, no private-network key, no handshake in time. It tells its
- * metrics, so these metrics listen to that one counter and let everything else go.
+ * libp2p reports refused connections (too many, too fast, no private-network key, handshake timeout) only to its
+ * metrics, so this implementation watches that one counter and ignores the rest.
  */
 export function upgradeFailures(tally: Pick<PeerTally, "warn">): Metrics {
   const silent = {

@@ -5,7 +5,7 @@
  * 192.168.122.1 of its own, so that this address of another host leads to the one that dials.
  */
 export function isWrongKey(error: unknown): boolean {
-  // Noise says so in words only, and the dial queue wraps it.
+  // Noise reports this only in its error text, and the dial queue wraps it.
   if (error instanceof AggregateError) return error.errors.length > 0 && error.errors.every(isWrongKey);
   return (
     error instanceof Error &&
