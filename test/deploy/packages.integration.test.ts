@@ -68,7 +68,9 @@ describe("the Debian package", { tags: "dpkg" }, () => {
       env: { ...process.env, DEB_COMPRESS: "-Znone", ...environment },
     }).trim();
   const dpkg = (...args: readonly string[]) => {
-    const all = [`--root=${root}`, "--force-script-chrootless", "--force-depends", "--log=/dev/null", ...args];
+    // An ordinary user has no sbin in PATH.
+    const force = "--force-script-chrootless,depends,not-root,bad-path";
+    const all = [`--root=${root}`, force, "--log=/dev/null", ...args];
     const { status, stdout, stderr } = spawnSync("dpkg", all, { encoding: "utf8" });
     return { status, output: stdout + stderr };
   };
