@@ -5,9 +5,9 @@ import { functionGroups } from "../src/functions/function-table.ts";
 import type { PolicyFunction } from "../src/functions/function-types.ts";
 import { systemVariableTable } from "../src/hard-classes/system-variable-rows.ts";
 
-const page = fileURLToPath(new URL("../../../docs/functions.md", import.meta.url));
+const page = (name: string) => fileURLToPath(new URL(`../../../docs/${name}.md`, import.meta.url));
 
-const opening = `# Functions and variables
+const opening = `# Functions
 
 Berth implements the functions of CFEngine 3.21 with cf-agent's results, except those listed with a reason for their absence.
 \`npm run reference\` generates this page. Arguments in brackets are optional; \`...\` repeats. Pass a list or container by name, as \`@(name)\` or as JSON.
@@ -22,15 +22,15 @@ Berth implements the functions of CFEngine 3.21 with cf-agent's results, except 
 function variableSections(): string {
   const entries = [...systemVariableTable].sort(([left], [right]) => (left < right ? -1 : 1));
   return [
-    "## Host variables",
+    "# Host variables",
     "",
-    "Policy reads them as `$(sys.fqhost)`, or with a key as `$(sys.ipv4[eth0])`.",
+    "Policy reads them as `$(sys.fqhost)`, or with a key as `$(sys.ipv4[eth0])`. `npm run reference` generates this page.",
     "",
     "| variable | type | value |",
     "|---|---|---|",
     ...entries.flatMap(([name, row]) => ("absent" in row ? [] : [`| \`${name}\` | ${row.type} | ${row.doc} |`])),
     "",
-    "### Undefined variables",
+    "## Undefined variables",
     "",
     "| variable | value in CFEngine | why Berth lacks it |",
     "|---|---|---|",
@@ -61,5 +61,6 @@ test("the manual lists every function and host variable as the tables have them"
       "\n",
     );
   });
-  await expect([opening, ...groups, variableSections()].join("\n")).toMatchFileSnapshot(page);
+  await expect([opening, ...groups].join("\n")).toMatchFileSnapshot(page("functions"));
+  await expect(variableSections()).toMatchFileSnapshot(page("variables"));
 });
