@@ -28,7 +28,6 @@ export type CliErrorCode =
   | "SIMULATION_REFUSED";
 
 export interface CliErrorInit {
-  /** One sentence that says what to do about it. */
   readonly remedy?: string;
   /** How the process ends. @default by code: 64 for USAGE, 4 for NOT_FOUND, 6 for REFUSED, 1 otherwise */
   readonly exitCode?: ExitCode;

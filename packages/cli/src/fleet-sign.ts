@@ -4,7 +4,6 @@ import { join } from "node:path";
 /** `hidden`: this user may not look, or the disk does not answer. It may be there all the same. */
 export type FleetSign = "there" | "absent" | "hidden";
 
-/** Looks for the file that every host of a fleet has. */
 export function fleetSign(stateDir: string): FleetSign {
   return signOf(join(stateDir, "fleet.json"));
 }

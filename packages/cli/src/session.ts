@@ -12,7 +12,6 @@ export interface OutputChoice {
   readonly headers: boolean;
 }
 
-/** What an answer says beside its items; `asSeenBy` is this host where it is left out. */
 export type ListRest = Partial<Pick<ListOptions, "unreachable" | "extra" | "asSeenBy">>;
 
 export interface SessionComponents {
@@ -27,9 +26,7 @@ export class Session {
   readonly terminal: Terminal;
   readonly run: SessionComponents["run"];
   readonly wholeProgram: SessionComponents["wholeProgram"];
-  /** The host that answers, as `asSeenBy` names it. */
   readonly host: string = hostname();
-  /** How the run ends unless something throws. */
   exitCode: ExitCode = exitCodes.fine;
   private colourMode: ColourMode = "auto";
 

@@ -24,7 +24,6 @@ export interface Person {
 
 export interface TextSink {
   readonly isTerminal: boolean;
-  /** Columns of the terminal, where it is one. */
   readonly columns: number | undefined;
   write(text: string): void;
 }

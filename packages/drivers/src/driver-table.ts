@@ -19,7 +19,6 @@ export type HypervisorOpener = (uri: string, config: BerthConfig) => Promise<Hyp
 export interface FenceDriverInit {
   /** The URI for QEMU's guests, or `embedded:///`. */
   readonly uri: string;
-  /** Contains the embedded hypervisor's state. */
   readonly stateDir: string;
   readonly places: ProcessPaths;
 }

@@ -80,7 +80,6 @@ export interface IncomingMigration {
 /** Live migration of one guest at one hypervisor. Methods throw the hypervisor's errors. */
 export interface GuestMover {
   describe(): Promise<RunningGuest>;
-  /** What ties the guest to this host. */
   sourceObstacle(): Promise<Obstacle | undefined>;
   /** What this host lacks for a guest that runs as `xml` says, disks aside. */
   destinationObstacle(xml: string): Promise<Obstacle | undefined>;

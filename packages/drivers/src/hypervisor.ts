@@ -73,7 +73,6 @@ export interface Hypervisor {
   networkXml(names: readonly string[], view: XmlView, options?: XmlOptions): Promise<XmlAnswers>;
   /** The XML that the hypervisor would return for this domain or network if it were defined. Some drivers define it briefly to find out. */
   readDefinition(xml: string): Promise<ReadDefinition>;
-  /** Those of the absolute paths that exist as files or volumes. */
   existingVolumes(paths: readonly string[]): Promise<ReadonlySet<string>>;
   /** Virtual sizes of the disks at these absolute paths. Unknown ones are omitted. */
   volumeBytes(paths: readonly string[]): Promise<ReadonlyMap<string, number>>;

@@ -29,7 +29,6 @@ export interface HostHealth {
   readonly host: readonly string[];
   readonly guests: readonly { readonly guest: GuestId; readonly why: string }[];
   readonly pending?: readonly DeferredChange[];
-  /** The host has the fleet key. */
   readonly signs?: boolean;
   readonly ailing?: readonly HealthCondition[];
   /** Guests for which no other host has enough free memory. */

@@ -23,7 +23,6 @@ export interface PeerGuards {
   readonly negotiationMs: number;
 }
 
-/** What only tests change: guards, and the release that a host pretends to be. */
 export interface PeerInternals {
   readonly guards: PeerGuards;
   readonly majors: readonly number[];

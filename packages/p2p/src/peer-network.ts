@@ -27,7 +27,6 @@ export interface MemberStatus {
   readonly roundTripMs?: number;
   /** As announced in the peer's hello. */
   readonly features: readonly string[];
-  /** Waiting to be sent to it. */
   readonly queuedBytes: number;
   /** Since it became suspect and was probed, directly and through others. It stays `up` until the probes time out. */
   readonly suspectedMs?: number;

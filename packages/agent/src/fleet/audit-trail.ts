@@ -12,7 +12,6 @@ export interface AuditEntry {
   readonly reason: string;
 }
 
-/** Name of the file in the state directory; a line of JSON for each act. */
 export const auditFile = "fleet-audit.jsonl";
 
 /** Adds a line. Throws what the file system throws: what cannot be written down is not done. */

@@ -99,7 +99,6 @@ export async function restoreHost(
   }
 }
 
-/** Files of the state folder by their path in it. */
 function partsOf(stateDir: string): readonly string[] {
   const { fleet, members, tokens, networkKey, removalNotices } = fleetPaths(stateDir);
   const named = [fleet, members, tokens, networkKey, removalNotices, keyCopiesPath(stateDir)];

@@ -44,7 +44,6 @@ export function recordKeyCopy(stateDir: string, copy: KeyCopy): void {
 
 export interface KeySituation {
   readonly members: Pick<MemberDocument, "members" | "fleetKey">;
-  /** This host has the key. */
   readonly isHere: boolean;
   readonly copies: readonly Pick<KeyCopy, "fleetKey">[];
 }

@@ -15,7 +15,6 @@ import { pushedPolicyPath } from "./pushed-policy-path.ts";
 /** What this host's disk says when its agent does not run. */
 export interface DiskView {
   readonly config: Configuration;
-  /** Guests that it owns. */
   readonly owned: readonly string[];
 }
 

@@ -40,7 +40,6 @@ export class Observer {
     this.#parts = components;
   }
 
-  /** Something happened: look as soon as possible. */
   request(): void {
     if (!this.#stopped && this.#order.request()) this.#plan(Math.max(0, this.#restUntilMs - performance.now()));
   }

@@ -59,7 +59,6 @@ export class RunDetails {
     );
   }
 
-  /** To be called after each look. */
   follow(domains: ReadonlyMap<string, ObservedDomain>): void {
     for (const [name, { run }] of this.#asked) {
       const domain = domains.get(name);

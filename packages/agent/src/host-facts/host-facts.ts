@@ -6,7 +6,6 @@ import { ownNames, parseHostsFile, qualifiedName } from "./hosts-file.ts";
 import { defaultGateway, interfaceFacts } from "./network-facts.ts";
 import { parseOsRelease } from "./os-release.ts";
 
-/** What only the hypervisors can tell; empty where they were not asked. */
 export interface HypervisorFacts {
   /** `9.0.0`, of the first libvirt that answered. */
   readonly libvirtVersion?: string;

@@ -107,7 +107,6 @@ function namesOf(all: readonly { readonly name: string }[]): readonly string[] {
   return all.map(({ name }) => name);
 }
 
-/** The promise that keeps a guest as it is. */
 function stateOf(state: ObservedDomain["state"]): Existing["state"] {
   if (!isActive(state)) return "down";
   return state === "paused" || state === "pm-suspended" ? "suspended" : "create";

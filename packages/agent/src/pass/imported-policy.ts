@@ -11,7 +11,6 @@ export interface Existing {
 
 export interface ImportInit {
   readonly existing: readonly Existing[];
-  /** Class of the hosts that may have them. */
   readonly environmentHost: string;
 }
 

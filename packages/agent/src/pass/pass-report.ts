@@ -15,7 +15,6 @@ export interface PassReport {
   readonly interrupted: boolean;
   /** Findings about the policy. With an error among them nothing was evaluated, planned or performed. */
   readonly diagnostics: readonly Diagnostic[];
-  /** Texts of the policy's reports promises, in order. */
   readonly reports: readonly string[];
   readonly promises: readonly PromiseReport[];
   readonly hypervisors: readonly HypervisorReport[];
@@ -26,7 +25,6 @@ export interface PromiseReport {
   readonly name: string;
   readonly kind: EnvironmentPromise["kind"];
   readonly type: EnvironmentPromise["type"];
-  /** The state that the promise asks for. */
   readonly promised: EnvironmentPromise["state"];
   /** One clause: how the state is reached here, such as "running" or "down, for class web1_host does not hold here". */
   readonly here: string;

@@ -10,12 +10,10 @@ import { promisedDefinition } from "./promised-definition.ts";
 import type { GuestMeans } from "./promised-guests.ts";
 
 export interface MeansContext {
-  /** All hypervisors answer now. */
   readonly hypervisorUp: boolean;
   /** The hypervisors were looked at in this life; before that, what they have is not known and is not held against a guest. */
   readonly looked: boolean;
   readonly domains: ReadonlyMap<string, ObservedDomain>;
-  /** A definition that travelled here. */
   readonly travelled: (guest: string) => { readonly uuid: string; readonly xml: string } | undefined;
   readonly identitySeed: string;
   /** The UUID under which a guest in a cloud is managed. */
@@ -64,7 +62,6 @@ export function guestMeans(promise: GuestPromise, context: MeansContext): GuestM
   };
 }
 
-/** Names of the disks that only this guest may write on. */
 function diskNames(promise: GuestPromise, travelled: string | undefined, host: DiskHost): readonly string[] {
   const before = namedDisks.get(promise);
   const nowMs = performance.now();

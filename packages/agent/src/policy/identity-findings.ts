@@ -22,7 +22,6 @@ import { promisedDefinition } from "./promised-definition.ts";
 
 export const identityFindingCodes: ReadonlySet<string> = new Set(["GUEST_UUID_TWICE", "GUEST_DISK_TWICE"]);
 
-/** A UUID or a disk, and the guest that it is promised to. */
 interface Use {
   readonly promise: GuestPromise;
   readonly what: string;

@@ -41,7 +41,6 @@ export interface BesidesAnswer {
   readonly isRepeatable: boolean;
 }
 
-/** Evaluates in a thread of its own, which ends with it. */
 export async function evaluateBesides(init: PolicyLoadInit, facts: HostFacts): Promise<BesidesAnswer> {
   const request: BesidesRequest = { init, facts };
   // The bundle has the thread's file beside its own, and so have the sources.

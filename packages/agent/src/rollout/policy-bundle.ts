@@ -8,7 +8,6 @@ import { AgentError, reasonOf } from "@berth/runtime/agent-error";
 
 export type PolicyContent = Pick<PolicyDocument, "entry" | "bundle" | "digest">;
 
-/** Each host reads its own files. */
 export const ownFiles: PolicyContent = { entry: null, bundle: "", digest: digestOf("") };
 
 /** What a bundle may grow to when it is unpacked, bytes. */

@@ -211,7 +211,6 @@ export class RolloutKeeper implements Service {
     if (!isKnown) this.#broadcast();
   }
 
-  /** The first error that keeps this host from acting on a policy. */
   async #problemOf(policyPath: string): Promise<string | undefined> {
     const { config, agent } = this.#deps;
     const load = await loadPolicy({ files: [], config: { ...config, policyPath }, othersWait: true });

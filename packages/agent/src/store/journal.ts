@@ -80,7 +80,6 @@ export class Journal {
     return { kind: "entries", entries, last };
   }
 
-  /** Whether an entry of so many bytes fits into any half. */
   static isSmall(bytes: number): boolean {
     return pagesOf(bytes) <= halfPages;
   }

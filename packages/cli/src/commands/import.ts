@@ -59,7 +59,6 @@ function nothingWanted(domains: readonly ObservedDomain[], all: boolean): CliErr
   return new CliError("USAGE", "no guest is named", { remedy: `${remedy} Or give --all.` });
 }
 
-/** For programs that write policy of their own. */
 const importView: ListView<Existing> = {
   kind: "ImportList",
   columns: [],

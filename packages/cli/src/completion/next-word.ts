@@ -6,7 +6,6 @@ export interface Offer {
   readonly summary?: string;
 }
 
-/** Things whose names the agent knows. */
 export type NamedKind = "guest" | "host" | "network";
 
 /** `prefixed`: as `guest/web1`. */

@@ -30,7 +30,6 @@ const itemKinds = {
   variable: CompletionItemKind.Variable,
 } as const;
 
-/** Texts of open documents, by address. */
 type OpenTexts = Map<string, string>;
 
 export function serve(connection: Connection, policies: EditedPolicies): void {
@@ -43,7 +42,6 @@ export function serve(connection: Connection, policies: EditedPolicies): void {
 
 function tellFindings(connection: Connection, policies: EditedPolicies, texts: OpenTexts): void {
   const waiting = new Map<string, NodeJS.Timeout>();
-  /** Files with findings, by the document whose check found them. */
   const told = new Map<string, ReadonlySet<string>>();
 
   const check = async (uri: string): Promise<void> => {

@@ -17,7 +17,6 @@ export interface HoldScene {
   readonly timeoutSeconds: number;
 }
 
-/** Begins a hold, or gives it another end. */
 export async function beginHold(request: HoldRequest, scene: HoldScene): Promise<Act> {
   const { subject, operator } = request;
   const taken = await scene.client.hold(request);

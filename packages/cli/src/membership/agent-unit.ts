@@ -24,7 +24,6 @@ export function startAgentUnit(stateDir: string, session: Session): AgentUnit {
   return "failed";
 }
 
-/** Whether systemd runs the agent of this folder. */
 export function hasAgentUnit(stateDir: string, session: Session): boolean {
   return stateDir === unitStateDir && systemctl("cat", session);
 }

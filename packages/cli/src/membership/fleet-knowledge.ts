@@ -18,7 +18,6 @@ export interface VotersKnown {
   readonly signs: (host: string) => boolean | undefined;
 }
 
-/** The configuration in force as far as this host knows. */
 export async function votersKnown(options: FleetOptions, session: Session): Promise<VotersKnown> {
   try {
     const { claims, troubles } = await (await connect(options, session)).snapshot();
@@ -58,7 +57,6 @@ export async function refuseInHold(options: FleetOptions, session: Session): Pro
   }
 }
 
-/** What stands behind an act that a check would have refused. */
 export interface Insistence {
   readonly force?: true;
   readonly reason?: string;
@@ -96,7 +94,6 @@ export async function recordInsistence(
   recordAct(await stateDirOf(options, session), { at, operator: operatorName(operator, session), act, reason });
 }
 
-/** Writes down what was done to the fleet's files. A reason is kept where one was given. */
 export async function recordDone(
   act: string,
   { reason, operator }: Insistence,

@@ -2,7 +2,6 @@ import { text } from "node:stream/consumers";
 import { CliError } from "../cli-error.ts";
 import type { Session } from "../session.ts";
 
-/** For the help of an argument. */
 export const tokenSources =
   "`-`: from stdin; left out: from BERTH_TOKEN, or asked for. Those keep it out of process lists";
 

@@ -19,7 +19,6 @@ interface Leaver {
   readonly self: string;
   readonly fleet: string;
   readonly isListed: boolean;
-  /** No other host is on the list. */
   readonly isLast: boolean;
 }
 

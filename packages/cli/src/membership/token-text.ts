@@ -3,7 +3,6 @@ import { type ActOptions, wantsData } from "../act-answer.ts";
 import { formatDuration } from "../output/units.ts";
 import type { Session } from "../session.ts";
 
-/** A token just made: the only time that it is seen. */
 export interface MadeToken {
   readonly text: string;
   readonly record: TokenRecord;

@@ -27,7 +27,6 @@ export type Colour = keyof typeof sequences;
 
 export type Painter = (colour: Colour | undefined, text: string) => string;
 
-/** @returns a painter that writes SGR sequences when `enabled` */
 export function painter(enabled: boolean): Painter {
   if (!enabled) return (_colour, text) => text;
   return (colour, text) =>

@@ -20,7 +20,6 @@ export interface ListOptions {
   readonly format: OutputFormat;
   readonly headers: boolean;
   readonly paint: Painter;
-  /** Columns that a table may take. */
   readonly room?: number | undefined;
   /** The host that answers. */
   readonly asSeenBy: string;

@@ -22,11 +22,9 @@ export type ControlRequest =
 
 export type ControlAnswer =
   | { readonly kind: "status"; readonly status: SimulationStatus }
-  /** What was done, and what to look at now. */
   | { readonly kind: "done"; readonly did: string; readonly look: string }
   | { readonly kind: "refused"; readonly why: string; readonly known?: readonly string[]; readonly word?: string };
 
-/** Answers requests until it is closed. */
 export class ControlServer {
   readonly #server: Server;
   readonly #sockets = new Set<Socket>();

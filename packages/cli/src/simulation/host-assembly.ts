@@ -13,7 +13,6 @@ const answerMs = 1_000;
 export interface HostSurroundings {
   readonly guardian: Guardian;
   readonly story: Story;
-  /** The watchdog device of this host was not fed in time. */
   readonly onWatchdog: (host: string) => void;
 }
 
@@ -30,7 +29,6 @@ export function simulatedHost(plan: SimulationPlan, name: string, around: HostSu
   return new SimulatedHost({ guardian, onUnexpectedEnd, onWatchdog }, { name, places, watchdogMs });
 }
 
-/** What a process said last, for a user who wonders why it ended. */
 function lastLine(log: string): string {
   return readFileSync(log, "utf8").trimEnd().split("\n").at(-1)?.slice(0, 300) ?? "";
 }

@@ -7,7 +7,6 @@ export interface IncidentRow {
   readonly cause: string;
   readonly host: string;
   readonly effect: string;
-  /** From the cause to the effect. */
   readonly afterMs: number;
 }
 

@@ -105,7 +105,6 @@ export async function statusOf(folder: string): Promise<SimulationStatus> {
   throw new CliError("SIMULATION_REFUSED", answer.kind === "refused" ? answer.why : "the simulation gives no status");
 }
 
-/** Waits until the process of a simulation that was told to end is gone. */
 export async function waitForEnd(folder: string): Promise<void> {
   for (;;) {
     try {

@@ -16,7 +16,6 @@ export type ProcessState = "running" | "frozen" | "ended" | "off";
 
 export interface HostComponents {
   readonly guardian: Guardian;
-  /** Told when a process ends that the simulation did not end. */
   readonly onUnexpectedEnd: (role: Role, how: string) => void;
   /** Told when the watchdog device was not fed in time: the host must be reset. */
   readonly onWatchdog: () => void;
@@ -27,7 +26,6 @@ const restartMs = 1_000;
 /** An orderly end that takes longer is not waited for. */
 const patienceMs = 3_000;
 
-/** Power, processes, and nothing of what they do. */
 export class SimulatedHost {
   readonly name: string;
   readonly places: HostPlaces;

@@ -32,7 +32,6 @@ interface Pair {
   far: Socket | undefined;
 }
 
-/** The way from one host to one other. */
 export class SimulatedLink {
   readonly #init: LinkInit;
   readonly #server: Server;

@@ -5,7 +5,6 @@ import { createServer } from "node:net";
 import { CliError } from "../cli-error.ts";
 import { SimulatedLink } from "./simulated-link.ts";
 
-/** One direction between two hosts. */
 export interface Way {
   readonly from: string;
   readonly to: string;
@@ -22,7 +21,6 @@ interface Link extends Way {
   readonly link: SimulatedLink;
 }
 
-/** Addresses, links, and what is cut. */
 export class SimulatedNetwork {
   readonly #hosts: readonly string[];
   readonly #subnet: string;
@@ -58,17 +56,14 @@ export class SimulatedNetwork {
     return `/ip4/${addressOf(this.#subnet, this.#index(host))}/tcp/${peerPort}`;
   }
 
-  /** Where one host dials another: the link between the two. */
   dialAddress({ from, to }: Way): string {
     return `/ip4/${addressOf(this.#subnet, this.#index(from))}/tcp/${linkPort + this.#index(to)}`;
   }
 
-  /** The ways that are cut now, in order. */
   get cuts(): readonly Way[] {
     return [...this.#cut.values()].toSorted((left, right) => nameOf(left).localeCompare(nameOf(right)));
   }
 
-  /** Holds everything that one host sends to another. */
   cut(...ways: readonly Way[]): void {
     for (const way of ways) this.#cut.set(nameOf(way), way);
     this.#apply();
@@ -140,7 +135,6 @@ function planLinks(hosts: readonly string[], subnet: string): Link[] {
   );
 }
 
-/** Whether a host could listen there. */
 async function probe(address: string): Promise<void> {
   const server = createServer();
   server.listen(peerPort, address);

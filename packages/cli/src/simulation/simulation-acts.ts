@@ -17,7 +17,6 @@ export interface ActParts {
 
 export type ActRequest = Exclude<ControlRequest, { readonly kind: "status" | "down" }>;
 
-/** Carries acts out, and writes each into the story. */
 export class SimulationActs {
   readonly #parts: ActParts;
 

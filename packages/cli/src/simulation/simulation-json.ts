@@ -2,7 +2,6 @@
 import { apiVersion } from "../output/envelope.ts";
 import type { SimulationStatus } from "./simulation-status.ts";
 
-/** One JSON text, ended by a line feed. */
 export function simulationJson(status: SimulationStatus): string {
   const { upMs, profile, folder, hosts, guests, cuts, story, overlap } = status;
   const answer = {

@@ -15,7 +15,6 @@ export interface SimulationPlan {
 export interface HostPlaces {
   readonly folder: string;
   readonly stateDir: string;
-  /** The embedded hypervisor's state. */
   readonly stateFile: string;
   readonly configFile: string;
   readonly policyFile: string;
@@ -44,7 +43,6 @@ export function placesOf(plan: SimulationPlan, host: string): HostPlaces {
   };
 }
 
-/** `h1`, `h2`, ... */
 export function hostNames(count: number): readonly string[] {
   return Array.from({ length: count }, (_, index) => `h${index + 1}`);
 }

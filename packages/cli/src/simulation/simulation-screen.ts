@@ -6,11 +6,9 @@ import { overlapText, renderSimulation, storyText } from "./simulation-view.ts";
 export interface SimulationScreen {
   tell(line: StoryLine): void;
   show(status: SimulationStatus): void;
-  /** Gives the terminal back as it was. */
   close(): void;
 }
 
-/** How often a live view is renewed. */
 export const renewMs = 250;
 
 export function openScreen(session: Session, footer: string): SimulationScreen {

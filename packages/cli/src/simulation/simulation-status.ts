@@ -1,4 +1,3 @@
-/** What a simulation shows of itself: plain data, so that it can be sent to another terminal. */
 import type { ProcessState } from "./simulated-host.ts";
 import type { Way } from "./simulated-network.ts";
 
@@ -20,7 +19,6 @@ export interface AgentWord {
   /** What was left of the lease when it said so, less what has passed since; 0 when there is none. */
   readonly leaseRemainingMs: number;
   readonly voter: boolean;
-  /** Hosts that it hears. */
   readonly hears: readonly string[];
   readonly degraded: readonly string[];
   /** Guests that its policy promises, whether or not any hypervisor knows them yet. */

@@ -32,7 +32,6 @@ const processColours: Readonly<Record<ProcessState, Cell["colour"]>> = {
   off: "dim",
 };
 
-/** The whole view, lines ended by line feeds. */
 export function renderSimulation(status: SimulationStatus, options: ViewOptions): string {
   const { paint, storyLines, columns } = options;
   const story = (storyLines === 0 ? [] : status.story.slice(-storyLines)).map((line) =>
@@ -61,7 +60,6 @@ function heading({ hosts, profile, upMs, overlap }: SimulationStatus, paint: Pai
   return parts.join("   ");
 }
 
-/** `overlap 0 ms`, the figure that matters. */
 export function overlapText({ totalMs, worst, intervals }: OverlapStatus, paint: Painter): string {
   if (totalMs === 0) return paint("green", `overlap 0 ms (${formatCount(intervals, "run")} compared)`);
   const where = worst === undefined ? "" : `: ${worst.guest} on ${worst.hosts.join(" and ")}`;

@@ -79,7 +79,6 @@ export class Simulation {
     }
   }
 
-  /** Resolves when it was ended, by whomever. */
   get ended(): Promise<void> {
     return this.#ended.promise;
   }

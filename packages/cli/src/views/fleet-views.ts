@@ -23,7 +23,6 @@ export const fleetGuestView: ListView<GuestItem> = {
   json: (item) => item,
 };
 
-/** The state, and what a reader must know with it. */
 export function guestState({ state, state_reason, duplicate, place, condition, held_until }: GuestItem): string {
   if (place !== undefined) return `${state === "running" ? "managed" : "unmanaged"} at ${place}`;
   if (state_reason !== undefined) return `${state} (${state_reason})`;
@@ -155,7 +154,6 @@ export const peerView: ListView<PeerItem> = {
   json: (item) => item,
 };
 
-/** Whom that host hears, by its own word. */
 function hears({ hears: told }: PeerItem): string {
   if (told.length === 0) return "-";
   const deaf = told.filter(({ up }) => !up).map(({ host }) => host);

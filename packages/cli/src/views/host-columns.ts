@@ -19,12 +19,10 @@ export function yesNo(value: boolean | undefined): string {
   return value ? "yes" : "no";
 }
 
-/** The last column: how old the knowledge is. */
 export const ageColumn: Column<HostRow<unknown>> = { title: "AGE", cell: (row) => formatDuration(row.ageSeconds) };
 
 export const uriColumn: Column<HostRow<unknown>> = { title: "URI", cell: (row) => row.uri ?? "-", wide: true };
 
-/** Fields that end every item in JSON. */
 export function commonJson(row: HostRow<unknown>): object {
   return {
     promised: row.promise?.state ?? null,

@@ -10,7 +10,6 @@ import { renderTable } from "../output/table.ts";
 import { formatCount, formatDuration } from "../output/units.ts";
 import { fleetHostView } from "./fleet-views.ts";
 
-/** What its agent judged, or was judged for an agent that does not do so itself. */
 export interface JudgedScreen {
   readonly status: StatusItem;
   readonly findings: readonly FindingItem[];

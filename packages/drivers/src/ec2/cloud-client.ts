@@ -44,7 +44,6 @@ export class CloudClient {
     this.#client = new sdk.EC2Client({ maxAttempts, requestHandler, ...config });
   }
 
-  /** All that fit, from all pages. */
   async instances(filters: Filters): Promise<readonly Instance[]> {
     const pages = this.#sdk.paginateDescribeInstances(
       { client: this.#client, pageSize: 1000 },

@@ -81,7 +81,6 @@ export class StateStore {
     });
   }
 
-  /** Resolves when nothing waits to be written. */
   async settled(): Promise<void> {
     while (this.#flushing !== undefined) await this.#flushing;
   }

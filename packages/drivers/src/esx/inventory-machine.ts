@@ -26,7 +26,6 @@ export const machinePaths = [
   "config.hardware.device",
 ] as const;
 
-/** A controller of drives, with the key by which devices name it. */
 export interface InventoryController {
   readonly bus: DriveBus;
   readonly index: number;

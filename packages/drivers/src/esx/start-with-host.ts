@@ -10,7 +10,6 @@ export class StartWithHost {
     this.#session = session;
   }
 
-  /** Identifiers of the guests that are on a list. */
   async list(): Promise<ReadonlySet<string>> {
     const managers = await this.#managers();
     const found = await this.#session.retrieve([...managers.values()], "HostAutoStartManager", ["config"]);

@@ -5,7 +5,6 @@ import type { CardBacking } from "./machine-changes.ts";
 import { datastoreOf } from "./machine-changes.ts";
 import { type ManagedObject, type ObjectProperties, objectIn, type VsphereSession } from "./vsphere-session.ts";
 
-/** What `CreateVM_Task` wants to know beside the guest. */
 export interface GuestPlace {
   readonly folder: ManagedObject;
   readonly pool: ManagedObject;
@@ -139,7 +138,6 @@ const groupsKeptMs = 60_000;
 const none: XmlElement = newElement("none");
 const nameOf = ({ properties }: ObjectProperties) => textOf(properties.get("name") ?? none);
 
-/** The one that is named, or the only one there is. */
 function theOnly(what: string, name: string | undefined, all: readonly ObjectProperties[]): ObjectProperties {
   const fitting = name === undefined ? all : all.filter((each) => nameOf(each) === name);
   const [first] = fitting;

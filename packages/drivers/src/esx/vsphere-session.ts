@@ -17,7 +17,6 @@ import { faultOfAnswer, faultOfTask, VsphereFault } from "./vsphere-faults.ts";
 import type { VsphereTarget } from "./vsphere-target.ts";
 import { VsphereTransport } from "./vsphere-transport.ts";
 
-/** Something that the server manages: a guest, a host, a folder. */
 export interface ManagedObject {
   readonly type: string;
   readonly id: string;

@@ -27,7 +27,6 @@ export class HaltedGuests {
     this.#uri = uri;
   }
 
-  /** The UUIDs of the halted ones among all domains. */
   async among(states: readonly DomainWithState[]): Promise<ReadonlySet<string>> {
     if (!this.#uri.startsWith("qemu")) return new Set();
     const unclear = states.filter(({ state }) => state?.state === "paused" && state.reason === "unknown");

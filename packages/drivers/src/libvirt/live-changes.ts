@@ -96,7 +96,6 @@ async function attach({ domains }: Connection, domain: Domain, xml: string): Pro
   }
 }
 
-/** The device of a definition that the text speaks of. */
 function deviceLike(xml: string, definition: string): string | undefined {
   const [device, root] = [parseXml(xml), parseXml(definition)];
   const devices = root.ok ? childNamed(root.root, "devices") : undefined;

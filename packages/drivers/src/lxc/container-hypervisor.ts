@@ -18,7 +18,6 @@ const endDeadlineMs = 20_000;
 const pollMs = 20;
 const askAgainMs = 200;
 
-/** The libvirt connection of the driver, and where control groups are mounted. */
 export interface ContainerHypervisorComponents {
   readonly libvirt: Hypervisor;
   readonly cgroupRoot?: string;

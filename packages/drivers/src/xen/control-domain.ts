@@ -1,6 +1,5 @@
 import { readFileSync } from "node:fs";
 
-/** Whether this is the system that controls a host of Xen: its dom0. */
 export function isControlDomain(): boolean {
   // XENFEAT_dom0. Unlike /proc/xen/capabilities it is there before anything is mounted.
   return (Number.parseInt(hypervisorFact("properties/features").slice(-8), 16) & (1 << 11)) !== 0;

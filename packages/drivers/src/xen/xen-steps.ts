@@ -17,7 +17,6 @@ const learningLooks = 20;
 /** As many as Xen counts. */
 const pausesMost = 255;
 
-/** Each as `Hypervisor.perform` promises it. */
 export class XenSteps {
   readonly #libvirt: Hypervisor;
   readonly #xl: Xl;

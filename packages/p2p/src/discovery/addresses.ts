@@ -24,7 +24,6 @@ export interface OwnAddress {
  */
 const hostInternal = /^(virbr|vnet|docker|br-[0-9a-f]{12}$|veth|lxcbr|lxdbr|podman|cni)/;
 
-/** Addresses at which others reach what listens here. */
 export function reachableAddresses(listen: readonly string[], own: readonly OwnAddress[] = ownAddresses()): string[] {
   const found = listen.flatMap((address) => {
     const match = portPattern.exec(address);

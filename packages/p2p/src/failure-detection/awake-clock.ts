@@ -27,7 +27,6 @@ export class AwakeClock {
     return this.#tickedMs - this.#lagMs + Math.min(sinceTick, 2 * this.#tickMs);
   }
 
-  /** All that was discounted so far. */
   get lagMs(): number {
     return this.#lagMs;
   }

@@ -62,7 +62,6 @@ function isBroken(arrival: Arrival | undefined): boolean {
   return arrival === undefined || arrival === "repeated";
 }
 
-/** Aborts connections without a graceful close. */
 export function cut(connections: readonly Connection[], why: string): void {
   for (const connection of connections) connection.abort(new AgentError("ABORTED", why));
 }

@@ -24,7 +24,6 @@ export interface SuspicionsParts {
   readonly record: (host: HostId) => PeerRecord | undefined;
 }
 
-/** Asks about peers that are silent, and answers those who ask. */
 export class Suspicions {
   readonly #parts: SuspicionsParts;
 

@@ -36,7 +36,6 @@ export class GapPulls {
     this.#parts = parts;
   }
 
-  /** Registers the answering side. */
   async start(): Promise<void> {
     const { node, names } = this.#parts;
     for (const major of names.majors) {

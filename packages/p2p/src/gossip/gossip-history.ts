@@ -17,7 +17,6 @@ export class GossipHistory {
     return { life: this.life, seq: this.#seq };
   }
 
-  /** Where the next batch will stand. */
   get next(): GossipPosition {
     return { life: this.life, seq: this.#seq + 1 };
   }
@@ -33,7 +32,6 @@ export class GossipHistory {
     }
   }
 
-  /** What is still there of these numbers. */
   range(from: number, to: number): readonly Uint8Array[] {
     const found: Uint8Array[] = [];
     for (const [seq, bytes] of this.#batches) if (seq >= from && seq <= to) found.push(bytes);

@@ -21,7 +21,6 @@ export interface Hole {
 /** `new` is to be delivered; `duplicate` came twice by our own pull; `replayed` has no honest reason. */
 export type Arrival = "new" | "duplicate" | "replayed";
 
-/** One origin's numbers, seen from one receiver. */
 export class GossipSequence {
   #life = 0;
   #upTo = 0;

@@ -103,7 +103,6 @@ export class GossipTopic {
     return subscribers.some((subscriber) => subscriber.equals(peerId)) ? undefined : "its subscription";
   }
 
-  /** Reads one batch, published or pulled. */
   read(member: Member, bytes: Uint8Array): GossipBatch | undefined {
     const { tally } = this.#parts;
     const decoded = decodeFrame(bytes, batchSchema);

@@ -40,7 +40,6 @@ export async function loadHostKey(stateDir: string): Promise<HostKey> {
 
 /** Stored beside the current key until the fleet has accepted it. */
 export interface NextHostKey extends HostKey {
-  /** Replaces the current key. */
   install(): void;
 }
 

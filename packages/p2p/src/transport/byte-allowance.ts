@@ -30,7 +30,6 @@ export class ByteAllowance {
     this.#left = rate.burstBytes;
   }
 
-  /** Takes the price of a frame; false when there is not enough. */
   take(bytes: number, nowMs: number): boolean {
     const passedMs = Math.max(0, nowMs - (this.#readMs ?? nowMs));
     this.#readMs = nowMs;

@@ -63,7 +63,6 @@ export class Dialler {
     this.#parts = parts;
   }
 
-  /** The link is up: the next failure is a first one. */
   succeeded(member: Member): void {
     const attempt = this.#attempt(member);
     if (attempt.isLost === true) this.#healedMs = this.#parts.clock.nowMs;

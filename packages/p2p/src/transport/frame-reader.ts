@@ -67,7 +67,6 @@ export class FrameReader {
   }
 }
 
-/** All frames in one piece, each with its length before it. */
 export function joinFrames(frames: readonly Uint8Array[]): Uint8Array {
   let bytes = 0;
   for (const { length } of frames) bytes += length + lengthBytes(length);

@@ -15,7 +15,6 @@ import type { MemberList } from "../identity/member-list.ts";
 import { bytesRead } from "../patches/tcp.ts";
 import { ownPlaces, pendingConnectionsMax } from "../peer-limits.ts";
 
-/** The handshakes of one host, others' alone. */
 export class HandshakeSlots {
   readonly #members: () => MemberList;
   /** Each with the address that it comes from; the first came first. */
@@ -35,7 +34,6 @@ export class HandshakeSlots {
     return true;
   }
 
-  /** The handshake is over, well or badly. */
   leave(connection: MultiaddrConnection): void {
     this.#taken.delete(connection);
   }

@@ -27,14 +27,12 @@ export function cutText(text: string, chars: number = noticePartChars): readonly
 /** What became of a piece. `replayed`: of a notice that was whole before, or out of order. */
 export type NoticeArrival = Decoded<AgentNotice> | { readonly kind: "waiting" } | { readonly kind: "replayed" };
 
-/** Puts pieces together, one notice at a time. */
 export class NoticeAssembly {
   #id = 0;
   #parts = 0;
   #next = 0;
   #pieces: string[] = [];
 
-  /** Characters that wait for the rest of their notice. */
   get heldChars(): number {
     return this.#pieces.reduce((sum, { length }) => sum + length, 0);
   }

@@ -34,7 +34,6 @@ export const fileSchema = z.strictObject({
 
 type FileContent = z.infer<typeof fileSchema>;
 
-/** What a file sets, or every finding about it as a `file:line:column: text` line. */
 export type ConfigFileResult =
   | { readonly ok: true; readonly config: PartialConfig; readonly agent: PartialAgentConfig }
   | { readonly ok: false; readonly findings: readonly string[] };

@@ -2,7 +2,6 @@ import { type GuestType, guestTypes } from "@berth/model";
 import { AgentError } from "../agent-error.ts";
 import type { BerthConfig } from "./berth-config.ts";
 
-/** The part of a configuration that one source (flags, environment, one file) sets. */
 export type PartialConfig = { readonly [Key in keyof BerthConfig]?: BerthConfig[Key] };
 
 /** Adds a source of higher rank: its scalars win, its URIs win per type, its classes are added. */

@@ -1,4 +1,3 @@
-/** Whether this host can go on with a guest that runs elsewhere: machine, processor, networks, firmware. */
 import { existsSync } from "node:fs";
 import { childNamed, childrenNamed, descend, textOf, withChild, writeXml, type XmlElement } from "@berth/domain-xml";
 import type { Connection, DomainCapabilitiesRequest } from "node-libvirt";
@@ -6,7 +5,6 @@ import type { Obstacle } from "../../guest-mover.ts";
 import { isAnswer } from "../libvirt-failure.ts";
 import { devicesOf, rootOf, stated } from "./running-disks.ts";
 
-/** The first thing that is missing. */
 export async function hostObstacle(connection: Connection, root: XmlElement): Promise<Obstacle | undefined> {
   const remedy = "install the same QEMU on both hosts, or a newer one at the destination";
   return (
