@@ -89,9 +89,7 @@ export async function recordInsistence(
   if (reason === undefined || reason.trim() === "") {
     throw new CliError("USAGE", "--reason TEXT is needed with --force: it is written down for those who ask later");
   }
-  const { recordAct } = await import("@berth/agent/fleet/audit-trail");
-  const at = new Date(session.terminal.nowMs()).toISOString();
-  recordAct(await stateDirOf(options, session), { at, operator: operatorName(operator, session), act, reason });
+  await recordDone(act, { reason, operator: operatorName(operator, session) }, options, session);
 }
 
 export async function recordDone(
