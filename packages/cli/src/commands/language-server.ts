@@ -23,6 +23,6 @@ export function define(command: Command, session: Session): void {
 }
 
 const help = `
-An editor starts this; docs/writing-policy.md shows how to set it up. It speaks the Language Server Protocol: findings while
-you type, completion, what an attribute means, and the way from a name to its bundle or body.
+An editor starts this; docs/writing-policy.md shows how to set it up. It speaks the Language Server Protocol:
+diagnostics while you type, completion, hover documentation, and go to definition for bundles and bodies.
 `;
