@@ -91,7 +91,6 @@ export interface GuestMover {
   /** Absent where the hypervisor has none. */
   readonly checkpoints?: GuestCheckpoints;
   describe(): Promise<RunningGuest>;
-  /** What ties the guest to this host. */
   sourceObstacle(): Promise<Obstacle | undefined>;
   /** What this host lacks for a guest that runs as `xml` says, disks aside. */
   destinationObstacle(xml: string): Promise<Obstacle | undefined>;

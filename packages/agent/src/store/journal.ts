@@ -80,7 +80,6 @@ export class Journal {
     return { kind: "entries", entries, last };
   }
 
-  /** Whether an entry of so many bytes fits into any half. */
   static isSmall(bytes: number): boolean {
     return pagesOf(bytes) <= halfPages;
   }
@@ -111,7 +110,7 @@ export class Journal {
   }
 }
 
-async function writeAll(file: FileHandle, bytes: Buffer, at: number): Promise<void> {
+export async function writeAll(file: FileHandle, bytes: Buffer, at: number): Promise<void> {
   for (let written = 0; written < bytes.length; ) {
     written += (await file.write(bytes, written, bytes.length - written, at + written)).bytesWritten;
   }

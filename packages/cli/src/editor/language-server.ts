@@ -5,7 +5,6 @@ import type { Connection, InitializeResult, TextDocumentPositionParams } from "v
 import { CompletionItemKind, TextDocumentSyncKind } from "vscode-languageserver/node";
 import { version } from "../version.ts";
 import { editorDiagnostics } from "./editor-diagnostics.ts";
-import { offsetAt, positionAt } from "./text-offset.ts";
 
 /** A person who types is not interrupted before a pause this long. */
 const pauseMs = 150;
@@ -31,7 +30,6 @@ const itemKinds = {
   variable: CompletionItemKind.Variable,
 } as const;
 
-/** Texts of open documents, by address. */
 type OpenTexts = Map<string, string>;
 
 export function serve(connection: Connection, policies: EditedPolicies): void {
@@ -44,7 +42,6 @@ export function serve(connection: Connection, policies: EditedPolicies): void {
 
 function tellFindings(connection: Connection, policies: EditedPolicies, texts: OpenTexts): void {
   const waiting = new Map<string, NodeJS.Timeout>();
-  /** Files with findings, by the document whose check found them. */
   const told = new Map<string, ReadonlySet<string>>();
 
   const check = async (uri: string): Promise<void> => {
@@ -124,4 +121,28 @@ function fileOf(uri: string): string {
 
 function uriOf(file: string): string {
   return file.startsWith("/") ? pathToFileURL(file).href : file;
+}
+
+/** A place as the Language Server Protocol writes it. */
+interface EditorPosition {
+  readonly line: number;
+  readonly character: number;
+}
+
+/** The offset of a position; of the nearest one that the text has. */
+function offsetAt(text: string, { line, character }: EditorPosition): number {
+  let start = 0;
+  for (let passed = 0; passed < line; passed++) {
+    const end = text.indexOf("\n", start);
+    if (end === -1) return text.length;
+    start = end + 1;
+  }
+  const end = text.indexOf("\n", start);
+  return Math.min(start + character, end === -1 ? text.length : end);
+}
+
+function positionAt(text: string, offset: number): EditorPosition {
+  const before = text.slice(0, offset);
+  const newline = before.lastIndexOf("\n");
+  return { line: before.split("\n").length - 1, character: offset - newline - 1 };
 }

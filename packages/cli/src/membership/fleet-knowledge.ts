@@ -18,7 +18,6 @@ export interface VotersKnown {
   readonly signs: (host: string) => boolean | undefined;
 }
 
-/** The configuration in force as far as this host knows. */
 export async function votersKnown(options: FleetOptions, session: Session): Promise<VotersKnown> {
   try {
     const { claims, troubles } = await (await connect(options, session)).snapshot();
@@ -58,7 +57,6 @@ export async function refuseInHold(options: FleetOptions, session: Session): Pro
   }
 }
 
-/** What stands behind an act that a check would have refused. */
 export interface Insistence {
   readonly force?: true;
   readonly reason?: string;
@@ -91,12 +89,9 @@ export async function recordInsistence(
   if (reason === undefined || reason.trim() === "") {
     throw new CliError("USAGE", "--reason TEXT is needed with --force: it is written down for those who ask later");
   }
-  const { recordAct } = await import("@berth/agent/fleet/audit-trail");
-  const at = new Date(session.terminal.nowMs()).toISOString();
-  recordAct(await stateDirOf(options, session), { at, operator: operatorName(operator, session), act, reason });
+  await recordDone(act, { reason, operator: operatorName(operator, session) }, options, session);
 }
 
-/** Writes down what was done to the fleet's files. A reason is kept where one was given. */
 export async function recordDone(
   act: string,
   { reason, operator }: Insistence,

@@ -1,7 +1,7 @@
 /** Guests that an ESX host starts by itself when it boots. */
-import { childNamed, elementsOf, newElement, textOf, type XmlElement } from "@berth/domain-xml";
+import { childNamed, elementsOf, newElement, textOf } from "@berth/domain-xml";
 import { AgentError } from "@berth/runtime/agent-error";
-import { type ManagedObject, objectIn, reference, type VsphereSession } from "./vsphere-session.ts";
+import { type ManagedObject, objectIn, reference, textIn, type VsphereSession } from "./vsphere-session.ts";
 
 export class StartWithHost {
   readonly #session: VsphereSession;
@@ -10,7 +10,6 @@ export class StartWithHost {
     this.#session = session;
   }
 
-  /** Identifiers of the guests that are on a list. */
   async list(): Promise<ReadonlySet<string>> {
     const managers = await this.#managers();
     const found = await this.#session.retrieve([...managers.values()], "HostAutoStartManager", ["config"]);
@@ -61,8 +60,3 @@ export class StartWithHost {
 
 /** Order and delays are the operator's: -1 leaves them to the host. */
 const asTheHostHasIt = { startOrder: "-1", startDelay: "-1", waitForHeartbeat: "systemDefault" };
-
-function textIn(element: XmlElement, name: string): string {
-  const child = childNamed(element, name);
-  return child === undefined ? "" : textOf(child);
-}

@@ -17,7 +17,6 @@ import { faultOfAnswer, faultOfTask, VsphereFault } from "./vsphere-faults.ts";
 import type { VsphereTarget } from "./vsphere-target.ts";
 import { VsphereTransport } from "./vsphere-transport.ts";
 
-/** Something that the server manages: a guest, a host, a folder. */
 export interface ManagedObject {
   readonly type: string;
   readonly id: string;
@@ -263,4 +262,9 @@ function propertiesIn(found: XmlElement): ObjectProperties {
     return [textOf(childNamed(property, "name") ?? property), childNamed(property, "val") ?? property] as const;
   });
   return { object: objectIn(childNamed(found, "obj") ?? found), properties: new Map(values) };
+}
+
+export function textIn(element: XmlElement, name: string): string {
+  const child = childNamed(element, name);
+  return child === undefined ? "" : textOf(child);
 }

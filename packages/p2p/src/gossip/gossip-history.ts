@@ -8,7 +8,7 @@ export class GossipHistory {
   #bytes = 0;
   #seq = 0;
 
-  /** @param life larger than that of any earlier network of this host; a clock that was set back costs one digest round. */
+  /** @param life the run number, larger than any earlier one of this host; a clock that was set back costs one digest round. */
   constructor(life: number) {
     this.life = life;
   }
@@ -17,7 +17,6 @@ export class GossipHistory {
     return { life: this.life, seq: this.#seq };
   }
 
-  /** Where the next batch will stand. */
   get next(): GossipPosition {
     return { life: this.life, seq: this.#seq + 1 };
   }
@@ -33,7 +32,6 @@ export class GossipHistory {
     }
   }
 
-  /** What is still there of these numbers. */
   range(from: number, to: number): readonly Uint8Array[] {
     const found: Uint8Array[] = [];
     for (const [seq, bytes] of this.#batches) if (seq >= from && seq <= to) found.push(bytes);

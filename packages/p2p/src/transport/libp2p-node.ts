@@ -1,6 +1,6 @@
 import { type GossipSub, gossipsub } from "@libp2p/gossipsub";
 import { type Identify, identify } from "@libp2p/identify";
-import type { Libp2p } from "@libp2p/interface";
+import type { ConnectionGater, Libp2p, MultiaddrConnection, PeerId } from "@libp2p/interface";
 import { preSharedKey } from "@libp2p/pnet";
 import { createLibp2p } from "libp2p";
 import type { LanDiscovery } from "../discovery/lan-discovery.ts";
@@ -14,7 +14,7 @@ import * as limits from "../peer-limits.ts";
 import type { PeerNetworkInit } from "../peer-network.ts";
 import type { PeerTally } from "../peer-tally.ts";
 import { peerTiming } from "../peer-timing.ts";
-import { connectionRules } from "./connection-rules.ts";
+import { HandshakeSlots } from "./handshake-slots.ts";
 import type { ProtocolNames } from "./protocol-names.ts";
 import { quickConnect } from "./quick-connect.ts";
 import { upgradeFailures } from "./upgrade-failures.ts";
@@ -31,7 +31,7 @@ export interface PeerNodeParts {
   readonly lan?: LanDiscovery;
 }
 
-/** A libp2p node with limits, not yet started. Nothing is discovered: the member list says who there is. */
+/** A libp2p node with limits, not yet started. It discovers nothing: peers come from the member list. */
 export function createPeerNode(parts: PeerNodeParts): Promise<PeerNode> {
   const { init, names, guards, tally, members, lan } = parts;
   const memberCount = members().others.length;
@@ -54,7 +54,7 @@ export function createPeerNode(parts: PeerNodeParts): Promise<PeerNode> {
     ...(init.networkKey !== undefined && { connectionProtector: preSharedKey({ psk: init.networkKey }) }),
     streamMuxers: [
       patchedYamux({
-        // Its pings tell nothing that our heartbeats do not, and each wakes both hosts.
+        // Its pings add nothing to our heartbeats, and each wakes both hosts.
         enableKeepAlive: false,
         maxInboundStreams: limits.streamsMax,
         maxOutboundStreams: limits.streamsMax,
@@ -121,7 +121,7 @@ function gossipService(names: ProtocolNames, guards: PeerGuards) {
     doPX: false,
     emitSelf: false,
     ...narrowMesh,
-    // Telling others what one has: here batches have numbers, heartbeats tell the last one, and holes are pulled.
+    // Advertising message ids is not needed: batches are numbered, heartbeats carry the last number, and holes are pulled.
     Dlazy: 0,
     gossipFactor: 0,
     maxInboundStreams: 2,
@@ -149,4 +149,33 @@ function gossipService(names: ProtocolNames, guards: PeerGuards) {
 
 function latin1(bytes: Uint8Array | undefined): string {
   return bytes === undefined ? "" : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength).toString("latin1");
+}
+
+/**
+ * Noise has already proved that the remote side holds the key of its peer id. Only members may connect or be dialled,
+ * and of two machines with one key only the first.
+ */
+function connectionRules(members: () => MemberList, tally: PeerTally, isClone: ClonePredicate): ConnectionGater {
+  const isStranger = (peerId: PeerId) => members().peer(peerId.toString()) === undefined;
+  const refuse = (peerId: PeerId) => {
+    if (!isStranger(peerId)) return false;
+    tally.warn("unknown-peer", `${peerId} is not on the member list`);
+    return true;
+  };
+  const refuseCloneToo = (peerId: PeerId, { remoteAddr }: MultiaddrConnection) =>
+    refuse(peerId) || isClone(peerId, remoteAddr);
+  const places = new HandshakeSlots(members);
+  return {
+    denyInboundConnection: (connection) => !places.enter(connection),
+    denyInboundUpgradedConnection: (_peerId, connection) => {
+      places.leave(connection);
+      return false;
+    },
+    denyDialPeer: isStranger,
+    denyDialMultiaddr: () => false,
+    denyInboundEncryptedConnection: refuseCloneToo,
+    denyOutboundEncryptedConnection: refuseCloneToo,
+    // Addresses come from the member list only; those that peers advertise are not kept.
+    filterMultiaddrForPeer: () => false,
+  };
 }
