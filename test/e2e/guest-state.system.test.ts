@@ -91,7 +91,10 @@ beforeAll(async () => {
   await fleet.calm(fleet.guests);
 
   // The agent cannot record this snapshot: as if the power had failed right after it.
-  await vi.waitFor(async () => expect((await h2.snapshot()).policy.classes.has("web")).toBe(true), within);
+  await vi.waitFor(
+    async () => expect((await h2.snapshot()).policy.promises.every(({ hostHolds }) => hostHolds)).toBe(true),
+    within,
+  );
   h1.daemon("agent").signal("SIGSTOP");
   const atSnapshot = fleet.diskOf("late").boots.at(-1)?.last ?? 0;
   await snapshot("late");

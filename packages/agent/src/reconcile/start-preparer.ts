@@ -95,10 +95,10 @@ export class StartPreparer {
     try {
       if (policy === undefined) this.#applied.forget(uuid);
       else this.#applied.put(uuid, { stated: policy.stated, applied });
-      await records.markApplied(record);
     } catch {
-      // A full state disk must not prevent a failover. The definition is then restored again at the next start.
+      // A full state disk must not prevent a failover. Policy is then compared as for a definition seen for the first time.
     }
+    records.markApplied(record);
   }
 
   async #definitionOf(guest: GuestId): Promise<string | undefined> {

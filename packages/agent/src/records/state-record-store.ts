@@ -35,6 +35,7 @@ export class StateRecordStore {
   readonly damaged: readonly DamagedRecord[];
   readonly #directory: string;
   readonly #kept = new Map<GuestId, StoredRecord>();
+  readonly #unwritten = new Set<GuestId>();
   #changes: Promise<unknown> = Promise.resolve();
 
   /** @throws AgentError STATE_FILE_UNAVAILABLE when the folder cannot be used */
@@ -54,34 +55,31 @@ export class StateRecordStore {
     );
   }
 
-  /** Keeps it if it is newer than the one held, or completes it. @throws AgentError STATE_FILE_UNAVAILABLE */
-  offer(record: StoredRecord): Promise<boolean> {
-    return this.#change(async () => {
-      const held = this.#kept.get(record.guest);
-      const order = held === undefined ? 1 : compareStateVersions(record, held);
-      const completes = order === 0 && held !== undefined && !isComplete(held) && isComplete(record);
-      if (order <= 0 && !completes) return false;
-      await this.#write(record);
-      return true;
-    });
+  /** Keeps it if it is newer than the one held, or completes it. It counts at once. @throws AgentError STATE_FILE_UNAVAILABLE */
+  async offer(record: StoredRecord): Promise<boolean> {
+    const { guest } = record;
+    const held = this.#kept.get(guest);
+    const order = held === undefined ? 1 : compareStateVersions(record, held);
+    const completes = order === 0 && held !== undefined && !isComplete(held) && isComplete(record);
+    if (order <= 0 && !completes) return false;
+    this.#kept.set(guest, record);
+    this.#unwritten.add(guest);
+    const written = this.#changes.then(() =>
+      this.#unwritten.delete(guest) ? this.#write(this.#kept.get(guest) ?? record) : undefined,
+    );
+    this.#changes = written.catch(() => {});
+    await written;
+    return true;
   }
 
-  /** @throws AgentError STATE_FILE_UNAVAILABLE */
-  markApplied(record: StoredRecord): Promise<void> {
-    return this.#change(async () => {
-      if (this.#kept.get(record.guest) === record) await this.#write({ ...record, applied: true });
-    });
+  /** In memory only: the record of the start that follows is written, and without one the definition is merely restored again. */
+  markApplied(record: StoredRecord): void {
+    if (this.#kept.get(record.guest) === record) this.#kept.set(record.guest, { ...record, applied: true });
   }
 
   /** Resolves when every change so far is on the disk, or has failed. */
   async settled(): Promise<void> {
     await this.#changes;
-  }
-
-  #change<Result>(work: () => Promise<Result>): Promise<Result> {
-    const result = this.#changes.then(work);
-    this.#changes = result.catch(() => {});
-    return result;
   }
 
   /** Written beside it, synced and renamed: a reader, and the agent that starts after a crash, sees the old text or the new one. */
@@ -98,8 +96,6 @@ export class StateRecordStore {
     } catch (cause) {
       await rm(draft, { force: true }).catch(() => {});
       throw new AgentError("STATE_FILE_UNAVAILABLE", `${file} cannot be written: ${reasonOf(cause)}`, { cause });
-    } finally {
-      this.#kept.set(record.guest, record);
     }
   }
 

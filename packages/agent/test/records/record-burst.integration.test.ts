@@ -27,8 +27,8 @@ function definition(guest: string) {
 /** A host's exchange over its network. */
 function exchange({ network }: FleetHost) {
   const stateDir = mkdtempSync(join(tmpdir(), "berth-travel-"));
-  onTestFinished(() => rmSync(stateDir, { recursive: true }));
   const store = new StateRecordStore({ stateDir });
+  onTestFinished(() => store.settled().then(() => rmSync(stateDir, { recursive: true })), 120_000);
   const context = hostContext();
   context.policy.promises = promises;
   const parts = new RecordExchange({
@@ -46,7 +46,7 @@ function exchange({ network }: FleetHost) {
 test("a host that comes up is given all definitions, although they are more than may wait for it at once", async () => {
   await using fleet = await startFleet(2);
   const [old, fresh] = [exchange(fleet.host(0)), exchange(fleet.host(1))];
-  for (const guest of guests) await old.store.offer(definition(guest));
+  for (const guest of guests) void old.store.offer(definition(guest));
   fresh.parts.onPeerUp("h0");
   const missing = () => guests.filter((guest) => fresh.store.get(guest) === undefined).length;
   await expect.poll(missing, { timeout: 10_000, interval: 50 }).toBe(0);
