@@ -99,6 +99,14 @@ groups:
           summary: "One more failure would stop the fleet (fleet {{ $labels.fleet }})"
           description: "Bring the silent voter back. Where it is gone for good, `berth fleet remove HOST` gives its vote to another host. `berth status` has the details."
           runbook: "docs/troubleshooting.md#no_spare_voter"
+      - alert: BerthNoFailover
+        expr: 'max by (fleet) (berth_finding{code="NO_FAILOVER",level!="itself"}) > 0'
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: "Guests that no other host can start (fleet {{ $labels.fleet }})"
+          description: "Provide what each line names, and put local disks on shared storage. Or restrict the guest to its host with `environment_host`, or allow a fresh image with meta `data=disposable`. `berth status` has the details."
+          runbook: "docs/troubleshooting.md#no_failover"
       - alert: BerthNoSpareRoom
         expr: 'max by (fleet) (berth_finding{code="NO_SPARE_ROOM",level!="itself"}) > 0'
         for: 1h

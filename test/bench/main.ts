@@ -1,5 +1,5 @@
 /**
- * `npm run bench [-- --json FILE] [--quick] [--only host|checks|kvm|installed|views|fleet] [--case NAME ...] [--minutes 25]`: Berth beside cf-agent and virsh on one host, then a
+ * `npm run bench [-- --json FILE] [--quick] [--only host|checks|kvm|installed|views|readiness|fleet] [--case NAME ...] [--minutes 25]`: Berth beside cf-agent and virsh on one host, then a
  * fleet beside Pacemaker, Keepalived, Serf and etcd, in one run on one machine. Quote the ratios; the times belong to the
  * machine.
  */
@@ -20,6 +20,7 @@ import { measureKvmOnly } from "./kvm-only.ts";
 import { benchMove } from "./move.ts";
 import { measure, measureInTurns, type Program, requireTools } from "./process.ts";
 import { berthConverge, cfAgent, type RunPlace, virshList, virshStates } from "./programs.ts";
+import { measureReadiness } from "./readiness.ts";
 import { benchRecordWindow } from "./record-window.ts";
 import { measureViews } from "./views.ts";
 import { measureWarmPass } from "./warm-pass.ts";
@@ -28,14 +29,14 @@ const { values } = parseArgs({
   options: {
     json: { type: "string" },
     quick: { type: "boolean", default: false },
-    only: { type: "string", default: "host installed views fleet" },
+    only: { type: "string", default: "host installed views readiness fleet" },
     // Of the fleet only; may be given more than once.
     case: { type: "string", multiple: true, default: [] },
     minutes: { type: "string", default: "25" },
   },
 });
-if (!/^(host|checks|kvm|installed|views|fleet|host installed views fleet)$/.test(values.only)) {
-  throw new Error(`--only is host, checks, kvm, installed, views or fleet, not ${values.only}`);
+if (!/^(host|checks|kvm|installed|views|readiness|fleet|host installed views readiness fleet)$/.test(values.only)) {
+  throw new Error(`--only is host, checks, kvm, installed, views, readiness or fleet, not ${values.only}`);
 }
 // These have tables of their own, and run alone.
 if (["move", "record-window"].includes(values.case.join())) values.only = values.case.join();
@@ -61,6 +62,7 @@ try {
   if (values.only.includes("host")) await benchHost();
   if (values.only.includes("installed")) await benchPart("what a host gets", measureInstalled);
   if (values.only.includes("views")) await benchPart("status and page of a large fleet", measureViews);
+  if (values.only.includes("readiness")) await benchPart("readiness checks of an idle agent", measureReadiness);
   if (values.only === "checks" || values.only === "kvm") {
     await (values.only === "kvm" ? benchKvmOnly() : benchPolicyChecks());
     process.stdout.write(`${renderFigures(figures, targets)}\n${machine}\n`);

@@ -40,8 +40,8 @@ export type OperatorCommand =
     }
   /** Change the voter set in order: seal, copy, activate. */
   | { readonly kind: "change-voters"; readonly voters: readonly Voter[] }
-  /** Stop one guest here and free its claim, for `to` when given. */
-  | { readonly kind: "release"; readonly guest: GuestId; readonly to?: HostId }
+  /** Stop one guest here and free its claim, for `to` when given. `mayStrand`: even if no other host can start it; never sent to a peer. */
+  | { readonly kind: "release"; readonly guest: GuestId; readonly to?: HostId; readonly mayStrand?: true }
   /** Move an owned guest while it runs, to where the plan says unless `to` is given. `boots`: where that cannot be, shut it down and start it there. */
   | { readonly kind: "move"; readonly guest: GuestId; readonly to?: HostId; readonly boots: boolean }
   /** Take that wish back. */

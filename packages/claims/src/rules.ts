@@ -149,6 +149,8 @@ export const productionRules = Object.freeze({
   awaitsRecord: (blocksResume: boolean): boolean => blocksResume,
   /** A host that cannot start a guest does not claim it, and so fences nobody for it. */
   claimsDespite: (obstacle: string | undefined): boolean => obstacle === undefined,
+  /** No running guest is stopped for a host that cannot start it. */
+  stopsDespite: (obstacle: string | undefined): boolean => obstacle === undefined,
 
   // Guests on this host: protocol, steps 8, 10 and 12.
 

@@ -39,8 +39,19 @@ export interface GuestItem {
   readonly duplicate: boolean;
   /** Where it stands on the answering host, in the protocol's words; null where that host does not follow it. */
   readonly here: { readonly phase: string; readonly owned: boolean; readonly reason: string } | null;
+  /** Absent where the policy of the answering host does not want it to run. */
+  readonly failover?: Failover;
   /** How old this word is. */
   readonly age_seconds: number;
+}
+
+/** The hosts that policy allows for a guest, apart from its owner and those that are unreachable or being drained. */
+export interface Failover {
+  readonly ready: readonly string[];
+  /** They have not reported, like hosts of older releases. Placement counts them as ready. */
+  readonly unknown: readonly string[];
+  /** They would not claim the guest. With `unknown`, because their check got no answer. */
+  readonly obstacles: readonly { readonly host: string; readonly why: string; readonly unknown: boolean }[];
 }
 
 /** One host of the fleet. */

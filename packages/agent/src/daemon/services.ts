@@ -172,7 +172,8 @@ function subscribe(services: ReturnType<typeof withStatus> & { readonly operatio
   events.on("policy-changed", () => readiness.request());
   events.on("hypervisors-changed", () => readiness.request(undefined, 0));
   events.on("record-changed", (guest) => readiness.request([guest]));
-  events.on("domain-event", ({ domain }) => readiness.request([domain]));
+  events.on("domain-changed", (guest) => readiness.request([guest]));
+  events.on("protocol-note", ({ code, guest }) => code === "ACT_FAILED" && guest && readiness.request([guest]));
   network.onPeerDown(({ host }) => readiness.onPeerDown(host));
   events.on("internal-command", (command) => services.operations.execute(command));
   eventLog.listen((event) => {

@@ -1,4 +1,5 @@
 /** Everything that is looked at before a host joins a fleet, and after. */
+
 import { join } from "node:path";
 import type { FleetHome } from "@berth/p2p/member-document";
 import { AgentError } from "@berth/runtime/agent-error";
@@ -7,13 +8,14 @@ import { berthChecks } from "./berth-checks.ts";
 import { guestChecks } from "./guest-checks.ts";
 import type { CheckedHost, CheckResult, HostCheck } from "./host-check.ts";
 import { machineChecks } from "./machine-checks.ts";
+import { readinessCheck } from "./readiness-check.ts";
 
 /** A finding, and the part of the host that it is about. */
 export interface Finding extends CheckResult {
   readonly part: string;
 }
 
-const checks: readonly HostCheck[] = [...machineChecks, ...guestChecks, ...berthChecks];
+const checks: readonly HostCheck[] = [...machineChecks, ...guestChecks, ...berthChecks, readinessCheck];
 
 /** All checks side by side; the findings in the order of the table. Changes nothing. */
 export async function examine(given: CheckedHost): Promise<readonly Finding[]> {

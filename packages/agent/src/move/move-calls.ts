@@ -70,6 +70,8 @@ export const operatorCalls = {
       tuning: tuning.optional(),
       /** They are part of a drain, and `undrain` takes them back. */
       drain: z.boolean().optional(),
+      /** The drain also shuts down guests that no other host can start. */
+      anyway: z.boolean().optional(),
       /** Seconds after which what has not arrived boots instead. */
       bootAfter: amount.optional(),
       operator,

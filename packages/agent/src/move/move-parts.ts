@@ -8,6 +8,7 @@ import type { OwnStarts } from "../guests/own-starts.ts";
 import type { HostContext } from "../host/host-context.ts";
 import type { ProtocolLoop } from "../host/protocol-loop.ts";
 import type { Readiness } from "../readiness/readiness.ts";
+import type { StartCheck } from "../records/start-check.ts";
 import type { DiskLedger } from "./disks/disk-ledger.ts";
 import type { FleetLinks } from "./link/fleet-links.ts";
 import type { MoveBoard } from "./move-board.ts";
@@ -18,7 +19,8 @@ export interface MoveSurroundings
   extends Pick<HostContext, "config" | "agent" | "clock" | "eventLog" | "policy" | "domains" | "ownership"> {
   readonly protocol: Pick<ProtocolLoop, "handle">;
   readonly hypervisors: Pick<HostHypervisors, "of">;
-  readonly readiness: Pick<Readiness, "obstacleOn">;
+  readonly readiness: Pick<Readiness, "obstacleOn" | "hasReported" | "refresh">;
+  readonly startCheck: Pick<StartCheck, "recordOf" | "waiver">;
   readonly ownStarts: Pick<OwnStarts, "during">;
 }
 

@@ -1,8 +1,9 @@
-import type { GuestId, HostId } from "@berth/claims";
+import type { GuestId, HostId, StartObstacle } from "@berth/claims";
 import { AgentError } from "@berth/runtime/agent-error";
 import type { AgentSnapshot } from "../api/agent-snapshot.ts";
 import { explainPolicy } from "../api/views/explain-policy.ts";
 import { explainProtection } from "../api/views/explain-protection.ts";
+import { startObstacle } from "../api/views/failover.ts";
 import { type KnownGuest, knownGuests } from "../api/views/fleet-guests.ts";
 import { hearings } from "../api/views/hearing.ts";
 import { notFound, refusal, requireHost } from "./host-checks.ts";
@@ -44,27 +45,43 @@ export function requireOwnedHere(guest: GuestId, to: HostId | undefined, snapsho
   if (to === self) throw new AgentError("OPERATION_INVALID", `${self} has ${guest} already`);
 }
 
-/** The checks of `berth explain` that keep a host from ever starting a guest, and those that keep it from doing so now. */
-export const eligibilityChecks = ["promise", "class", "hypervisor"];
-const placementChecks = [...eligibilityChecks, "room", "lease"];
+/** The checks of `berth explain` that keep a host from ever starting a guest. */
+const eligibility = ["promise", "class", "hypervisor"];
+const placement = [...eligibility, "room", "lease"];
+const everyObstacle: StartObstacle["kind"][] = ["local-data", "unchecked", "unknown", undefined];
+
+/** What a destination must satisfy. A live migration brings local data along, and the owner's plan reports readiness itself. */
+const demands = {
+  takeover: { checks: eligibility, tolerates: [] },
+  boot: { checks: placement, tolerates: [] },
+  live: { checks: placement, tolerates: ["local-data", "unchecked"] },
+  plan: { checks: placement, tolerates: everyObstacle },
+  acceptData: { checks: eligibility, tolerates: everyObstacle },
+} satisfies Record<string, { checks: string[]; tolerates: StartObstacle["kind"][] }>;
+
+type Demand = keyof typeof demands;
 
 /** Why a host would not start a guest, as far as this host can tell. */
-export function obstacleOn(
-  host: HostId,
-  guest: GuestId,
-  snapshot: AgentSnapshot,
-  checks: readonly string[] = placementChecks,
-): string | undefined {
+export function obstacleOn(host: HostId, guest: GuestId, snapshot: AgentSnapshot, demand: Demand): string | undefined {
   const on = requireHost(host, snapshot);
   if (!on.heard) return `it is unreachable (${on.silence})`;
   const question = { snapshot, guest, on, known: knownGuests(snapshot).get(guest), heard: hearings(snapshot) };
   const steps = [...explainPolicy(question), ...explainProtection(question)];
-  return steps.find(({ check, verdict }) => verdict === "no" && checks.includes(check))?.text;
+  const { checks, tolerates } = demands[demand];
+  const refused = steps.find(({ check, verdict }) => verdict === "no" && checks.includes(check))?.text;
+  const obstacle = startObstacle(snapshot, host, guest);
+  return refused ?? (tolerates.some((kind) => kind === obstacle?.kind) ? undefined : obstacle?.why);
 }
 
-export function requireDestination(guest: GuestId, owner: HostId, to: HostId, snapshot: AgentSnapshot): void {
+export function requireDestination(
+  guest: GuestId,
+  owner: HostId,
+  to: HostId,
+  snapshot: AgentSnapshot,
+  demand: Demand,
+): void {
   if (to === owner) throw refusal(`${to} owns ${guest} already: there is nothing to move`);
-  const obstacle = obstacleOn(to, guest, snapshot);
+  const obstacle = obstacleOn(to, guest, snapshot, demand);
   if (obstacle === undefined) return;
   throw refusal(`${to} would not take ${guest}: ${obstacle}`, `\`berth explain ${guest} --on ${to}\` has the details.`);
 }
@@ -74,12 +91,13 @@ export function whyStranded(
   { guest, promise }: KnownGuest,
   owner: HostId,
   snapshot: AgentSnapshot,
+  demand: Demand,
 ): string | undefined {
   if (promise === undefined) return `the policy of ${snapshot.self} does not promise ${guest}`;
   const obstacles: string[] = [];
   for (const host of hearings(snapshot).keys()) {
     if (host === owner) continue;
-    const obstacle = obstacleOn(host, guest, snapshot);
+    const obstacle = obstacleOn(host, guest, snapshot, demand);
     if (obstacle === undefined) return undefined;
     obstacles.push(`${host}: ${obstacle}`);
   }

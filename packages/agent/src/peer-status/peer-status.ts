@@ -2,10 +2,10 @@ import type { HostId } from "@berth/claims";
 import { fleetHosts } from "../fleet/fleet-hosts.ts";
 import type { HostContext, Membership } from "../host/host-context.ts";
 import type { ProtocolLoop } from "../host/protocol-loop.ts";
+import { ReplicatedValue } from "../host/replicated-value.ts";
 import type { Service } from "../host/service.ts";
 import { EventFeed } from "./event-feed.ts";
 import type { OwnStatus } from "./own-status.ts";
-import { ReplicatedValue } from "./replicated-value.ts";
 
 /** Clocks, ages and the store's commit index change all the time, so they are published this often at most. */
 const refreshMs = 10_000;

@@ -2,7 +2,7 @@
 import type { HostFit, Requirement } from "@berth/drivers/host-fit";
 import type { GuestPromise } from "@berth/model";
 import type { StateRecord } from "@berth/p2p/state-record";
-import { canBeBuilt, statedText } from "@berth/planner";
+import { canBeBuilt, defaultPlannerSettings, statedText } from "@berth/planner";
 
 export interface StartBasis {
   readonly promise: GuestPromise;
@@ -22,14 +22,19 @@ export function guestRequirements(basis: StartBasis, fit: Pick<HostFit, "require
   const { spec } = promise.resources;
   const kept = ownXml ?? record?.xml;
   const describes = spec !== undefined || canBeBuilt(promise);
-  const keepsDisks = record !== undefined && record.disks.length > 0 && !isWaived;
   // Changed policy may remove the very thing that the recorded definition lacks.
   const isUnchanged = record?.policy?.stated === statedText(promise) && !isWaived;
   if (kept !== undefined && (!describes || isUnchanged))
     return [...fit.requirementsOf(kept), ...(record === undefined || isWaived ? [] : recordedBacking(record))];
   const promised = spec === undefined ? builtRequirements(basis) : fit.requirementsOf(spec.xml);
-  // The guest stays on its recorded disks, whatever policy says of them.
-  return keepsDisks ? promised.filter((each) => !("disk" in each)) : promised;
+  const recorded = record?.disks[0]?.source;
+  if (recorded === undefined) return promised;
+  // The guest stays on its recorded disks. Those of policy count only with a waiver, where the recorded ones are missing.
+  return promised.flatMap((each) => {
+    if (!("disk" in each)) return each;
+    const isFallback = isWaived && each.kind === "path" && recorded.place.startsWith("/");
+    return isFallback ? { unless: recorded.place, ...each } : [];
+  });
 }
 
 /** An inactive definition need not list the chain that the running guest had. */
@@ -43,13 +48,16 @@ function recordedBacking({ disks }: StateRecord): Requirement[] {
     );
 }
 
-function builtRequirements({ promise, volumePath, isWaived, mayHaveRun }: StartBasis): Requirement[] {
+function builtRequirements({ promise, volumePath, ownXml, isWaived, mayHaveRun }: StartBasis): Requirement[] {
   const { baseline } = promise.resources;
   const network: Requirement[] = promise.interface
     ? [{ kind: "network", name: promise.interface.network ?? "default" }]
     : [];
-  if (volumePath === undefined) return network;
-  if (mayHaveRun && !isWaived) return [{ kind: "path", what: "disk", path: volumePath, disk: "vda" }, ...network];
+  // A guest that is defined here may keep its disk in an earlier volume directory.
+  if (volumePath === undefined || ownXml !== undefined) return network;
+  const unless = `${defaultPlannerSettings.volumeFolder}/${promise.name}.qcow2`;
+  if (mayHaveRun && !isWaived)
+    return [{ kind: "path", what: "disk", path: volumePath, unless, disk: "vda" }, ...network];
   if (!baseline?.startsWith("/")) return network;
   return [{ kind: "path", what: "base image", path: baseline, unless: volumePath, disk: "vda" }, ...network];
 }

@@ -2,13 +2,12 @@ import type { GuestId, StartObstacle } from "@berth/claims";
 import { driverOf } from "@berth/drivers/driver-table";
 import type { HostFit, Requirement } from "@berth/drivers/host-fit";
 import { type GuestPromise, isActive } from "@berth/model";
-import { volumePath } from "@berth/planner";
+import { defaultPlannerSettings, volumePath } from "@berth/planner";
 import { uriOf } from "@berth/runtime/config/berth-config";
 import { mapInTurns } from "@berth/runtime/process/in-turns";
 import { type DiskHost, diskHost, isRemoteMount, locatePath } from "@berth/storage";
 import type { HostHypervisors } from "../guests/host-hypervisors.ts";
 import type { HostContext } from "../host/host-context.ts";
-import { plannerSettings } from "../pass/planner-settings.ts";
 import type { StartCheck } from "../records/start-check.ts";
 import { guestRequirements, type StartBasis } from "./guest-requirements.ts";
 import { obstacleOf } from "./verdict.ts";
@@ -86,7 +85,7 @@ export class ReadinessCheck {
       .map(({ name }) => name)
       .filter((name) => domains.byName.has(name) && startCheck.recordOf(name)?.applied !== false);
     const own = defined.length === 0 ? undefined : await (await hypervisors.of(first)).domainXml(defined, "inactive");
-    const [settings, host] = [plannerSettings(config), diskHost()];
+    const [settings, host] = [{ ...defaultPlannerSettings, volumeFolder: config.volumeDir }, diskHost()];
     const subjects = await mapInTurns(promises, (promise) => {
       const view = ownership.guest(promise.name);
       return this.#subject(fit, host, {

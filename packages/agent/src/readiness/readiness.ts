@@ -1,12 +1,14 @@
 import type { GuestId, HostId, StartObstacle } from "@berth/claims";
+import { isActive } from "@berth/model";
+import { settledWithin } from "@berth/runtime/process/settled-within";
 import type { HostContext } from "../host/host-context.ts";
 import type { ProtocolLoop } from "../host/protocol-loop.ts";
+import { ReplicatedValue } from "../host/replicated-value.ts";
 import type { NoticeHandlers, NoticeOf, Service } from "../host/service.ts";
-import { ReplicatedValue } from "../peer-status/replicated-value.ts";
 import type { ReadinessCheck, Verdicts } from "./readiness-check.ts";
 import { fitIntoNotice } from "./verdict.ts";
 
-interface Dependencies extends Pick<HostContext, "home" | "clock" | "network" | "policy"> {
+interface Dependencies extends Pick<HostContext, "home" | "clock" | "network" | "policy" | "domains"> {
   readonly ownership: Pick<HostContext["ownership"], "guest">;
   readonly protocol: Pick<ProtocolLoop, "handle">;
 }
@@ -15,6 +17,7 @@ interface Dependencies extends Pick<HostContext, "home" | "clock" | "network" | 
 export const checkPeriods = { blockedMs: 5_000, allMs: 30_000, perGuestMs: 120 };
 /** Records arrive by the hundred, and each check costs a child process. */
 const batchMs = 100;
+const refreshMs = 2_000;
 
 /** Keeps checking the guests that this host may receive, and gives its own and its peers' results to the protocol. */
 export class Readiness implements Service {
@@ -27,8 +30,9 @@ export class Readiness implements Service {
   /** The hypervisor did not answer, so their last result stands. */
   readonly #unanswered = new Set<GuestId>();
   readonly #obstacles = new Map<GuestId, StartObstacle>();
-  readonly #reporting = new Set<HostId>();
+  readonly #peers = new Map<HostId, readonly StartObstacle[]>();
   #guests: ReadonlySet<GuestId> = new Set();
+  readonly #active = new Set<GuestId>();
   #notice: NoticeOf<"readiness"> = { kind: "readiness", obstacles: [] };
   #checkedMs = { waiting: 0, blocked: 0, all: 0 };
   #timer: NodeJS.Timeout | undefined;
@@ -41,7 +45,7 @@ export class Readiness implements Service {
     this.handlers = {
       readiness: (from, notice) => {
         this.#replicated.handlers.readiness?.(from, notice);
-        this.#reporting.add(from);
+        this.#peers.set(from, notice.obstacles);
         this.#feed(from, notice.obstacles);
       },
     };
@@ -54,7 +58,19 @@ export class Readiness implements Service {
 
   obstacleOn(host: HostId, guest: GuestId): StartObstacle | undefined {
     if (host === this.#deps.home.self) return this.#obstacles.get(guest);
-    return this.#replicated.of(host)?.value.obstacles.find((each) => each.guest === guest);
+    return this.#peers.get(host)?.find((each) => each.guest === guest);
+  }
+
+  /** False for a host of an older release. */
+  hasReported(host: HostId): boolean {
+    return this.#peers.has(host);
+  }
+
+  /** Checks a guest now and publishes the result. Gives up waiting if its storage hangs. */
+  async refresh(guest: GuestId): Promise<void> {
+    if (!this.#guests.has(guest)) return;
+    const checked = this.#check.run([guest], (_, verdicts) => this.#take(verdicts));
+    await settledWithin(refreshMs, checked);
   }
 
   /** Must run before the protocol learns of the guests, so that none is claimed before its first check. */
@@ -100,6 +116,7 @@ export class Readiness implements Service {
       this.#checkedMs[which] = bootMs;
       return true;
     };
+    this.request(this.#startedOrStopped());
     if (isDue("all", allMs, this.#guests.size)) {
       this.#checkedMs.blocked = bootMs;
       this.request();
@@ -117,15 +134,29 @@ export class Readiness implements Service {
   onPeerUp(host: HostId): void {
     this.#replicated.onPeerUp(host);
     const peer = this.#deps.network.members().find(({ member }) => member.hostId === host);
-    if (peer?.features.includes("readiness") !== true && this.#reporting.delete(host)) this.#feed(host, []);
+    if (peer?.features.includes("readiness") !== true && this.#peers.delete(host)) this.#feed(host, []);
   }
 
   onMembersChanged(members: ReadonlySet<HostId>): void {
     this.#replicated.onMembersChanged(members);
-    for (const host of without(this.#reporting, members)) {
-      this.#reporting.delete(host);
+    for (const host of without(this.#peers.keys(), members)) {
+      this.#peers.delete(host);
       this.#feed(host, []);
     }
+  }
+
+  /** A guest that runs here has no obstacle, so its result changes with its state. */
+  #startedOrStopped(): GuestId[] {
+    const { byName } = this.#deps.domains;
+    const isUp = (guest: GuestId) => isActive(byName.get(guest)?.state ?? "shutoff");
+    const changed = [...this.#active].filter((guest) => !isUp(guest));
+    for (const guest of changed) this.#active.delete(guest);
+    for (const guest of byName.keys()) {
+      if (this.#active.has(guest) || !isUp(guest)) continue;
+      this.#active.add(guest);
+      changed.push(guest);
+    }
+    return changed;
   }
 
   /** Guests with an obstacle that may be off because of it. */
@@ -148,22 +179,25 @@ export class Readiness implements Service {
   }
 
   #onChecked(guests: readonly GuestId[], verdicts: Verdicts): void {
-    let hasChanged = false;
     for (const guest of guests) {
       this.#checking.delete(guest);
-      this.#unanswered.delete(guest);
+      if (verdicts.has(guest) || !this.#guests.has(guest)) this.#unanswered.delete(guest);
+      else this.#unanswered.add(guest);
+    }
+    this.#take(verdicts);
+    this.request([]);
+  }
+
+  #take(verdicts: Verdicts): void {
+    let hasChanged = false;
+    for (const [guest, obstacle] of verdicts) {
       if (!this.#guests.has(guest)) continue;
-      if (!verdicts.has(guest)) {
-        this.#unanswered.add(guest);
-        continue;
-      }
-      const [before, obstacle] = [this.#obstacles.get(guest), verdicts.get(guest)];
+      const before = this.#obstacles.get(guest);
       hasChanged ||= before?.why !== obstacle?.why || before?.kind !== obstacle?.kind;
       if (obstacle === undefined) this.#obstacles.delete(guest);
       else this.#obstacles.set(guest, obstacle);
     }
     if (hasChanged && !this.#isStopped) this.#publish();
-    this.request([]);
   }
 
   #publish(): void {
@@ -178,6 +212,6 @@ export class Readiness implements Service {
   }
 }
 
-function without(names: ReadonlySet<string>, others: ReadonlySet<string>): string[] {
+function without(names: Iterable<string>, others: ReadonlySet<string>): string[] {
   return [...names].filter((name) => !others.has(name));
 }

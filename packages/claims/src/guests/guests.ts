@@ -152,7 +152,8 @@ export class Guests {
     if (wish.kind === "move" && g.claim.is === "owned" && wish.to !== this.parts.self)
       g.departure = { wish: { to: wish.to, boots: wish.boots } };
     if (wish.kind === "stay" && g.departure !== undefined) g.departure.wish = undefined;
-    if (wish.kind === "release" && g.claim.is === "owned") g.release = { to: wish.to };
+    if (wish.kind === "release" && g.claim.is === "owned")
+      g.release = { to: wish.to, ...(wish.mayStrand && { mayStrand: true }) };
     if (wish.kind === "retry" && g.claim.is === "owned") retry(this.parts, g, now);
     if (wish.kind === "claim") g.wished = true;
     g.nextTryMs = 0;

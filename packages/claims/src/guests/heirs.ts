@@ -1,12 +1,14 @@
 /** Where the guests go that leave this host in order. All that leave for one reason are planned together, so that they do not all name the same empty host. */
 
+import { canGoLive } from "../move/departure.ts";
+import { migratingLive } from "../placement/books.ts";
 import { planLeaving } from "../placement/plan.ts";
 import type { Now } from "../time.ts";
 import type { HostId } from "../words.ts";
 import { booksOf, isLate } from "./bookkeeping.ts";
 import type { GuestParts } from "./parts.ts";
 import { whereItGoes } from "./planning.ts";
-import { obstacleOn } from "./readiness.ts";
+import { excludes, obstacleOn } from "./readiness.ts";
 import type { GuestState } from "./state.ts";
 
 /** An heir stays one while it is well and the guest is still leaving, which each guest's look says at least this often: an operator was shown it. */
@@ -22,10 +24,12 @@ export function heirOf(parts: GuestParts, g: GuestState, now: Now): HostId | und
   return host;
 }
 
-function stands(parts: GuestParts, { guest, heir, promise }: GuestState, now: Now): boolean {
+function stands(parts: GuestParts, g: GuestState, now: Now): boolean {
+  const { guest, heir, promise } = g;
   if (heir === undefined || heir.untilMs <= now.bootMs) return false;
   if (heir.host === undefined) return true;
-  if (obstacleOn(parts, heir.host, guest) !== undefined) return false;
+  const obstacle = obstacleOn(parts, heir.host, guest);
+  if (excludes(obstacle) && !(obstacle.kind === "local-data" && canGoLive(g))) return false;
   const said = parts.gossip.store.hosts.get(heir.host);
   if (said?.matches.includes(promise?.placementKey ?? "") !== true || parts.holds.holdsHost(heir.host)) return false;
   return said.leased && said.hypervisor && !said.draining && !isLate(parts, heir.host, said);
@@ -36,8 +40,9 @@ function nameHeirs(parts: GuestParts, first: GuestState, now: Now): void {
     g.claim.is === "owned" && g.act?.kind !== "move" && (parts.here.draining || g.promise?.eligible === false);
   const leaving = new Set([first, ...[...parts.all.values()].filter((g) => leaves(g) && !stands(parts, g, now))]);
   const books = booksOf(parts, now, (g) => (leaving.has(g) ? { host: parts.self } : whereItGoes(parts, g, now)));
+  const live = new Set([...leaving].filter(canGoLive).map(({ guest }) => guest));
   const places = planLeaving(
-    books,
+    { ...books, guests: books.guests.map((each) => (live.has(each.guest) ? migratingLive(each) : each)) },
     [...leaving].map(({ guest }) => guest),
     parts.rules.placement,
   );

@@ -3,9 +3,10 @@
 import { isHeld } from "../hold/held-guests.ts";
 import { depart, goesLive, refuseMove, watchMove } from "../move/departure.ts";
 import type { Now } from "../time.ts";
-import type { PromisedGuest } from "../words.ts";
+import type { HostId, PromisedGuest } from "../words.ts";
 import { heirOf } from "./heirs.ts";
 import type { GuestParts } from "./parts.ts";
+import { obstacleOn } from "./readiness.ts";
 import { crashWord } from "./runs.ts";
 import { type GuestState, isActive } from "./state.ts";
 import { type Leaving, stop } from "./stopping.ts";
@@ -14,9 +15,12 @@ import { type Leaving, stop } from "./stopping.ts";
 const startFailuresMax = 3;
 /** How long a host that could not start a guest stays away from it. */
 const avoidMs = 60_000;
+/** How often a guest that has to leave looks for a host that is ready. */
+const strandedLookMs = 1_000;
 
 /** Does what is due for a guest that leaves. False when it stays, at least for now. */
 export function leave(parts: GuestParts, g: GuestState, promise: PromisedGuest, now: Now): boolean {
+  reviewRelease(parts, g, now);
   const leaving = reasonToLeave(parts, g, promise, now);
   if (watchMove(parts, g, leaving?.live === true, now)) return true;
   if (leaving === undefined) {
@@ -32,8 +36,43 @@ export function leave(parts: GuestParts, g: GuestState, promise: PromisedGuest, 
     refuseMove(parts, g, leaving.next === undefined ? "no other host can take it" : "it cannot move live");
     return false;
   }
-  stop(parts, g, leaving, now);
-  return true;
+  const stranded = leaving.live === true ? whyStranded(parts, g, leaving.next) : undefined;
+  if (stranded === undefined) {
+    stop(parts, g, leaving, now);
+    return true;
+  }
+  if (wish !== undefined) refuseMove(parts, g, stranded);
+  parts.wakeGuest(g, now.bootMs + strandedLookMs);
+  return false;
+}
+
+/** Why a guest that runs would stay off if it were stopped for `next`. Without `next`: the obstacle that left it no host. */
+function whyStranded(parts: GuestParts, g: GuestState, next: HostId | undefined): string | undefined {
+  if (!isActive(g) || g.stoppingSinceMs !== undefined) return undefined;
+  for (const host of next === undefined ? parts.here.obstacles.keys() : [next]) {
+    const why = host === parts.self ? undefined : obstacleOn(parts, host, g.guest)?.why;
+    if (!parts.rules.stopsDespite(why)) return `${host} cannot start it: ${why}`;
+  }
+  return undefined;
+}
+
+/** An operator's release that would leave the guest off is dropped, unless the operator has accepted that. */
+function reviewRelease(parts: GuestParts, g: GuestState, now: Now): void {
+  const { release } = g;
+  if (release === undefined || release.why !== undefined || parts.here.obstacles.size === 0) return;
+  const stranded = whyStranded(parts, g, release.to ?? nextHost(parts, g, now));
+  if (stranded === undefined) return;
+  if (release.mayStrand === true) {
+    g.release = { ...release, to: undefined };
+    return;
+  }
+  g.release = undefined;
+  const text = `${g.guest} stays here: ${stranded}`;
+  parts.outbox.note({ level: "warning", code: "MOVE_FAILED", guest: g.guest, text });
+}
+
+function nextHost(parts: GuestParts, g: GuestState, now: Now): HostId | undefined {
+  return g.act?.kind === "move" ? g.act.to : heirOf(parts, g, now);
 }
 
 /** A drain stops no guest because the only other hosts are held, or have just missed a renewal. */
@@ -50,7 +89,7 @@ function awaitsHeir(parts: GuestParts, g: GuestState, { live }: Leaving, now: No
 
 /** Why the guest should go, with the host it should go to; undefined when it stays. */
 function reasonToLeave(parts: GuestParts, g: GuestState, promise: PromisedGuest, now: Now): Leaving | undefined {
-  const heir = () => (g.act?.kind === "move" ? g.act.to : heirOf(parts, g, now));
+  const heir = () => nextHost(parts, g, now);
   if (parts.here.switchingOff) return { why: "this host is being switched off", next: undefined };
   if (isHeld(parts, g)) return undefined;
   if (promise.wanted === "down") return { why: "policy wants it down", next: undefined };

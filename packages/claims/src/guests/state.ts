@@ -66,7 +66,9 @@ export interface GuestState {
   arrival: Arrival | undefined;
   departure: Departure | undefined;
   /** An operator's or a drain's wish to give the guest up. */
-  release: { readonly to: HostId | undefined; readonly why?: string; readonly word?: string } | undefined;
+  release:
+    | { readonly to: HostId | undefined; readonly why?: string; readonly word?: string; readonly mayStrand?: true }
+    | undefined;
   /** An operator's wish to have it here. */
   wished: boolean;
   stoppingSinceMs: number | undefined;

@@ -45,8 +45,12 @@ function spareLeaseMs({ holder, membership }: GuestParts, now: Now): number {
 
 /** Whether a guest that has to leave takes its memory along. */
 export function goesLive(g: GuestState, { live, next }: Leaving): boolean {
+  return live === true && next !== undefined && canGoLive(g);
+}
+
+export function canGoLive(g: GuestState): boolean {
   const claim = ownedClaim(g);
-  if (live !== true || next === undefined || g.promise?.movable !== true || claim?.by !== "quorum") return false;
+  if (g.promise?.movable !== true || claim?.by !== "quorum" || g.release !== undefined) return false;
   const isWell = isActive(g) && (g.observed?.cause ?? "job") === "job" && claim.staleCopy !== true;
   return isWell && g.departure?.boots !== true && g.stoppingSinceMs === undefined;
 }

@@ -3,7 +3,7 @@
  * so it ends, and cannot swing.
  */
 import type { GuestId, HostId } from "../words.ts";
-import type { BookedGuest, Books } from "./books.ts";
+import { type BookedGuest, type Books, migratingLive } from "./books.ts";
 import { conditions, guestOrder, wishes } from "./placement-rules.ts";
 import { type Room, roomsOf } from "./room.ts";
 
@@ -30,7 +30,7 @@ interface Measure {
 
 /** The moves that even the fleet out, in order; none when it is even enough. */
 export function balance(books: Books): readonly BalanceMove[] {
-  const rooms = [...roomsOf(books).values()].filter(
+  const rooms = [...roomsOf({ ...books, guests: books.guests.map(migratingLive) }).values()].filter(
     ({ of }) => of.closed === undefined && !of.isHeld && of.weight > 0 && of.capacityKib > 0,
   );
   const moves: BalanceMove[] = [];

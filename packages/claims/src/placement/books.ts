@@ -50,3 +50,10 @@ export interface Books {
 export function priorityOf(guest: { readonly wishes?: Wishes } | undefined): number {
   return guest?.wishes?.priority ?? usualPriority;
 }
+
+/** The guest as placement sees it for a live migration, which brings local disks along. */
+export function migratingLive(guest: BookedGuest): BookedGuest {
+  if (guest.obstacles === undefined) return guest;
+  const left = Object.entries(guest.obstacles).filter(([, { kind }]) => kind !== "local-data");
+  return { ...guest, obstacles: Object.fromEntries(left) };
+}

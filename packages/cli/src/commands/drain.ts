@@ -60,7 +60,7 @@ async function drain(named: string | undefined, options: Options, session: Sessi
     options,
     session,
   );
-  await startMoves(client, plans, { tuning, drain: true, bootAfter, operator: asker });
+  await startMoves(client, plans, { tuning, drain: true, anyway, bootAfter, operator: asker });
   // The guests are on their way, and already count against their destinations' memory.
   await send({ kind: "drain", allow_stranded: true, skip_held: true });
   const undo = host === plan.asSeenBy ? "berth undrain" : `berth undrain ${host}`;

@@ -63,7 +63,11 @@ export async function startMoves(
   terms: Omit<Question<"start">, "moves">,
 ): Promise<void> {
   for (const [from, own] of Map.groupBy(plans, (plan) => plan.from)) {
-    const moves = own.map(({ guest, to, how }) => ({ guest, ...(to !== null && { to }), boots: how !== "live" }));
+    const moves = own.map(({ guest, to, how }) => ({
+      guest,
+      ...(to !== null && how !== "stay" && { to }),
+      boots: how !== "live",
+    }));
     const taken = await unlessOlder(client.move(from, "start", { ...terms, moves }));
     if (taken !== undefined || terms.drain === true) continue;
     for (const { boots: _, ...move } of moves)

@@ -1,5 +1,7 @@
 /** How what the agent says of the fleet is shown in tables. In JSON its items stand as they came. */
+
 import type { ClaimItem, GuestItem, HostItem, NetworkItem, PeerItem, PromiseItem } from "@berth/agent/api/answers";
+import { failoverText } from "@berth/agent/api/views/failover";
 import type { ListView } from "../output/list-view.ts";
 import type { Column } from "../output/table.ts";
 import { formatBytes, formatDuration } from "../output/units.ts";
@@ -17,6 +19,7 @@ export const fleetGuestView: ListView<GuestItem> = {
     { title: "UUID", cell: ({ uuid }) => uuid || "-", wide: true },
     { title: "PHASE", cell: ({ here }) => here?.phase ?? "-", wide: true },
     { title: "WHY", cell: ({ here }) => here?.reason ?? "-", wide: true },
+    { title: "FAILOVER", cell: ({ failover }) => (failover ? failoverText(failover) : "-"), wide: true },
     age(({ age_seconds }) => age_seconds),
   ],
   name: ({ name }) => `guest/${name}`,

@@ -1,7 +1,7 @@
 /** Whether this host has what a QEMU guest needs. Failover readiness and the check before a live migration both ask here. */
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { attributeOf, childNamed, childrenNamed, descend, parseXml, textOf, type XmlElement } from "@berth/domain-xml";
-import { type PathStatus, statPaths } from "@berth/storage";
+import { locatePath, type PathStatus, statPaths } from "@berth/storage";
 import { type Connection, connect } from "node-libvirt";
 import type { FitContext, HostFit, Requirement, Shortfall } from "../host-fit.ts";
 import { isAnswer, isLibvirtCode, libvirtFailure } from "./libvirt-failure.ts";
@@ -49,10 +49,15 @@ export async function findShortfalls(
   const found = new Map<Requirement, Shortfall>();
   for (const file of files) {
     const shortfall = fileShortfall(file, pathOf(file), statuses);
-    if (shortfall !== undefined) found.set(file, shortfall);
+    if (shortfall !== undefined && !isHidden(pathOf(file), context)) found.set(file, shortfall);
   }
   for (const [requirement, shortfall] of answers) if (shortfall !== undefined) found.set(requirement, shortfall);
   return found;
+}
+
+/** Under systemd's `PrivateTmp` the agent does not see the /tmp and /var/tmp that QEMU sees. */
+function isHidden(path: string | null | undefined, { disks }: FitContext): boolean {
+  return path?.includes("/tmp/") === true && locatePath(path, disks)?.mount.root.includes("/systemd-private-") === true;
 }
 
 /** @param path null for a volume that QEMU reaches over the network, undefined for one of no active pool */

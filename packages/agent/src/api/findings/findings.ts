@@ -4,7 +4,9 @@
  * A row says how pressing it is, what it is about and what to do; its rule says whether it is so. The order is that of attention. What to do
  * never loses anything: `confirm-dead`, `reset-quorum` and the like are for a person who knows why.
  */
+
 import type { FindingItem } from "../answers.ts";
+import { noFailover } from "./failover-findings.ts";
 import type { FindingRule, FleetLook } from "./finding.ts";
 import * as guests from "./guest-findings.ts";
 import * as holds from "./hold-findings.ts";
@@ -102,6 +104,14 @@ export const findingRules = {
     whatToDo:
       "Bring the silent voter back. Where it is gone for good, `berth fleet remove HOST` gives its vote to another host.",
     find: hosts.noSpareVoter,
+  },
+  NO_FAILOVER: {
+    level: "today",
+    alert: { of: "fleet", after: "15m" },
+    title: "Guests that no other host can start",
+    whatToDo:
+      "Provide what each line names, and put local disks on shared storage. Or restrict the guest to its host with `environment_host`, or allow a fresh image with meta `data=disposable`.",
+    find: noFailover,
   },
   NO_SPARE_ROOM: {
     level: "today",

@@ -1,5 +1,7 @@
 /** What can be wrong with guests: twice, nowhere, or where they should not be. */
+
 import type { GuestItem } from "../answers.ts";
+import { isBlocked } from "../views/failover.ts";
 import { atMost, type FleetLook, type Found, listed, plural, verb } from "./finding.ts";
 import { awaitingHold } from "./hold-findings.ts";
 
@@ -136,11 +138,12 @@ export function mayRunNowhere(look: FleetLook): Found | undefined {
   if (unsure.length === 0) return undefined;
   const names = unsure.map(({ name }) => name);
   const { free_after_seconds: freeS = 5 } = look.status.lease;
+  const staysOff = look.guests.some(({ name, failover }) => isBlocked(failover) && names.includes(name));
   return {
     headline: `${plural(names.length, "guest")} of silent hosts may run nowhere`,
     lines: atMost(unsure.map(notRunningText)),
     guests: names,
-    ...(isTakeoverDue(look)
+    ...(isTakeoverDue(look) && !staysOff
       ? {
           level: "itself" as const,
           headline: `${listed(names)} ${verb(names, "moves", "move")} to other hosts`,

@@ -1,15 +1,17 @@
 /** Holds, wishes, start order and ailments. Each is named only where it applies. */
+
 import { unmetWishes } from "@berth/claims";
 import { guestHold, heldText, hostHold } from "../../fleet/holds.ts";
 import { promisedPlaces } from "../../policy/promised-places.ts";
 import type { ExplainStep } from "../answers.ts";
 import { listed } from "../findings/finding.ts";
+import { blockedText, failoverOf, isBlocked } from "./failover.ts";
 import { itemsOf } from "./fleet-guests.ts";
 import type { Question } from "./question.ts";
 
 /** A step says "no" where it is why the guest does not run at all. */
 export function explainPlace(question: Question): ExplainStep[] {
-  return [holdStep, wishStep, orderStep, conditionStep].flatMap((step) => step(question) ?? []);
+  return [holdStep, wishStep, orderStep, conditionStep, failoverStep].flatMap((step) => step(question) ?? []);
 }
 
 function holdStep({ snapshot, guest, known, heard }: Question): ExplainStep | undefined {
@@ -58,4 +60,15 @@ function orderStep({ snapshot, known }: Question): ExplainStep | undefined {
 function conditionStep({ snapshot, known, heard }: Question): ExplainStep | undefined {
   const copy = known && itemsOf(known, snapshot, heard).find(({ condition }) => condition !== undefined);
   return copy && { check: "condition", verdict: "no", text: `on ${copy.host}: ${copy.condition_reason}` };
+}
+
+/** Only on the host where the guest runs, so that it never reads as the reason why it does not. */
+function failoverStep({ snapshot, known, heard, on }: Question): ExplainStep | undefined {
+  const failover = known && failoverOf(known, snapshot);
+  if (known === undefined || failover === undefined || failover.obstacles.length === 0) return undefined;
+  if (!itemsOf(known, snapshot, heard).some(({ host, state }) => host === on.host && state === "running"))
+    return undefined;
+  const able = listed([...failover.ready, ...failover.unknown]) || "no other host";
+  const text = `${able} could take it; ${blockedText(failover)}`;
+  return { check: "failover", verdict: isBlocked(failover) ? "no" : "yes", text };
 }

@@ -8,6 +8,7 @@ import { promisedMemoryKib } from "../../policy/guest-means.ts";
 import { placementKey } from "../../policy/placement-key.ts";
 import type { AgentSnapshot } from "../agent-snapshot.ts";
 import type { ExplainStep } from "../answers.ts";
+import { reportsReadiness, startObstacle } from "./failover.ts";
 import { itemsOf } from "./fleet-guests.ts";
 import { freeMemory } from "./free-memory.ts";
 import type { Hearing } from "./hearing.ts";
@@ -24,6 +25,7 @@ export function explainPolicy(question: Question): ExplainStep[] {
     classStep(promise, question),
     definitionStep(promise, question),
     hypervisorStep(question),
+    ...readinessSteps(question),
     roomStep(promise, question),
     ...startSteps(question),
   ];
@@ -136,6 +138,18 @@ function hypervisorStep({ on, snapshot }: Question): ExplainStep {
     verdict,
     text: `the hypervisor of ${on.host} ${on.advert.hypervisor ? "answers" : "does not answer"}`,
   };
+}
+
+/** Only where the host is not known to be ready. */
+function readinessSteps({ guest, on: { host, heard }, snapshot }: Question): ExplainStep[] {
+  const check = "ready";
+  const obstacle = startObstacle(snapshot, host, guest);
+  if (!heard || snapshot.readiness === undefined) return [];
+  if (!reportsReadiness(snapshot, host))
+    return [{ check, verdict: "unknown", text: `${host} has not reported whether it could start it` }];
+  if (obstacle === undefined) return [];
+  const isUnknown = obstacle.kind === "unknown" || obstacle.kind === "unchecked";
+  return [{ check, verdict: isUnknown ? "unknown" : "no", text: obstacle.why }];
 }
 
 /** Draining and memory: what keeps an eligible host from taking one more guest. */

@@ -31,7 +31,10 @@ export function obstaclesOf(snapshot: AgentSnapshot, guest: GuestId): readonly O
   const reasons = hosts.map((on) => {
     const steps = explainPolicy({ snapshot, guest, known, heard, on });
     // What failed there says more than what the host offers since.
-    const step = steps.find(({ check }) => check === "start") ?? steps.find(({ verdict }) => verdict === "no");
+    const step =
+      steps.find(({ check }) => check === "start") ??
+      steps.find(({ verdict }) => verdict === "no") ??
+      steps.find(({ check }) => check === "ready");
     const here = on.self ? known?.view?.reason : undefined;
     const why = step?.text ?? here ?? "nothing is known to be in its way";
     return { host: on.host, why: asOfAnyHost(why, on.host) };

@@ -15,6 +15,8 @@ export async function examine(
 ): Promise<Answer<"examine">> {
   const refusal = xml === undefined ? undefined : refusalOf(parts, guest, from);
   if (refusal !== undefined) return { refusal, copied: [], lacksDisk: false };
+  // The source decides by this whether the guest may boot here, and the result reaches it before this answer.
+  if (xml !== undefined) await parts.readiness.refresh(guest);
   const paths = disks.flatMap(({ top, below }) => [top, ...below].map(({ path }) => path));
   const here = new Map(await Promise.all(paths.map(async (path) => [path, await imageAt(path)] as const)));
   const ways = disks.map((disk) => diskWay(disk, (path) => here.get(path)));

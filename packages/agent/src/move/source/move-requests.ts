@@ -10,6 +10,8 @@ export interface MoveRequest {
   readonly tuning: Partial<MoveTuning>;
   readonly boots: boolean;
   readonly drain: boolean;
+  /** The operator accepts that the guest is shut down although no other host can start it. */
+  readonly anyway: boolean;
   /** By `performance.now()`. */
   readonly bootAtMs: number;
 }
@@ -27,14 +29,15 @@ export class MoveRequests {
     return this.#requests.get(guest);
   }
 
-  start({ moves, tuning = {}, drain = false, bootAfter }: Question<"start">): void {
+  start({ moves, tuning = {}, drain = false, anyway = false, bootAfter }: Question<"start">): void {
     const { board } = this.#parts;
-    const bootAtMs = performance.now() + 1000 * (bootAfter ?? Number.POSITIVE_INFINITY);
     for (const { guest, to, boots } of moves) {
-      this.#requests.set(guest, { tuning, boots, drain, bootAtMs });
+      const isStranded = anyway && boots && to === undefined;
+      const seconds = isStranded ? 0 : (bootAfter ?? Number.POSITIVE_INFINITY);
+      this.#requests.set(guest, { tuning, boots, drain, anyway, bootAtMs: performance.now() + 1000 * seconds });
       if (board.underWay(guest) !== undefined) continue;
       board.begin(guest, to, boots ? "boot" : "waiting");
-      if (bootAfter !== 0) this.#submit({ kind: "move", guest, boots, ...(to !== undefined && { to }) });
+      if (seconds !== 0) this.#submit({ kind: "move", guest, boots, ...(to !== undefined && { to }) });
     }
     this.tick();
   }
@@ -66,7 +69,7 @@ export class MoveRequests {
 
   tick(): void {
     const { ownership, board, eventLog } = this.#parts;
-    for (const [guest, { bootAtMs, drain }] of this.#requests) {
+    for (const [guest, { bootAtMs, drain, anyway }] of this.#requests) {
       const held = whyHeld(this.#parts, guest);
       if (ownership.guest(guest)?.owned !== true) {
         this.#requests.delete(guest);
@@ -79,7 +82,7 @@ export class MoveRequests {
         const [reason, to] = ["the time for a live move is up", board.get(guest)?.to ?? undefined];
         eventLog.write({ level: "info", code: "MOVE_BOOTS", guest, text: `${guest} boots anew: ${reason}` });
         board.change(guest, { phase: "boot", reason });
-        this.#submit({ kind: "release", guest, ...(to !== undefined && { to }) });
+        this.#submit({ kind: "release", guest, ...(to !== undefined && { to }), ...(anyway && { mayStrand: true }) });
       }
     }
   }

@@ -1,11 +1,12 @@
 /** How a guest would go, and where: what an operator is shown before anything is done. */
 
-import { type GuestId, type HostId, planLeaving } from "@berth/claims";
+import { type GuestId, type HostId, migratingLive, planLeaving } from "@berth/claims";
 import { isActive } from "@berth/model";
 import { reasonOf } from "@berth/runtime/agent-error";
 import { copyBytes } from "../disks/disk-images.ts";
 import type { MovePlan, Question } from "../move-calls.ts";
 import { isMovable, type MoveParts, withMover } from "../move-parts.ts";
+import { bootObstacle } from "./boot-obstacle.ts";
 import { whyHeld } from "./held.ts";
 import { survey } from "./survey.ts";
 
@@ -20,7 +21,8 @@ export async function planMove(parts: MoveParts, { guest, to, among = [] }: Ques
   const reason = underWay === undefined ? whyHeld(parts, guest) : `it is moving to ${underWay.to}`;
   if (reason !== undefined) return { ...blank, to: null, how: "stay", reason };
   if (to !== undefined) return { ...blank, to, ...(await planTo(parts, guest, to)) };
-  const books = parts.ownership.placement();
+  const all = parts.ownership.placement();
+  const books = whyNeverLive(parts, guest) === undefined ? { ...all, guests: all.guests.map(migratingLive) } : all;
   const plans: MovePlan[] = [];
   for (;;) {
     const hosts = books.hosts.filter(({ host }) => plans.every((plan) => plan.to !== host));
@@ -46,6 +48,8 @@ async function planTo(
   to: HostId,
 ): Promise<Pick<MovePlan, "how"> & Partial<MovePlan>> {
   const boots = whyNeverLive(parts, guest);
+  const unfit = boots && bootObstacle(parts, guest, to);
+  if (unfit !== undefined) return { how: "stay", reason: `${boots?.reason}, and ${unfit.why}` };
   if (boots !== undefined) return { how: "boot", ...boots };
   try {
     const way = await withMover(parts, guest, (mover) => survey(parts, mover, guest, to));

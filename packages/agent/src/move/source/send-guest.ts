@@ -29,7 +29,7 @@ export async function sendGuest(
   const { parts, id, guest, to, signal } = departure;
   const way = await survey(parts, mover, guest, to);
   if (way.how !== "live") {
-    const Failure = (boots ?? way.how === "boot") ? MustBoot : AgentError;
+    const Failure = way.how === "boot" && boots !== false ? MustBoot : AgentError;
     throw new Failure("OPERATION_INVALID", `${way.why}; to move it live, ${way.remedy}`);
   }
   const { definition, memoryBytes } = way.running;

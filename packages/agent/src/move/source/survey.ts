@@ -1,10 +1,12 @@
 /** The check before a move: live, or why not. It changes nothing, and is the same for a plan and for the move itself. */
+
 import type { GuestId, HostId } from "@berth/claims";
 import type { GuestMover, Obstacle, RunningGuest } from "@berth/drivers/guest-mover";
 import { AgentError } from "@berth/runtime/agent-error";
 import { folderObstacle, offeredDisks } from "../disks/disk-images.ts";
 import type { OfferedDisk } from "../move-calls.ts";
 import type { MoveParts } from "../move-parts.ts";
+import { bootObstacle, reportedObstacle } from "./boot-obstacle.ts";
 
 /** All that a live move needs to know. */
 export interface LiveWay {
@@ -14,15 +16,18 @@ export interface LiveWay {
   readonly copied: readonly OfferedDisk[];
 }
 
-/** `stay`: it would not boot there either, for its disks are here. */
+/** `stay`: it would not boot there either. */
 export type Way = LiveWay | ({ readonly how: "boot" | "stay" } & Obstacle);
 
 /** Throws where the destination does not take the guest at this moment. */
 export async function survey(parts: MoveParts, mover: GuestMover, guest: GuestId, to: HostId): Promise<Way> {
   const { links, exchange, self } = parts;
   if (!links.isUp(to)) throw new AgentError("AGENT_UNREACHABLE", `${to} is not heard`);
-  if (!links.knowsMoves(to))
-    return { how: "boot", why: `the release on ${to} has no live moves`, remedy: `upgrade Berth on ${to}` };
+  const isOlder = !links.knowsMoves(to);
+  // Storage that hangs at the destination is not touched again.
+  const known = isOlder || kindOn(parts, guest, to) === "unknown" ? bootObstacle(parts, guest, to) : undefined;
+  if (known !== undefined) return { how: "stay", ...known };
+  if (isOlder) return { how: "boot", why: `the release on ${to} has no live moves`, remedy: `upgrade Berth on ${to}` };
   const running = await mover.describe();
   const disks = await offeredDisks(running.disks);
   const there = await exchange.ask(to, "examine", { guest, xml: running.xml, disks });
@@ -30,14 +35,23 @@ export async function survey(parts: MoveParts, mover: GuestMover, guest: GuestId
   const copied = disks.filter(({ target }) => there.copied.includes(target));
   // libvirt would let the next question wait for that one.
   if (await mover.progress()) throw new AgentError("OPERATION_INVALID", "it is migrating already");
+  const reported = reportedObstacle(parts, guest, to);
+  if (reported !== undefined && (kindOn(parts, guest, to) ?? "unknown") === "unknown")
+    return { how: "stay", ...reported, ...(there.obstacle && { remedy: there.obstacle.remedy }) };
   const obstacle =
     (await mover.sourceObstacle()) ??
     on(to, there.obstacle) ??
     on(self, await folderObstacle(copied)) ??
     (await links.tryOut(to, exchange));
   if (obstacle === undefined) return { how: "live", running, disks, copied };
-  const beginsAnew = there.hasImages === true || parts.policy.promises.get(guest)?.resources.baseline !== undefined;
-  return { how: there.lacksDisk && !beginsAnew ? "stay" : "boot", ...obstacle };
+  const lacksData = there.lacksDisk && parts.startCheck.waiver(guest) === undefined;
+  // An older release does not tell what prevents only a live migration from what prevents a boot too.
+  const isDoubtful = !parts.readiness.hasReported(to) && (there.obstacle !== undefined || there.lacksDisk);
+  return { how: reported !== undefined || lacksData || isDoubtful ? "stay" : "boot", ...obstacle };
+}
+
+function kindOn({ readiness }: MoveParts, guest: GuestId, to: HostId) {
+  return readiness.obstacleOn(to, guest)?.kind;
 }
 
 function on(host: HostId, obstacle: Obstacle | undefined): Obstacle | undefined {

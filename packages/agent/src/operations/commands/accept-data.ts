@@ -1,5 +1,5 @@
 import * as z from "zod";
-import { eligibilityChecks, obstacleOn, requireGuest } from "../guest-checks.ts";
+import { obstacleOn, requireGuest } from "../guest-checks.ts";
 import { refusal } from "../host-checks.ts";
 import { name, operation } from "../operation.ts";
 
@@ -9,7 +9,7 @@ export const acceptData = operation({
   describe: ({ guest, overlay }) => `accept other data for ${guest}${overlay ? ", with its unrecorded overlay" : ""}`,
   validate({ guest, overlay }, { snapshot, host }) {
     const { view, claim, said } = requireGuest(guest, snapshot);
-    const obstacle = obstacleOn(host, guest, snapshot, eligibilityChecks);
+    const obstacle = obstacleOn(host, guest, snapshot, "acceptData");
     if (obstacle !== undefined) throw refusal(`${host} would not take ${guest}: ${obstacle}`);
     const reachable = new Set([
       host,

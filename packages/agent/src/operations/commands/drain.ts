@@ -1,4 +1,5 @@
 import * as z from "zod";
+import { blockedText, failoverOf, isBlocked } from "../../api/views/failover.ts";
 import { guestHold } from "../../fleet/holds.ts";
 import { guestsOwnedBy, whyStranded } from "../guest-checks.ts";
 import { isForWitness, refusal, requireHost, requireNotHeld } from "../host-checks.ts";
@@ -24,11 +25,15 @@ export const drain = operation({
       const stranded = leaving
         // A guest that only other hosts' policies name may have a destination that is not visible from here.
         .filter(({ promise, view }) => promise !== undefined || view !== undefined)
-        .filter((known) => whyStranded(known, host, snapshot) !== undefined)
-        .map(({ guest }) => guest);
+        .filter((known) => whyStranded(known, host, snapshot, "live") !== undefined);
+      const names = stranded.map(({ guest }) => guest).join(", ");
+      const [blocked] = stranded.flatMap((known) => {
+        const failover = failoverOf(known, snapshot);
+        return isBlocked(failover) ? ` (${known.guest} ${blockedText(failover)})` : [];
+      });
       if (stranded.length > 0)
         throw refusal(
-          `no other host would take ${stranded.join(", ")}: draining ${host} would leave ${stranded.length === 1 ? "it" : "them"} off`,
+          `no other host would take ${names}: draining ${host} would leave ${stranded.length === 1 ? "it" : "them"} off${blocked ?? ""}`,
           "`berth explain GUEST --on HOST` says why; --anyway drains regardless.",
         );
     }

@@ -40,7 +40,7 @@ export const planMove = operation({
   describe: ({ guest, to }) => `move ${guest}${to === undefined ? "" : ` to ${to}`}`,
   target: requireOwner,
   validate({ guest, to }, { snapshot, host }) {
-    if (to !== undefined) requireDestination(guest, host, to, snapshot);
+    if (to !== undefined) requireDestination(guest, host, to, snapshot, "plan");
     return { steps: [] };
   },
 });

@@ -11,10 +11,10 @@ export const release = operation({
   validate({ kind, guest, to }, { snapshot, host, strict, remote }) {
     if (remote) requireOwnedHere(guest, to, snapshot);
     if (to !== undefined) {
-      if (strict) requireDestination(guest, host, to, snapshot);
+      if (strict) requireDestination(guest, host, to, snapshot, "boot");
       return { steps: [{ kind, guest, to }] };
     }
-    const why = strict ? whyStranded(requireGuest(guest, snapshot), host, snapshot) : undefined;
+    const why = strict ? whyStranded(requireGuest(guest, snapshot), host, snapshot, "boot") : undefined;
     if (why === undefined) return { steps: [{ kind, guest }] };
     throw refusal(
       `no other host would take ${guest}, so it would stay off: ${why}`,

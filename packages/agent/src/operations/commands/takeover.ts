@@ -1,6 +1,6 @@
 import { AgentError } from "@berth/runtime/agent-error";
 import * as z from "zod";
-import { eligibilityChecks, guestsClaimedBy, obstacleOn, requireGuest } from "../guest-checks.ts";
+import { guestsClaimedBy, obstacleOn, requireGuest } from "../guest-checks.ts";
 import { refusal, requireHost, requireNotHeld, requireQuorum, requireUnreachable } from "../host-checks.ts";
 import { name, operation, text } from "../operation.ts";
 
@@ -19,7 +19,7 @@ export const takeover = operation({
     if (owner === undefined) throw new AgentError("NOT_FOUND", `${host} knows of no claim on ${guest}`);
     if (owner !== from)
       throw refusal(`${owner ?? "no host"} owns ${guest}, not ${from}`, `See \`berth explain guest/${guest}\`.`);
-    const obstacle = obstacleOn(host, guest, snapshot, eligibilityChecks);
+    const obstacle = obstacleOn(host, guest, snapshot, "takeover");
     if (obstacle !== undefined) throw refusal(`${host} would not start ${guest}: ${obstacle}`, remedy);
     return {
       steps: [

@@ -1,9 +1,9 @@
 import type { HostId } from "@berth/claims";
 import type { AgentNotice } from "@berth/p2p/agent-notice";
-import type { HostContext } from "../host/host-context.ts";
-import { type NoticeHandlers, type NoticeOf, retainMembers, type Service } from "../host/service.ts";
+import type { HostContext } from "./host-context.ts";
+import { type NoticeHandlers, type NoticeOf, retainMembers, type Service } from "./service.ts";
 
-/** A value that each host publishes about itself and keeps of every peer. For status only: delivery is best effort. */
+/** A value that each host publishes about itself and keeps of every peer. Delivery is best effort, so no guarantee may rest on it. */
 export class ReplicatedValue<Kind extends AgentNotice["kind"]> implements Service {
   readonly handlers: NoticeHandlers;
   readonly #context: Pick<HostContext, "clock" | "network">;

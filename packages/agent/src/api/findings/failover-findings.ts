@@ -1,0 +1,24 @@
+import { blockedText, isBlocked } from "../views/failover.ts";
+import { atMost, type FleetLook, type Found, listed, verb } from "./finding.ts";
+
+/** Guests that policy confines to one host are not among them: no failover is expected. */
+export function noFailover({ guests }: FleetLook): Found | undefined {
+  const blocked = [...Map.groupBy(guests, ({ name }) => name)].flatMap(([name, copies]) => {
+    const failover = copies[0]?.failover;
+    const host = copies.find(({ state }) => state === "running" || state === "paused")?.host ?? null;
+    return isBlocked(failover) ? [{ name, host, failover }] : [];
+  });
+  const [first] = blocked;
+  if (first === undefined) return undefined;
+  const names = blocked.map(({ name }) => name);
+  const lines = blocked.map(
+    ({ name, host, failover }) =>
+      `${name} ${host === null ? "cannot start" : `cannot leave ${host}`}; ${blockedText(failover)}`,
+  );
+  return {
+    headline: `${listed(names)} ${verb(names, "has", "have")} no host to fail over to`,
+    lines: atMost(lines),
+    guests: names,
+    command: `berth explain guest/${first.name} --on ${first.failover.obstacles[0]?.host}`,
+  };
+}

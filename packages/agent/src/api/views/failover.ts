@@ -1,0 +1,76 @@
+/** Which hosts could take a guest, by each host's own readiness check. */
+
+import type { ClaimValue, GuestId, HostId, StartObstacle } from "@berth/claims";
+import type { EnvironmentPromise } from "@berth/model";
+import { placementKey } from "../../policy/placement-key.ts";
+import type { AgentSnapshot } from "../agent-snapshot.ts";
+import type { Failover } from "../answers.ts";
+import { hearings } from "./hearing.ts";
+import { workedOnce } from "./worked-once.ts";
+
+interface Subject {
+  readonly guest: GuestId;
+  readonly promise: EnvironmentPromise | undefined;
+  readonly claim: { readonly claim: ClaimValue } | undefined;
+}
+
+const obstaclesByHost = workedOnce(
+  ({ readiness = new Map() }: AgentSnapshot): ReadonlyMap<HostId, ReadonlyMap<GuestId, StartObstacle>> => {
+    const byGuest = (obstacles: readonly StartObstacle[]) => new Map(obstacles.map((each) => [each.guest, each]));
+    return new Map([...readiness].map(([host, { obstacles }]) => [host, byGuest(obstacles)]));
+  },
+);
+
+const hostsByClass = workedOnce((snapshot: AgentSnapshot) => {
+  const offers = [...hearings(snapshot).values()].flatMap((on) =>
+    (on.advert?.matches ?? []).map((key) => ({ key, on })),
+  );
+  return Map.groupBy(offers, ({ key }) => key);
+});
+
+export function startObstacle(snapshot: AgentSnapshot, host: HostId, guest: GuestId): StartObstacle | undefined {
+  return obstaclesByHost(snapshot).get(host)?.get(guest);
+}
+
+/** False for a host of an older release. */
+export function reportsReadiness(snapshot: AgentSnapshot, host: HostId): boolean {
+  return obstaclesByHost(snapshot).has(host);
+}
+
+/** Undefined for a guest that this host's policy does not want to run. */
+export function failoverOf({ guest, promise, claim }: Subject, snapshot: AgentSnapshot): Failover | undefined {
+  if (promise === undefined || promise.state === "down" || promise.state === "delete") return undefined;
+  const [ready, unknown, obstacles]: [HostId[], HostId[], Failover["obstacles"][number][]] = [[], [], []];
+  for (const { on } of hostsByClass(snapshot).get(placementKey(promise.hostClass)) ?? []) {
+    const { host, heard, advert } = on;
+    if (host === claim?.claim.owner || !heard || advert?.draining === true) continue;
+    const { why, kind } = startObstacle(snapshot, host, guest) ?? {};
+    if (why !== undefined && kind !== "unchecked") obstacles.push({ host, why, unknown: kind === "unknown" });
+    else (why === undefined && reportsReadiness(snapshot, host) ? ready : unknown).push(host);
+  }
+  return { ready, unknown, obstacles };
+}
+
+type Blocked = Failover & { readonly ready: readonly [] };
+
+/** Policy allows another host, and every such host has an obstacle. */
+export function isBlocked(failover: Failover | undefined): failover is Blocked {
+  return (
+    failover !== undefined && failover.obstacles.length > 0 && failover.ready.length + failover.unknown.length === 0
+  );
+}
+
+/** Hosts with the same obstacle are named together. */
+export function blockedText({ obstacles }: Failover): string {
+  return [...Map.groupBy(obstacles, ({ why }) => why)]
+    .map(([why, same]) => `on ${same.map(({ host }) => host).join(", ")}: ${why}`)
+    .join("; ");
+}
+
+/** `h2,h3?`, where `?` marks a host whose readiness is unknown; or why there is none. */
+export function failoverText(failover: Failover): string {
+  const unanswered = failover.obstacles.flatMap(({ host, unknown }) => (unknown ? host : []));
+  if (isBlocked(failover)) return `${unanswered.length > 0 ? "unknown" : "none"} (${blockedText(failover)})`;
+  const hosts = [...failover.ready, ...[...failover.unknown, ...unanswered].map((host) => `${host}?`)];
+  return hosts.join(",") || "none (no other host is available for its class)";
+}

@@ -1,0 +1,32 @@
+import { AgentError } from "@berth/runtime/agent-error";
+import type { GuestItem } from "../api/answers.ts";
+import { agentClient } from "../api/client.ts";
+import { atMost } from "../api/findings/finding.ts";
+import { blockedText, isBlocked } from "../api/views/failover.ts";
+import { type CheckedHost, type CheckResult, type HostCheck, ok, warning } from "./host-check.ts";
+
+/** The running agent's readiness results: what this host could not take, and what could not leave it. */
+export const readinessCheck: HostCheck = { name: "failover", look, forGuests: true };
+
+async function look({ agent: { socketPath }, isMember }: CheckedHost): Promise<readonly CheckResult[]> {
+  if (!isMember) return [];
+  try {
+    const { items, asSeenBy } = await agentClient({ socketPath, deadlineMs: 5_000 }).list("guests");
+    return readinessResults(items, asSeenBy);
+  } catch (error) {
+    // The check of the agent reports that it does not answer.
+    if (error instanceof AgentError) return [];
+    throw error;
+  }
+}
+
+export function readinessResults(items: readonly GuestItem[], self: string): readonly CheckResult[] {
+  const problems = items.flatMap(({ name, owner, failover }) => {
+    if (owner === self && isBlocked(failover)) return `no other host could start ${name}; ${blockedText(failover)}`;
+    const own = failover?.obstacles.find(({ host }) => host === self);
+    return own === undefined ? [] : `this host could not start ${name}: ${own.why}`;
+  });
+  if (problems.length === 0) return ok("no obstacle to a failover to or from this host is known");
+  const remedy = "provide what is missing, or restrict the guest to hosts that have it (`environment_host`)";
+  return atMost([...new Set(problems)]).flatMap((text) => warning(text, remedy));
+}

@@ -1,0 +1,79 @@
+import { libvirtHostFit } from "@berth/drivers/libvirt/libvirt-host-fit";
+import type { GuestPromise } from "@berth/model";
+import { expect, it } from "vitest";
+import { guestRequirements, type StartBasis } from "../../src/readiness/guest-requirements.ts";
+import { obstacleOf } from "../../src/readiness/verdict.ts";
+import { guestPromise } from "../guest-promise.ts";
+import { disk, record } from "../records/records.ts";
+
+const xml = (image: string, iso?: string) =>
+  `<domain><devices><disk type='file'><source file='${image}'/><target dev='vda'/></disk>` +
+  `${iso ? `<disk type='file' device='cdrom'><source file='${iso}'/></disk>` : ""}</devices></domain>`;
+const stating = (text: string) =>
+  guestPromise("db1", { resources: { spec: { xml: text } } as GuestPromise["resources"] });
+const snapshotted = record({
+  xml: xml("/top", "/a.iso"),
+  disks: [disk("/top", { backing: ["/old"] })],
+  policy: { stated: xml("/old", "/a.iso") },
+});
+
+function paths(promise: GuestPromise, change: Partial<StartBasis> = {}): string[] {
+  const basis = { promise, record: undefined, ownXml: undefined, isWaived: false, mayHaveRun: false };
+  return guestRequirements({ ...basis, volumePath: undefined, ...change }, libvirtHostFit("")).flatMap((each) =>
+    each.kind === "path" ? `${each.path}${each.unless ? ` unless ${each.unless}` : ""}` : [],
+  );
+}
+
+it("goes by the record while policy is unchanged, and by policy before the first start", () => {
+  const promise = stating(xml("/old", "/a.iso"));
+  expect(paths(promise)).toEqual(["/old", "/a.iso"]);
+  expect(paths(promise, { record: snapshotted })).toEqual(["/top", "/a.iso", "/old"]);
+});
+
+it("does not ask for a medium that policy, or the operator on this host, has removed since", () => {
+  expect(paths(stating(xml("/old")), { record: snapshotted })).toEqual([]);
+  expect(paths(guestPromise("db1"), { record: snapshotted, ownXml: xml("/top") })).toEqual(["/top", "/old"]);
+});
+
+it("lets a guest with disposable data start from either the recorded disk or that of policy", () => {
+  expect(paths(stating(xml("/old")), { record: snapshotted, isWaived: true })).toEqual(["/old unless /top"]);
+});
+
+it("asks for the base image of a disk that Berth would create, and for the disk of a guest that has run", () => {
+  const promise = guestPromise("db1", { resources: { baseline: "/base" } });
+  const volumePath = "/db1.qcow2";
+  expect(paths(promise, { volumePath })).toEqual(["/base unless /db1.qcow2"]);
+  expect(paths(promise, { volumePath, mayHaveRun: true })).toEqual([
+    "/db1.qcow2 unless /var/lib/libvirt/images/db1.qcow2",
+  ]);
+  expect(paths(promise, { volumePath, mayHaveRun: true, isWaived: true })).toEqual(["/base unless /db1.qcow2"]);
+});
+
+const missing = (path: string, change = {}) =>
+  [
+    { kind: "path", what: "disk", path, ...change },
+    { why: `${path} is missing`, remedy: "" },
+  ] as const;
+
+it("tells local data, which a live migration copies, from everything else", () => {
+  const data = "its disk /top is missing; the data is on h1";
+  const found = { guest: "db1", record: snapshotted, data, shortfalls: [missing("/top", { disk: "vda" })] };
+  expect(obstacleOf(found)).toEqual({ guest: "db1", why: data, kind: "local-data" });
+  const shared = record({ disks: [disk("/top", { shared: true })] });
+  expect(obstacleOf({ ...found, record: shared })).toEqual({ guest: "db1", why: data });
+  const shortfalls = [...found.shortfalls, missing("/a.iso")];
+  expect(obstacleOf({ ...found, shortfalls })).toEqual({ guest: "db1", why: `${data}; /a.iso is missing` });
+});
+
+it("calls no answer unknown, and bounds the line", () => {
+  const found = { guest: "db1", record: undefined, data: undefined };
+  const [requirement, shortfall] = missing("/nfs/a");
+  expect(obstacleOf({ ...found, shortfalls: [[requirement, { ...shortfall, isUnknown: true }]] })?.kind).toBe(
+    "unknown",
+  );
+  const many = obstacleOf({
+    ...found,
+    shortfalls: Array.from({ length: 99 }, (_, index) => missing(`/disk-${index}`)),
+  });
+  expect(many?.why).toMatch(/^\/disk-0 is missing; .{400,580}; and \d+ more$/);
+});

@@ -1,0 +1,44 @@
+import type { HostEvent } from "@berth/claims";
+import { openHypervisor } from "@berth/drivers/driver-table";
+import type { EnvironmentPromise } from "@berth/model";
+import type { AgentConfig } from "@berth/runtime/config/agent-config";
+import type { BerthConfig } from "@berth/runtime/config/berth-config";
+import { promised } from "../../../claims/test/small-machine.ts";
+import { Readiness } from "../../src/readiness/readiness.ts";
+import { ReadinessCheck } from "../../src/readiness/readiness-check.ts";
+import { StartCheck } from "../../src/records/start-check.ts";
+import type { StateRecordStore, StoredRecord } from "../../src/records/state-record-store.ts";
+import { hostContext, peer } from "../daemon/host-context.ts";
+
+type Check = Pick<ReadinessCheck, "applies" | "run">;
+
+/** The readiness service of h2, whose guests h1 owns. The caller drives the clock. */
+export function readinessHost(uri: string, wrap: (check: Check) => Check = (check) => check) {
+  const context = hostContext();
+  context.peers.push(peer("h1", { features: ["readiness"] }));
+  const records = new Map<string, StoredRecord>();
+  const fed: HostEvent[] = [];
+  const config = { uris: { kvm: uri }, volumeDir: "/nonexistent" } as BerthConfig;
+  const agent = { guestDefaults: { onIsolated: { kind: "pause" } }, guestRules: {} } as AgentConfig;
+  const claim = { owner: "h1", inc: 1, epoch: 1, runId: "" };
+  const ownership = { guest: (guest: string) => ({ guest, phase: "idle", owned: false, reason: "", claim }) as const };
+  const startCheck = new StartCheck({
+    ...{ ...context, agent, recordExchange: { request: () => {} } },
+    records: records as unknown as StateRecordStore,
+  });
+  const check = new ReadinessCheck({
+    ...{ ...context, config, ownership, startCheck },
+    hypervisors: { of: () => openHypervisor(uri, config) },
+    policyService: { refreshPools: async () => {} },
+  });
+  const protocol = { handle: (event: HostEvent) => void fed.push(event) };
+  const readiness = new Readiness({ ...context, ownership, protocol }, wrap(check));
+  const setPolicy = (promises: readonly EnvironmentPromise[]) => {
+    const { policy } = context;
+    policy.inForce = { ...policy.inForce, promises };
+    policy.promises = new Map(promises.flatMap((each) => (each.kind === "guest" ? [[each.name, each]] : [])));
+    policy.guests = new Map([...policy.promises.keys()].map((name) => [name, promised(name)]));
+    readiness.onGuestsChanged();
+  };
+  return { ...context, records, fed, readiness, setPolicy };
+}

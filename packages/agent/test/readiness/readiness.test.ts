@@ -1,0 +1,98 @@
+import type { StartObstacle } from "@berth/claims";
+import { maxNoticeLength } from "@berth/p2p/agent-notice";
+import { noticeSchema } from "@berth/p2p/schemas/notice-schema";
+import { afterEach, beforeEach, expect, it, vi } from "vitest";
+import { deliver, peer } from "../daemon/host-context.ts";
+import { guestPromise } from "../guest-promise.ts";
+import { readinessHost } from "./readiness-host.ts";
+
+beforeEach(() => void vi.useFakeTimers());
+afterEach(() => void vi.useRealTimers());
+
+function host(uri = "qemu:///system") {
+  const world = { lacks: new Map<string, string>(), answers: true, checks: [] as string[] };
+  const made = readinessHost(uri, (check) => ({
+    applies: (promise) => check.applies(promise),
+    run: async (guests, report) => {
+      world.checks.push(...guests);
+      const verdict = (guest: string, why = world.lacks.get(guest)) => (why === undefined ? why : { guest, why });
+      report(guests, new Map(world.answers ? guests.map((guest) => [guest, verdict(guest)]) : []));
+    },
+  }));
+  const pass = (seconds: number) => {
+    for (let second = 0; second < seconds; second += 1) {
+      made.time.ms += 1_000;
+      made.readiness.tick();
+      vi.advanceTimersByTime(1_000);
+    }
+  };
+  const lastFed = () => made.fed.at(-1) as { host: string; obstacles: StartObstacle[] } | undefined;
+  return { ...made, world, pass, lastFed };
+}
+
+it("bars a new guest at once, and lifts that with its first check", () => {
+  const { setPolicy, lastFed, sent } = host();
+  setPolicy([guestPromise("web")]);
+  expect(lastFed()).toMatchObject({ host: "h2", obstacles: [{ guest: "web", kind: "unchecked" }] });
+  vi.advanceTimersByTime(1);
+  expect(lastFed()?.obstacles).toEqual([]);
+  expect(sent.at(-1)).toEqual({ to: "*", notice: { kind: "readiness", obstacles: [] } });
+});
+
+it("costs nothing where the driver has no such check", () => {
+  const { setPolicy, pass, fed, world } = host("embedded:///");
+  setPolicy([guestPromise("web")]);
+  pass(60);
+  expect([fed, world.checks]).toEqual([[], []]);
+});
+
+it("checks a guest with an obstacle every few seconds, and a ready one rarely", () => {
+  const { setPolicy, pass, world, lastFed } = host();
+  world.lacks.set("db", "no bridge");
+  setPolicy([guestPromise("web"), guestPromise("db")]);
+  pass(60);
+  const count = (name: string) => world.checks.filter((guest) => guest === name).length;
+  expect([count("web"), count("db")]).toEqual([3, 13]);
+  world.lacks.clear();
+  pass(5);
+  expect(lastFed()?.obstacles).toEqual([]);
+});
+
+it("keeps its results while the hypervisor does not answer", () => {
+  const { setPolicy, pass, world, fed } = host();
+  world.lacks.set("db", "no bridge");
+  setPolicy([guestPromise("web"), guestPromise("db")]);
+  pass(1);
+  const before = fed.length;
+  world.answers = false;
+  pass(60);
+  expect(fed).toHaveLength(before);
+});
+
+it("checks the guests of a host that is lost at once, and fits thousands of obstacles into a notice", () => {
+  const { setPolicy, pass, world, readiness, sent, peers, lastFed } = host();
+  const promises = Array.from({ length: 2_000 }, (_, index) => guestPromise(`guest-${index}`));
+  setPolicy(promises);
+  pass(1);
+  for (const { name } of promises) world.lacks.set(name, "x".repeat(500));
+  peers[0] = peer("h1", { state: "down" });
+  readiness.onPeerDown("h1");
+  pass(1);
+  const notice = noticeSchema.parse(sent.at(-1)?.notice);
+  expect(notice).toHaveProperty("obstacles.length", 2_000);
+  expect(JSON.stringify(notice).length).toBeLessThan(maxNoticeLength);
+  world.lacks.clear();
+  pass(6);
+  expect(lastFed()?.obstacles).toEqual([]);
+});
+
+it("feeds a peer's result to the protocol, and forgets it when the peer returns with an older release", () => {
+  const { readiness, lastFed, peers } = host();
+  const obstacles = [{ guest: "web", why: "no bridge" }];
+  deliver(readiness, "h1", { kind: "readiness", obstacles });
+  readiness.onPeerUp("h1");
+  expect(lastFed()).toMatchObject({ host: "h1", obstacles });
+  peers[0] = peer("h1");
+  readiness.onPeerUp("h1");
+  expect([lastFed()?.obstacles, readiness.hasReported("h1")]).toEqual([[], false]);
+});

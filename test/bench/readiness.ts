@@ -1,0 +1,88 @@
+/**
+ * What the readiness checks of 1,000 guests add to an idle agent. The real service runs against a real libvirtd and real files, with
+ * the pauses between its ticks left out. CPU time includes the child processes.
+ */
+import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { setTimeout as delay } from "node:timers/promises";
+import type { GuestPromise } from "@berth/model";
+import { diskHost, inspectDisks } from "@berth/storage";
+import { guestPromise } from "../../packages/agent/test/guest-promise.ts";
+import { readinessHost } from "../../packages/agent/test/readiness/readiness-host.ts";
+import { disk, record } from "../../packages/agent/test/records/records.ts";
+import { startLibvirtd } from "../support/libvirtd.ts";
+import type { Figure, Target } from "./figures.ts";
+
+const guests = 1_000;
+/** Five rounds over all guests. */
+const seconds = 600;
+
+export async function measureReadiness(
+  directory: string,
+): Promise<{ readonly figures: readonly Figure[]; readonly targets: readonly Target[] }> {
+  await using libvirtd = await startLibvirtd();
+  const figures: Figure[] = [];
+  // Up to about 40 blocked guests are checked at the highest rate.
+  for (const blocked of [0, 40, guests]) {
+    const cpuSeconds = await measureIdle(libvirtd.qemuUri(), join(directory, `readiness-${blocked}`), blocked);
+    const names = { program: `readiness checks of ${seconds} s`, fleet: `${guests} guests, ${blocked} blocked` };
+    figures.push({ ...names, guests, cpuSeconds, wallSeconds: Number.NaN, peakMib: 0, runs: 1 });
+  }
+  const targets = figures.map(({ fleet, cpuSeconds }) => {
+    return { what: `readiness checks, ${fleet}`, limit: 0.3, seen: (100 * cpuSeconds) / seconds, unit: "% of a core" };
+  });
+  return { figures, targets };
+}
+
+async function measureIdle(uri: string, directory: string, blocked: number): Promise<number> {
+  let running = Promise.resolve();
+  const host = readinessHost(uri, (check) => ({
+    applies: (promise) => check.applies(promise),
+    run: (...request) => {
+      running = check.run(...request);
+      return running;
+    },
+  }));
+  const { readiness, records, time } = host;
+  mkdirSync(directory);
+  const disks = Array.from({ length: guests }, (_, index) => disk(join(directory, `guest-${index}.img`)));
+  for (const { source } of disks.slice(blocked)) writeFileSync(source.place, "");
+  const sources = disks.map(({ source }) => source);
+  const inspected = await inspectDisks(sources, diskHost(), "h2");
+  const promises = disks.map((each, index) => {
+    const [guest, xml] = [`guest-${index}`, definition(each.source.place)];
+    const ids = index < blocked ? each.ids : (inspected[index]?.ids ?? []);
+    records.set(guest, record({ guest, xml, disks: [{ ...each, ids }], policy: { stated: xml } }));
+    return guestPromise(guest, { resources: { spec: { xml } } as GuestPromise["resources"] });
+  });
+  const settle = async () => {
+    readiness.request([], 0);
+    await delay(1);
+    await running;
+  };
+  host.setPolicy(promises);
+  await settle();
+  const before = cpuSeconds();
+  for (; time.ms <= 1_000 * seconds; time.ms += 1_000) {
+    readiness.tick();
+    await settle();
+  }
+  const used = cpuSeconds() - before;
+  const found = readiness.reports().get("h2")?.obstacles ?? [];
+  if (found.length !== blocked) throw new Error(`${found.length} guests are blocked, not ${blocked}: ${found[0]?.why}`);
+  return used;
+}
+
+function definition(path: string): string {
+  const image = `<disk type='file' device='disk'><source file='${path}'/><target dev='vda'/></disk>`;
+  const card = "<interface type='direct'><source dev='lo'/></interface>";
+  const os = "<os><type arch='x86_64' machine='q35'>hvm</type></os>";
+  return `<domain type='qemu'>${os}<devices><emulator>/usr/bin/qemu-system-x86_64</emulator>${image}${card}</devices></domain>`;
+}
+
+/** utime, stime, cutime and cstime of proc_pid_stat(5), which count in hundredths of a second. */
+function cpuSeconds(): number {
+  const stat = readFileSync("/proc/self/stat", "utf8");
+  const fields = stat.slice(stat.lastIndexOf(")") + 2).split(" ");
+  return fields.slice(11, 15).reduce((sum, ticks) => sum + Number(ticks), 0) / 100;
+}
