@@ -5,7 +5,7 @@ import { AppliedDefinitions } from "../definitions/applied-definitions.ts";
 import type { HostHypervisors } from "../guests/host-hypervisors.ts";
 import type { HostContext } from "../host/host-context.ts";
 import type { FleetPass } from "../pass/fleet-pass.ts";
-import { hasOriginal, installFirmware } from "../records/firmware-state.ts";
+import { canInstall, hasOriginal, installFirmware } from "../records/firmware-state.ts";
 import type { StartCheck, StartVerdict } from "../records/start-check.ts";
 import type { StateRecordStore, StoredRecord } from "../records/state-record-store.ts";
 import type { StateRecorder } from "../records/state-recorder.ts";
@@ -54,8 +54,7 @@ export class StartPreparer {
     const { policy, startCheck } = this.#deps;
     for (const [index, firmware] of record.firmware.entries()) {
       const here = facts?.firmware[index];
-      if (firmware.files !== undefined && here?.shared === false && !hasOriginal(firmware, here))
-        await installFirmware(firmware);
+      if (canInstall(firmware, here) && !hasOriginal(firmware, here)) await installFirmware(firmware);
     }
     // With a waiver, a definition whose disks are not here gives way to the one that policy describes.
     const lacksDisks = facts?.disks.some(({ status }) => status.is === "missing") === true;

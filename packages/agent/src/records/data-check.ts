@@ -3,7 +3,7 @@ import { isRecordCurrent, type StateVersion } from "@berth/claims";
 import type { WrittenDisk } from "@berth/domain-xml";
 import type { RecordedDisk, StateRecord } from "@berth/p2p/state-record";
 import { type InspectedDisk, isSameDisk } from "@berth/storage";
-import { firmwareNames, hasOriginal } from "./firmware-state.ts";
+import { canInstall, firmwareNames, hasOriginal, type InspectedFirmware } from "./firmware-state.ts";
 
 export interface StartFacts {
   /** The newest record on this host. */
@@ -12,7 +12,7 @@ export interface StartFacts {
   readonly starting: readonly WrittenDisk[];
   /** What this host has at the places of `record.disks` and `record.firmware`, in their order. */
   readonly disks: readonly InspectedDisk[];
-  readonly firmware: readonly InspectedDisk[];
+  readonly firmware: readonly InspectedFirmware[];
 }
 
 export function staleRecord(held: StateVersion | undefined, required: StateVersion | undefined): string | undefined {
@@ -25,7 +25,9 @@ export function dataObstacle({ record, starting, disks, firmware }: StartFacts):
   const ofDisks = record.disks.map((disk, index) => diskObstacle(disk, disks[index], starting, record.host));
   const ofFirmware = record.firmware.map((recorded, index) => {
     const here = firmware[index];
-    if (hasOriginal(recorded, here) || (recorded.files !== undefined && here?.shared === false)) return undefined;
+    if (hasOriginal(recorded, here) || canInstall(recorded, here)) return undefined;
+    if (recorded.files !== undefined && here?.readOnlyDirectory !== undefined)
+      return `its ${firmwareNames[recorded.kind]} from ${record.host} cannot be restored until ${here.readOnlyDirectory} is in ReadWritePaths of berth-agent.service`;
     const where = recorded.shared ? `on storage that ${record.host} has mounted` : `only on ${record.host}`;
     return `its ${firmwareNames[recorded.kind]} (${recorded.path}) can be found ${where}`;
   });

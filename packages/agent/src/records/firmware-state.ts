@@ -2,7 +2,20 @@
  * Reads and installs a guest's UEFI variables and TPM state. libvirt keeps both on the host's own disk, so a failover would
  * otherwise start with blank ones. Places on shared storage are left alone, and are never touched from this process.
  */
-import { chmod, chown, mkdir, open, readdir, readFile, rename, rm, stat, writeFile } from "node:fs/promises";
+import {
+  access,
+  chmod,
+  chown,
+  constants,
+  mkdir,
+  open,
+  readdir,
+  readFile,
+  rename,
+  rm,
+  stat,
+  writeFile,
+} from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
 import { promisify } from "node:util";
 import { gunzip, gzip } from "node:zlib";
@@ -16,16 +29,33 @@ export const firmwareNames = { nvram: "UEFI variables", tpm: "TPM state" } as co
 const fileBytesMax = 128 * 1024 * 1024;
 /** Compressed and encoded, for each place: a record must fit into one notice. */
 const encodedMax = 180_000;
+/** swtpm's lock, a state that it is still writing, and the running TPM that it saves for a migration and must not resume at a boot. */
+const transientTpmFile = /^\.|^TMP|\.volatilestate$/;
 
-export function inspectFirmware(
+export interface InspectedFirmware extends InspectedDisk {
+  /** The directory that keeps the agent from installing a copy, such as one outside its systemd sandbox. */
+  readonly readOnlyDirectory?: string;
+}
+
+export async function inspectFirmware(
   places: readonly FirmwarePlace[],
   host: DiskHost,
   self: string,
-): Promise<readonly InspectedDisk[]> {
-  return inspectDisks(
-    places.map(({ path }) => ({ type: "file", place: path, servers: [] })),
-    host,
-    self,
+): Promise<readonly InspectedFirmware[]> {
+  const sources = places.map(({ path }) => ({ type: "file", place: path, servers: [] }));
+  const inspected = (await inspectDisks(sources, host, self)).map(async (here) => {
+    if (here.shared || here.path === undefined || here.status.is === "unknown") return here;
+    const directory = await readOnlyDirectory(dirname(here.path));
+    return directory === undefined ? here : { ...here, readOnlyDirectory: directory };
+  });
+  return Promise.all(inspected);
+}
+
+/** A directory that does not exist yet is judged by its closest ancestor that does. */
+function readOnlyDirectory(directory: string): Promise<string | undefined> {
+  return access(directory, constants.W_OK).then(
+    () => undefined,
+    ({ code }: NodeJS.ErrnoException) => (code === "ENOENT" ? readOnlyDirectory(dirname(directory)) : directory),
   );
 }
 
@@ -47,11 +77,14 @@ export async function readFirmware(
 }
 
 async function readFiles({ path, isDirectory }: FirmwarePlace): Promise<Record<string, string> | undefined> {
-  // swtpm has a lock file there, and writes each new state to TMP... before it renames it.
-  const names = isDirectory ? (await readdir(path)).filter((name) => !/^(?:\.|TMP)/.test(name)).sort() : undefined;
+  const names = isDirectory ? (await readdir(path)).filter((name) => !transientTpmFile.test(name)).sort() : undefined;
   const files: Record<string, string> = {};
-  for (const file of names?.map((name) => join(path, name)) ?? [path])
+  for (const file of names?.map((name) => join(path, name)) ?? [path]) {
     files[basename(file)] = (await promisify(gzip)(await readFile(file))).toString("base64");
+    // QEMU and swtpm do not sync. After a power cut the original would be older than the record, which `hasOriginal` rules out.
+    await sync(file);
+  }
+  if (isDirectory) await sync(path);
   return JSON.stringify(files).length > encodedMax ? undefined : files;
 }
 
@@ -60,11 +93,14 @@ export function hasOriginal(recorded: RecordedFirmware, here: InspectedDisk | un
   return here !== undefined && here.status.is !== "missing" && isSameDisk(recorded, here);
 }
 
+export function canInstall(recorded: RecordedFirmware, here: InspectedFirmware | undefined): boolean {
+  return recorded.files !== undefined && here?.shared === false && here.readOnlyDirectory === undefined;
+}
+
 /** Atomic and durable. What was there is kept as `PATH.replaced`, in place of the one before. */
 export async function installFirmware({ path, isDirectory, files = {} }: RecordedFirmware): Promise<void> {
   const [parent, draft, replaced] = [dirname(path), `${path}.new`, `${path}.replaced`];
-  // QEMU and swtpm run as other users, and the agent's umask would shut them out.
-  if (await mkdir(parent, { recursive: true })) await chmod(parent, 0o711);
+  await makeSearchableDirectory(parent);
   await rm(draft, { recursive: true, force: true });
   if (isDirectory) await mkdir(draft, { mode: 0o700 });
   for (const [name, data] of Object.entries(files)) {
@@ -84,7 +120,16 @@ export async function installFirmware({ path, isDirectory, files = {} }: Recorde
   await sync(parent);
 }
 
-async function sync(directory: string): Promise<void> {
-  const handle = await open(directory);
+/** QEMU and swtpm run as other users, and the agent's umask would shut them out. */
+async function makeSearchableDirectory(directory: string): Promise<void> {
+  const outermost = await mkdir(directory, { recursive: true });
+  for (let made = directory; outermost !== undefined && made.length >= outermost.length; made = dirname(made)) {
+    await chmod(made, 0o711);
+    await sync(dirname(made));
+  }
+}
+
+async function sync(path: string): Promise<void> {
+  const handle = await open(path);
   await handle.sync().finally(() => handle.close());
 }
