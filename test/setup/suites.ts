@@ -46,6 +46,11 @@ export const extendedSuites: Readonly<Record<string, Suite>> = {
     files: ["packages/cli/test/emacs.integration.test.ts"],
     needs: ["emacs"],
   },
+  firmware: {
+    description: "a real Linux guest with UEFI and TPM through snapshot, power cuts and live migration",
+    files: ["test/firmware/*.test.ts"],
+    needs: ["libvirt", "systemd-host", "linux-guest"],
+  },
   manual: {
     description: "the transcripts of the operations manual, typed on systemd hosts",
     files: ["test/manual/{maintenance,operations}.system.test.ts"],

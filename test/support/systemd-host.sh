@@ -1,7 +1,7 @@
 #!/bin/bash
 # Boots this machine's own root as a private host with systemd as its pid 1: called by systemd-host.ts inside a fresh mount namespace.
-# What is written there lies in memory and ends with it. Nothing of Berth is on it, and no unit of the machine starts but libvirt's.
-#   systemd-host.sh NAME FOLDER SHARE     (FOLDER: an empty one to mount on; SHARE: one that the host sees as /share)
+# What is written there lies in memory. Nothing of Berth is on it, and no unit of the machine starts but libvirt's.
+#   systemd-host.sh NAME FOLDER SHARE     (FOLDER: its disk, a tmpfs that is empty at the first boot; SHARE: one that the host sees as /share)
 set -e
 name=$1 folder=$2 share=$3
 mount --make-rprivate /
@@ -11,8 +11,7 @@ groups=/sys/fs/cgroup
 mkdir "$groups/$name"
 echo $$ > "$groups/$name/cgroup.procs"
 
-mount -t tmpfs -o size=4G tmpfs "$folder"
-mkdir "$folder/written" "$folder/work" "$folder/root"
+mkdir -p "$folder/written" "$folder/work" "$folder/root"
 mount -t overlay -o "lowerdir=/,upperdir=$folder/written,workdir=$folder/work" overlay "$folder/root"
 
 inside='
@@ -24,27 +23,30 @@ mount -t tmpfs -o mode=755 tmpfs "$root/run"
 mount -t tmpfs tmpfs "$root/tmp"
 mount -t tmpfs -o mode=755 tmpfs "$root/dev"
 for device in null zero full random urandom tty; do touch "$root/dev/$device"; mount --bind "/dev/$device" "$root/dev/$device"; done
-mkdir "$root/dev/pts" "$root/dev/shm" "$root/dev/net" "$root/share"
+mkdir -p "$root/dev/pts" "$root/dev/shm" "$root/dev/net" "$root/share"
 mount -t devpts -o newinstance,ptmxmode=666 devpts "$root/dev/pts"
 mount -t tmpfs tmpfs "$root/dev/shm"
 ln -s pts/ptmx "$root/dev/ptmx"
 ln -s /proc/self/fd "$root/dev/fd"
 mknod "$root/dev/net/tun" c 10 200 || true
 mount --bind "$share" "$root/share"
-mkdir "$root/before"
+mkdir -p "$root/before"
 cd "$root"
 pivot_root . before
 umount -l /before
 
-echo "$name" > /etc/hostname
-hostname "$name"
-: > /etc/machine-id
-rm -rf /etc/berth /var/lib/berth /usr/lib/berth /usr/local/bin/berth /etc/libvirt/hooks/* /etc/libvirt/qemu/*.xml /etc/libvirt/qemu/autostart/*
-rm -rf /etc/systemd/system/*.wants/* /etc/systemd/system/berth-* /var/lib/libvirt/qemu/* /var/log/journal
-mkdir -p /etc/systemd/system/multi-user.target.wants
-ln -s /lib/systemd/system/libvirtd.service /etc/systemd/system/multi-user.target.wants/
-# Otherwise stock settings. Root of a container may not raise a limit.
-echo "max_core = 0" > /etc/libvirt/qemu.conf
+if [ ! -e /.installed ]; then
+  touch /.installed
+  echo "$name" > /etc/hostname
+  hostname "$name"
+  : > /etc/machine-id
+  rm -rf /etc/berth /var/lib/berth /usr/lib/berth /usr/local/bin/berth /etc/libvirt/hooks/* /etc/libvirt/qemu/*.xml /etc/libvirt/qemu/autostart/*
+  rm -rf /etc/systemd/system/*.wants/* /etc/systemd/system/berth-* /var/lib/libvirt/qemu/* /var/lib/libvirt/swtpm /var/log/journal
+  mkdir -p /etc/systemd/system/multi-user.target.wants
+  ln -s /lib/systemd/system/libvirtd.service /etc/systemd/system/multi-user.target.wants/
+  # Otherwise stock settings. Root of a container may not raise a limit.
+  echo "max_core = 0" > /etc/libvirt/qemu.conf
+fi
 ip link set lo up
 exec env -i container=berth-test PATH=/usr/sbin:/usr/bin:/sbin:/bin /lib/systemd/systemd --log-target=null --show-status=no
 '

@@ -3,6 +3,7 @@
  * seconds, where a whole emulated machine (`test/vm`) takes minutes; the kernel, its clock and its AppArmor are this machine's.
  */
 import { type ChildProcess, spawn, spawnSync } from "node:child_process";
+import { once } from "node:events";
 import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmdirSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -40,6 +41,8 @@ export class SystemdHost {
   readonly share: string;
   readonly #folder = mkdtempSync(join(tmpdir(), "berth-host-"));
   readonly #name = `berth-${process.pid}-${Math.random().toString(36).slice(2, 8)}`;
+  /** Holds the mount namespace with the host's disk, which thus outlasts a power cut. It ends when its input is closed. */
+  #disk: ChildProcess | undefined;
   #process: ChildProcess | undefined;
   #pid = 0;
 
@@ -52,19 +55,31 @@ export class SystemdHost {
   /** Returns when systemd has started all that it starts at a boot. @param share for hosts that share one folder */
   static async boot(share?: string): Promise<SystemdHost> {
     const host = new SystemdHost(share);
-    const args = ["--mount", script, host.#name, join(host.#folder, "root"), host.share];
-    const child = spawn("setpriv", ["--pdeathsig", "KILL", "unshare", ...args], {
-      stdio: ["ignore", "ignore", "pipe"],
+    const mount = 'mount -t tmpfs -o size=4G tmpfs "$0" && echo mounted && exec cat';
+    const disk = spawn("unshare", ["--mount", "sh", "-c", mount, join(host.#folder, "root")], {
+      stdio: ["pipe", "pipe", "inherit"],
     });
-    host.#process = child;
+    host.#disk = disk;
+    await once(disk.stdout, "readable");
+    if (disk.stdout.read() === null) throw new Error("the host's disk cannot be mounted");
+    await host.powerOn();
+    return host;
+  }
+
+  /** Boots from the disk as it was left. */
+  async powerOn(): Promise<void> {
+    const enter = ["nsenter", "--target", String(this.#disk?.pid), "--mount"];
+    const boot = ["unshare", "--mount", script, this.#name, join(this.#folder, "root"), this.share];
+    const child = spawn("setpriv", ["--pdeathsig", "KILL", ...enter, ...boot], { stdio: ["ignore", "ignore", "pipe"] });
+    this.#process = child;
     let errors = "";
     child.stderr.on("data", (text) => {
       errors += text;
     });
     for (;;) {
       if (child.exitCode !== null || child.signalCode !== null) throw new Error(`the host does not boot: ${errors}`);
-      host.#pid = Number(childrenOf(child.pid ?? 0)[0] ?? 0);
-      if (host.#isSystemd() && /running|degraded/.test(host.run("systemctl is-system-running").output)) return host;
+      this.#pid = Number(childrenOf(child.pid ?? 0)[0] ?? 0);
+      if (this.#isSystemd() && /running|degraded/.test(this.run("systemctl is-system-running").output)) return;
       await delay(100);
     }
   }
@@ -94,8 +109,8 @@ export class SystemdHost {
     return spawn("nsenter", args, { env: environment, stdio: "ignore" });
   }
 
-  /** Ends all that runs there, as a power cut does. */
-  async [Symbol.asyncDispose](): Promise<void> {
+  /** Ends all that runs there at once. The disk keeps everything that was written, synced or not. */
+  async powerCut(): Promise<void> {
     const child = this.#process;
     if (child !== undefined && child.exitCode === null && child.signalCode === null) {
       const gone = new Promise((resolve) => child.once("exit", resolve));
@@ -103,6 +118,11 @@ export class SystemdHost {
       await gone;
     }
     await removeGroup(this.#name);
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.powerCut();
+    this.#disk?.stdin?.end();
     rmSync(this.#folder, { recursive: true, force: true });
   }
 

@@ -23,7 +23,7 @@ mkdir -p initramfs/{bin,data,dev,modules,proc,run,sys}
 cp tree/bin/busybox initramfs/bin/
 install -m 755 "$init" initramfs/init
 depmod -b tree "$version"
-modprobe -d tree -S "$version" --show-depends -a virtio_pci virtio_blk virtio_net ext4 button evdev |
+modprobe -d tree -S "$version" --show-depends -a virtio_pci virtio_blk virtio_net ext4 button evdev efivarfs |
   awk '$1 == "insmod" && !listed[$2]++ { print $2 }' |
   while read -r module; do
     cp "$module" initramfs/modules/

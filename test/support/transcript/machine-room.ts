@@ -33,16 +33,32 @@ export class MachineRoom {
     await this.lose(name);
     const host = await SystemdHost.boot(this.#share);
     this.#hosts.set(name, host);
-    const number = this.#names.indexOf(name) + 1;
-    await this.#fabric?.connect(name, host.pid, `192.0.2.${number}`, `52:54:00:00:02:${10 + number}`);
+    await this.#connect(name);
     // Its uptime is that of the machine that runs the test.
     host.must(
-      `d=/run/systemd/system/berth-agent.service.d; mkdir -p $d; printf '[Service]\\nEnvironment=BERTH_POWER_UP_WAIT=0\\n' > $d/uptime.conf`,
+      `d=/usr/local/lib/systemd/system/berth-agent.service.d; mkdir -p $d; printf '[Service]\\nEnvironment=BERTH_POWER_UP_WAIT=0\\n' > $d/uptime.conf`,
     );
     // No name server is in this network. An index of manuals would be made anew after each installation.
     host.must(`set -e; hostname ${name}; echo ${name} > /etc/hostname; echo "127.0.1.1 ${name}" >> /etc/hosts
       rm -f /etc/resolv.conf /var/lib/man-db/auto-update; mkdir -p /srv/guests /media/stick
-      mount --bind /share/guests /srv/guests; mount --bind /share/stick /media/stick; ln -s /share/*.deb /root/`);
+      echo '/share/guests /srv/guests none bind' > /etc/fstab; mount /srv/guests
+      mount --bind /share/stick /media/stick; ln -s /share/*.deb /root/`);
+  }
+
+  /** The cable goes first, so that its peers get no TCP reset. */
+  async powerCut(name: string): Promise<void> {
+    await this.#fabric?.disconnect(name);
+    await this.host(name).powerCut();
+  }
+
+  async powerOn(name: string): Promise<void> {
+    await this.host(name).powerOn();
+    await this.#connect(name);
+  }
+
+  async #connect(name: string): Promise<void> {
+    const number = this.#names.indexOf(name) + 1;
+    await this.#fabric?.connect(name, this.host(name).pid, `192.0.2.${number}`, `52:54:00:00:02:${10 + number}`);
   }
 
   /** It is gone at once, with its disk. */
