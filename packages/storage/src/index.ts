@@ -11,7 +11,15 @@ export {
 export { diskOwnerProblem, qemuHooks } from "./disk-owner.ts";
 export { runDiskFence } from "./fence-command.ts";
 export { GuestStorage } from "./guest-storage.ts";
-export { type InspectedDisk, inspectDisks, isSameDisk, newerOverlays, type PathStatus, statPaths } from "./inspect.ts";
+export {
+  type DiskFingerprint,
+  type InspectedDisk,
+  inspectDisks,
+  isSameDisk,
+  newerOverlays,
+  type PathStatus,
+  statPaths,
+} from "./inspect.ts";
 export { type Mount, parseMounts } from "./mounts.ts";
 export { openFiles } from "./open-files.ts";
 export { connectionsOf, destroyConnections, probeConnectionDestroy, tcpConnections } from "./tcp-connections.ts";

@@ -56,6 +56,7 @@ async function judgeData(
       : undefined;
     startCheck.enforce(guest, { obstacle: obstacle ?? unrestored });
     startCheck.enforce(guest, await startCheck.checkChain(guest, xml));
+    startCheck.onStarted(guest);
     return { kind: "allowed" };
   } catch (error) {
     return { kind: "refused", sentence: `${guest} would not start from the state it last wrote: ${reasonOf(error)}` };

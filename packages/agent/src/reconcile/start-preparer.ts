@@ -38,7 +38,8 @@ export class StartPreparer {
     const verdict = await startCheck.checkData(guest, required, own);
     const current = startCheck.recordOf(guest);
     // A newer record has arrived meanwhile.
-    if (current !== record && own !== undefined) return this.prepare(guest, required);
+    if (current !== (own === undefined ? (verdict.facts?.record ?? current) : record))
+      return this.prepare(guest, required);
     startCheck.enforce(guest, verdict);
     if (current !== undefined) await this.#restore(current, verdict, own);
     await passes.prepare(guest);

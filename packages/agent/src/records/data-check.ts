@@ -6,6 +6,8 @@ import { type InspectedDisk, isSameDisk } from "@berth/storage";
 import { canInstall, firmwareNames, hasOriginal, type InspectedFirmware } from "./firmware-state.ts";
 
 export interface StartFacts {
+  /** This host made the record. */
+  readonly isOwn?: boolean;
   /** The newest record on this host. */
   readonly record: StateRecord;
   /** The disks of the definition that would start. */
@@ -21,8 +23,9 @@ export function staleRecord(held: StateVersion | undefined, required: StateVersi
 }
 
 /** Why the guest's data is not here, naming the host that has it; undefined if it is. */
-export function dataObstacle({ record, starting, disks, firmware }: StartFacts): string | undefined {
-  const ofDisks = record.disks.map((disk, index) => diskObstacle(disk, disks[index], starting, record.host));
+export function dataObstacle(facts: StartFacts): string | undefined {
+  const { record, disks, firmware } = facts;
+  const ofDisks = record.disks.map((disk, index) => diskObstacle(disk, disks[index], facts));
   const ofFirmware = record.firmware.map((recorded, index) => {
     const here = firmware[index];
     if (hasOriginal(recorded, here) || canInstall(recorded, here)) return undefined;
@@ -52,8 +55,7 @@ export function belowOverlay(record: StateRecord, starting: readonly WrittenDisk
 function diskObstacle(
   disk: RecordedDisk,
   here: InspectedDisk | undefined,
-  starting: readonly WrittenDisk[],
-  host: string,
+  { starting, record: { host }, isOwn }: StartFacts,
 ): string | undefined {
   if (here === undefined || !isInUse(disk, starting)) return undefined;
   const { place } = disk.source;
@@ -61,7 +63,7 @@ function diskObstacle(
   const where = disk.shared ? `on storage that ${host} has` : `on ${host}`;
   if (status.is === "unknown") return `its disk ${place} cannot be checked: ${status.why}`;
   // The owner could not inspect it either, so only its kind of storage is known.
-  if (disk.ids.length === 0) return undefined;
+  if (disk.ids.length === 0) return disk.shared || isOwn ? undefined : `its disk ${place} is ${where}`;
   if (status.is === "missing") return `its disk ${place} is missing; the data is ${where}`;
   return isSameDisk(disk, here) ? undefined : `${place} is not the disk that it last wrote; the data is ${where}`;
 }

@@ -1,7 +1,7 @@
 /** The one check against a guest's state record. Every start passes it, the agent's and those by hand, and so does failover readiness. */
 
 import { setTimeout as delay } from "node:timers/promises";
-import { type GuestId, isRecordCurrent, type StateVersion } from "@berth/claims";
+import { type GuestId, isRecordCurrent, type StateVersion, versionHost } from "@berth/claims";
 import { parseXml, type WrittenDisk, writtenDisks } from "@berth/domain-xml";
 import type { StateRecord } from "@berth/p2p/state-record";
 import { AgentError } from "@berth/runtime/agent-error";
@@ -178,7 +178,7 @@ export class StartCheck {
       const starting = this.#disks.get(record) ?? disksOf(record.xml);
       this.#disks.set(record, starting);
       return {
-        ...{ record, starting },
+        ...{ record, starting, isOwn: record.host === versionHost(home.self) },
         disks: disks.splice(0, record.disks.length),
         firmware: firmware.splice(0, record.firmware.length),
       };

@@ -8,7 +8,7 @@ import type { RecordedDisk, RecordedFirmware, StateRecord } from "@berth/p2p/sta
 import { AgentError, reasonOf } from "@berth/runtime/agent-error";
 import { mapInTurns } from "@berth/runtime/process/in-turns";
 import { settledWithin } from "@berth/runtime/process/settled-within";
-import { diskHost, inspectDisks } from "@berth/storage";
+import { type DiskFingerprint, diskHost, type InspectedDisk, inspectDisks } from "@berth/storage";
 import { AppliedDefinitions } from "../definitions/applied-definitions.ts";
 import type { HostHypervisors } from "../guests/host-hypervisors.ts";
 import type { HostContext } from "../host/host-context.ts";
@@ -50,6 +50,8 @@ export class StateRecorder implements Service {
   readonly #watchers = new Map<GuestId, readonly FSWatcher[]>();
   /** One recording at a time for each guest. */
   readonly #running = new Map<GuestId, Promise<unknown>>();
+  /** To be described again at the next tick, even if their definitions are unchanged. */
+  readonly #incomplete = new Set<GuestId>();
   readonly #due = new Set<GuestId>();
   readonly #problems = new Map<GuestId, string>();
   #workers = 0;
@@ -76,6 +78,8 @@ export class StateRecorder implements Service {
   }
 
   tick(): void {
+    for (const guest of this.#incomplete) this.#inputs.delete(guest);
+    this.#incomplete.clear();
     for (const guest of this.#inputs.keys()) if (!this.#deps.ownership.owns(guest)) this.#forget(guest);
     void mapInTurns([...this.#deps.policy.promises.keys()], (guest) => this.request(guest));
   }
@@ -203,7 +207,8 @@ export class StateRecorder implements Service {
     const base = { guest, uuid, xml, ...(inForce && { policy: inForce }) };
     if (!hypervisors.hasMemory(guest)) return { ...base, disks: [], firmware: [] };
     const held = records.get(guest);
-    const disks = live === undefined ? (held?.disks ?? []) : await this.#inspect(live, held?.applied ? held.disks : []);
+    const disks =
+      live === undefined ? (held?.disks ?? []) : await this.#inspect(guest, live, held?.applied ? held.disks : []);
     const before = held?.firmware ?? [];
     const firmwareAt = live === undefined ? before.map(placeOf) : firmwarePlaces(live);
     const read = firmwareAt.length === 0 ? [] : await readFirmware(firmwareAt, diskHost(), home.self);
@@ -215,22 +220,19 @@ export class StateRecorder implements Service {
     return { ...base, disks, firmware: [...read, ...gone] };
   }
 
-  /** A disk that does not respond keeps the fingerprint that it had. */
-  async #inspect(live: XmlElement, before: readonly RecordedDisk[]): Promise<RecordedDisk[]> {
+  /** A disk that cannot be inspected keeps the fingerprint that it had. */
+  async #inspect(guest: GuestId, live: XmlElement, before: readonly RecordedDisk[]): Promise<RecordedDisk[]> {
     const { home, policy } = this.#deps;
     const disks = writtenDisks(live);
     const sources = disks.map(({ source }) => source);
     const inspected = await inspectDisks(sources, diskHost(policy.resolveVolume), home.self);
+    if (inspected.some(({ status }) => status.is === "unknown")) this.#incomplete.add(guest);
     return disks.map((disk, index) => {
-      const here = inspected[index];
+      const { status, ...found } = inspected[index] as InspectedDisk;
       const earlier = before.find(({ source }) => source.place === disk.source.place);
-      // A running guest's disk that is "missing" was unlinked, or is outside the agent's sandbox.
-      const isKnown = here?.status.is === "present" || here?.status.is === "denied";
-      const {
-        shared = true,
-        ids = [],
-        inode,
-      } = (isKnown ? here : (earlier ?? { ...here, ids: [] })) as Partial<RecordedDisk>;
+      // A running guest's disk that is missing was unlinked, or is outside the agent's sandbox.
+      const unseen: DiskFingerprint = earlier ?? { shared: found.shared, ids: [] };
+      const { shared, ids, inode } = status.is === "present" || status.is === "denied" ? found : unseen;
       return { ...disk, shared, ids, ...(inode !== undefined && { inode }) };
     });
   }
@@ -271,11 +273,17 @@ export class StateRecorder implements Service {
       this.#inputs.delete(guest);
       this.request(guest);
     };
-    const local = firmware.filter(({ shared }) => !shared);
-    this.#watchers.set(
-      guest,
-      local.map(({ path }) => watch(path, { persistent: false }, changed).on("error", changed)),
-    );
+    const watchers: FSWatcher[] = [];
+    try {
+      for (const { path, shared } of firmware)
+        if (!shared) watchers.push(watch(path, { persistent: false }, changed).on("error", changed));
+    } catch (error) {
+      for (const watcher of watchers) watcher.close();
+      this.#incomplete.add(guest);
+      this.#report(guest, error);
+      return;
+    }
+    this.#watchers.set(guest, watchers);
     // It may have changed between the reading and now.
     changed();
   }

@@ -26,6 +26,11 @@ describe("a start", () => {
     expect(judge(missing, [written], disk("/vm/db", { shared: true }))).toMatch(/on storage that h1 has$/);
   });
 
+  it("is refused on another host's file also if the owner could not inspect its local disk", () => {
+    expect(judge(present("b"), [written], disk("/vm/db", { ids: [] }))).toBe("its disk /vm/db is on h1");
+    expect(judge(present("b", true), [written], disk("/vm/db", { ids: [], shared: true }))).toBeUndefined();
+  });
+
   it("is refused while the storage does not respond", () => {
     expect(judge({ status: { is: "unknown", why: "/vm does not respond" }, shared: true, ids: ["a"] })).toMatch(
       /cannot be checked/,

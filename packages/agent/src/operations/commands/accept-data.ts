@@ -1,4 +1,5 @@
 import * as z from "zod";
+import { guestHold } from "../../fleet/holds.ts";
 import { obstacleOn, requireGuest } from "../guest-checks.ts";
 import { refusal } from "../host-checks.ts";
 import { name, operation } from "../operation.ts";
@@ -18,6 +19,9 @@ export const acceptData = operation({
     const active = said.find(({ origin, advert }) => advert.state !== "off" && reachable.has(origin));
     if (active !== undefined && active.origin === claim?.claim.owner)
       throw refusal(`${guest} is ${active.advert.state} on ${active.origin}, with the data it last wrote`);
-    return { steps: [{ kind: view?.owned === true ? "retry" : "claim", guest }], acceptsData: { guest, overlay } };
+    const acceptsData = { guest, overlay };
+    // A held guest is started by hand, as after restoring its disk.
+    if (guestHold(snapshot.claims, guest) !== undefined) return { steps: [], acceptsData };
+    return { steps: [{ kind: view?.owned === true ? "retry" : "claim", guest }], acceptsData };
   },
 });
