@@ -14,16 +14,16 @@ import { startLibvirtd } from "../support/libvirtd.ts";
 import type { Figure, Target } from "./figures.ts";
 
 const guests = 1_000;
-/** Five rounds over all guests. */
-const seconds = 600;
+/** Three rounds over all guests. */
+const seconds = 1_200;
 
 export async function measureReadiness(
   directory: string,
 ): Promise<{ readonly figures: readonly Figure[]; readonly targets: readonly Target[] }> {
   await using libvirtd = await startLibvirtd();
   const figures: Figure[] = [];
-  // Up to about 40 blocked guests are checked at the highest rate.
-  for (const blocked of [0, 40, guests]) {
+  // The most expensive case is the largest set of blocked guests that is still checked at the highest rate.
+  for (const blocked of [0, 75, guests]) {
     const cpuSeconds = await measureIdle(libvirtd.qemuUri(), join(directory, `readiness-${blocked}`), blocked);
     const names = { program: `readiness checks of ${seconds} s`, fleet: `${guests} guests, ${blocked} blocked` };
     figures.push({ ...names, guests, cpuSeconds, wallSeconds: Number.NaN, peakMib: 0, runs: 1 });
@@ -62,8 +62,10 @@ async function measureIdle(uri: string, directory: string, blocked: number): Pro
   };
   host.setPolicy(promises);
   await settle();
+  // New obstacles are checked more often for a minute, which is not the idle state.
+  time.ms = 120_000;
   const before = cpuSeconds();
-  for (; time.ms <= 1_000 * seconds; time.ms += 1_000) {
+  for (const endMs = time.ms + 1_000 * seconds; time.ms < endMs; time.ms += 1_000) {
     readiness.tick();
     await settle();
   }

@@ -1,6 +1,6 @@
 /** Only h1 can start these guests: one has a local disk, the other needs a bridge and an ISO. */
 import { mkdirSync } from "node:fs";
-import { afterAll, beforeAll, expect, it } from "vitest";
+import { afterAll, beforeAll, expect, it, vi } from "vitest";
 import { agentOf, berth } from "../move/moving-fleet.ts";
 import { localFolder, withLocalDisk } from "../move/moving-guests.ts";
 import { makeDisk } from "../support/fleet/disk-record.ts";
@@ -32,7 +32,7 @@ beforeAll(async () => {
   makeDisk(h1.disk(`${localFolder}/local.img`));
   await provide(h1);
   await fleet.startBerth();
-  await expect.poll(() => runs(h1), within).toEqual(["local", "web"]);
+  await vi.waitFor(async () => expect(await runs(h1)).toEqual(["local", "web"]), within);
 });
 afterAll(() => fleet?.stop());
 

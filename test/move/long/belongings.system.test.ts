@@ -56,7 +56,7 @@ it("an overlay arrives with all that lay below it, stays thin, and never replace
     devices: `<disk type='file'><driver type='qcow2'/><source file='${top}'/><target dev='vda'/></disk>`,
   });
   writeFileSync(h2.disk(top), "another guest's");
-  await planOf("thin").toMatchObject(because("boot", /on h2: .*thin.qcow2 is another disk/));
+  await planOf("thin").toMatchObject(because("stay", /on h2: .*thin.qcow2 is another disk/));
   expect(await berth(h1, "move thin")).toMatchObject({ code: 6 });
   rmSync(h2.disk(top));
   await movesLive("thin");
@@ -149,7 +149,7 @@ it("a network that the destination lacks is named, and with it the guest moves",
     name: "wired",
     devices: "<interface type='network'><source network='shop'/><model type='virtio'/><rom enabled='no'/></interface>",
   });
-  await planOf("wired").toMatchObject(because("boot", /on h2: network shop is not active/));
+  await planOf("wired").toMatchObject(because("stay", /on h2: network shop is not active/));
   await addNetwork(h2);
   await movesLive("wired");
 });

@@ -13,8 +13,11 @@ interface Dependencies extends Pick<HostContext, "home" | "clock" | "network" | 
   readonly protocol: Pick<ProtocolLoop, "handle">;
 }
 
-/** Between two checks of guests with an obstacle, and of all guests. `perGuestMs` bounds the CPU time in large fleets. */
-export const checkPeriods = { blockedMs: 5_000, allMs: 30_000, perGuestMs: 120 };
+/** Between two checks of guests whose obstacle is new or keeps them off. */
+const urgentMs = 5_000;
+const newForMs = 60_000;
+/** Between two checks of the others. Each check costs child processes, so larger sets are checked less often. */
+const routineMs = (guests: number) => Math.max(30_000, 400 * guests);
 /** Records arrive by the hundred, and each check costs a child process. */
 const batchMs = 100;
 const refreshMs = 2_000;
@@ -30,11 +33,12 @@ export class Readiness implements Service {
   /** The hypervisor did not answer, so their last result stands. */
   readonly #unanswered = new Set<GuestId>();
   readonly #obstacles = new Map<GuestId, StartObstacle>();
+  readonly #changedMs = new Map<GuestId, number>();
   readonly #peers = new Map<HostId, readonly StartObstacle[]>();
   #guests: ReadonlySet<GuestId> = new Set();
   readonly #active = new Set<GuestId>();
   #notice: NoticeOf<"readiness"> = { kind: "readiness", obstacles: [] };
-  #checkedMs = { waiting: 0, blocked: 0, all: 0 };
+  #checkedMs = { urgent: 0, blocked: 0, all: 0 };
   #timer: NodeJS.Timeout | undefined;
   #isStopped = false;
 
@@ -87,7 +91,10 @@ export class Readiness implements Service {
     const [added, removed] = [without(this.#guests, before), without(before, this.#guests)];
     if (added.length + removed.length === 0) return;
     if (before.size === 0) this.#checkedMs.all = clock.now().bootMs;
-    for (const guest of removed) this.#obstacles.delete(guest);
+    for (const guest of removed) {
+      this.#obstacles.delete(guest);
+      this.#changedMs.delete(guest);
+    }
     for (const guest of added) this.#obstacles.set(guest, { guest, why: "not checked yet", kind: "unchecked" });
     this.#publish();
     this.request(added, 0);
@@ -110,19 +117,18 @@ export class Readiness implements Service {
   tick(): void {
     if (this.#guests.size === 0) return;
     const { bootMs } = this.#deps.clock.now();
-    const { blockedMs, allMs, perGuestMs } = checkPeriods;
-    const isDue = (which: "waiting" | "blocked" | "all", leastMs: number, guests: number) => {
-      if (bootMs - this.#checkedMs[which] < Math.max(leastMs, guests * perGuestMs)) return false;
+    const isDue = (which: "urgent" | "blocked" | "all", periodMs: number) => {
+      if (bootMs - this.#checkedMs[which] < periodMs) return false;
       this.#checkedMs[which] = bootMs;
       return true;
     };
     this.request(this.#startedOrStopped());
-    if (isDue("all", allMs, this.#guests.size)) {
+    if (isDue("all", routineMs(this.#guests.size))) {
       this.#checkedMs.blocked = bootMs;
       this.request();
     }
-    if (isDue("blocked", blockedMs, this.#obstacles.size)) this.request(this.#obstacles.keys());
-    if (isDue("waiting", blockedMs, 0)) this.request([...this.#unanswered, ...this.#waiting()]);
+    if (isDue("blocked", routineMs(this.#obstacles.size))) this.request(this.#obstacles.keys());
+    if (isDue("urgent", urgentMs)) this.request([...this.#unanswered, ...this.#urgent(bootMs)]);
   }
 
   stop(): void {
@@ -159,12 +165,15 @@ export class Readiness implements Service {
     return changed;
   }
 
-  /** Guests with an obstacle that may be off because of it. */
-  #waiting(): GuestId[] {
+  /** Guests whose obstacle is new, or that may be off because of it. */
+  #urgent(nowMs: number): GuestId[] {
     const { network, ownership } = this.#deps;
     if (this.#obstacles.size === 0) return [];
     const up = new Set(network.members().flatMap(({ member, state }) => (state === "up" ? [member.hostId] : [])));
-    return [...this.#obstacles.keys()].filter((guest) => !up.has(ownership.guest(guest)?.claim?.owner ?? ""));
+    const isNew = (guest: GuestId) => nowMs - (this.#changedMs.get(guest) ?? 0) < newForMs;
+    return [...this.#obstacles.keys()].filter(
+      (guest) => isNew(guest) || !up.has(ownership.guest(guest)?.claim?.owner ?? ""),
+    );
   }
 
   #run(): void {
@@ -193,7 +202,9 @@ export class Readiness implements Service {
     for (const [guest, obstacle] of verdicts) {
       if (!this.#guests.has(guest)) continue;
       const before = this.#obstacles.get(guest);
-      hasChanged ||= before?.why !== obstacle?.why || before?.kind !== obstacle?.kind;
+      if (before?.why === obstacle?.why && before?.kind === obstacle?.kind) continue;
+      hasChanged = true;
+      this.#changedMs.set(guest, this.#deps.clock.now().bootMs);
       if (obstacle === undefined) this.#obstacles.delete(guest);
       else this.#obstacles.set(guest, obstacle);
     }

@@ -46,13 +46,16 @@ it("costs nothing where the driver has no such check", () => {
   expect([fed, world.checks]).toEqual([[], []]);
 });
 
-it("checks a guest with an obstacle every few seconds, and a ready one rarely", () => {
-  const { setPolicy, pass, world, lastFed } = host();
+it("checks a guest every few seconds while its obstacle is new or keeps it off, and otherwise rarely", () => {
+  const { setPolicy, pass, world, lastFed, peers } = host();
   world.lacks.set("db", "no bridge");
   setPolicy([guestPromise("web"), guestPromise("db")]);
   pass(60);
   const count = (name: string) => world.checks.filter((guest) => guest === name).length;
   expect([count("web"), count("db")]).toEqual([3, 13]);
+  pass(60);
+  expect([count("web"), count("db")]).toEqual([5, 15]);
+  peers[0] = peer("h1", { state: "down" });
   world.lacks.clear();
   pass(5);
   expect(lastFed()?.obstacles).toEqual([]);
