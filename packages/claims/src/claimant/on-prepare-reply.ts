@@ -13,6 +13,8 @@ import { accept, fenceFirst, isLeftOver, tooManyUnfenced } from "./writing.ts";
 
 /** How long others leave a handed-over guest to the host named in it (protocol, step 10), before they look again. */
 export const reservedMs = 5_000;
+/** How soon the register is read again for a ticket that is not there yet. */
+const ticketAgainMs = 1_000;
 
 /** One voter's promises and refusals, for every guest of the ballot that still waits for them. */
 export function onPrepareReply(claimant: Claiming, reply: PrepareReply, now: Now): void {
@@ -85,7 +87,7 @@ function decideClaim(
   claimant: Claiming,
   attempt: Attempt,
   t: Try,
-  { evenIfReserved, ticket }: Extract<Intent, { kind: "claim" }>,
+  { evenIfReserved, ticket, needsTicket }: Extract<Intent, { kind: "claim" }>,
   now: Now,
 ): void {
   const { rules, self, holder } = claimant.parts;
@@ -95,12 +97,16 @@ function decideClaim(
     claimant.finish(attempt, t, { kind: "elsewhere", value: current, retryAtMs: now.bootMs + reservedMs });
     return;
   }
+  const isVouched = ticket !== undefined && rules.resumesArrived(ticket, current);
+  if (needsTicket === true && !isVouched) {
+    claimant.finish(attempt, t, { kind: "elsewhere", value: current, retryAtMs: now.bootMs + ticketAgainMs });
+    return;
+  }
   const unfenced = claimant.parts.fencesDisks(t.guest) ? unfencedAfter(current, self, rules.remembersUnfenced()) : [];
   if (unfenced === undefined) {
     claimant.fail(attempt, t, tooManyUnfenced, now);
     return;
   }
-  const isVouched = ticket !== undefined && rules.resumesArrived(ticket, current);
   t.value = {
     owner: self,
     inc: holder.identity.inc,

@@ -15,6 +15,8 @@ export type Intent =
       readonly evenIfReserved: boolean;
       readonly leavesMissing?: boolean;
       readonly ticket?: string;
+      /** This host could not start the guest, so it takes it only with the copy that the ticket names. */
+      readonly needsTicket?: boolean;
     }
   /**
    * Repeat the claim that is ours, to repair lagging voters and to find out if it is not. Ends when every voter has it, or,

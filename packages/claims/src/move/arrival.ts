@@ -1,9 +1,11 @@
 /** The destination's side of a move: expect a copy, keep it paused, and claim it on the owner's word or drop it. */
+
 import { runName } from "../claimant/unfenced.ts";
 import { claimDueMs } from "../guests/absent.ts";
 import { force } from "../guests/acts.ts";
 import { mayAdopt } from "../guests/candidates.ts";
 import { type GuestParts, memoryLeftKib } from "../guests/parts.ts";
+import { obstacleOn } from "../guests/readiness.ts";
 import { type GuestState, isActive, ownerOf, say } from "../guests/state.ts";
 import type { Now } from "../time.ts";
 import type { GuestId, HostId } from "../words.ts";
@@ -82,10 +84,16 @@ export function evaluateArrival(parts: GuestParts, g: GuestState, now: Now): boo
   if (arrival.overMs !== undefined && !parts.holder.isLeased(now)) arrival.overMs = now.bootMs;
   const askedMs = Math.min((arrival.overMs ?? Number.POSITIVE_INFINITY) + askMs, claimDueMs(parts, g));
   const atMs = Math.max(hasWord(g, arrival) ? 0 : askedMs, g.nextTryMs);
-  if (atMs <= now.bootMs && mayAdopt(parts, now))
-    parts.claimant.propose(g.guest, { kind: "claim", evenIfReserved: false, ticket: arrival.ticket }, ownerOf(g));
+  if (atMs <= now.bootMs && mayAdopt(parts, now)) claim(parts, g, arrival);
   parts.wakeGuest(g, Math.min(now.bootMs + askMs, atMs > now.bootMs ? atMs : Number.POSITIVE_INFINITY));
   return true;
+}
+
+/** Without the ticket the guest would have to boot here, and a host that cannot start it fences nobody for that. */
+function claim(parts: GuestParts, g: GuestState, { ticket }: Arrival): void {
+  const needsTicket = !parts.rules.claimsDespite(obstacleOn(parts, parts.self, g.guest)?.why);
+  const owner = needsTicket ? undefined : ownerOf(g);
+  parts.claimant.propose(g.guest, { kind: "claim", evenIfReserved: false, ticket, needsTicket }, owner);
 }
 
 function hasWord({ known }: GuestState, { ticket }: Arrival): boolean {
