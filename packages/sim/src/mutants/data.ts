@@ -97,6 +97,13 @@ export const dataMutants: readonly Mutant[] = [
     },
     { claimsDespite: () => true },
   ),
+  {
+    ...withRules(
+      { name: "stops-despite-obstacle", weakens: "a guest is stopped although no other host can start it", seeds: 0 },
+      { stopsDespite: () => true },
+    ),
+    scenarios: ["drain-to-unready-hosts"],
+  },
   withRules(
     {
       name: "plan-without-ready",
