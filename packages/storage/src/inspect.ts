@@ -1,7 +1,9 @@
 /** What this host has at the places that a definition names. Nothing here blocks on guest storage, and nothing throws. */
+
 import { dirname } from "node:path";
 import type { DiskSource } from "./backend.ts";
 import { classifyDisk, type DiskHost, fileIdOf, locatePath } from "./classify.ts";
+import { readMounts } from "./mounts.ts";
 import { runProbe } from "./probe-process.ts";
 
 export type PathStatus =
@@ -73,6 +75,8 @@ export async function inspectDisks(
   const pathOf = (source: DiskSource | undefined) =>
     source && ["file", "dir", "block"].includes(source.type) ? source.place : undefined;
   const statuses = await statPaths(resolved.map(pathOf).filter(isDefined), host);
+  // Looking at a path may have triggered an automount.
+  const mounted = host.mounts.some(({ type }) => type === "autofs") ? { ...host, mounts: readMounts() } : host;
   return resolved.map((source, index): InspectedDisk => {
     const path = pathOf(source);
     if (source === undefined) {
@@ -80,7 +84,7 @@ export async function inspectDisks(
       return { status: { is: "unknown", why }, shared: true, ids: [] };
     }
     const status = statuses.get(path ?? "") ?? { is: "present", inode: "", birthNs: 0n };
-    return { status, ...(path !== undefined && { path }), ...fingerprint(source, status, host, self) };
+    return { status, ...(path !== undefined && { path }), ...fingerprint(source, status, mounted, self) };
   });
 }
 
