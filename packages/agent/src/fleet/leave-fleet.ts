@@ -2,7 +2,7 @@ import { existsSync, mkdirSync, renameSync } from "node:fs";
 import { basename, join } from "node:path";
 import type { Configuration } from "@berth/claims";
 import { AgentError } from "@berth/runtime/agent-error";
-import { definitionsPath } from "../records/state-record-store.ts";
+import { definitionsPath } from "../store/definitions-path.ts";
 import { openRecordStore } from "../store/open-record-store.ts";
 import { ownedGuestsPath } from "../store/owned-guests-file.ts";
 import { promisedGuestsPath } from "../store/promised-guests-file.ts";

@@ -5,6 +5,7 @@ import { compareStateVersions, type GuestId } from "@berth/claims";
 import type { StateRecord } from "@berth/p2p/state-record";
 import { AgentError, reasonOf } from "@berth/runtime/agent-error";
 import { checksummedLine, readChecksummedLine } from "@berth/runtime/state/checksummed-line";
+import { definitionsPath } from "../store/definitions-path.ts";
 
 export interface StoredRecord extends StateRecord {
   /** This host's hypervisor has this record, or a newer one. */
@@ -20,11 +21,6 @@ export function isComplete({ firmware }: StateRecord): boolean {
 export interface DamagedRecord {
   readonly file: string;
   readonly why: string;
-}
-
-/** Releases without state records keep definitions here, and read these files as such. */
-export function definitionsPath(stateDir: string): string {
-  return join(stateDir, "definitions");
 }
 
 /**
