@@ -4,7 +4,6 @@
  */
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { setTimeout as delay } from "node:timers/promises";
 import type { GuestPromise } from "@berth/model";
 import { diskHost, inspectDisks } from "@berth/storage";
 import { guestPromise } from "../../packages/agent/test/guest-promise.ts";
@@ -56,8 +55,7 @@ async function measureIdle(uri: string, directory: string, blocked: number): Pro
     return guestPromise(guest, { resources: { spec: { xml } } as GuestPromise["resources"] });
   });
   const settle = async () => {
-    readiness.request([], 0);
-    await delay(1);
+    readiness.checkRequested();
     await running;
   };
   host.setPolicy(promises);

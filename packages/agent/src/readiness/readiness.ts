@@ -105,7 +105,7 @@ export class Readiness implements Service {
     for (const guest of guests) if (this.#guests.has(guest)) this.#requested.add(guest);
     if (this.#requested.size === 0 || this.#isStopped) return;
     if (delayMs === 0) clearTimeout(this.#timer);
-    if (delayMs === 0 || this.#timer === undefined) this.#timer = setTimeout(() => this.#run(), delayMs);
+    if (delayMs === 0 || this.#timer === undefined) this.#timer = setTimeout(() => this.checkRequested(), delayMs);
   }
 
   /** Its guests may fail over in a few seconds, which should not rest on old results. */
@@ -176,7 +176,8 @@ export class Readiness implements Service {
     );
   }
 
-  #run(): void {
+  checkRequested(): void {
+    clearTimeout(this.#timer);
     this.#timer = undefined;
     // A guest whose check is under way stays requested: that check may have begun before the change.
     const guests = without(this.#requested, this.#checking);

@@ -1,14 +1,15 @@
-import type { HostEvent } from "@berth/claims";
+import type { HostEvent, PromisedGuest } from "@berth/claims";
 import { openHypervisor } from "@berth/drivers/driver-table";
 import type { EnvironmentPromise } from "@berth/model";
 import type { AgentConfig } from "@berth/runtime/config/agent-config";
 import type { BerthConfig } from "@berth/runtime/config/berth-config";
-import { promised } from "../../../claims/test/small-machine.ts";
 import { Readiness } from "../../src/readiness/readiness.ts";
 import { ReadinessCheck } from "../../src/readiness/readiness-check.ts";
 import { StartCheck } from "../../src/records/start-check.ts";
 import type { StateRecordStore, StoredRecord } from "../../src/records/state-record-store.ts";
 import { hostContext, peer } from "../daemon/host-context.ts";
+
+const promised = (guest: string) => ({ guest, classMatch: true, wanted: "running" }) as PromisedGuest;
 
 type Check = Pick<ReadinessCheck, "applies" | "run">;
 
