@@ -62,7 +62,7 @@ function lookAt(fleet: Fleet, guest: GuestSpec, index: number): string | undefin
     holders.every((each) => inGoodOrder(fleet, each))
   )
     return `${guest.name} executes on ${names}, and no majority has the record of its data`;
-  if (able.length === 0) return holders.length === 0 ? unexplained(guest.name, eligible) : undefined;
+  if (able.length === 0) return holders.length === 0 ? unexplained(fleet, guest.name, eligible) : undefined;
   // Gossip mode has no fence: a copy that cannot be killed executes on beside the one that stays.
   if (stuck && wish.mode === "gossip") return undefined;
   if (executing.length === 0 && holders.some((machine) => isPausedByHand(machine, guest.name))) return undefined;
@@ -75,9 +75,11 @@ function lookAt(fleet: Fleet, guest: GuestSpec, index: number): string | undefin
   return holders.length === 1 || stuck ? undefined : `${guest.name} executes on ${executing[0]} and exists on ${names}`;
 }
 
-/** A guest that stays off for want of its data says why: a host that may run it names its obstacle, or the start that failed. */
-function unexplained(guest: string, eligible: readonly Machine[]): string | undefined {
-  const reasons = eligible.map(({ agent }) => agent?.core.guest(guest)?.reason ?? "");
+/** A guest that stays off for want of its data says why: its owner or a host that may run it names its obstacle, or the start that failed. */
+function unexplained(fleet: Fleet, guest: string, eligible: readonly Machine[]): string | undefined {
+  const owner = fleet.oracle.claims.owner(guest)?.value.owner;
+  const asked = fleet.machines.filter((machine) => eligible.includes(machine) || machine.identity === owner);
+  const reasons = asked.map(({ agent }) => agent?.core.guest(guest)?.reason ?? "");
   const isExplained = reasons.some((reason) => /missing|data is on|only on|last start here failed/.test(reason));
   return eligible.length === 0 || isExplained ? undefined : `${guest} stays off and says: ${reasons.join(" / ")}`;
 }
