@@ -28,6 +28,8 @@ export type Requirement =
 export interface Shortfall extends Obstacle {
   /** The host may have it, but the check got no answer. */
   readonly isUnknown?: true;
+  /** The volume's pool is missing, so a live migration could not copy it here either. */
+  readonly lacksPool?: true;
 }
 
 export interface FitContext {

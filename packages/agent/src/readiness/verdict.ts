@@ -25,7 +25,8 @@ export function obstacleOf({ guest, record, data, shortfalls }: Findings): Start
   const isCopied = (each: Requirement) =>
     "disk" in each && record?.disks.find(({ target }) => target === each.disk)?.shared !== true;
   const hasLocalData = [...(record?.disks ?? []), ...(record?.firmware ?? [])].some(({ shared }) => !shared);
-  const isCopyable = (data === undefined || hasLocalData) && shortfalls.every(([each]) => isCopied(each));
+  const isCopyable =
+    (data === undefined || hasLocalData) && shortfalls.every(([each, { lacksPool }]) => isCopied(each) && !lacksPool);
   return isCopyable ? { guest, why, kind: "local-data" } : { guest, why };
 }
 

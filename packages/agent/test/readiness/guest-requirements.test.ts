@@ -61,6 +61,9 @@ it("tells local data, which a live migration copies, from everything else", () =
   expect(obstacleOf(found)).toEqual({ guest: "db1", why: data, kind: "local-data" });
   const shared = record({ disks: [disk("/top", { shared: true })] });
   expect(obstacleOf({ ...found, record: shared })).toEqual({ guest: "db1", why: data });
+  const volume = { kind: "volume", what: "disk", volume: "tank/a", disk: "vda" } as const;
+  const noPool = [volume, { why: "no pool", remedy: "", lacksPool: true }] as const;
+  expect(obstacleOf({ ...found, shortfalls: [noPool] })).not.toHaveProperty("kind");
   const shortfalls = [...found.shortfalls, missing("/a.iso")];
   expect(obstacleOf({ ...found, shortfalls })).toEqual({ guest: "db1", why: `${data}; /a.iso is missing` });
 });

@@ -68,7 +68,7 @@ function fileShortfall(
 ): Shortfall | undefined {
   if (file.kind === "volume" && path === undefined) {
     const why = `pool ${file.volume.split("/")[0]} is missing or inactive, or lacks ${file.volume}`;
-    return { why, remedy: "define and start the pool on both hosts" };
+    return { why, remedy: "define and start the pool on both hosts", lacksPool: true };
   }
   if (file.kind === "path" && file.unless !== undefined && statuses.get(file.unless)?.is !== "missing")
     return undefined;
