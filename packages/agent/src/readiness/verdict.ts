@@ -2,12 +2,13 @@ import type { GuestId, StartObstacle } from "@berth/claims";
 import type { Requirement, Shortfall } from "@berth/drivers/host-fit";
 import { maxNoticeLength } from "@berth/p2p/agent-notice";
 import type { StateRecord } from "@berth/p2p/state-record";
+import type { DataObstacle } from "../records/start-check.ts";
 
 export interface Findings {
   readonly guest: GuestId;
   readonly record: StateRecord | undefined;
   /** From the start check. */
-  readonly data: string | undefined;
+  readonly data: DataObstacle | undefined;
   readonly shortfalls: readonly (readonly [Requirement, Shortfall])[];
 }
 
@@ -16,11 +17,10 @@ const lineMax = 600;
 /** Everything that keeps a guest from starting here, in one line. */
 export function obstacleOf({ guest, record, data, shortfalls }: Findings): StartObstacle | undefined {
   if (data === undefined && shortfalls.length === 0) return undefined;
-  const isNamed = (each: Requirement) => data?.includes(`${placeOf(each)} `) === true;
+  const isNamed = (each: Requirement) => data?.why.includes(`${placeOf(each)} `) === true;
   const others = shortfalls.filter(([requirement]) => !isNamed(requirement)).map(([, { why }]) => why);
-  const why = oneLine([...new Set([...(data === undefined ? [] : [data]), ...others])]);
-  // The start check words no answer in the same way.
-  const isUnknown = (data?.includes("cannot be checked") ?? true) && shortfalls.every(([, each]) => each.isUnknown);
+  const why = oneLine([...new Set([...(data === undefined ? [] : [data.why]), ...others])]);
+  const isUnknown = (data?.isUnknown ?? true) && shortfalls.every(([, each]) => each.isUnknown);
   if (isUnknown) return { guest, why, kind: "unknown" };
   const isCopied = (each: Requirement) =>
     "disk" in each && record?.disks.find(({ target }) => target === each.disk)?.shared !== true;

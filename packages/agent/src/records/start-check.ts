@@ -24,6 +24,12 @@ export interface Overlay {
   readonly path: string;
 }
 
+export interface DataObstacle {
+  readonly why: string;
+  /** Storage did not answer, so the data may be there. */
+  readonly isUnknown: boolean;
+}
+
 export interface StartVerdict {
   /** Why the start would not use the state that the guest last wrote. */
   readonly obstacle?: string | undefined;
@@ -104,13 +110,14 @@ export class StartCheck {
   }
 
   /** For readiness: why this host lacks the data of these guests. Takes one child process for each mount. */
-  async dataObstacles(guests: readonly GuestId[]): Promise<ReadonlyMap<GuestId, string>> {
+  async dataObstacles(guests: readonly GuestId[]): Promise<ReadonlyMap<GuestId, DataObstacle>> {
     const records = guests.flatMap((guest) => (this.waiver(guest) === undefined && this.recordOf(guest)) || []);
     const facts = await this.#gather(records);
     return new Map(
       facts.flatMap((each) => {
         const why = dataObstacle(each);
-        return why === undefined ? [] : [[each.record.guest, why]];
+        const isUnknown = each.disks.some(({ status }) => status.is === "unknown");
+        return why === undefined ? [] : [[each.record.guest, { why, isUnknown }]];
       }),
     );
   }

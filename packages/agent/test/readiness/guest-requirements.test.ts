@@ -57,7 +57,12 @@ const missing = (path: string, change = {}) =>
 
 it("tells local data, which a live migration copies, from everything else", () => {
   const data = "its disk /top is missing; the data is on h1";
-  const found = { guest: "db1", record: snapshotted, data, shortfalls: [missing("/top", { disk: "vda" })] };
+  const found = {
+    guest: "db1",
+    record: snapshotted,
+    data: { why: data, isUnknown: false },
+    shortfalls: [missing("/top", { disk: "vda" })],
+  };
   expect(obstacleOf(found)).toEqual({ guest: "db1", why: data, kind: "local-data" });
   const shared = record({ disks: [disk("/top", { shared: true })] });
   expect(obstacleOf({ ...found, record: shared })).toEqual({ guest: "db1", why: data });
@@ -74,6 +79,7 @@ it("calls no answer unknown, and bounds the line", () => {
   expect(obstacleOf({ ...found, shortfalls: [[requirement, { ...shortfall, isUnknown: true }]] })?.kind).toBe(
     "unknown",
   );
+  expect(obstacleOf({ ...found, data: { why: "no answer", isUnknown: true }, shortfalls: [] })?.kind).toBe("unknown");
   const many = obstacleOf({
     ...found,
     shortfalls: Array.from({ length: 99 }, (_, index) => missing(`/disk-${index}`)),
