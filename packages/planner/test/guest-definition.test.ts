@@ -168,8 +168,8 @@ describe("a guest that is built from resources", () => {
   describe("in a fleet", () => {
     const disk = (more: Partial<EnvironmentResources> = {}) =>
       guest("g", { resources: { memoryKib: 524288, diskMb: 2048, ...more } });
-    const planned = (promise: GuestPromise, epoch: number, model = new LibvirtModel()) => {
-      const ownership = new Map([["g", { kind: "holds" as const, epoch, validUntilMs: 4000 }]]);
+    const planned = (promise: GuestPromise, epoch: number, model = new LibvirtModel(), more = {}) => {
+      const ownership = new Map([["g", { kind: "holds" as const, epoch, validUntilMs: 4000, ...more }]]);
       const [item] = planPass(model, { promises: [promise], ownership }).items;
       if (item === undefined) throw new RangeError("each promise has its part of the plan");
       return item;
@@ -195,8 +195,10 @@ describe("a guest that is built from resources", () => {
       expect(planned(disk(), 4, model).failure).toBeUndefined();
     });
 
-    test("begins anew from its image, which is what it is for", () => {
-      expect(kinds(planned(disk({ baseline: "/images/base.qcow2" }), 4))).toContain("create-volume");
+    test("gets a fresh disk from its image only if its data may be discarded", () => {
+      const promise = disk({ baseline: "/images/base.qcow2" });
+      expect(planned(promise, 4)).toMatchObject({ steps: [], failure: { code: "DISK_MISSING" } });
+      expect(kinds(planned(promise, 4, new LibvirtModel(), { mayHaveData: false }))).toContain("create-volume");
     });
   });
 
