@@ -98,7 +98,9 @@ uninstall_all() {
       if is_ours "$path"; then remove "$path"; fi
     done
   done
-  if is_ours $command_path; then remove $command_path; fi
+  for path in $command_path $needrestart_path; do
+    if is_ours "$path"; then remove "$path"; fi
+  done
 }
 
 remove() {

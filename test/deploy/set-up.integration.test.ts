@@ -44,6 +44,7 @@ describe("deploy/set-up.sh", () => {
       "/etc/libvirt/hooks/libxl.d/50-berth",
       "/etc/libvirt/hooks/lxc.d/50-berth",
       hookInFolder,
+      "/etc/needrestart/conf.d/berth.conf",
       "/etc/systemd/system/berth-agent.path",
       "/etc/systemd/system/berth-agent.service",
       "/etc/systemd/system/berth-dead-man.service",
@@ -162,6 +163,18 @@ describe("the units", () => {
     expect(path).toMatch(/^PathChanged=\/var\/lib\/berth\/fleet\.json$/m);
     // PathExists would start it again at once.
     expect(path).not.toMatch(/^PathExists=/m);
+  });
+
+  it("rank the agent above other services for CPU, I/O and memory, and the dead-man above the agent", () => {
+    const setting = (name: string, key: string) => Number(new RegExp(`^${key}=(.*)$`, "m").exec(unit(name))?.[1]);
+    for (const [key, usual, sign] of [
+      ["CPUWeight", 100, 1],
+      ["IOWeight", 100, 1],
+      ["OOMScoreAdjust", 0, -1],
+    ] as const) {
+      expect(sign * setting("berth-agent", key)).toBeGreaterThan(sign * usual);
+      expect(sign * setting("berth-dead-man", key)).toBeGreaterThan(sign * setting("berth-agent", key));
+    }
   });
 
   it("let Node compile", () => {
