@@ -1,25 +1,47 @@
-/** Whether a script types, although a terminal is there: then no person waits for a question. */
-import { readFileSync, readlinkSync } from "node:fs";
+/** Whether a script runs this command although a terminal is attached, so that nobody would answer a question. */
+import { readFileSync } from "node:fs";
 import { basename } from "node:path";
 
-const interpreters = /^(busybox|(ba|da|z|k|mk|a|fi)?sh|python[\d.]*|perl[\d.]*|ruby[\d.]*|g?make|expect)$/;
+type CommandLine = readonly string[];
 
-/**
- * A shell gives each command line of a person a process group of its own, which the command leads. What a script runs stays in
- * the script's group, led by its interpreter.
- */
+const shells = /^-?(busybox|(ba|da|z|k|mk|a|fi|t?c)?sh)$/;
+const unattended = /^(node(js)?|deno|bun|php[\d.]*|python[\d.]*|perl[\d.]*|ruby[\d.]*|g?make|expect|timeout)$/;
+
 export function isAskedByScript(): boolean {
   try {
-    const stat = readFileSync("/proc/self/stat", "utf8");
-    const group = stat.slice(stat.lastIndexOf(")") + 2).split(" ")[2] ?? "";
-    return isInterpreter(readlinkSync(`/proc/${group}/exe`));
+    return includesScript(ancestorsOnTerminal());
   } catch {
-    // Another user's process, such as sudo: a person typed it.
+    // /proc hides other users' processes, such as sudo's.
     return false;
   }
 }
 
-/** Whether programs of others run in it. */
-export function isInterpreter(path: string): boolean {
-  return interpreters.test(basename(path));
+/** @param ancestors the parent first */
+export function includesScript(ancestors: readonly CommandLine[]): boolean {
+  for (const [index, [command = "", ...args]] of ancestors.entries()) {
+    // npx runs a command through `sh -c`, and Berth's launcher may stay as its parent.
+    if (ancestors[index + 1]?.[0]?.startsWith("npm exec") || /(^|\/)berth(\.js)?$/.test(args[0] ?? "")) continue;
+    if (shells.test(basename(command))) return args.some((arg) => !arg.startsWith("-"));
+    if (unattended.test(basename(command))) return true;
+  }
+  return false;
+}
+
+/** Ends below the program that provides the terminal, such as sshd or tmux. sudo passes on its caller's terminal. */
+function ancestorsOnTerminal(): readonly CommandLine[] {
+  const ancestors: CommandLine[] = [];
+  for (let child = statOf(process.pid); child.parent > 1; ) {
+    const commandLine = readFileSync(`/proc/${child.parent}/cmdline`, "utf8").split("\0").filter(Boolean);
+    const parent = statOf(child.parent);
+    if (parent.terminal !== child.terminal && basename(commandLine[0] ?? "") !== "sudo") break;
+    ancestors.push(commandLine);
+    child = parent;
+  }
+  return ancestors;
+}
+
+function statOf(pid: number): { readonly parent: number; readonly terminal: number } {
+  const stat = readFileSync(`/proc/${pid}/stat`, "utf8");
+  const fields = stat.slice(stat.lastIndexOf(")") + 2).split(" ");
+  return { parent: Number(fields[1]), terminal: Number(fields[4]) };
 }

@@ -1,6 +1,7 @@
 /** What stops guests says so first, and asks a person; a script goes on as it is typed. */
+import { execFileSync } from "node:child_process";
 import { beforeEach, describe, expect, it } from "vitest";
-import { isInterpreter } from "../src/asked-by-script.ts";
+import { includesScript } from "../src/asked-by-script.ts";
 import { type ShownAgent, showFleet } from "./support/shown-agent.ts";
 import { run } from "./terminal-double.ts";
 
@@ -39,11 +40,38 @@ describe("a command that stops guests", () => {
   });
 });
 
-describe("who types", () => {
-  it("is a script where an interpreter leads the command's process group", () => {
-    expect(
-      ["/usr/bin/dash", "/usr/bin/bash", "/usr/bin/python3.11", "/usr/bin/make"].filter(isInterpreter),
-    ).toHaveLength(4);
-    expect(["/usr/bin/node", "/usr/bin/sudo", "/usr/bin/ssh"].filter(isInterpreter)).toEqual([]);
+describe("a command with a terminal", () => {
+  const isScript = (...lines: string[]) =>
+    includesScript(lines.map((line) => (line.startsWith("npm ") ? [line] : line.split(" "))));
+
+  it.each([
+    [["bash maintenance.sh", "-bash"]],
+    [["timeout 15 berth drain", "-bash"]],
+    [["sudo berth drain", "/bin/sh ./maintenance", "-bash"]],
+    [["/usr/bin/node maintenance.js", "-bash"]],
+    [["python3.11 maintenance.py"]],
+    [["sh -c berth", "npm exec berth", "make drain", "zsh"]],
+  ])("is run by a script below %j", (ancestors) => {
+    expect(isScript(...ancestors)).toBe(true);
+  });
+
+  it.each([
+    [["-bash"]],
+    [["sudo berth drain", "bash --norc -i", "bash wrapper.sh"]],
+    [["node /usr/local/bin/berth drain", "sh -c berth", "npm exec berth", "zsh"]],
+    [[]],
+  ])("is typed by a person below %j", (ancestors) => {
+    expect(isScript(...ancestors)).toBe(false);
+  });
+
+  it("is told apart on a real terminal", () => {
+    const module = new URL("../src/asked-by-script.ts", import.meta.url);
+    const probe = `${process.execPath} -p 'require("${module.pathname}").isAskedByScript()'`;
+    const onTerminal = (line: string) =>
+      execFileSync("script", ["-qec", line, "/dev/null"], { env: { SHELL: "/bin/sh", NO_COLOR: "1" } })
+        .toString()
+        .trim();
+    expect(onTerminal(`exec ${probe}`)).toBe("false");
+    expect(onTerminal(`exec timeout 15 ${probe}`)).toBe("true");
   });
 });
