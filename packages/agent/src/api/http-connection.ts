@@ -43,11 +43,28 @@ function tooLarge(): RefusedRequest {
 /** JSON of a body; an empty one is an empty object. @throws RefusedRequest 400 */
 export function parseBody(text: string): unknown {
   if (text.trim() === "") return {};
+  let body: unknown;
   try {
-    return JSON.parse(text) as unknown;
+    body = JSON.parse(text);
   } catch {
     throw new RefusedRequest(400, "OPERATION_INVALID", "the body is not JSON");
   }
+  if (countListItems(body) > maxListItems)
+    throw new RefusedRequest(400, "OPERATION_INVALID", `the body's lists have more than ${maxListItems} items`);
+  return body;
+}
+
+/** Twice the guests of the largest fleet. Validation reports every wrong item, which for longer lists can outlast a lease. */
+const maxListItems = 20_000;
+
+function countListItems(body: unknown): number {
+  let count = 0;
+  for (const pending = [body]; pending.length > 0 && count <= maxListItems; ) {
+    const value = pending.pop();
+    if (Array.isArray(value)) count += value.length;
+    if (typeof value === "object" && value !== null) for (const member of Object.values(value)) pending.push(member);
+  }
+  return count;
 }
 
 /** The decoded parts of a path and its query. @throws RefusedRequest 400 */
