@@ -121,7 +121,7 @@ function functionContext(context: EvaluationContext, evaluate: ValueEvaluator): 
     defineClass: (name) => state.classes.define(canonify(name), context.bundle.namespace),
     expandLazily: (source, names) => expandLazily(source, names, context, evaluate),
     spend: (patternSteps) => void state.budget.takeSteps(Math.ceil(patternSteps / patternStepsPerStep)),
-    doubt: (what, position) => state.doubts.meet({ what, position }),
+    doubt: (what, position, fault) => state.doubts.meet({ what, position, ...(fault && { fault }) }),
     fail: (code, message, position, severity = "error") => state.findings.add(code, position, message, { severity }),
   };
 }

@@ -1,10 +1,12 @@
-import type { SourcePosition } from "@berth/model";
+import type { Diagnostic, SourcePosition } from "@berth/model";
 
-/** Something that cf-agent knows and Berth does not. */
+/** Something that cf-agent knows and Berth does not, or a fault in the data that the policy reads. */
 export interface Doubt {
   /** Completes "this depends on". */
   readonly what: string;
   readonly position: SourcePosition;
+  /** For a fault: what to report where a guest depends on it. */
+  readonly fault?: Pick<Diagnostic, "code" | "severity">;
 }
 
 /** What is in doubt. A promise that asks for any of it is in doubt too, and so is what that promise defines. */
@@ -19,7 +21,7 @@ export class Doubts {
 
   /** The promise that is being evaluated has asked for it. */
   meet(doubt: Doubt | undefined): void {
-    this.#met ??= doubt;
+    if (this.#met === undefined || doubt?.fault?.severity === "error") this.#met = doubt;
   }
 
   /** The first doubt that one promise meets, those in the bundles that it calls left out. */

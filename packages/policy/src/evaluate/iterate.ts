@@ -112,6 +112,10 @@ function nestDynamic(walk: Walk, at: number, context: EvaluationContext): void {
   const filled = expandText(dynamic.name, context);
   const value = resolveName(filled, context);
   if (value === undefined && dynamic.isAwaited && !roundTexts.test(filled)) return;
+  if (value?.kind === "data" && value.json === null) {
+    const what = `$(${filled}), which is null, so nothing is promised for it; write "" for an empty field`;
+    context.state.doubts.meet({ what, position: walk.position, fault: nullField });
+  }
   const items = value === undefined ? undefined : itemsOf(value);
   if (items === undefined) {
     nestDynamic(walk, at + 1, context);
@@ -122,6 +126,9 @@ function nestDynamic(walk: Walk, at: number, context: EvaluationContext): void {
     nestDynamic(walk, at + 1, { ...context, bindings: withText(context.bindings, filled, item) });
   }
 }
+
+/** A warning, because cf-agent skips such a row too. */
+const nullField = { code: "POLICY_NULL_FIELD", severity: "warning" } as const;
 
 /** What only a round of its own gives a text to. */
 const roundTexts = /\$[({](?:this\.|with[)}])/;

@@ -26,9 +26,10 @@ export function passDoubtOn(doubt: Doubt, type: string, promise: PolicyPromise, 
 }
 
 function warnOfDoubt(doubt: Doubt, position: Doubt["position"], { findings }: EvaluationState): void {
-  const message = `this depends on ${doubt.what}: cf-agent may come to other guests than Berth`;
+  const message = `this depends on ${doubt.what}${doubt.fault ? "" : ": cf-agent may come to other guests than Berth"}`;
+  const { code, severity } = doubt.fault ?? { code: "POLICY_OUTCOME_UNKNOWN", severity: "warning" };
   const related = [{ position: doubt.position, message: "what it depends on" }];
-  findings.add("POLICY_OUTCOME_UNKNOWN", position, message, { severity: "warning", related });
+  findings.add(code, position, message, { severity, related });
 }
 
 const notCalled = /^POLICY_(?:FUNCTION_NOT_AVAILABLE|COMMANDS_NOT_ALLOWED|NETWORK_NOT_ALLOWED)$/;

@@ -77,12 +77,21 @@ function readData(read: Reader, args: readonly Argument[], context: FunctionCont
   const part = upTo(text, args, 1);
   if (part.length < text.length && !byLines.has(read)) {
     const error = `it is longer than the ${numberAt(args, 1)} bytes that are allowed here`;
-    return containerOf({ ok: false, error, index: 0 }, textAt(args, 0), context, position);
+    return fileContainerOf({ ok: false, error, index: 0 }, textAt(args, 0), context, position);
   }
   // As observed: of lines the whole ones count.
   const whole = part.length < text.length ? part.replace(/[^\r\n]*$/, "") : part;
   if (read === readers.CSV) tellSeparator(whole, textAt(args, 0), context, position);
-  return containerOf(read(whole, context), textAt(args, 0), context, position);
+  return fileContainerOf(read(whole, context), textAt(args, 0), context, position);
+}
+
+/** Guests that depend on a damaged file would drop out of the policy, so for them it is an error. */
+function fileContainerOf(parsed: JsonParse, path: string, context: FunctionContext, position: Argument["position"]) {
+  if (!parsed.ok) {
+    const what = `${path}, which cannot be read (${parsed.error}); correct that file`;
+    context.doubt(what, position, { code: "POLICY_INVALID_JSON", severity: "error" });
+  }
+  return containerOf(parsed, path, context, position);
 }
 
 const separatorNames: Readonly<Record<string, string>> = { ";": "semicolons", "\t": "tabs", ",": "commas" };

@@ -1,4 +1,4 @@
-import type { SourcePosition } from "@berth/model";
+import type { Diagnostic, SourcePosition } from "@berth/model";
 import type { PolicyType, PolicyValue } from "../evaluate/policy-value.ts";
 import type { PolicyWorld } from "../evaluate/policy-world.ts";
 import type { ArrayElement } from "../evaluate/variable-table.ts";
@@ -58,8 +58,8 @@ export interface FunctionContext {
   expandLazily(source: Value, names: Readonly<Record<string, string>>): string | undefined;
   /** Counts the steps of pattern matching against what the whole evaluation may cost. */
   spend(patternSteps: number): void;
-  /** Notes that cf-agent may get another result. @param what completes "this depends on" */
-  doubt(what: string, position: SourcePosition): void;
+  /** Notes that cf-agent may get another result, or a `fault` in the data. @param what completes "this depends on" */
+  doubt(what: string, position: SourcePosition, fault?: Pick<Diagnostic, "code" | "severity">): void;
   /** Reports why the function gives nothing. */
   fail(code: string, message: string, position: SourcePosition, severity?: "error" | "warning"): void;
 }
