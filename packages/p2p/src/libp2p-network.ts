@@ -1,9 +1,11 @@
+import { setTimeout as delay } from "node:timers/promises";
 import type { HostId, Message } from "@berth/claims";
 import { AgentError, reasonOf } from "@berth/runtime/agent-error";
 import { WallTicks } from "@berth/runtime/clock/wall-ticks";
 import { type AgentNotice, maxNoticeLength, type NoticeChannel } from "./agent-notice.ts";
 import { LanDiscovery } from "./discovery/lan-discovery.ts";
 import { handleRemovalNotices } from "./discovery/removal-notice.ts";
+import { usableAddresses } from "./discovery/usable-addresses.ts";
 import { AwakeClock } from "./failure-detection/awake-clock.ts";
 import { EntryProofs } from "./gossip/entry-proofs.ts";
 import { MemberList } from "./identity/member-list.ts";
@@ -29,6 +31,8 @@ import { createPeerNode, type PeerNode } from "./transport/libp2p-node.ts";
 import { featureOfNotice, isNoticeAllowed, nameOfNotice } from "./transport/notice-parts.ts";
 import type { PeerLinks } from "./transport/peer-links.ts";
 import { ProtocolNames } from "./transport/protocol-names.ts";
+
+const addressPollMs = 1_000;
 
 /**
  * The network is returned unstarted.
@@ -96,8 +100,9 @@ export class Libp2pNetwork implements PeerNetwork, NoticeChannel {
     const { guards } = this.#internals;
     const members = () => this.#members;
     const lan = this.#lanDiscovery();
+    const listen = await usableAddresses(this.#init.listen);
     const node = await createPeerNode({
-      ...{ init: this.#init, names: this.#names, guards, tally: this.#tally, members },
+      ...{ init: { ...this.#init, listen }, names: this.#names, guards, tally: this.#tally, members },
       isClone: (peerId, address) => this.#engine?.isClone(peerId, address) === true,
       ...(lan !== undefined && { lan }),
     });
@@ -149,6 +154,30 @@ export class Libp2pNetwork implements PeerNetwork, NoticeChannel {
       engine.tick();
     });
     this.#tally.info("started", `${this.self} listens on ${this.addresses.join(", ")} as ${this.peerId}`);
+    const missing = this.#init.listen.filter((address) => !listen.includes(address));
+    if (missing.length === 0) return;
+    const text = `this host lacks ${missing.join(", ")}; the agent listens there as soon as the address is back`;
+    this.#init.log?.({ level: "warning", code: "address-missing", text });
+    void this.#listenWhenBack(node, listen, missing);
+  }
+
+  async #listenWhenBack(node: PeerNode, listening: readonly string[], missing: readonly string[]): Promise<void> {
+    const waiting = new Set(missing);
+    while (waiting.size > 0 && this.node === node) {
+      await delay(addressPollMs, undefined, { ref: false });
+      for (const address of await usableAddresses([...listening, ...waiting])) {
+        if (!waiting.has(address) || this.node !== node) continue;
+        try {
+          await node.services.listen(address);
+          this.#tally.info("started", `${this.self} listens on ${address}`);
+        } catch (error) {
+          if (reasonOf(error).includes("EADDRNOTAVAIL")) continue;
+          const text = `cannot listen on ${address}: ${listenFailure(error)}`;
+          this.#init.log?.({ level: "warning", code: "address-missing", text });
+        }
+        waiting.delete(address);
+      }
+    }
   }
 
   async stop(): Promise<void> {

@@ -124,7 +124,7 @@ export type PeerCounter =
 /** `code` is stable, `text` is not. At most one line per code, peer and second. */
 export interface PeerLogLine {
   readonly level: "info" | "warning";
-  readonly code: PeerCounter | "up" | "down" | "started" | "stopped";
+  readonly code: PeerCounter | "up" | "down" | "started" | "stopped" | "address-missing";
   readonly text: string;
   readonly host?: HostId;
 }

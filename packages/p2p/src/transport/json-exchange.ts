@@ -11,6 +11,7 @@ import { lpStream } from "@libp2p/utils";
 import { multiaddr } from "@multiformats/multiaddr";
 import { createLibp2p } from "libp2p";
 import type { ZodType } from "zod";
+import { usableAddresses } from "../discovery/usable-addresses.ts";
 import type { HostKey } from "../identity/host-key.ts";
 import { patchedYamux } from "../patches/yamux.ts";
 import type { PeerCounter } from "../peer-network.ts";
@@ -110,7 +111,7 @@ export async function serveHosts(
       await disconnect(connection);
     }
   };
-  const node = await createNode(options, options.listen, options.report);
+  const node = await createNode(options, await usableAddresses(options.listen), options.report);
   await node.handle(options.protocol, (stream, connection) => void serve(stream, connection), { maxInboundStreams: 1 });
   try {
     await node.start();

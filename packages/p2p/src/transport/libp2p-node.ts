@@ -2,6 +2,7 @@ import { type GossipSub, gossipsub } from "@libp2p/gossipsub";
 import { type Identify, identify } from "@libp2p/identify";
 import type { ConnectionGater, Libp2p, MultiaddrConnection, PeerId } from "@libp2p/interface";
 import { preSharedKey } from "@libp2p/pnet";
+import { type Multiaddr, multiaddr } from "@multiformats/multiaddr";
 import { createLibp2p } from "libp2p";
 import type { LanDiscovery } from "../discovery/lan-discovery.ts";
 import type { ClonePredicate } from "../failure-detection/clone-detector.ts";
@@ -19,7 +20,12 @@ import type { ProtocolNames } from "./protocol-names.ts";
 import { quickConnect } from "./quick-connect.ts";
 import { upgradeFailures } from "./upgrade-failures.ts";
 
-export type PeerNode = Libp2p<{ readonly identify: Identify; readonly gossip: GossipSub }>;
+export type PeerNode = Libp2p<{
+  readonly identify: Identify;
+  readonly gossip: GossipSub;
+  /** Adds a listen address to a started node. */
+  readonly listen: (address: string) => Promise<void>;
+}>;
 
 export interface PeerNodeParts {
   readonly init: PeerNetworkInit;
@@ -83,6 +89,9 @@ export function createPeerNode(parts: PeerNodeParts): Promise<PeerNode> {
         maxObservedAddresses: 1,
       }),
       gossip: gossipService(names, guards),
+      listen:
+        (components: { transportManager: { listen(addresses: Multiaddr[]): Promise<void> } }) => (address: string) =>
+          components.transportManager.listen([multiaddr(address)]),
       ...(lan !== undefined && {
         lan: (components: Parameters<LanDiscovery["service"]>[0]) => lan.service(components),
       }),

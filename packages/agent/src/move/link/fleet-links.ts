@@ -1,6 +1,7 @@
 import type { KeyObject } from "node:crypto";
 import type { HostId } from "@berth/claims";
 import type { Obstacle } from "@berth/drivers/guest-mover";
+import { usableAddresses } from "@berth/p2p/discovery/usable-addresses";
 import { publicKeyOfPeer } from "@berth/p2p/identity/host-key";
 import type { MemberStatus, PeerNetwork } from "@berth/p2p/peer-network";
 import { randomId } from "@berth/p2p/requests";
@@ -44,7 +45,7 @@ export class FleetLinks {
 
   async admit(id: string, from: HostId, sockets: Passage["sockets"]): Promise<Door> {
     const { address, port } = this.#init.settings;
-    const addresses = address === "" ? hostsOf(this.#init.listen) : [address];
+    const addresses = address === "" ? hostsOf(await usableAddresses(this.#init.listen)) : [address];
     return { address, port: await this.#link.admit({ id, key: this.#keyOf(from), sockets }, { addresses, port }) };
   }
 
