@@ -17,7 +17,8 @@ export function readFollowed(stateDir: string): FollowedPolicy | undefined {
   try {
     const { format, number, digest, path } = JSON.parse(readFileSync(markOf(stateDir), "utf8"));
     const isKnown = format === 1 && typeof number === "number" && typeof digest === "string";
-    return isKnown && (path === null || typeof path === "string") ? { number, digest, path } : undefined;
+    if (!isKnown || (path !== null && typeof path !== "string")) return undefined;
+    return { number, digest, path: path === null ? null : relocated(path, stateDir, digest) };
   } catch {
     return undefined;
   }
@@ -32,6 +33,21 @@ export function follow(stateDir: string, followed: FollowedPolicy | undefined): 
 export function withFollowedPolicy(config: BerthConfig): BerthConfig {
   const path = readFollowed(config.stateDir)?.path ?? config.policyPath;
   return path === config.policyPath ? config : { ...config, policyPath: path };
+}
+
+/** The directory of all unpacked policies. */
+export function treesPath(stateDir: string): string {
+  return join(pushedPolicyPath(stateDir), "files");
+}
+
+export function treeName(digest: string): string {
+  return digest.slice(0, 16);
+}
+
+/** The stored path is absolute, as release 0.2.0 needs it, but the state directory may have moved since. */
+function relocated(path: string, stateDir: string, digest: string): string {
+  const at = path.indexOf(`/${treeName(digest)}/`);
+  return at < 0 ? path : join(treesPath(stateDir), path.slice(at));
 }
 
 function markOf(stateDir: string): string {

@@ -1,7 +1,9 @@
 import { createHash } from "node:crypto";
-import { mkdirSync, readdirSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } from "node:fs";
+import { existsSync, readdirSync, readFileSync, renameSync, statSync } from "node:fs";
+import { mkdir, rm, writeFile } from "node:fs/promises";
 import { dirname, isAbsolute, join, relative, sep } from "node:path";
-import { gunzipSync, gzipSync } from "node:zlib";
+import { promisify } from "node:util";
+import { gunzip, gzipSync } from "node:zlib";
 import type { PolicyDocument } from "@berth/p2p/pushed-policy";
 import { bundleCharsMax } from "@berth/p2p/schemas/policy-schema";
 import { AgentError, reasonOf } from "@berth/runtime/agent-error";
@@ -13,24 +15,72 @@ export const ownFiles: PolicyContent = { entry: null, bundle: "", digest: digest
 /** What a bundle may grow to when it is unpacked, bytes. */
 const unpackedMax = 64 * 1024 ** 2;
 
+/** The entry of a bundle that names its executable files, separated by NUL. Release 0.2.0 unpacks it as an ordinary file. */
+const executablesEntry = ".berth-executables";
+
 /**
- * Packs files of one folder. @param files absolute paths; those outside of the folder are left out, for each host has its own
+ * Packs files of one folder. @param paths absolute paths; those outside of the folder are left out, for each host has its own
  *
  * @throws AgentError OPERATION_FAILED for a file that cannot be read, or a policy that is too big
  */
-export function packPolicy(entry: string, files: readonly string[]): PolicyContent {
+export function packPolicy(entry: string, paths: readonly string[]): PolicyContent {
   const folder = dirname(entry);
-  const inside = [...new Set([entry, ...files])].map((file) => relative(folder, file)).filter(isInside);
-  const texts = inside.sort().map((name) => [name, readBytes(join(folder, name))] as const);
+  const inside = [...new Set([entry, ...paths])].map((file) => relative(folder, file)).filter(isInside);
+  const files = readFiles(folder, inside.sort());
+  // Bytes as characters: a policy need not be UTF-8.
+  const texts = files.map(({ name, bytes }) => [name, bytes.toString("latin1")]);
+  const executables = files.filter(({ isExecutable }) => isExecutable).map(({ name }) => name);
+  if (executables.length > 0) texts.push([executablesEntry, Buffer.from(executables.join("\0")).toString("latin1")]);
   const text = JSON.stringify(Object.fromEntries(texts));
   const bundle = gzipSync(text, { level: 9 }).toString("base64");
   if (bundle.length > bundleCharsMax) {
     const size = `${Math.ceil(bundle.length / 1_000)} kB packed, and ${bundleCharsMax / 1_000} kB is the most`;
-    throw new AgentError("OPERATION_FAILED", `the ${inside.length} files of ${folder} are too big: ${size}`, {
-      remedy: "push the policy's own folder, without images and other data",
-    });
+    throw tooBig(folder, files, size);
   }
   return { entry: relative(folder, entry), bundle, digest: digestOf(`${relative(folder, entry)}\0${text}`) };
+}
+
+interface SizedFile {
+  readonly name: string;
+  readonly size: number;
+}
+
+/** Checks the receivers' limit before reading and again before encoding: a disk image must not exhaust memory. */
+function readFiles(folder: string, names: readonly string[]) {
+  const found = names.map((name) => {
+    const { size, mode } = reading(join(folder, name), (path) => statSync(path));
+    return { name, size, isExecutable: (mode & 0o111) !== 0 };
+  });
+  const requireFit = (sizes: readonly number[]) => {
+    const total = sizes.reduce((sum, size) => sum + size, 0);
+    if (total <= unpackedMax) return;
+    const mib = (bytes: number) => `${Math.ceil(bytes / 1024 ** 2)} MiB`;
+    throw tooBig(folder, found, `${mib(total)} before compression, and ${mib(unpackedMax)} is the most`);
+  };
+  requireFit(found.map(({ size }) => size));
+  const files = found.map((file) => ({
+    ...file,
+    bytes: reading(join(folder, file.name), (path) => readFileSync(path)),
+  }));
+  requireFit(files.map(({ bytes }) => encodedSize(bytes)));
+  return files;
+}
+
+/** As JSON, where a control character takes six bytes. */
+function encodedSize(bytes: Buffer): number {
+  const step = 1024 ** 2;
+  let size = 0;
+  for (let at = 0; at < bytes.length; at += step) {
+    size += Buffer.byteLength(JSON.stringify(bytes.toString("latin1", at, at + step)));
+  }
+  return size;
+}
+
+function tooBig(folder: string, files: readonly SizedFile[], size: string): AgentError {
+  const largest = files.reduce((a, b) => (b.size > a.size ? b : a)).name;
+  return new AgentError("OPERATION_FAILED", `the ${files.length} files of ${folder} are too big: ${size}`, {
+    remedy: `push the policy's own folder, without images and other data; the largest file is ${largest}`,
+  });
 }
 
 /** Every file of a folder and those below, hidden ones left out. @throws AgentError OPERATION_FAILED */
@@ -53,25 +103,34 @@ export function filesBelow(folder: string): readonly string[] {
  *
  * @returns the path of the file to begin with. @throws AgentError FLEET_INVALID for a bundle that is none
  */
-export function unpackPolicy({ entry, bundle }: PolicyContent & { readonly entry: string }, folder: string): string {
-  const files = readBundle(bundle);
+export async function unpackPolicy(
+  { entry, bundle }: PolicyContent & { readonly entry: string },
+  folder: string,
+): Promise<string> {
+  const files = await readBundle(bundle);
+  const executables = new Set(files.get(executablesEntry)?.toString().split("\0"));
+  files.delete(executablesEntry);
   if (!files.has(entry)) throw invalid(`it has no file ${entry}`);
-  const draft = `${folder}.new`;
-  rmSync(draft, { recursive: true, force: true });
+  const [draft, replaced] = [`${folder}.new`, `${folder}.old`];
+  for (const leftover of [draft, replaced]) await rm(leftover, { recursive: true, force: true });
+  // One at a time: the claim store's writes need the same thread pool.
   for (const [name, bytes] of files) {
     const path = join(draft, name);
-    mkdirSync(dirname(path), { recursive: true, mode: 0o700 });
-    writeFileSync(path, bytes, { mode: 0o600, flush: true });
+    await mkdir(dirname(path), { recursive: true, mode: 0o700 });
+    await writeFile(path, bytes, { mode: executables.has(name) ? 0o700 : 0o600, flush: true });
   }
-  rmSync(folder, { recursive: true, force: true });
+  // Synchronous: the folder may hold the policy in force, which the agent must never find missing.
+  if (existsSync(folder)) renameSync(folder, replaced);
   renameSync(draft, folder);
+  await rm(replaced, { recursive: true, force: true });
   return join(folder, entry);
 }
 
-function readBundle(bundle: string): ReadonlyMap<string, Buffer> {
+async function readBundle(bundle: string): Promise<Map<string, Buffer>> {
   let value: unknown;
   try {
-    value = JSON.parse(gunzipSync(Buffer.from(bundle, "base64"), { maxOutputLength: unpackedMax }).toString());
+    const json = await promisify(gunzip)(Buffer.from(bundle, "base64"), { maxOutputLength: unpackedMax });
+    value = JSON.parse(json.toString());
   } catch (error) {
     throw invalid(reasonOf(error));
   }
@@ -84,10 +143,9 @@ function readBundle(bundle: string): ReadonlyMap<string, Buffer> {
   );
 }
 
-/** Bytes as characters: a policy need not be UTF-8. */
-function readBytes(path: string): string {
+function reading<T>(path: string, read: (path: string) => T): T {
   try {
-    return readFileSync(path, "latin1");
+    return read(path);
   } catch (error) {
     throw new AgentError("OPERATION_FAILED", `${path} cannot be read: ${reasonOf(error)}`, { cause: error });
   }

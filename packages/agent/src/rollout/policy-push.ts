@@ -8,7 +8,7 @@ import { openFleetHome } from "../fleet/fleet-home.ts";
 import { type FleetKey, isSignedBy, signText } from "../fleet/fleet-key.ts";
 import { fleetKeyOf } from "../fleet/fleet-ledger.ts";
 import { ownFiles, type PolicyContent } from "./policy-bundle.ts";
-import { keepDocument, keptNumbers, newestDocument, readDocument } from "./policy-shelf.ts";
+import { intactDocument, keepDocument, keptNumbers, newestDocument, readDocument } from "./policy-shelf.ts";
 
 export interface Pusher {
   readonly by: string;
@@ -41,6 +41,26 @@ export async function pushPolicy(stateDir: string, { by, nowMs }: Pusher, wish: 
   } finally {
     lock.release();
   }
+}
+
+/** @throws AgentError NOT_AUTHORISED on a host that cannot sign a policy, or cannot send one; FLEET_ABSENT, FLEET_INVALID */
+export function requirePusher(stateDir: string): void {
+  const { self, members } = openFleetHome(stateDir);
+  fleetKeyOf(stateDir, members);
+  if (members.members.find(({ hostId }) => hostId === self)?.role !== "observer") return;
+  throw new AgentError("NOT_AUTHORISED", `${self} is an observer, and no host accepts policy from an observer`, {
+    remedy: "run this on a voter or member that has the fleet key (SIGNS in `berth fleet members`)",
+  });
+}
+
+/** The push that withdrew this content when it was last in use, by returning to a policy from before it. */
+export function withdrawalOf(stateDir: string, { digest }: PolicyContent): PolicyDocument | undefined {
+  const history = keptNumbers(stateDir).flatMap((number) => intactDocument(stateDir, number) ?? []);
+  const lastUse = history.findIndex((document) => document.digest === digest);
+  const successor = history[lastUse - 1];
+  if (successor === undefined) return undefined;
+  const isReturn = [...history.slice(lastUse), ownFiles].some((earlier) => earlier.digest === successor.digest);
+  return isReturn ? successor : undefined;
 }
 
 /**

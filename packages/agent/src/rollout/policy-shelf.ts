@@ -1,11 +1,12 @@
 /** The pushed policies that a host keeps: the newest one to pass on, and some older ones to go back to. */
 import { readdirSync, rmSync } from "node:fs";
+import { rm } from "node:fs/promises";
 import { join } from "node:path";
 import type { PolicyDocument } from "@berth/p2p/pushed-policy";
 import { policyDocumentSchema } from "@berth/p2p/schemas/policy-schema";
 import { readJson, writeJson } from "../fleet/fleet-files.ts";
 import { pushedPolicyPath } from "../fleet/pushed-policy-path.ts";
-import { readFollowed } from "./followed-policy.ts";
+import { readFollowed, treeName, treesPath } from "./followed-policy.ts";
 import { type PolicyContent, unpackPolicy } from "./policy-bundle.ts";
 
 const keptMost = 20;
@@ -32,29 +33,44 @@ export function newestDocument(stateDir: string): PolicyDocument | undefined {
   return newest === undefined ? undefined : readDocument(stateDir, newest);
 }
 
-/** Keeps one; the oldest go. Throws what the file system throws. */
+/** The newest one for all hosts; during a trial it is not the newest. Undefined also where a damaged file hides it. */
+export function newestForAll(stateDir: string): PolicyDocument | undefined {
+  for (const number of keptNumbers(stateDir)) {
+    const document = intactDocument(stateDir, number);
+    if (document?.first === undefined) return document;
+  }
+  return undefined;
+}
+
+/** Undefined where its file is missing or damaged. */
+export function intactDocument(stateDir: string, number: number): PolicyDocument | undefined {
+  try {
+    return readDocument(stateDir, number);
+  } catch {
+    return undefined;
+  }
+}
+
+/** Keeps one; the oldest go, except the newest for all hosts. Throws what the file system throws. */
 export function keepDocument(stateDir: string, document: PolicyDocument): void {
   writeJson(join(documentsPath(stateDir), `${document.number}.json`), document);
   for (const number of keptNumbers(stateDir).slice(keptMost)) {
+    if (number === newestForAll(stateDir)?.number) continue;
     rmSync(join(documentsPath(stateDir), `${number}.json`), { force: true });
   }
 }
 
 /** Writes its files where policy can be read. @returns the file to begin with. @throws as `unpackPolicy` */
-export function layOut(stateDir: string, document: PolicyContent & { readonly entry: string }): string {
-  return unpackPolicy(document, join(treesPath(stateDir), document.digest.slice(0, 16)));
+export function layOut(stateDir: string, document: PolicyContent & { readonly entry: string }): Promise<string> {
+  return unpackPolicy(document, join(treesPath(stateDir), treeName(document.digest)));
 }
 
 /** Removes what was laid out and is not followed. */
-export function tidyTrees(stateDir: string): void {
-  const followed = readFollowed(stateDir)?.digest.slice(0, 16);
+export async function tidyTrees(stateDir: string): Promise<void> {
+  const followed = treeName(readFollowed(stateDir)?.digest ?? "");
   for (const name of namesIn(treesPath(stateDir))) {
-    if (name !== followed) rmSync(join(treesPath(stateDir), name), { recursive: true, force: true });
+    if (name !== followed) await rm(join(treesPath(stateDir), name), { recursive: true, force: true });
   }
-}
-
-function treesPath(stateDir: string): string {
-  return join(pushedPolicyPath(stateDir), "files");
 }
 
 function namesIn(folder: string): readonly string[] {

@@ -3,9 +3,10 @@
  *
  * A newer one comes from a command on this host or from any other host that has it; hosts tell each other where they stand, and one that
  * is behind is sent the whole. Each host reads and checks it as its own before it follows it: with an error it stays at the
- * one before and says why, whatever the others do.
+ * one before and says why, whatever the others do. During a trial on one host, the newest policy for all hosts is passed on too.
  */
 
+import { existsSync } from "node:fs";
 import type { HostId } from "@berth/claims";
 import { formatPosition } from "@berth/model";
 import type { AgentNotice } from "@berth/p2p/agent-notice";
@@ -21,7 +22,7 @@ import { loadPolicy } from "../policy/policy-load.ts";
 import { storageFindings } from "../policy/storage-findings.ts";
 import { type FollowedPolicy, follow, readFollowed } from "./followed-policy.ts";
 import { compareStandings, isPolicyOf, placeOf } from "./policy-push.ts";
-import { documentsPath, keepDocument, layOut, newestDocument, tidyTrees } from "./policy-shelf.ts";
+import { documentsPath, keepDocument, layOut, newestDocument, newestForAll, tidyTrees } from "./policy-shelf.ts";
 
 /** Ticks between two status notices to a random peer, which make up for lost ones. */
 const ticksPerResend = 8;
@@ -47,6 +48,9 @@ export class RolloutKeeper implements Service {
   readonly #watch: FileWatch;
   readonly #peers = new Map<HostId, RolloutStatus>();
   #newest: PolicyDocument | undefined;
+  #forAll: PolicyDocument | undefined;
+  /** When `#forAll` was last sent to each peer during a trial. */
+  readonly #forAllSentMs = new Map<HostId, number>();
   #followed: FollowedPolicy | undefined;
   #refusal: { readonly mark: string; readonly why: string; readonly untilMs: number } | undefined;
   #settling: Promise<void> | undefined;
@@ -56,7 +60,9 @@ export class RolloutKeeper implements Service {
   constructor(dependencies: RolloutDependencies) {
     this.#deps = dependencies;
     this.#watch = new FileWatch(documentsPath(dependencies.config.stateDir));
-    this.#followed = readFollowed(dependencies.config.stateDir);
+    const followed = readFollowed(dependencies.config.stateDir);
+    // Files that were lost are unpacked again.
+    this.#followed = followed?.path == null || existsSync(followed.path) ? followed : undefined;
   }
 
   get view(): RolloutView {
@@ -75,16 +81,18 @@ export class RolloutKeeper implements Service {
     const { network } = this.#deps;
     const up = network.members().filter(({ state, member }) => state === "up" && member.hostId !== network.self);
     const host = up[Math.floor(Math.random() * up.length)]?.member.hostId;
-    if (host !== undefined) this.onPeerUp(host);
+    if (host !== undefined) network.sendNotice(host, this.#statusNotice());
   }
 
   /** A peer that has just come up may have been away for long. */
   onPeerUp(host: HostId): void {
+    this.#forAllSentMs.delete(host);
     this.#deps.network.sendNotice(host, this.#statusNotice());
   }
 
   onMembersChanged(members: ReadonlySet<HostId>): void {
     retainMembers(this.#peers, members);
+    retainMembers(this.#forAllSentMs, members);
   }
 
   /** Resolves when what was begun has ended. */
@@ -109,6 +117,8 @@ export class RolloutKeeper implements Service {
     const { network, membership } = this.#deps;
     this.#peers.set(from, standing);
     const order = compareStandings(placeOf(this.#newest), standing);
+    const isTrial = order > 0 ? this.#newest?.first !== undefined : standing.isFirst;
+    if (isTrial) this.#offerForAll(from, standing);
     if (order > 0 && this.#newest?.fleetKey === membership.members.fleetKey) {
       network.sendNotice(from, { kind: "policy", document: this.#newest });
     } else if (order < 0 && performance.now() - this.#askedMs > askMs) {
@@ -118,9 +128,21 @@ export class RolloutKeeper implements Service {
     }
   }
 
+  /** A status does not show whether a peer has a policy that it does not follow, as a witness does: hence the interval. */
+  #offerForAll(peer: HostId, { inForce, mark }: RolloutStatus): void {
+    const { network, membership } = this.#deps;
+    const document = this.#forAll;
+    if (document?.fleetKey !== membership.members.fleetKey) return;
+    if (inForce >= document.number || mark === document.signature) return;
+    if (performance.now() - (this.#forAllSentMs.get(peer) ?? Number.NEGATIVE_INFINITY) < againMs) return;
+    this.#forAllSentMs.set(peer, performance.now());
+    network.sendNotice(peer, { kind: "policy", document });
+  }
+
   #arrived(from: HostId, document: PolicyDocument): void {
     const { network, membership, config } = this.#deps;
-    if (compareStandings(placeOf(document), placeOf(this.#newest)) <= 0) return;
+    const known = document.first === undefined ? this.#forAll : this.#newest;
+    if (compareStandings(placeOf(document), placeOf(known)) <= 0) return;
     // After a rotation of the key the list that says so may come later: then this is sent again.
     if (document.fleetKey !== membership.members.fleetKey) return;
     if (!isPolicyOf(document, membership.members)) {
@@ -138,12 +160,13 @@ export class RolloutKeeper implements Service {
     const { stateDir } = this.#deps.config;
     const lock = await lockFleetFiles(stateDir);
     try {
-      const known = newestDocument(stateDir);
+      const known = document.first === undefined ? newestForAll(stateDir) : newestDocument(stateDir);
       if (compareStandings(placeOf(document), placeOf(known)) > 0) keepDocument(stateDir, document);
     } finally {
       lock.release();
     }
     this.#readShelf();
+    this.#settle();
   }
 
   #readShelf(): void {
@@ -154,12 +177,12 @@ export class RolloutKeeper implements Service {
       this.#log("warning", "POLICY_PUSH", `the newest pushed policy is not used: ${reasonOf(error)}`);
       return;
     }
+    this.#forAll = newest?.first === undefined ? newest : newestForAll(this.#deps.config.stateDir);
     if (newest === undefined || newest.signature === this.#newest?.signature) return;
     const isNews = this.#newest !== undefined || newest.number !== this.#followed?.number;
     this.#newest = newest;
     if (isNews) this.#log("info", "POLICY_PUSH", `${pushText(newest)} has arrived`);
     this.#broadcast();
-    this.#settle();
   }
 
   #log(level: "info" | "warning", code: string, text: string): void {
@@ -170,15 +193,20 @@ export class RolloutKeeper implements Service {
     this.#deps.network.broadcastNotice(this.#statusNotice());
   }
 
-  /** Follows the newest one, if it is for this host and holds here. */
+  /** The newest policy for this host. One that follows an earlier trial does not go back when another host's trial begins. */
+  #target(): PolicyDocument | undefined {
+    const first = this.#newest?.first;
+    if (first === undefined || first === this.#deps.network.self) return this.#newest;
+    return (this.#forAll?.number ?? 0) >= (this.#followed?.number ?? 0) ? this.#forAll : undefined;
+  }
+
+  /** Follows the target, if it holds here. */
   #settle(): void {
-    const { network, home } = this.#deps;
-    const newest = this.#newest;
-    if (newest === undefined || !home.hypervisor || this.#settling !== undefined) return;
-    if (newest.first !== undefined && newest.first !== network.self) return;
-    if (newest.number === this.#followed?.number && newest.digest === this.#followed.digest) return;
-    if (this.#refusal?.mark === newest.signature && performance.now() < this.#refusal.untilMs) return;
-    this.#settling = this.#tryOut(newest).finally(() => {
+    const target = this.#target();
+    if (target === undefined || !this.#deps.home.hypervisor || this.#settling !== undefined) return;
+    if (target.number === this.#followed?.number && target.digest === this.#followed.digest) return;
+    if (this.#refusal?.mark === target.signature && performance.now() < this.#refusal.untilMs) return;
+    this.#settling = this.#tryOut(target).finally(() => {
       this.#settling = undefined;
     });
   }
@@ -188,8 +216,10 @@ export class RolloutKeeper implements Service {
     const { number, digest, entry } = document;
     let why: string | undefined;
     try {
-      const path = entry === null ? null : layOut(config.stateDir, { ...document, entry });
+      const path = entry === null ? null : await layOut(config.stateDir, { ...document, entry });
       why = await this.#problemOf(path ?? config.policyPath);
+      // Unpacking takes seconds on a slow disk: a policy that was withdrawn meanwhile must not come into force.
+      if (this.#target()?.signature !== document.signature) return;
       if (why === undefined) {
         const followed = { number, digest, path };
         follow(config.stateDir, followed);
@@ -206,7 +236,9 @@ export class RolloutKeeper implements Service {
     if (why === undefined) {
       this.#log("info", "POLICY_PUSH", `${pushText(document)} is followed from now on`);
       await policyService.tryReload();
-      tidyTrees(config.stateDir);
+      await tidyTrees(config.stateDir).catch((error: unknown) =>
+        this.#log("warning", "POLICY_PUSH", `the files of earlier policies cannot be removed: ${reasonOf(error)}`),
+      );
     } else if (!isKnown) this.#log("warning", "POLICY_REFUSED", `${pushText(document)} is not followed here: ${why}`);
     if (!isKnown) this.#broadcast();
   }

@@ -1,21 +1,33 @@
 /** Pushed policy on three hosts with real folders, whose words go through the memory of this process. */
 
-import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import {
+  chmodSync,
+  cpSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  truncateSync,
+  writeFileSync,
+} from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { gzipSync } from "node:zlib";
+import { gunzipSync, gzipSync } from "node:zlib";
 import type { AgentNotice } from "@berth/p2p/agent-notice";
 import type { MemberStatus, SendOutcome } from "@berth/p2p/peer-network";
 import type { RolloutStatus } from "@berth/p2p/pushed-policy";
 import { resolveAgentConfig } from "@berth/runtime/config/agent-config-sources";
 import { defaultConfig } from "@berth/runtime/config/berth-config";
-import { afterAll, beforeAll, beforeEach, describe, expect, it } from "vitest";
+import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from "vitest";
 import { openFleetHome } from "../../src/fleet/fleet-home.ts";
 import { rotateFleetKey } from "../../src/fleet/fleet-ledger.ts";
 import { makeFleet } from "../../src/fleet/make-fleet.ts";
 import { readFollowed, withFollowedPolicy } from "../../src/rollout/followed-policy.ts";
 import { filesBelow, ownFiles, packPolicy, unpackPolicy } from "../../src/rollout/policy-bundle.ts";
 import { earlierPolicy, pushPolicy } from "../../src/rollout/policy-push.ts";
+import { keptNumbers } from "../../src/rollout/policy-shelf.ts";
 import { type RolloutDependencies, RolloutKeeper } from "../../src/rollout/rollout-keeper.ts";
 import { rolloutStates } from "../../src/rollout/rollout-states.ts";
 import { deliver } from "../daemon/host-context.ts";
@@ -44,6 +56,7 @@ beforeAll(async () => {
 }, 60_000);
 afterAll(() => rmSync(folder, { recursive: true }));
 
+afterEach(() => Promise.all([...keepers.values()].map((keeper) => keeper.stop())));
 beforeEach(() => {
   for (const host of hosts) rmSync(join(stateDir(host), "pushed-policy"), { recursive: true, force: true });
   [keepers, away, notes, reports] = [new Map(), new Set(), [], []];
@@ -133,6 +146,60 @@ describe("a pushed policy", () => {
     await follows(1, 1, 1);
   });
 
+  it.each([
+    ["neither policy", false],
+    ["only the trial", true],
+  ])("for all hosts reaches a host that returns during a trial with %s", async (_, hasTrial) => {
+    away.add("h3");
+    await pushPolicy(stateDir("h1"), ada, () => packed("web1"));
+    await follows(1, 1, undefined);
+    const document = await pushPolicy(stateDir("h1"), ada, () => ({ ...packed("web2"), first: "h2" }));
+    await follows(1, 2, undefined);
+    if (hasTrial) {
+      deliver(keepers.get("h3"), "h1", { kind: "policy", document });
+      await expect.poll(() => standing("h3")?.newest).toBe(2);
+    }
+    away.clear();
+    keepers.get("h3")?.onPeerUp("h2");
+    await follows(1, 2, 1);
+  });
+
+  it("for all hosts is kept through more trials than the history holds", async () => {
+    const content = packed("web1");
+    await pushPolicy(stateDir("h1"), ada, () => content);
+    for (let trial = 0; trial < 22; trial += 1)
+      await pushPolicy(stateDir("h1"), ada, () => ({ ...content, first: "h2" }));
+    expect(keptNumbers(stateDir("h1")).slice(-2)).toEqual([4, 1]);
+    await follows(1, 23, 1);
+  });
+
+  it("stays on its trial host when another host's trial begins", async () => {
+    await pushPolicy(stateDir("h1"), ada, () => packed("web1"));
+    await pushPolicy(stateDir("h1"), ada, () => ({ ...packed("web2"), first: "h2" }));
+    await follows(1, 2, 1);
+    await pushPolicy(stateDir("h1"), ada, () => ({ ...packed("web3"), first: "h3" }));
+    await follows(1, 2, 3);
+    await expect.poll(() => standing("h2")?.newest).toBe(3);
+    keepers.get("h2")?.tick();
+    await keepers.get("h2")?.stop();
+    expect(standing("h2")?.inForce).toBe(2);
+  });
+
+  it("is found in a state directory that has moved, and unpacked again where its files are lost", async () => {
+    await pushPolicy(stateDir("h1"), ada, () => packed("web1"));
+    await follows(1, 1, 1);
+    await keepers.get("h2")?.stop();
+    const moved = join(folder, "moved");
+    cpSync(stateDir("h2"), moved, { recursive: true });
+    rmSync(join(stateDir("h2"), "pushed-policy", "files"), { recursive: true });
+    const guests = (dir: string) => readFileSync(join(readFollowed(dir)?.path ?? "", "../lib/guests.cf"), "utf8");
+    expect(guests(moved)).toBe(policy("web1"));
+    start("h2");
+    keepers.get("h2")?.tick();
+    await keepers.get("h2")?.stop();
+    expect(guests(stateDir("h2"))).toBe(policy("web1"));
+  });
+
   it("that a host finds an error in is not followed there, and every host knows why", async () => {
     await pushPolicy(stateDir("h1"), ada, () => packed("web1"));
     await follows(1, 1, 1);
@@ -182,21 +249,71 @@ describe("a pushed policy", () => {
 });
 
 describe("the files of a policy", () => {
-  it("come back byte by byte, and those outside of its folder are left out", () => {
+  it("come back byte by byte, and those outside of its folder are left out", async () => {
     const site = join(folder, "bytes");
     mkdirSync(site, { recursive: true });
     const bytes = Buffer.from(Array.from({ length: 256 }, (_, index) => index));
     writeFileSync(join(site, "promises.cf"), bytes);
     const { entry, ...content } = packPolicy(join(site, "promises.cf"), [ownPolicy()]);
     const copy = join(folder, "copy");
-    const path = unpackPolicy({ ...content, entry: entry ?? "" }, copy);
+    const path = await unpackPolicy({ ...content, entry: entry ?? "" }, copy);
     expect(readFileSync(path)).toEqual(bytes);
     expect(filesBelow(copy)).toEqual([path]);
   });
 
-  it("that would land outside of the policy's folder are refused", () => {
+  it("stay executable, in a bundle that is still a plain map of file names to texts", async () => {
+    const site = mkdtempSync(join(folder, "scripts-"));
+    for (const name of ["promises.cf", "prüfe.sh"]) writeFileSync(join(site, name), "");
+    const pack = () => packPolicy(join(site, "promises.cf"), filesBelow(site));
+    const plain = pack();
+    chmodSync(join(site, "prüfe.sh"), 0o755);
+    const content = pack();
+    expect(content.digest).not.toBe(plain.digest);
+    const copy = `${site}-copy`;
+    await unpackPolicy({ ...content, entry: "promises.cf" }, copy);
+    const modes = readdirSync(copy).map((name) => [name, statSync(join(copy, name)).mode & 0o777]);
+    expect(Object.fromEntries(modes)).toEqual({ "promises.cf": 0o600, "prüfe.sh": 0o700 });
+    const entries = JSON.parse(gunzipSync(Buffer.from(content.bundle, "base64")).toString());
+    expect(entries).toEqual({ "promises.cf": "", "prüfe.sh": "", ".berth-executables": expect.any(String) });
+  });
+
+  it.each([
+    ["on disk", 8 * 1024],
+    ["once encoded", 12],
+  ])("that exceed the receivers' limit %s are refused, with the largest one's name", (_, mib) => {
+    const site = mkdtempSync(join(folder, "image-"));
+    for (const name of ["promises.cf", "base.img"]) writeFileSync(join(site, name), "");
+    truncateSync(join(site, "base.img"), mib * 1024 ** 2);
+    expect(() => packPolicy(join(site, "promises.cf"), filesBelow(site))).toThrow(
+      expect.objectContaining({
+        message: expect.stringContaining("64 MiB is the most"),
+        remedy: expect.stringContaining("base.img"),
+      }),
+    );
+  });
+
+  it("are unpacked while the event loop turns, and never missing when they replace themselves", async () => {
+    const site = mkdtempSync(join(folder, "many-"));
+    const count = 30;
+    for (let part = 0; part < count; part += 1) writeFileSync(join(site, `${part}.cf`), "");
+    const content = { ...packPolicy(join(site, "0.cf"), filesBelow(site)), entry: "0.cf" };
+    const seen: number[] = [];
+    let isDone = false;
+    const unpacking = unpackPolicy(content, site).finally(() => {
+      isDone = true;
+    });
+    while (!isDone) {
+      seen.push(readdirSync(site).length);
+      await new Promise(setImmediate);
+    }
+    await unpacking;
+    expect(seen.length).toBeGreaterThan(count);
+    expect(new Set(seen)).toEqual(new Set([count]));
+  });
+
+  it("that would land outside of the policy's folder are refused", async () => {
     const bundle = gzipSync(JSON.stringify({ "../outside.cf": "x" })).toString("base64");
-    expect(() => unpackPolicy({ entry: "../outside.cf", bundle, digest: "" }, join(folder, "x"))).toThrow(
+    await expect(unpackPolicy({ entry: "../outside.cf", bundle, digest: "" }, join(folder, "x"))).rejects.toThrow(
       /no file of a folder/,
     );
   });

@@ -110,12 +110,15 @@ async function rotate(options: RotateOptions, session: Session): Promise<void> {
 
 /** A host that comes back later believes no signature of the old key. */
 async function signPolicyAnew(stateDir: string, session: Session): Promise<void> {
-  const { newestDocument } = await import("@berth/agent/rollout/policy-shelf");
+  const { newestDocument, newestForAll } = await import("@berth/agent/rollout/policy-shelf");
   const newest = newestDocument(stateDir);
   if (newest === undefined) return;
   const { pushPolicy } = await import("@berth/agent/rollout/policy-push");
   const { entry, bundle, digest, first, by } = newest;
   const pusher = { by, nowMs: session.terminal.nowMs() };
+  // During a trial the policy for all hosts keeps its number, so that the trial host does not return to it.
+  const forAll = first === undefined ? undefined : newestForAll(stateDir);
+  if (forAll !== undefined) await pushPolicy(stateDir, { ...pusher, by: forAll.by }, () => forAll);
   const { number } = await pushPolicy(stateDir, pusher, () => ({ entry, bundle, digest, first }));
   session.note(`Policy ${newest.number} is signed anew, as number ${number}.`);
 }

@@ -1,11 +1,13 @@
 import { statSync } from "node:fs";
 import { basename, join, resolve } from "node:path";
+import type { PolicyContent } from "@berth/agent/rollout/policy-bundle";
 import type { HostRollout } from "@berth/agent/rollout/rollout-states";
 import type { PolicyDocument } from "@berth/p2p/pushed-policy";
 import { type Command, Option } from "commander";
 import { type ActOptions, addActOption, tellActs } from "../act-answer.ts";
 import { connect } from "../agent-session.ts";
 import { CliError } from "../cli-error.ts";
+import { addConfirmOption } from "../confirm.ts";
 import { exitCodes } from "../exit-code.ts";
 import { refuseErrors } from "../findings.ts";
 import { readDaemonConfig } from "../host-config.ts";
@@ -15,10 +17,12 @@ import { addOutputOptions, outputChoice } from "../options.ts";
 import type { ListView } from "../output/list-view.ts";
 import { formatCount } from "../output/units.ts";
 import { parsePeriod } from "../period.ts";
+import { confirmPush, type PreviewOptions, showPush } from "../push-preview.ts";
 import type { OutputChoice, Session } from "../session.ts";
 import { type Progress, waitUntil } from "../wait-until.ts";
 
-interface SignOptions extends FleetOptions, ActOptions {
+interface SignOptions extends PreviewOptions, ActOptions {
+  readonly dryRun?: true;
   readonly wait?: true;
   readonly timeout: string;
   readonly operator?: string;
@@ -54,7 +58,8 @@ export function define(command: Command, session: Session): void {
 type StatusOptions = FleetOptions & OutputChoice & { readonly detailedExitcode?: true };
 
 function addSignOptions(command: Command): Command {
-  return addFleetOptions(addActOption(command))
+  return addFleetOptions(addActOption(addConfirmOption(command)))
+    .option("-n, --dry-run", "only list what would stop, move or be deleted")
     .option("--wait", "return once every host that is heard follows it")
     .option("--timeout <period>", "with --wait: how long", "2m")
     .option("--operator <name>", "who says so (otherwise the user who is signed in)");
@@ -72,31 +77,55 @@ async function push(path: string | undefined, options: PushOptions, session: Ses
   }
   const stateDir = await stateDirOf(options, session);
   await requireHost(options.first, stateDir);
-  const content = await packed(path, options, session);
+  const { content, requireSame } = await packed(path, options, session);
   const { newestDocument } = await import("@berth/agent/rollout/policy-shelf");
   const newest = newestDocument(stateDir);
-  const isSame = newest?.digest === content.digest && newest.first === options.first;
-  if (newest !== undefined && isSame) return tell(newest, "unchanged", { act: "policy push", options }, session);
-  await sign({ act: "policy push", options }, () => ({ ...content, first: options.first }), session);
+  const typed = { act: "policy push", options } as const;
+  if (newest?.digest === content.digest && newest.first === options.first) return unchanged(newest, typed, session);
+  await requirePusher(stateDir);
+  await requireSame(stateDir);
+  await sign(typed, { ...content, first: options.first }, session);
 }
 
 async function pushRest(options: PushOptions, session: Session): Promise<void> {
   const { newestDocument } = await import("@berth/agent/rollout/policy-shelf");
-  const newest = newestDocument(await stateDirOf(options, session));
+  const stateDir = await stateDirOf(options, session);
+  const newest = newestDocument(stateDir);
   if (newest === undefined) throw new CliError("NOT_FOUND", "no policy was pushed to one host first");
-  if (newest.first === undefined) return tell(newest, "unchanged", { act: "policy push", options }, session);
-  const wish = { entry: newest.entry, bundle: newest.bundle, digest: newest.digest, number: newest.number };
-  await sign({ act: "policy push", options }, () => wish, session);
+  const typed = { act: "policy push", options } as const;
+  if (newest.first === undefined) return unchanged(newest, typed, session);
+  await requirePusher(stateDir);
+  await sign(
+    typed,
+    { entry: newest.entry, bundle: newest.bundle, digest: newest.digest, number: newest.number },
+    session,
+  );
 }
 
 async function rollBack(options: SignOptions & { readonly to?: number }, session: Session): Promise<void> {
-  const { earlierPolicy } = await import("@berth/agent/rollout/policy-push");
-  const { number: before, entry, bundle, digest } = earlierPolicy(await stateDirOf(options, session), options.to);
-  const wish = () => {
-    session.note(before === 0 ? "Back to each host's own files." : `Back to policy ${before}.`);
-    return { entry, bundle, digest };
-  };
-  await sign({ act: "policy rollback", options }, wish, session);
+  const { earlierPolicy, withdrawalOf } = await import("@berth/agent/rollout/policy-push");
+  const stateDir = await stateDirOf(options, session);
+  const { number: before, entry, bundle, digest } = earlierPolicy(stateDir, options.to);
+  await requirePusher(stateDir);
+  session.note(before === 0 ? "Back to each host's own files." : `Back to policy ${before}.`);
+  const content = { entry, bundle, digest };
+  const withdrawal = withdrawalOf(stateDir, content);
+  if (withdrawal !== undefined) {
+    const { by, at, number: successor } = withdrawal;
+    session.note(
+      `That policy was withdrawn by ${by} at ${at}, with policy ${successor}. \`--to NUMBER\` chooses another.`,
+    );
+  }
+  await sign({ act: "policy rollback", options }, { ...content, isWithdrawn: withdrawal !== undefined }, session);
+}
+
+async function requirePusher(stateDir: string): Promise<void> {
+  (await import("@berth/agent/rollout/policy-push")).requirePusher(stateDir);
+}
+
+async function unchanged(document: PolicyDocument, typed: Typed, session: Session): Promise<void> {
+  if (typed.options.dryRun === true) return showPush(document, typed.options, session);
+  await tell(document, "unchanged", typed, session);
 }
 
 interface Typed {
@@ -104,17 +133,31 @@ interface Typed {
   readonly options: SignOptions;
 }
 
-type Wish = Parameters<typeof import("@berth/agent/rollout/policy-push")["pushPolicy"]>[2];
+interface Push extends PolicyContent {
+  readonly first?: string | undefined;
+  /** @default the next one */
+  readonly number?: number;
+  readonly isWithdrawn?: boolean;
+}
 
-async function sign(typed: Typed, wish: Wish, session: Session): Promise<void> {
+async function sign(typed: Typed, wanted: Push, session: Session): Promise<void> {
   const { options, act } = typed;
+  if (options.dryRun === true) return showPush(wanted, options, session);
   const stateDir = await stateDirOf(options, session);
-  const [{ pushPolicy }, { recordAct }] = await Promise.all([
+  const [{ pushPolicy }, { newestDocument }, { recordAct }] = await Promise.all([
     import("@berth/agent/rollout/policy-push"),
+    import("@berth/agent/rollout/policy-shelf"),
     import("@berth/agent/fleet/audit-trail"),
   ]);
+  const previewed = newestDocument(stateDir)?.signature;
+  await confirmPush(wanted, options, session);
   const by = options.operator ?? askerName(session);
-  const document = await pushPolicy(stateDir, { by, nowMs: session.terminal.nowMs() }, wish);
+  const document = await pushPolicy(stateDir, { by, nowMs: session.terminal.nowMs() }, (newest) => {
+    if (session.terminal.person === undefined || newest?.signature === previewed) return wanted;
+    throw new CliError("REFUSED", `policy ${newest?.number} was pushed meanwhile: nothing was done`, {
+      remedy: "Look at `berth policy status`, and repeat the command if it still applies.",
+    });
+  });
   const { at, number: signed, digest } = document;
   recordAct(stateDir, { at, operator: by, act: `${act} ${signed}`, reason: `digest ${digest.slice(0, 16)}` });
   await tell(document, "asked", typed, session);
@@ -176,18 +219,20 @@ async function packed(path: string | undefined, options: PushOptions, session: S
       remedy: "Name one, or a folder that has promises.cf in it.",
     });
   }
-  const [{ loadPolicy }, { PolicyMemo }, { filesBelow, packPolicy }] = await Promise.all([
+  const [{ loadPolicy }, { PolicyMemo }, { filesBelow, packPolicy }, { requireSameUnpacked }] = await Promise.all([
     import("@berth/agent/policy/policy-load"),
     import("@berth/agent/policy/policy-memo"),
     import("@berth/agent/rollout/policy-bundle"),
+    import("@berth/agent/rollout/unpacked-check"),
   ]);
   const memo = new PolicyMemo();
   const load = await loadPolicy({ files: [entry], config: { ...config, policyPath: entry } }, memo);
   await refuseErrors(load.diagnostics, load.sources, session);
   const read = memo.paths.filter((file) => statSync(file, { throwIfNoEntry: false })?.isFile() === true);
-  const content = packPolicy(entry, isFolder ? filesBelow(named) : read);
+  const content = packPolicy(entry, isFolder ? [...filesBelow(named), ...read] : read);
   session.note(`${basename(entry)}: ${formatCount(load.promises.length, "promise")} here.`);
-  return content;
+  const requireSame = (stateDir: string) => requireSameUnpacked(content, { entry, load }, { ...config, stateDir });
+  return { content, requireSame };
 }
 
 async function requireHost(host: string | undefined, stateDir: string): Promise<void> {
@@ -258,6 +303,8 @@ async function statesOf(
 const pushHelp = `
 Run it where the fleet key is. A file is sent with the files beside and below it that it reads on this host, a folder with everything in it.
 What a host has at its own policy path stays as it is and counts again after \`berth policy rollback --to 0\`.
+In a terminal it lists what would stop, move or be deleted, and asks first. A script is not asked.
+  berth policy push site.cf --dry-run             only that list
   berth policy push site.cf --first h2 --wait     try it on one host
   berth policy push --rest --wait                 then on all
 `;
