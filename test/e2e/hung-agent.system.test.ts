@@ -25,7 +25,8 @@ const guests = [
 const image = "/var/lib/libvirt/images/wired.img";
 const cable = "<interface type='network'><source network='lan'/></interface>";
 const disk = `<disk type='file'><driver type='raw'/><source file='${image}'/><target dev='vda'/></disk>`;
-const wired = { name: "wired", host: "store", devices: `${cable}${disk}` };
+/** Each host has its own image of it. */
+const wired = { name: "wired", host: "store", devices: `${cable}${disk}`, meta: ["data=disposable"] };
 
 let fleet: Fleet;
 let hung: FleetHost;
