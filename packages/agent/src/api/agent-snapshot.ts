@@ -33,7 +33,7 @@ export interface AgentSnapshot {
   readonly members: MemberDocument;
   readonly peers: readonly MemberStatus[];
   readonly counters: Readonly<Record<PeerCounter, number>>;
-  readonly facts: ReadonlyMap<HostId, Heard<HostFactsNotice>>;
+  readonly facts: ReadonlyMap<HostId, Heard<HostFactsNotice> & { readonly hypervisorDownMs?: number }>;
   /** The newest word of every host about itself and its guests, own ones included. */
   readonly gossip: readonly Heard<GossipEntry>[];
   readonly observation?: Heard<Observation>;

@@ -26,7 +26,12 @@ export function takeSnapshot(services: Services, startedMs: number): AgentSnapsh
     members: services.membership.members,
     peers: network.members(),
     counters: network.counters(),
-    facts: new Map([...peerStatus.facts.all()].map(([host, { what, ageMs }]) => [host, { what: what.facts, ageMs }])),
+    facts: new Map(
+      [...peerStatus.facts.all()].map(([host, { what, ageMs }]) => {
+        const hypervisorDownMs = peerStatus.hypervisorDownMs(host);
+        return [host, { what: what.facts, ageMs, ...(hypervisorDownMs !== undefined && { hypervisorDownMs }) }];
+      }),
+    ),
     gossip: ownership.gossip().map(({ entry, ageMs }) => ({ what: entry, ageMs })),
     ...(observation && { observation: { what: observation.what, ageMs: age(observation.bootMs) } }),
     ...(problem !== undefined && { hypervisorProblem: problem }),

@@ -30,6 +30,8 @@ export class PeerStatus implements Service {
   readonly #own: OwnStatus;
   readonly #membership: Membership;
   readonly #protocol: Pick<ProtocolLoop, "handle">;
+  /** Boot time at which each host was first seen to report an unresponsive hypervisor. */
+  #hypervisorDownAtMs: ReadonlyMap<HostId, number> = new Map();
   #ticks = 0;
   #publishedDigest = "";
 
@@ -59,7 +61,14 @@ export class PeerStatus implements Service {
     return [this.facts, this.problems, this.failedPromises, this.holds, this.eventFeed, this];
   }
 
+  /** For how long a peer has been reporting that a hypervisor does not respond; undefined if it does not. */
+  hypervisorDownMs(host: HostId): number | undefined {
+    const atMs = this.#hypervisorDownAtMs.get(host);
+    return atMs === undefined ? undefined : this.#context.clock.now().bootMs - atMs;
+  }
+
   tick(): void {
+    this.#trackHypervisors();
     const period = publishPeriodTicks(this.#membership.members.members.length);
     const isDue = this.#ticks++ % period === 0;
     const { digest } = this.#context.policy.inForce;
@@ -75,6 +84,17 @@ export class PeerStatus implements Service {
     }
     // A running guest that every host has dropped from its policy is left to libvirt after a while.
     this.#protocol.handle({ kind: "same-policy", everywhere: this.#allHavePolicy(freshPeriods * refreshMs * period) });
+  }
+
+  #trackHypervisors(): void {
+    const before = this.#hypervisorDownAtMs;
+    this.#hypervisorDownAtMs = new Map(
+      this.#membership.members.members.flatMap(({ hostId }) => {
+        const received = this.facts.of(hostId);
+        const isDown = received?.value.facts.hypervisors.some(({ reachable }) => !reachable);
+        return received && isDown ? [[hostId, before.get(hostId) ?? received.bootMs]] : [];
+      }),
+    );
   }
 
   #allHavePolicy(maxAgeMs: number): boolean {

@@ -5,6 +5,7 @@ import { StateStore } from "@berth/drivers/embedded/index";
 import type { Hypervisor } from "@berth/drivers/hypervisor";
 import { AgentError } from "@berth/runtime/agent-error";
 import { expect, test } from "vitest";
+import { guestItems } from "../../src/api/views/fleet-guests.ts";
 import { DaemonFleet } from "./daemon-fleet.ts";
 import { builtGuest } from "./daemon-guests.ts";
 
@@ -43,7 +44,7 @@ class Daemon {
   };
 }
 
-test("a guest is neither stopped nor moved because the hypervisor's daemon is away for a while", async () => {
+test("a guest is unknown on every host, but neither stopped nor moved, while the hypervisor's daemon is away", async () => {
   const daemons = new Map(["h1", "h2", "h3"].map((host) => [host, new Daemon()]));
   const start = (host: string) => ({ openHypervisor: daemons.get(host)?.open ?? expect.fail(`no ${host}`) });
   await using fleet = await DaemonFleet.start({ guests: [builtGuest("web1")], start });
@@ -58,7 +59,18 @@ test("a guest is neither stopped nor moved because the hypervisor's daemon is aw
   const seen = new Set<string | undefined>();
   const since = fleet.snapshot(owner).upMs;
   await fleet.until(() => seen.add(phase()) && fleet.snapshot(owner).upMs - since > 3_000, true);
+  const reported = () => [...daemons.keys()].flatMap((host) => guestItems(fleet.snapshot(host)));
+  await fleet.until(() => reported().every(({ age_seconds: age }) => age >= 2), true);
+  const unknown = { host: owner, state: "unknown", state_reason: expect.stringMatching(/does not answer, for \d+s/) };
+  expect(reported()).toMatchObject([unknown, unknown, unknown]);
   daemon.away = false;
+  await fleet.until(
+    () =>
+      reported()
+        .map(({ state }) => state)
+        .join(),
+    "running,running,running",
+  );
   await fleet.until(() => fleet.snapshot(owner).hypervisorProblem, undefined);
   await fleet.until(phase, "running");
   expect([...seen]).toEqual(["running"]);
