@@ -42,6 +42,10 @@ const table = {
     obstacle: releasedCommitProblem,
     download: { path: () => releasedCheckout, fetch: installReleasedCheckout },
   },
+  fuse: {
+    obstacle: () => (existsSync("/dev/fuse") ? undefined : "there is no /dev/fuse"),
+    packages: { bindfs: "/usr/bin/bindfs" },
+  },
   gcc: { packages: { gcc: "/usr/bin/gcc" } },
   libvirt: {
     obstacle: namespaceProblem,
@@ -100,7 +104,13 @@ export type PrerequisiteName = keyof typeof table;
 export const prerequisites: Readonly<Record<PrerequisiteName, Prerequisite>> = table;
 
 /** Small ones that single tests of the three tiers name in their tags. */
-export const taggedPrerequisites = ["cfengine", "dpkg", "faketime", "systemd"] as const satisfies PrerequisiteName[];
+export const taggedPrerequisites = [
+  "cfengine",
+  "dpkg",
+  "faketime",
+  "fuse",
+  "systemd",
+] as const satisfies PrerequisiteName[];
 
 declare module "vitest" {
   interface TestTags {

@@ -36,3 +36,8 @@ export function isRemoteMount(mount: Mount): boolean {
   const backend = backendOf({ file: { mount, path: mount.root, local: mount.point } });
   return backend.shared && backend !== unknown;
 }
+
+/** A FUSE file system of unknown kind depends on a process at least, and often on a server too. */
+export function canHang(mount: Mount): boolean {
+  return isRemoteMount(mount) || /^fuse(?:\.|$)/.test(mount.type);
+}

@@ -1,7 +1,7 @@
 import { hash } from "node:crypto";
 import { lstatSync, readlinkSync, statSync } from "node:fs";
 import type { DiskLocation, DiskSource, StorageBackend, StorageProbe } from "./backend.ts";
-import { backendOf, isRemoteMount } from "./backend-table.ts";
+import { backendOf, canHang } from "./backend-table.ts";
 import { readBlockDevice } from "./block-device.ts";
 import { attempt, readAttribute } from "./kernel-files.ts";
 import { type Mount, type ResolvedPath, readMounts, resolvePath } from "./mounts.ts";
@@ -53,19 +53,33 @@ function locate(disk: DiskSource, host: DiskHost): DiskLocation {
   }
 }
 
-/** Follows symbolic links without touching a remote mount. */
+/** Follows symbolic links without touching a mount that can hang. */
 export function locatePath(path: string, { mounts, readLink }: DiskHost): ResolvedPath | undefined {
-  return resolvePath(path, mounts, readLink, isRemoteMount);
+  return resolvePath(path, mounts, readLink, canHang);
 }
 
-/** This host. Mounts and links are cached, so make a new one for each batch of disks. */
+/** The mount point, if the path leads to a mount that can hang. The root does not count: the agent itself runs from it. */
+export function riskyMountOf(path: string, host: DiskHost): string | undefined {
+  // A name with NUL reaches no file system.
+  const mount = path.includes("\0") ? undefined : locatePath(path, host)?.mount;
+  return mount !== undefined && mount.point !== "/" && canHang(mount) ? mount.point : undefined;
+}
+
+/** This host. It never touches a mount that can hang. Mounts and links are cached, so make a new one for each batch of disks. */
 export function diskHost(resolveVolume?: VolumeResolver): DiskHost {
   const links = new Map<string, string | undefined>();
   const readLink = (path: string) => {
     if (!links.has(path)) links.set(path, linkTarget(path));
     return links.get(path);
   };
-  return { mounts: readMounts(), readLink, fileId, blockDevice: readBlockDevice, resolveVolume };
+  const host: DiskHost = {
+    mounts: readMounts(),
+    readLink,
+    fileId: (path) => (riskyMountOf(path, host) === undefined ? fileId(path) : undefined),
+    blockDevice: (path) => (riskyMountOf(path, host) === undefined ? readBlockDevice(path) : undefined),
+    resolveVolume,
+  };
+  return host;
 }
 
 function linkTarget(path: string): string | undefined {

@@ -1,23 +1,26 @@
 export type { DiskSource, StorageBackend } from "./backend.ts";
-export { isRemoteMount, storageBackends } from "./backend-table.ts";
+export { canHang, isRemoteMount, storageBackends } from "./backend-table.ts";
 export {
   type ClassifiedDisk,
   classifyDisk,
   type DiskHost,
   diskHost,
   locatePath,
+  riskyMountOf,
   type VolumeResolver,
 } from "./classify.ts";
 export { diskOwnerProblem, qemuHooks } from "./disk-owner.ts";
 export { runDiskFence } from "./fence-command.ts";
 export { GuestStorage } from "./guest-storage.ts";
 export {
+  classifyProbed,
   type DiskFingerprint,
   type InspectedDisk,
   inspectDisks,
   isSameDisk,
   newerOverlays,
   type PathStatus,
+  type PresentPath,
   statPaths,
 } from "./inspect.ts";
 export { type Mount, parseMounts } from "./mounts.ts";

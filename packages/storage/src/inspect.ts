@@ -2,12 +2,24 @@
 
 import { dirname } from "node:path";
 import type { DiskSource } from "./backend.ts";
-import { classifyDisk, type DiskHost, fileIdOf, locatePath } from "./classify.ts";
+import { type ClassifiedDisk, classifyDisk, type DiskHost, fileIdOf, locatePath } from "./classify.ts";
 import { readMounts } from "./mounts.ts";
 import { runProbe } from "./probe-process.ts";
 
+/** As in stat(2). */
+export interface PresentPath {
+  readonly is: "present";
+  readonly inode: string;
+  readonly birthNs: bigint;
+  readonly mode: number;
+  readonly bytes: number;
+  readonly usedBytes: number;
+  readonly modifiedNs: bigint;
+  readonly changedNs: bigint;
+}
+
 export type PathStatus =
-  | { readonly is: "present"; readonly inode: string; readonly birthNs: bigint }
+  | PresentPath
   | { readonly is: "missing" }
   /** The agent may not look, as under NFS's `root_squash`. QEMU's user may still open it. */
   | { readonly is: "denied" }
@@ -31,14 +43,29 @@ export interface InspectedDisk extends DiskFingerprint {
 /** Keeps the command line below the kernel's limit. */
 const pathsPerProbe = 500;
 
-/** Follows symbolic links. One child process for each mount. */
-export async function statPaths(paths: readonly string[], host: DiskHost): Promise<ReadonlyMap<string, PathStatus>> {
+const networkDisk: PresentPath = {
+  is: "present",
+  inode: "",
+  birthNs: 0n,
+  mode: 0,
+  bytes: 0,
+  usedBytes: 0,
+  modifiedNs: 0n,
+  changedNs: 0n,
+};
+
+/** One child process for each mount. The paths must be absolute. */
+export async function statPaths(
+  paths: readonly string[],
+  host: DiskHost,
+  { followLinks = true } = {},
+): Promise<ReadonlyMap<string, PathStatus>> {
   const statuses = new Map<string, PathStatus>();
   const byMount = Map.groupBy(new Set(paths), (path) => mountPointOf(path, host));
   await Promise.all(
     [...byMount].map(async ([mount, all]) => {
       for (let first = 0; first < all.length; first += pathsPerProbe)
-        for (const [path, status] of await statOnMount(mount, all.slice(first, first + pathsPerProbe)))
+        for (const [path, status] of await statOnMount(mount, all.slice(first, first + pathsPerProbe), followLinks))
           statuses.set(path, status);
     }),
   );
@@ -49,15 +76,35 @@ function mountPointOf(path: string, host: DiskHost): string {
   return locatePath(path, host)?.mount.point ?? "/";
 }
 
-async function statOnMount(mount: string, paths: readonly string[]): Promise<[string, PathStatus][]> {
-  const output = await runProbe(mount, ["stat", "-L", "--printf=%n\\0%i\\0%.9W\\n\\0", "--", ...paths]);
+async function statOnMount(
+  mount: string,
+  paths: readonly string[],
+  followLinks: boolean,
+): Promise<[string, PathStatus][]> {
+  const format = "--printf=%n\\0%i %.9W %f %s %b %.9Y %.9Z\\n\\0";
+  const output = await runProbe(mount, ["stat", ...(followLinks ? ["-L"] : []), format, "--", ...paths]);
   if (output === undefined) return paths.map((path) => [path, { is: "unknown", why: `${mount} does not respond` }]);
   const found = new Map<string, PathStatus>();
-  for (const [, path = "", inode = "", birth = ""] of String(output.stdout).matchAll(/([^\0]*)\0(\d+)\0([^\n]*)\n\0/g))
-    found.set(path, { is: "present", inode, birthNs: BigInt(birth.replace(/\D/g, "")) });
+  for (const [, path = "", fields = ""] of String(output.stdout).matchAll(/([^\0]*)\0([^\n]*)\n\0/g))
+    found.set(path, parseStat(fields));
   // One line of error for each other path, in order.
   const errors = output.stderr.split("\n").map((line) => line.slice(line.lastIndexOf(": ") + 2));
   return paths.map((path) => [path, found.get(path) ?? statusOfError(errors.shift() ?? "")]);
+}
+
+function parseStat(fields: string): PresentPath {
+  const [inode = "", birth = "", mode = "", bytes, blocks, modified = "", changed = ""] = fields.split(" ");
+  const nanoseconds = (seconds: string) => BigInt(seconds.replace(/(?!^-\d)\D/g, ""));
+  return {
+    is: "present",
+    inode,
+    birthNs: nanoseconds(birth),
+    mode: Number.parseInt(mode, 16),
+    bytes: Number(bytes),
+    usedBytes: 512 * Number(blocks),
+    modifiedNs: nanoseconds(modified),
+    changedNs: nanoseconds(changed),
+  };
 }
 
 function statusOfError(error: string): PathStatus {
@@ -83,15 +130,20 @@ export async function inspectDisks(
       const why = `pool ${sources[index]?.place.split("/")[0]} is missing or inactive, or lacks the volume`;
       return { status: { is: "unknown", why }, shared: true, ids: [] };
     }
-    const status = statuses.get(path ?? "") ?? { is: "present", inode: "", birthNs: 0n };
+    const status = statuses.get(path ?? "") ?? networkDisk;
     return { status, ...(path !== undefined && { path }), ...fingerprint(source, status, mounted, self) };
   });
 }
 
+/** Takes the file's identity from its probe. */
+export function classifyProbed(source: DiskSource, status: PathStatus, host: DiskHost): ClassifiedDisk {
+  const fileId = () => (status.is === "present" ? fileIdOf(status.inode, status.birthNs) : undefined);
+  return classifyDisk(source, { ...host, fileId });
+}
+
 function fingerprint(source: DiskSource, status: PathStatus, host: DiskHost, self: string): DiskFingerprint {
   const present = status.is === "present" ? status : undefined;
-  const fileId = () => present && fileIdOf(present.inode, present.birthNs);
-  const { backend, location, identity } = classifyDisk(source, { ...host, fileId });
+  const { backend, location, identity } = classifyProbed(source, status, host);
   const { file } = location;
   const { shared } = backend;
   // For storage whose back end has no identity, or one that changes with the machine.

@@ -2,9 +2,12 @@
  * A policy may take its time: commands that wait for something, lists that multiply. The agent's thread keeps the leases of guests meanwhile, so
  * there it evaluates only what is done at once, and leaves the rest to a thread that exists for that one evaluation.
  */
-import type { HostFacts } from "@berth/policy";
+import type { HostFacts, PolicyWorld } from "@berth/policy";
+import { diskHost, riskyMountOf } from "@berth/storage";
+import { beforeEachPath, stampOfStatus, statPath, unknownStamp } from "./path-stamps.ts";
 import { type EvaluationHooks, failedLoad } from "./policy-evaluation.ts";
 import type { PolicyLoad, PolicyLoadInit } from "./policy-load-types.ts";
+import type { EvaluationInputs } from "./policy-memo.ts";
 
 /** How long the agent's own thread evaluates. @default 250 ms: a lease lasts seconds */
 const promptMs = 250;
@@ -29,6 +32,20 @@ export function withoutDelay(evaluate: (hooks: EvaluationHooks) => PolicyLoad): 
   });
 }
 
+/** A world that throws {@link TakesLong} instead of touching a mount that can hang. */
+export function withoutRiskyMounts(world: PolicyWorld): PolicyWorld {
+  const host = diskHost();
+  return beforeEachPath(world, (path) => {
+    if (riskyMountOf(path, host) !== undefined) throw new TakesLong();
+  });
+}
+
+/** The thread is about to touch a mount that can hang, and waits until `responds[0]` is 1. */
+export interface ProbeRequest {
+  readonly path: string;
+  readonly responds: Int32Array;
+}
+
 export interface BesidesRequest {
   readonly init: PolicyLoadInit;
   readonly facts: HostFacts;
@@ -36,9 +53,7 @@ export interface BesidesRequest {
 
 export interface BesidesAnswer {
   readonly load: PolicyLoad;
-  readonly paths: readonly string[];
-  /** False where the next evaluation may come to something else although no file has changed. */
-  readonly isRepeatable: boolean;
+  readonly inputs: EvaluationInputs;
 }
 
 export async function evaluateBesides(init: PolicyLoadInit, facts: HostFacts): Promise<BesidesAnswer> {
@@ -53,7 +68,10 @@ export async function evaluateBesides(init: PolicyLoadInit, facts: HostFacts): P
   });
   const { promise, resolve, reject } = Promise.withResolvers<BesidesAnswer | "too-long">();
   const timer = setTimeout(() => resolve("too-long"), besidesMs);
-  worker.once("message", resolve);
+  worker.on("message", (message: BesidesAnswer | ProbeRequest) => {
+    if ("load" in message) resolve(message);
+    else answerProbe(message).then((failed) => failed && resolve(failed), reject);
+  });
   worker.once("error", reject);
   try {
     const answer = await promise;
@@ -68,8 +86,25 @@ export async function evaluateBesides(init: PolicyLoadInit, facts: HostFacts): P
   }
 }
 
+/** Lets the thread go on, or else returns the evaluation's result: with a file that may or may not exist, a policy has no meaning. */
+async function answerProbe({ path, responds }: ProbeRequest): Promise<BesidesAnswer | undefined> {
+  const status = await statPath(path);
+  if (status.is !== "unknown") {
+    Atomics.store(responds, 0, 1);
+    Atomics.notify(responds, 0);
+    return undefined;
+  }
+  const load = failedLoad({
+    severity: "error",
+    code: "POLICY_FILE_UNREADABLE",
+    message: `the policy depends on this path, which cannot be inspected: ${status.why}`,
+    position: { file: path, line: 1, column: 1 },
+  });
+  return { load, inputs: { stamps: new Map([[path, unknownStamp]]), kernelPaths: [], isRepeatable: false } };
+}
+
 /** The answer of a thread that had to be ended. It counts until the policy changes. */
-function stopped({ files, config }: PolicyLoadInit, why: string): BesidesAnswer {
+async function stopped({ files, config }: PolicyLoadInit, why: string): Promise<BesidesAnswer> {
   const file = files[0] ?? config.policyPath;
   const load = failedLoad({
     severity: "error",
@@ -77,5 +112,6 @@ function stopped({ files, config }: PolicyLoadInit, why: string): BesidesAnswer 
     message: `the evaluation of this policy was stopped: ${why}`,
     position: { file, line: 1, column: 1 },
   });
-  return { load, paths: [file], isRepeatable: true };
+  const stamp = stampOfStatus(await statPath(file));
+  return { load, inputs: { stamps: new Map([[file, stamp]]), kernelPaths: [], isRepeatable: true } };
 }

@@ -1,7 +1,9 @@
 /** The thread that evaluates one policy and ends: see policy-aside.ts. */
 import { getPriority, setPriority } from "node:os";
 import { parentPort, workerData } from "node:worker_threads";
-import type { BesidesAnswer, BesidesRequest } from "./policy-aside.ts";
+import { diskHost, riskyMountOf } from "@berth/storage";
+import { beforeEachPath } from "./path-stamps.ts";
+import type { BesidesAnswer, BesidesRequest, ProbeRequest } from "./policy-aside.ts";
 import { evaluateFiles } from "./policy-evaluation.ts";
 import { WatchedWorld } from "./policy-memo.ts";
 import { createPolicyWorld } from "./policy-world.ts";
@@ -10,13 +12,28 @@ import { withYaml } from "./policy-yaml.ts";
 // On Linux this is the priority of this thread alone: where processors are short, the one that renews the lease goes first.
 setPriority(Math.min(19, getPriority() + 10));
 
+/** How long a mount that has responded is used without another probe. */
+const trustMs = 1_000;
+const host = diskHost();
+const trustedUntilMs = new Map<string, number>();
+
+/** A thread that waits here can be terminated; one that waits for a mount cannot. */
+function awaitProbe(path: string): void {
+  const mount = riskyMountOf(path, host);
+  if (mount === undefined || performance.now() < (trustedUntilMs.get(mount) ?? 0)) return;
+  const request: ProbeRequest = { path, responds: new Int32Array(new SharedArrayBuffer(4)) };
+  parentPort?.postMessage(request);
+  Atomics.wait(request.responds, 0, 0);
+  trustedUntilMs.set(mount, performance.now() + trustMs);
+}
+
 const { init, facts }: BesidesRequest = workerData;
 const watched = new WatchedWorld(createPolicyWorld());
-const load = await withYaml(() => evaluateFiles(init, facts, watched.world));
+const world = beforeEachPath(watched.world, awaitProbe);
+const load = await withYaml(() => evaluateFiles(init, facts, world));
 // Threads hand over plain maps only.
 const answer: BesidesAnswer = {
   load: { ...load, variables: new Map(load.variables) },
-  paths: watched.paths,
-  isRepeatable: watched.isRepeatable,
+  inputs: watched.inputs,
 };
 parentPort?.postMessage(answer);

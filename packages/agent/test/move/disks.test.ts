@@ -1,8 +1,8 @@
-import { existsSync, mkdtempSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import { existsSync, mkdtempSync, readFileSync, renameSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { describe, expect, it, onTestFinished } from "vitest";
-import { folderObstacle, roomObstacle } from "../../src/move/disks/disk-images.ts";
+import { folderObstacle, imageAt, roomObstacle } from "../../src/move/disks/disk-images.ts";
 import { asidePath, type DiskEntry, DiskLedger, isDecided, setAside } from "../../src/move/disks/disk-ledger.ts";
 import { diskWay } from "../../src/move/disks/disk-way.ts";
 import type { Image, OfferedDisk } from "../../src/move/move-calls.ts";
@@ -82,4 +82,18 @@ describe("the ledger of copied disks", () => {
     writeFileSync(new DiskLedger(folder).fileOf(entry.id), "{");
     expect(() => new DiskLedger(folder)).toThrow("c0ffee.json cannot be read");
   });
+});
+
+it("tells a file from a link to it, and a missing image from one that cannot be inspected", async () => {
+  const directory = mkdtempSync(join(tmpdir(), "berth-images-"));
+  onTestFinished(() => rmSync(directory, { recursive: true }));
+  const at = (name: string) => join(directory, name);
+  writeFileSync(at("file"), "12345");
+  symlinkSync("file", at("link"));
+  symlinkSync("loop", at("loop"));
+  const file = await imageAt(at("file"));
+  expect(file).toMatchObject({ isFile: true, bytes: 5 });
+  expect(await imageAt(at("link"))).toEqual({ ...file, path: at("link"), isFile: false });
+  expect(await imageAt(at("gone"))).toBeUndefined();
+  await expect(imageAt(at("loop"))).rejects.toThrow("cannot be inspected: Too many levels of symbolic links");
 });

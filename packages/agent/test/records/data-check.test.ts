@@ -4,7 +4,7 @@ import { belowOverlay, dataObstacle, staleRecord } from "../../src/records/data-
 import { disk, record, tpm } from "./records.ts";
 
 const present = (id: string, shared = false): InspectedDisk => ({
-  status: { is: "present", inode: "1", birthNs: 1n },
+  status: { is: "present", inode: "1", birthNs: 1n, mode: 0, bytes: 0, usedBytes: 0, modifiedNs: 0n, changedNs: 0n },
   shared,
   ids: [id],
 });

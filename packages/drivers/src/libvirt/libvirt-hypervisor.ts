@@ -1,7 +1,7 @@
-import { existsSync } from "node:fs";
 import { availableParallelism } from "node:os";
 import type { Observation, ObservedDomain, ObservedNetwork } from "@berth/model";
 import type { Step } from "@berth/planner";
+import { diskHost, statPaths } from "@berth/storage";
 import { type Connection, connect, type Domain, type DomainLifecycleEvent, type Network } from "node-libvirt";
 import type {
   Hypervisor,
@@ -158,11 +158,18 @@ class LibvirtHypervisor implements Hypervisor {
     return this.#translated(async () => (await this.#changes.open()).reader.read(xml));
   }
 
-  /** A file that this process sees needs no call; libvirtd may see others, such as those on another kind of pool. */
+  /**
+   * A file that this process sees needs no call; libvirtd may see others, such as those on another kind of pool. A path that cannot be
+   * inspected counts as existing, so that nothing is created over it. libvirtd is not asked about it, because it would hang there too.
+   */
   existingVolumes(paths: readonly string[]): Promise<ReadonlySet<string>> {
     return this.#translated(async () => {
+      const statuses = await statPaths(paths, diskHost());
       const found = await Promise.all(
-        paths.map(async (path) => existsSync(path) || (await volumeExists(this.#reads, path))),
+        paths.map((path) => {
+          const is = statuses.get(path)?.is;
+          return is === "present" || is === "unknown" || volumeExists(this.#reads, path);
+        }),
       );
       return new Set(paths.filter((_, index) => found[index]));
     });
@@ -170,7 +177,10 @@ class LibvirtHypervisor implements Hypervisor {
 
   volumeBytes(paths: readonly string[]): Promise<ReadonlyMap<string, number>> {
     return this.#translated(async () => {
-      const sizes = await Promise.all(paths.map((path) => volumeCapacity(this.#reads, path)));
+      const statuses = await statPaths(paths, diskHost());
+      const sizes = await Promise.all(
+        paths.map((path) => (statuses.get(path)?.is === "unknown" ? undefined : volumeCapacity(this.#reads, path))),
+      );
       return new Map(
         paths.flatMap((path, index) => (sizes[index] === undefined ? [] : [[path, sizes[index]] as const])),
       );

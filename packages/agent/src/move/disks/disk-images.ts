@@ -1,28 +1,33 @@
 /** What this host's file system says of a guest's images. */
-import { access, constants, lstat, stat, statfs } from "node:fs/promises";
+import { access, constants, stat, statfs } from "node:fs/promises";
 import { dirname } from "node:path";
 import type { Obstacle, RunningDisk } from "@berth/drivers/guest-mover";
 import { AgentError } from "@berth/runtime/agent-error";
-import { classifyDisk, diskHost } from "@berth/storage";
+import { classifyProbed, diskHost, type PresentPath, statPaths } from "@berth/storage";
 import type { Image, OfferedDisk } from "../move-calls.ts";
 
-/** Undefined where nothing is there. Throws what else the file system throws. */
+/** Undefined where nothing is there. @throws AgentError OPERATION_FAILED if that is not known, as on a mount that hangs */
 export async function imageAt(path: string): Promise<Image | undefined> {
-  const status = await stat(path, { bigint: true }).catch((error: NodeJS.ErrnoException) => {
-    if (error.code !== "ENOENT") throw error;
-  });
-  if (status === undefined) return undefined;
-  const type = status.isBlockDevice() ? "block" : "file";
-  const { identity, backend } = classifyDisk({ type, place: path, servers: [] }, diskHost());
-  const sizes = { bytes: Number(status.size), usedBytes: 512 * Number(status.blocks) };
-  return {
-    path,
-    name: identity,
-    local: !backend.shared,
-    isFile: (await lstat(path)).isFile(),
-    inode: `${status.ino}`,
-    ...sizes,
-  };
+  const entry = await probe(path, false);
+  const status = entry && hasType(entry, constants.S_IFLNK) ? await probe(path, true) : entry;
+  if (entry === undefined || status === undefined) return undefined;
+  const type = hasType(status, constants.S_IFBLK) ? "block" : "file";
+  const { identity, backend } = classifyProbed({ type, place: path, servers: [] }, status, diskHost());
+  const { inode, bytes, usedBytes } = status;
+  const isFile = hasType(entry, constants.S_IFREG);
+  return { path, name: identity, local: !backend.shared, isFile, inode, bytes, usedBytes };
+}
+
+async function probe(path: string, followLinks: boolean): Promise<PresentPath | undefined> {
+  const status = (await statPaths([path], diskHost(), { followLinks })).get(path);
+  if (status?.is === "present") return status;
+  if (status?.is === "missing") return undefined;
+  const why = status?.is === "unknown" ? status.why : "permission denied";
+  throw new AgentError("OPERATION_FAILED", `${path} cannot be inspected: ${why}`);
+}
+
+function hasType({ mode }: PresentPath, type: number): boolean {
+  return (mode & constants.S_IFMT) === type;
 }
 
 /** @throws AgentError NOT_FOUND where an image was removed under the guest */

@@ -1,0 +1,125 @@
+/** Detects changes to the files that policy looked at, without waiting for a mount that hangs. */
+import { statSync } from "node:fs";
+import type { PolicyWorld } from "@berth/policy";
+import { canHang, diskHost, type PathStatus, riskyMountOf, statPaths } from "@berth/storage";
+
+/** Each probe costs a child process for each mount. */
+const probePeriodMs = 2_000;
+/** How long a load waits for a probe before it goes on with the last result. */
+const probeWaitMs = 1_000;
+
+/** The stamp of a path whose mount did not respond. Any answer is a change. */
+export const unknownStamp = "unknown";
+
+export class PathStamps {
+  readonly #recorded = new Map<string, string>();
+  /** The last answer for each path on a mount that can hang. */
+  readonly #probed = new Map<string, string>();
+  #probing: Promise<void> | undefined;
+  #probedAtMs = performance.now();
+
+  get recorded(): ReadonlyMap<string, string> {
+    return this.#recorded;
+  }
+
+  /** False if the path was recorded before with another stamp. */
+  record(path: string, stamp: string): boolean {
+    const before = this.#recorded.get(path) ?? stamp;
+    this.#recorded.set(path, stamp);
+    return before === stamp;
+  }
+
+  /** In the order of {@link recorded}. Paths on mounts that can hang have their last known stamp, and are probed in the background. */
+  current(): readonly string[] {
+    const risky = this.#riskyPaths();
+    if (performance.now() - this.#probedAtMs >= probePeriodMs) void this.#probe(risky);
+    return [...this.#recorded].map(([path, stamp]) =>
+      risky.has(path) ? (this.#probed.get(path) ?? stamp) : stampOf(path),
+    );
+  }
+
+  isUnchanged(): boolean {
+    const current = this.current();
+    return [...this.#recorded.values()].every((stamp, index) => stamp === current[index]);
+  }
+
+  /** Brings {@link current} up to date for the mounts that respond promptly. */
+  async refresh(): Promise<void> {
+    const risky = this.#riskyPaths();
+    if (risky.size === 0) return;
+    const { promise, resolve } = Promise.withResolvers<void>();
+    const timer = setTimeout(resolve, probeWaitMs);
+    // A probe that is under way may have looked before the change that the caller wants to see.
+    await Promise.race([promise, Promise.resolve(this.#probing).then(() => this.#probe(risky))]);
+    clearTimeout(timer);
+  }
+
+  /** Worked out each time, because a file system may be mounted over a path at any moment. */
+  #riskyPaths(): ReadonlySet<string> {
+    const host = diskHost();
+    if (!host.mounts.some(canHang)) return new Set();
+    return new Set([...this.#recorded.keys()].filter((path) => riskyMountOf(path, host) !== undefined));
+  }
+
+  #probe(paths: ReadonlySet<string>): Promise<void> | undefined {
+    if (paths.size === 0) return undefined;
+    this.#probing ??= statPaths([...paths].map(absolute), diskHost()).then((statuses) => {
+      for (const path of paths) {
+        const status = statuses.get(absolute(path));
+        if (status !== undefined && status.is !== "unknown") this.#probed.set(path, stampOfStatus(status));
+      }
+      this.#probing = undefined;
+      this.#probedAtMs = performance.now();
+    });
+    return this.#probing;
+  }
+}
+
+/** Leaves `..` to the kernel, which follows symbolic links first. */
+function absolute(path: string): string {
+  return path.startsWith("/") ? path : `${process.cwd()}/${path}`;
+}
+
+/** Other content has another inode, size or time of change. This call blocks on a mount that hangs. */
+export function stampOf(path: string): string {
+  try {
+    const { ino, size, mtimeNs, ctimeNs, mode } = statSync(path, { bigint: true });
+    return `${ino} ${size} ${mtimeNs} ${ctimeNs} ${mode}`;
+  } catch {
+    return "absent";
+  }
+}
+
+export async function statPath(path: string): Promise<PathStatus> {
+  const [status] = (await statPaths([absolute(path)], diskHost())).values();
+  return status ?? { is: "unknown", why: "it was not probed" };
+}
+
+export function stampOfStatus(status: PathStatus): string {
+  if (status.is === "unknown") return unknownStamp;
+  if (status.is !== "present") return "absent";
+  return `${status.inode} ${status.bytes} ${status.modifiedNs} ${status.changedNs} ${status.mode}`;
+}
+
+/** Calls `before` ahead of each access to a path that policy names. What it throws ends the evaluation. */
+export function beforeEachPath(world: PolicyWorld, before: (path: string) => void): PolicyWorld {
+  const hooked =
+    <Rest extends unknown[], Result>(access: (path: string, ...rest: Rest) => Result) =>
+    (path: string, ...rest: Rest) => {
+      before(path);
+      return access(path, ...rest);
+    };
+  const { readFile, fileStatus, fileDetails, folderNames, freeKibibytes, digest } = world;
+  return {
+    ...world,
+    readFile: hooked(readFile),
+    fileStatus: hooked(fileStatus),
+    ...(fileDetails && { fileDetails: hooked(fileDetails) }),
+    ...(folderNames && { folderNames: hooked(folderNames) }),
+    ...(freeKibibytes && { freeKibibytes: hooked(freeKibibytes) }),
+    digest: (name, of) => {
+      if ("file" in of) before(of.file);
+      return digest?.(name, of);
+    },
+  };
+}

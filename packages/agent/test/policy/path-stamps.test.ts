@@ -1,0 +1,18 @@
+import { mkdtempSync, rmSync, symlinkSync, utimesSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join, relative } from "node:path";
+import { afterAll, expect, it } from "vitest";
+import { stampOf, stampOfStatus, statPath } from "../../src/policy/path-stamps.ts";
+
+const directory = mkdtempSync(join(tmpdir(), "berth-stamps-"));
+afterAll(() => rmSync(directory, { recursive: true }));
+const at = (name: string) => join(directory, name);
+
+it("a probe yields the same stamp as a direct call, or an unchanged policy would be evaluated over and over", async () => {
+  writeFileSync(at("file"), "text");
+  writeFileSync(at("old"), "");
+  utimesSync(at("old"), new Date(-1_500), new Date(-1_500));
+  symlinkSync("file", at("link"));
+  for (const path of [directory, relative(".", at("file")), ...["file", "old", "link", "gone"].map(at)])
+    expect(stampOfStatus(await statPath(path)), path).toBe(stampOf(path));
+});
