@@ -5,7 +5,7 @@
 
 import type { HoldSubject } from "./hold/hold-messages.ts";
 import type { Message } from "./messages.ts";
-import type { ArrivalEvent } from "./move/move-state.ts";
+import type { ArrivalEvent, DrainTerms } from "./move/move-state.ts";
 import type { Act, DeadManFeed } from "./ready.ts";
 import type { DurableRecord } from "./records.ts";
 import type { StateVersion } from "./state-version.ts";
@@ -40,8 +40,14 @@ export type OperatorCommand =
     }
   /** Change the voter set in order: seal, copy, activate. */
   | { readonly kind: "change-voters"; readonly voters: readonly Voter[] }
-  /** Stop one guest here and free its claim, for `to` when given. `mayStrand`: even if no other host can start it; never sent to a peer. */
-  | { readonly kind: "release"; readonly guest: GuestId; readonly to?: HostId; readonly mayStrand?: true }
+  /** Stop one guest here and free its claim, for `to` when given. Never sent to a peer: `mayStrand`, even if no other host can start it, and `byDrain`, only while one can. */
+  | {
+      readonly kind: "release";
+      readonly guest: GuestId;
+      readonly to?: HostId;
+      readonly mayStrand?: true;
+      readonly byDrain?: true;
+    }
   /** Move an owned guest while it runs, to where the plan says unless `to` is given. `boots`: where that cannot be, shut it down and start it there. */
   | { readonly kind: "move"; readonly guest: GuestId; readonly to?: HostId; readonly boots: boolean }
   /** Take that wish back. */
@@ -54,6 +60,8 @@ export type OperatorCommand =
   | { readonly kind: "hold"; readonly subject: HoldSubject; readonly forMs: number; readonly stamp: number }
   /** This host is being switched off in order: it shuts its guests down and keeps their claims, gives its long lease back, and stays held. */
   | { readonly kind: "switching-off" }
+  /** What the drain that follows, or the one in progress, may do. */
+  | { readonly kind: "drain-terms"; readonly terms: DrainTerms }
   | { readonly kind: "drain" }
   | { readonly kind: "undrain" };
 

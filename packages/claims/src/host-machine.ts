@@ -5,7 +5,9 @@
 
 import type { HostEvent, OperatorCommand, StartEvent } from "./events.ts";
 import { booksOf } from "./guests/bookkeeping.ts";
+import { beginDrain, endDrain, offerTerms } from "./guests/drain-terms.ts";
 import { buildFeed } from "./guests/feed.ts";
+import { strandedGuests } from "./guests/leaving.ts";
 import { onReadiness } from "./guests/readiness.ts";
 import { onRecorded } from "./guests/state-record.ts";
 import { isSwitchedOff } from "./hold/held-guests.ts";
@@ -155,10 +157,14 @@ export class HostMachine implements Host {
       case "retry":
         guests.wish(command, now);
         return;
+      case "drain-terms":
+        offerTerms(guests.parts, command.terms, now);
+        if (here.draining) guests.touchAll();
+        return;
       case "drain":
       case "undrain":
-        here.draining = command.kind === "drain";
-        this.#outbox.persist({ kind: "draining", value: here.draining ? true : null });
+        if (command.kind === "drain") beginDrain(guests.parts, () => strandedGuests(guests.parts, now), now);
+        else endDrain(guests.parts);
         guests.hostDirty = true;
         guests.touchAll();
         return;

@@ -88,6 +88,8 @@ export interface GuestView {
   readonly reason: string;
   /** What keeps a guest that this host owns from running as policy wants; absent while nothing does, and where a single guest is asked for. */
   readonly trouble?: string;
+  /** Why the drain of this host leaves the guest here for now. */
+  readonly drainWaits?: string;
   /** Runs in a row here that ended soon after their start, from the second on. */
   readonly crashes?: number;
   /** A copy is expected here. */

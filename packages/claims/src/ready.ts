@@ -42,7 +42,7 @@ export type Act = {
   | { readonly kind: "fence-disk"; readonly host: HostId }
   | { readonly kind: "clear-autostart" }
   /** Get a ticket from `to` and send the guest there, to arrive paused. `done` only when that copy is whole and this one is stopped for good. It has no time limit. */
-  | { readonly kind: "move"; readonly to: HostId; readonly pausedByHand?: boolean }
+  | { readonly kind: "move"; readonly to: HostId; readonly pausedByHand?: boolean; readonly liveOnly?: true }
   /** Make the move under way fail. */
   | { readonly kind: "cancel-move" }
 );

@@ -8,6 +8,7 @@
 
 import type { HoldOrder, StoredLease } from "./hold/hold-messages.ts";
 import type { SnapshotPage } from "./messages.ts";
+import type { DrainTerms } from "./move/move-state.ts";
 import type { StateVersion } from "./state-version.ts";
 import type { Ballot, Configuration, GuestId, HostId, KnownHost, Mode, Register, VoterId } from "./words.ts";
 
@@ -64,8 +65,8 @@ export type DurableRecord =
   | { readonly kind: "adopting"; readonly guest: GuestId; readonly value: true | null }
   /** Names of guests that policy promised here until now, the last promised last: one that is not among them is new to Berth. */
   | { readonly kind: "promised"; readonly value: readonly GuestId[] }
-  /** Drain state survives a restart: a drained host must not take guests because its agent was restarted. */
-  | { readonly kind: "draining"; readonly value: true | null }
+  /** Drain state survives a restart: a drained host must not take guests because its agent was restarted. Releases up to 0.2.0 ignore `terms`. */
+  | { readonly kind: "draining"; readonly value: true | null; readonly terms?: DrainTerms }
   | { readonly kind: "holds"; readonly value: readonly HoldOrder[] }
   | { readonly kind: "voter-holds"; readonly value: readonly StoredLease[] }
   /** Written once by the command that founds the voter (`berth init`), never by the machine: see `voter.ts`. */

@@ -11,6 +11,7 @@ import { runName } from "./claimant/unfenced.ts";
 import type { DeadManObservation } from "./dead-man/boundary.ts";
 import type { ActOutcome } from "./events.ts";
 import type { Hold, HoldOrder } from "./hold/hold-messages.ts";
+import type { DrainLimit } from "./move/move-state.ts";
 import { placementRules } from "./placement/placement-rules.ts";
 import { claimLeaseMs, grantMs } from "./profile.ts";
 import { isQuorum } from "./quorum.ts";
@@ -151,6 +152,8 @@ export const productionRules = Object.freeze({
   claimsDespite: (obstacle: string | undefined): boolean => obstacle === undefined,
   /** No running guest is stopped for a host that cannot start it. */
   stopsDespite: (obstacle: string | undefined): boolean => obstacle === undefined,
+  /** A drain does no worse to a guest than the operator allowed, whatever fails meanwhile. */
+  drainLimit: (allowed: DrainLimit): DrainLimit => allowed,
 
   // Guests on this host: protocol, steps 8, 10 and 12.
 

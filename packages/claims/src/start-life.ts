@@ -5,6 +5,7 @@ import type { ClaimantParts } from "./claimant/parts.ts";
 import type { StartEvent } from "./events.ts";
 import { Gossip } from "./gossip/gossip.ts";
 import { ClaimPace } from "./guests/claim-pace.ts";
+import { defaultTerms } from "./guests/drain-terms.ts";
 import { Guests } from "./guests/guests.ts";
 import type { Circumstances } from "./guests/parts.ts";
 import { HoldOrders } from "./hold/hold-orders.ts";
@@ -111,6 +112,7 @@ function firstLife(nonce: string): number {
 }
 
 function circumstances({ hypervisor, balances = false }: HostInit, event: StartEvent, now: Now): Circumstances {
+  const drain = event.durable.find((r) => r.kind === "draining");
   return {
     hypervisor,
     hypervisorUp: hypervisor,
@@ -118,7 +120,9 @@ function circumstances({ hypervisor, balances = false }: HostInit, event: StartE
     weight: 1,
     memoryFreeKib: hypervisor ? Number.MAX_SAFE_INTEGER : 0,
     memoryForGuestsKib: Number.MAX_SAFE_INTEGER,
-    draining: event.durable.some((r) => r.kind === "draining"),
+    draining: drain !== undefined,
+    drainTerms: drain?.terms ?? defaultTerms,
+    offeredTerms: undefined,
     deadManSeenMs: Number.NEGATIVE_INFINITY,
     deadManStoppedMs: undefined,
     observedOnce: !hypervisor,

@@ -27,6 +27,7 @@ export function guestView(g: GuestState): GuestView {
     ...(version && { record: { version, isPending: g.isVersionPending } }),
     ...(needsRecord(g) && { needsRecord: true as const }),
     ...expected,
+    ...(g.drainWaits !== undefined && { drainWaits: g.drainWaits }),
     ...(claim.is === "owned" && g.runs.short > 1 && { crashes: g.runs.short }),
   };
   return known === undefined ? view : { ...view, claim: known };

@@ -38,7 +38,13 @@ export interface GuestItem {
   /** The same UUID executes on another host as well. */
   readonly duplicate: boolean;
   /** Where it stands on the answering host, in the protocol's words; null where that host does not follow it. */
-  readonly here: { readonly phase: string; readonly owned: boolean; readonly reason: string } | null;
+  readonly here: {
+    readonly phase: string;
+    readonly owned: boolean;
+    readonly reason: string;
+    /** Why the drain of that host leaves the guest there for now. */
+    readonly drain_waits?: string;
+  } | null;
   /** Absent where the policy of the answering host does not want it to run. */
   readonly failover?: Failover;
   /** How old this word is. */

@@ -1,5 +1,6 @@
 import type { HostId } from "@berth/claims";
 import type { AgentNotice, NoticeChannel } from "@berth/p2p/agent-notice";
+import type { PeerNetwork } from "@berth/p2p/peer-network";
 import { Requests } from "@berth/p2p/requests";
 import { AgentError, reasonOf } from "@berth/runtime/agent-error";
 import type { z } from "zod";
@@ -20,14 +21,18 @@ const timeoutsMs: Partial<Record<Call, number>> = {
   defineCheckpoint: 30_000,
 };
 const defaultTimeoutMs = 5_000;
+/** These end when the peer goes down, as nothing is lost yet. A later call may be answered after a reconnection, which saves the migration. */
+const endsWithPeer: ReadonlySet<Call> = new Set(["examine", "prepare"]);
+
+type Channel = Pick<NoticeChannel, "sendNotice"> & Pick<PeerNetwork, "onPeerDown"> & { readonly self: HostId };
 
 /** No call is retried: if one is lost the migration fails, and the guest keeps running. */
 export class MoveExchange {
-  readonly #channel: Pick<NoticeChannel, "sendNotice"> & { readonly self: HostId };
+  readonly #channel: Channel;
   readonly #answerers: Answerers;
   readonly #requests: Requests<Extract<AgentNotice, { kind: "move-answer" }>>;
 
-  constructor(channel: Pick<NoticeChannel, "sendNotice"> & { readonly self: HostId }, answerers: Answerers) {
+  constructor(channel: Channel, answerers: Answerers) {
     this.#channel = channel;
     this.#answerers = answerers;
     this.#requests = new Requests(channel);
@@ -63,7 +68,8 @@ export class MoveExchange {
   }
 
   async #send(host: HostId, call: Call, body: unknown, signal: AbortSignal | undefined): Promise<unknown> {
-    const options = { timeoutMs: timeoutsMs[call] ?? defaultTimeoutMs, signal };
+    const endOnPeerDown = endsWithPeer.has(call) ? this.#channel : undefined;
+    const options = { timeoutMs: timeoutsMs[call] ?? defaultTimeoutMs, signal, endOnPeerDown };
     const outcome = await this.#requests.send(host, (id) => ({ kind: "move-call", id, call, body }), options);
     if (outcome.kind === "unanswered")
       throw signal?.reason ?? new AgentError("AGENT_UNREACHABLE", `${host} does not answer`);

@@ -71,6 +71,15 @@ describe("health", () => {
     );
   });
 
+  it("says which guests a drain leaves on this host, and why", () => {
+    const { claims } = fleetMoment(three);
+    const guests = claims.guests.map((guest) => ({ ...guest, drainWaits: "no other host can take it" }));
+    const found = findings({ change: { draining: true, claims: { ...claims, guests } } });
+    expect(found).toMatchObject([{ code: "DRAINING", level: "today", guests: ["web1"] }]);
+    expect(found[0]?.lines[0]).toBe("web1 stays here: no other host can take it");
+    expect(told({ change: { draining: true } })).toEqual(["DRAINING itself"]);
+  });
+
   it("names a disk on another host that policy no longer describes, and not as a change that waits", () => {
     const pending = [{ name: "web2", what: "vda is on /b, not on /a", why: "update env_spec", tag: driftTag }];
     const snapshot = { ...fleetMoment(three), troubles: new Map([["h2", { host: [], guests: [], pending }]]) };

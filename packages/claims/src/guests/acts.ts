@@ -51,7 +51,13 @@ export function begin(
   act:
     | { readonly kind: "start-paused" | "shutdown" | "resume"; readonly why: string; readonly restores?: true }
     | { readonly kind: "fence-disk"; readonly why: string; readonly host: HostId }
-    | { readonly kind: "move"; readonly why: string; readonly to: HostId; readonly pausedByHand: boolean },
+    | {
+        readonly kind: "move";
+        readonly why: string;
+        readonly to: HostId;
+        readonly pausedByHand: boolean;
+        readonly liveOnly?: true;
+      },
   now: Now,
 ): void {
   const notAfter = parts.holder.isLeased(now) ? (parts.holder.validUntil ?? now) : after(now, resumeBeginMs);

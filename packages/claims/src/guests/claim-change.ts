@@ -16,6 +16,7 @@ export function become(parts: GuestParts, g: GuestState, claim: Claim): void {
   if (claim.is !== "owned") {
     g.isVersionPending = false;
     g.departure = undefined;
+    g.drainWaits = undefined;
     g.heir = undefined;
     g.startWait = undefined;
   }

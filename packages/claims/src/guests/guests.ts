@@ -13,6 +13,7 @@ import type { Now } from "../time.ts";
 import type { GuestId, GuestObservation, HostId, PromisedGuest } from "../words.ts";
 import { balanceByItself } from "./auto-balance.ts";
 import { confirmOff } from "./disk-fence.ts";
+import { allowBoot } from "./drain-terms.ts";
 import { recallGuests } from "./earlier-life.ts";
 import { evaluate } from "./evaluate.ts";
 import { isForgettable } from "./forgetting.ts";
@@ -152,8 +153,11 @@ export class Guests {
     if (wish.kind === "move" && g.claim.is === "owned" && wish.to !== this.parts.self)
       g.departure = { wish: { to: wish.to, boots: wish.boots } };
     if (wish.kind === "stay" && g.departure !== undefined) g.departure.wish = undefined;
-    if (wish.kind === "release" && g.claim.is === "owned")
-      g.release = { to: wish.to, ...(wish.mayStrand && { mayStrand: true }) };
+    if (wish.kind === "release" && g.claim.is === "owned") {
+      const { to, mayStrand, byDrain } = wish;
+      g.release = { to, ...(mayStrand && { mayStrand }), ...(byDrain && { byDrain }) };
+      if (byDrain) allowBoot(this.parts, g.guest);
+    }
     if (wish.kind === "retry" && g.claim.is === "owned") retry(this.parts, g, now);
     if (wish.kind === "claim") g.wished = true;
     g.nextTryMs = 0;

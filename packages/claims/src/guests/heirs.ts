@@ -25,14 +25,19 @@ export function heirOf(parts: GuestParts, g: GuestState, now: Now): HostId | und
 }
 
 function stands(parts: GuestParts, g: GuestState, now: Now): boolean {
-  const { guest, heir, promise } = g;
+  const { heir } = g;
   if (heir === undefined || heir.untilMs <= now.bootMs) return false;
-  if (heir.host === undefined) return true;
-  const obstacle = obstacleOn(parts, heir.host, guest);
+  return heir.host === undefined || canTake(parts, g, heir.host);
+}
+
+/** Whether a host that was chosen for the guest is still fit to take it. */
+export function canTake(parts: GuestParts, g: GuestState, host: HostId): boolean {
+  const { guest, promise } = g;
+  const obstacle = obstacleOn(parts, host, guest);
   if (excludes(obstacle) && !(obstacle.kind === "local-data" && canGoLive(g))) return false;
-  const said = parts.gossip.store.hosts.get(heir.host);
-  if (said?.matches.includes(promise?.placementKey ?? "") !== true || parts.holds.holdsHost(heir.host)) return false;
-  return said.leased && said.hypervisor && !said.draining && !isLate(parts, heir.host, said);
+  const said = parts.gossip.store.hosts.get(host);
+  if (said?.matches.includes(promise?.placementKey ?? "") !== true || parts.holds.holdsHost(host)) return false;
+  return said.leased && said.hypervisor && !said.draining && !isLate(parts, host, said);
 }
 
 function nameHeirs(parts: GuestParts, first: GuestState, now: Now): void {

@@ -2,9 +2,12 @@
 
 import { isHeld } from "../hold/held-guests.ts";
 import { depart, goesLive, refuseMove, watchMove } from "../move/departure.ts";
+import { settleMs } from "../placement/gathering.ts";
 import type { Now } from "../time.ts";
-import type { HostId, PromisedGuest } from "../words.ts";
-import { heirOf } from "./heirs.ts";
+import type { GuestId, HostId, PromisedGuest } from "../words.ts";
+import { ownedClaim } from "./claim.ts";
+import { drainLimit } from "./drain-terms.ts";
+import { canTake, heirOf } from "./heirs.ts";
 import type { GuestParts } from "./parts.ts";
 import { obstacleOn } from "./readiness.ts";
 import { crashWord } from "./runs.ts";
@@ -20,6 +23,7 @@ const strandedLookMs = 1_000;
 
 /** Does what is due for a guest that leaves. False when it stays, at least for now. */
 export function leave(parts: GuestParts, g: GuestState, promise: PromisedGuest, now: Now): boolean {
+  g.drainWaits = undefined;
   reviewRelease(parts, g, now);
   const leaving = reasonToLeave(parts, g, promise, now);
   if (watchMove(parts, g, leaving?.live === true, now)) return true;
@@ -29,13 +33,19 @@ export function leave(parts: GuestParts, g: GuestState, promise: PromisedGuest, 
     if (g.heir?.host !== undefined) g.heir = undefined;
     return false;
   }
-  if (leaving.next === undefined && awaitsHeir(parts, g, leaving, now)) return false;
+  const isDrained = parts.here.draining && leaving.live === true;
+  if (leaving.next === undefined && leaving.live === true && awaitsHeir(parts, g, now)) {
+    if (isDrained) g.drainWaits = "the other hosts that may run it are held or do not answer";
+    return false;
+  }
   if (leaving.next !== undefined && goesLive(g, leaving)) return depart(parts, g, leaving.next, leaving.why, now);
   const wish = leaving.live === true ? g.departure?.wish : undefined;
   if (wish !== undefined && (leaving.next === undefined || (!wish.boots && isActive(g)))) {
     refuseMove(parts, g, leaving.next === undefined ? "no other host can take it" : "it cannot move live");
+    if (isDrained) parts.wakeGuest(g, now.bootMs + strandedLookMs);
     return false;
   }
+  if (isDrained) return stopForDrain(parts, g, leaving, now);
   const stranded = leaving.live === true ? whyStranded(parts, g, leaving.next) : undefined;
   if (stranded === undefined) {
     stop(parts, g, leaving, now);
@@ -44,6 +54,57 @@ export function leave(parts: GuestParts, g: GuestState, promise: PromisedGuest, 
   if (wish !== undefined) refuseMove(parts, g, stranded);
   parts.wakeGuest(g, now.bootMs + strandedLookMs);
   return false;
+}
+
+/** Shuts down a guest that does not migrate, if the drain's terms allow it. Otherwise it stays, and is started again if it is off. */
+function stopForDrain(parts: GuestParts, g: GuestState, leaving: Leaving, now: Now): boolean {
+  const next = stillFit(parts, g, leaving.next, now);
+  const wish = g.departure?.wish;
+  const limit = drainLimit(parts, g.guest);
+  const stranded = whyStranded(parts, g, next);
+  let why: string | undefined;
+  if (limit === "down") why = undefined;
+  else if (stranded !== undefined || next === undefined) why = stranded ?? "no other host can take it";
+  else if (limit === "live" && wish?.boots !== true && isActive(g) && g.stoppingSinceMs === undefined)
+    why = "it cannot migrate live, and the drain may not restart it";
+  // What is relayed of a dead host looks fresh until the voters have answered.
+  else if (now.bootMs < parts.here.startedMs + settleMs && g.stoppingSinceMs === undefined && wish === undefined)
+    why = "the agent has just started, and listens to the other hosts first";
+  else if (awaitsResume(g)) why = "it is resumed first, so that it can shut down";
+  if (why === undefined) {
+    stop(parts, g, { ...leaving, next: stranded === undefined ? next : undefined }, now);
+    return true;
+  }
+  g.drainWaits = why;
+  parts.wakeGuest(g, now.bootMs + strandedLookMs);
+  // One missed renewal of the destination is no reason to boot the guest here again.
+  if (g.stoppingSinceMs !== undefined && next === undefined && isHeirAway(parts, g, now, false)) return true;
+  g.stoppingSinceMs = undefined;
+  if (wish !== undefined && !awaitsResume(g)) refuseMove(parts, g, why);
+  return false;
+}
+
+/** `host`, or the next choice if it has failed since it was chosen. */
+function stillFit(parts: GuestParts, g: GuestState, host: HostId | undefined, now: Now): HostId | undefined {
+  return host !== undefined && canTake(parts, g, host) ? host : heirOf(parts, g, now);
+}
+
+/** Paused for a lost lease: stopping it in that state would destroy it. */
+function awaitsResume(g: GuestState): boolean {
+  const { observed, hasRun, promise } = g;
+  if (observed?.state !== "paused" || observed.cause !== undefined || !hasRun) return false;
+  return promise?.wanted === "running" && ownedClaim(g)?.pausedByHand !== true && ownedClaim(g)?.staleCopy !== true;
+}
+
+/** Owned guests that no other host would take, and not for a reason that may pass. */
+export function strandedGuests(parts: GuestParts, now: Now): GuestId[] {
+  const isStranded = (g: GuestState) =>
+    nextHost(parts, g, now) === undefined &&
+    !isHeirAway(parts, g, now, true) &&
+    whyStranded(parts, g, undefined) === undefined;
+  return [...parts.all.values()]
+    .filter((g) => g.claim.is === "owned" && g.promise?.wanted !== "down" && isStranded(g))
+    .map(({ guest }) => guest);
 }
 
 /** Why a guest that runs would stay off if it were stopped for `next`. Without `next`: the obstacle that left it no host. */
@@ -58,6 +119,16 @@ function whyStranded(parts: GuestParts, g: GuestState, next: HostId | undefined)
 
 /** An operator's release that would leave the guest off is dropped, unless the operator has accepted that. */
 function reviewRelease(parts: GuestParts, g: GuestState, now: Now): void {
+  if (g.release?.byDrain === true) {
+    const to = stillFit(parts, g, g.release.to, now);
+    g.release = to === undefined ? undefined : { ...g.release, to };
+    if (to === undefined) {
+      // That plan was for a restart, and the drain may still migrate the guest.
+      g.heir = undefined;
+      const text = `${g.guest} stays here: no other host can start it`;
+      parts.outbox.note({ level: "warning", code: "MOVE_FAILED", guest: g.guest, text });
+    }
+  }
   const { release } = g;
   if (release === undefined || release.why !== undefined || parts.here.obstacles.size === 0) return;
   const stranded = whyStranded(parts, g, release.to ?? nextHost(parts, g, now));
@@ -76,13 +147,18 @@ function nextHost(parts: GuestParts, g: GuestState, now: Now): HostId | undefine
 }
 
 /** A drain stops no guest because the only other hosts are held, or have just missed a renewal. */
-function awaitsHeir(parts: GuestParts, g: GuestState, { live }: Leaving, now: Now): boolean {
-  if (live !== true || g.departure?.wish !== undefined || g.stoppingSinceMs !== undefined || !isActive(g)) return false;
-  const { self, gossip, holds, holder, membership } = parts;
+function awaitsHeir(parts: GuestParts, g: GuestState, now: Now): boolean {
+  if (g.departure?.wish !== undefined || g.stoppingSinceMs !== undefined || !isActive(g)) return false;
   parts.wakeGuest(g, now.bootMs + 500);
+  return isHeirAway(parts, g, now, true);
+}
+
+/** A host that may run the guest is late, but cannot be fenced yet; with `orHeld`, also one that is held. */
+function isHeirAway(parts: GuestParts, g: GuestState, now: Now, orHeld: boolean): boolean {
+  const { self, gossip, holds, holder, membership } = parts;
   return [...gossip.store.hosts].some(([host, { inc, matches }]) => {
     const goneMs = holder.late.fenceableFromMs(membership.voterIds, host, inc);
-    const isAway = goneMs > now.bootMs && (Number.isFinite(goneMs) || holds.holdsHost(host));
+    const isAway = goneMs > now.bootMs && (holds.holdsHost(host) ? orHeld : Number.isFinite(goneMs));
     return host !== self && isAway && matches.includes(g.promise?.placementKey ?? "");
   });
 }

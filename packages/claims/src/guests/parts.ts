@@ -7,6 +7,7 @@ import type { HoldOrders } from "../hold/hold-orders.ts";
 import type { Holder } from "../holder/holder.ts";
 import type { Membership } from "../membership.ts";
 import { guestsPerMessage } from "../messages.ts";
+import type { DrainTerms } from "../move/move-state.ts";
 import type { Outbox } from "../outbox.ts";
 import type { Gathering } from "../placement/gathering.ts";
 import type { Rules } from "../rules.ts";
@@ -61,6 +62,9 @@ export interface Circumstances {
   /** What guests here may be promised together. */
   memoryForGuestsKib: number;
   draining: boolean;
+  drainTerms: DrainTerms;
+  /** For a drain that has not begun yet. */
+  offeredTerms: { readonly terms: DrainTerms; readonly untilMs: number } | undefined;
   /** The host goes down in a hold: its guests are shut down, and stay its own. */
   switchingOff: boolean;
   /** Boot-time moment of the dead-man's last heartbeat; minus infinity before the first. */

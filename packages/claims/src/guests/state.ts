@@ -65,9 +65,17 @@ export interface GuestState {
   stage: "waits" | "booting" | undefined;
   arrival: Arrival | undefined;
   departure: Departure | undefined;
+  /** Why the drain of this host leaves it here for now. */
+  drainWaits: string | undefined;
   /** An operator's or a drain's wish to give the guest up. */
   release:
-    | { readonly to: HostId | undefined; readonly why?: string; readonly word?: string; readonly mayStrand?: true }
+    | {
+        readonly to: HostId | undefined;
+        readonly why?: string;
+        readonly word?: string;
+        readonly mayStrand?: true;
+        readonly byDrain?: true;
+      }
     | undefined;
   /** An operator's wish to have it here. */
   wished: boolean;
@@ -129,6 +137,7 @@ export function newGuestState(guest: GuestId): GuestState {
     stage: undefined,
     arrival: undefined,
     departure: undefined,
+    drainWaits: undefined,
     release: undefined,
     wished: false,
     stoppingSinceMs: undefined,

@@ -2,6 +2,7 @@
 import type { HostEvent } from "../events.ts";
 import { begin, isFree } from "../guests/acts.ts";
 import { ownedClaim } from "../guests/claim.ts";
+import { drainLimit } from "../guests/drain-terms.ts";
 import type { GuestParts } from "../guests/parts.ts";
 import { type GuestState, isActive, say } from "../guests/state.ts";
 import { giveUp, type Leaving } from "../guests/stopping.ts";
@@ -65,6 +66,7 @@ export function depart(parts: GuestParts, g: GuestState, to: HostId, why: string
   const { failed } = g.departure;
   const isTurn = moving.size < movesMost && !moving.has(to) && now.bootMs >= (failed?.againMs ?? 0);
   if (!isTurn || spareLeaseMs(parts, now) <= 0 || !isFree(parts, g, now)) {
+    if (parts.here.draining && failed !== undefined) g.drainWaits = `its last migration failed: ${failed.why}`;
     say(
       g,
       "moving",
@@ -74,9 +76,14 @@ export function depart(parts: GuestParts, g: GuestState, to: HostId, why: string
     return true;
   }
   moving.add(to);
-  begin(parts, g, { kind: "move", to, why, pausedByHand }, now);
+  begin(parts, g, { kind: "move", to, why, pausedByHand, ...(!mayBoot(parts, g) && { liveOnly: true }) }, now);
   parts.touch(g);
   return true;
+}
+
+/** Whether a guest that turns out unable to migrate is restarted at the destination instead. */
+function mayBoot(parts: GuestParts, g: GuestState): boolean {
+  return g.departure?.wish?.boots ?? drainLimit(parts, g.guest) !== "live";
 }
 
 /** An operator's wish that cannot be met is forgotten: he decides what comes next. */
@@ -108,7 +115,7 @@ export function onMoveDone(
     return;
   }
   g.isImmovable = done.boots === true;
-  if (done.boots === true && departure.wish?.boots !== false) {
+  if (done.boots === true && mayBoot(parts, g)) {
     departure.boots = true;
     g.failedMs = Number.NEGATIVE_INFINITY;
     const text = `${g.guest} boots anew on ${act.to}: ${reason}`;

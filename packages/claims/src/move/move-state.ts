@@ -39,3 +39,12 @@ export interface Departure {
   /** Moves in a row that failed, why the last one did, and when the next may begin (boot-time). */
   failed?: { readonly count: number; readonly why: string; readonly againMs: number };
 }
+
+/** `live`: migrate only. `boot`: also shut down for a host that can start it. `down`: also shut down without one. */
+export type DrainLimit = "live" | "boot" | "down";
+
+/** A guest in neither list has the limit `boot`. */
+export interface DrainTerms {
+  readonly live: readonly GuestId[];
+  readonly down: readonly GuestId[] | "all";
+}

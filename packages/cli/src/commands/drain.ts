@@ -144,6 +144,7 @@ function isOwnedBy(host: string, { here, owner }: GuestItem, self: string): bool
 
 const help = `
 Says first how each guest will go: live, or shut down and booted on the best other host. The host stays drained
-over restarts of its agent. A guest that no other host may run is a reason to refuse (exit code 6). Another host is
+over restarts of its agent. A guest that cannot go as planned stays, and \`berth status\` on its host says why.
+A guest that no other host may run is a reason to refuse (exit code 6). Another host is
 asked over the fleet's own network, by members and voters only; both hosts write down who asked.
 `;

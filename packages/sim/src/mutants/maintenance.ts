@@ -25,6 +25,12 @@ const inEachPhase = (story: string) =>
 /** Weakenings of moves, holds, the plan and the order of starts, each with the stories that it spoils. */
 export const maintenanceMutants: readonly Mutant[] = [
   inStories(
+    "drain-exceeds-its-terms",
+    "a drain shuts down guests that have lost their destination",
+    { drainLimit: () => "down" },
+    "drain-loses-its-destination",
+  ),
+  inStories(
     "failed-move-is-vouched-for",
     "the owner gives its word however the move ended",
     { vouchesForCopy: () => true },

@@ -165,6 +165,8 @@ function commandText(command: OperatorCommand): string {
       return "the host is being switched off";
     case "claim":
       return `take ${command.guest}`;
+    case "drain-terms":
+      return "the terms of the drain";
     case "drain":
       return "drain";
     case "undrain":

@@ -203,13 +203,23 @@ export function deadMan({ status }: FleetLook): Found | undefined {
 }
 
 /** Hosts that give their guests up. One that has done so is as its operator wants it. */
-export function draining({ status }: FleetLook): Found | undefined {
+export function draining({ status, guests: items }: FleetLook): Found | undefined {
   const busy = status.hosts.filter(
     ({ draining: drains, guests, self }) => !self && drains === true && (guests ?? 0) > 0,
   );
   const here = status.draining ? ["this host gives its guests up and takes none; `berth undrain` ends it"] : [];
   const lines = [...here, ...busy.map(({ name, guests }) => `${name} hands its guests over; ${guests} to go`)];
   if (lines.length === 0) return undefined;
+  const waiting = new Map(items.flatMap(({ name, here }) => (here?.drain_waits ? [[name, here.drain_waits]] : [])));
+  if (status.draining && waiting.size > 0)
+    return {
+      headline: `the drain of ${status.host} waits for ${listed([...waiting.keys()])}`,
+      lines: [...[...waiting].map(([name, why]) => `${name} stays here: ${why}`), ...lines],
+      guests: [...waiting.keys()],
+      level: "today",
+      what_to_do:
+        "It continues when a host can take them. `berth release GUEST` restarts one elsewhere, `berth drain --anyway` accepts that they are down, and `berth undrain` keeps them.",
+    };
   const left = status.hosts.find(({ self }) => self)?.guests ?? 0;
   const names = [...(status.draining ? [status.host] : []), ...busy.map(({ name }) => name)];
   const isBusy = busy.length > 0 || left > 0;

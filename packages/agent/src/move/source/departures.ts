@@ -37,13 +37,17 @@ export class Departures {
   }
 
   /** The protocol's act. */
-  async move({ guest, to, pausedByHand }: Extract<Act, { kind: "move" }>): Promise<ActEnd> {
+  async move({ guest, to, pausedByHand, liveOnly }: Extract<Act, { kind: "move" }>): Promise<ActEnd> {
     const byHand = this.#byHand.get(guest)?.to === to ? this.#byHand.get(guest) : undefined;
     const request = this.requests.of(guest);
     const tuning = { ...this.#parts.agent.moves, ...request?.tuning };
     const journey: Journey = (departure, mover) =>
       byHand === undefined
-        ? sendGuest(departure, mover, { tuning, boots: request?.boots, pausedByHand: pausedByHand === true })
+        ? sendGuest(departure, mover, {
+            tuning,
+            boots: liveOnly ? false : request?.boots,
+            pausedByHand: pausedByHand === true,
+          })
         : followByHand(departure, mover, byHand.ticket, byHand.answer);
     const departure = new Departure(this.#parts, { id: byHand?.id ?? randomId(), guest, to }, journey);
     this.#underWay.set(guest, departure);

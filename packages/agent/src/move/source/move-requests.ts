@@ -31,6 +31,10 @@ export class MoveRequests {
 
   start({ moves, tuning = {}, drain = false, anyway = false, bootAfter }: Question<"start">): void {
     const { board } = this.#parts;
+    if (drain) {
+      const live = moves.filter(({ boots }) => !boots).map(({ guest }) => guest);
+      this.#submit({ kind: "drain-terms", terms: anyway ? { live: [], down: "all" } : { live, down: [] } });
+    }
     for (const { guest, to, boots } of moves) {
       const isStranded = anyway && boots && to === undefined;
       const seconds = isStranded ? 0 : (bootAfter ?? Number.POSITIVE_INFINITY);
@@ -82,7 +86,8 @@ export class MoveRequests {
         const [reason, to] = ["the time for a live move is up", board.get(guest)?.to ?? undefined];
         eventLog.write({ level: "info", code: "MOVE_BOOTS", guest, text: `${guest} boots anew: ${reason}` });
         board.change(guest, { phase: "boot", reason });
-        this.#submit({ kind: "release", guest, ...(to !== undefined && { to }), ...(anyway && { mayStrand: true }) });
+        const limit = anyway ? { mayStrand: true as const } : drain && { byDrain: true as const };
+        this.#submit({ kind: "release", guest, ...(to !== undefined && { to }), ...limit });
       }
     }
   }

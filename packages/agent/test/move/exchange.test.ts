@@ -1,0 +1,24 @@
+import type { PeerDown } from "@berth/p2p/peer-network";
+import { expect, test } from "vitest";
+import type { Question } from "../../src/move/move-calls.ts";
+import { type Answerers, MoveExchange } from "../../src/move/move-exchange.ts";
+
+test("an unanswered `prepare` ends when its peer goes down, not at its timeout", async () => {
+  const listeners = new Set<(event: PeerDown) => void>();
+  const exchange = new MoveExchange(
+    {
+      self: "h1",
+      sendNotice: () => ({ kind: "queued" }),
+      onPeerDown(listener) {
+        listeners.add(listener);
+        return () => listeners.delete(listener);
+      },
+    },
+    {} as Answerers,
+  );
+  const call = exchange.ask("h2", "prepare", {} as Question<"prepare">);
+  for (const listener of listeners)
+    listener({ kind: "down", host: "h2", reason: "closed", heardAgeMs: 0, heardBy: [] });
+  await expect(call).rejects.toThrow("h2 does not answer");
+  expect(listeners.size).toBe(0);
+});

@@ -1,0 +1,153 @@
+import { expect, test } from "vitest";
+import type { OperatorCommand, PromisedGuest } from "../src/index.ts";
+import type { DrainTerms } from "../src/move/move-state.ts";
+import { SmallFleet } from "./small-fleet.ts";
+import { promised } from "./small-machine.ts";
+
+const live: DrainTerms = { live: ["g"], down: [] };
+const boot: DrainTerms = { live: [], down: [] };
+const anyway: DrainTerms = { live: [], down: "all" };
+
+/** Two hosts and a witness; migrations never finish. */
+function settled(change: Partial<PromisedGuest> = {}) {
+  const hosts = ["h1", "h2"];
+  const fleet = new SmallFleet({ hosts, witnesses: ["w"], voters: [...hosts, "w"], guests: [promised("g", change)] });
+  fleet.passUntil(() => fleet.running("g").length === 1, 10_000);
+  fleet.pass(6_000);
+  const [owner = ""] = fleet.running("g");
+  const machine = fleet.machine(owner);
+  machine.hanging.add("move").add("cancel-move");
+  const command = (command: OperatorCommand) => fleet.give(owner, { kind: "operator", command });
+  return {
+    ...{ fleet, owner, machine, command },
+    other: owner === "h1" ? "h2" : "h1",
+    drain(terms: DrainTerms) {
+      command({ kind: "drain-terms", terms });
+      command({ kind: "drain" });
+    },
+    failMove(boots: boolean) {
+      const act = fleet.lastAct(owner);
+      if (act?.kind !== "move") throw new Error("no migration is in progress");
+      fleet.give(owner, {
+        kind: "act-done",
+        act,
+        outcome: "failed",
+        reason: "the CPUs differ",
+        ...(boots && { boots }),
+      });
+    },
+    restartAgent() {
+      fleet.stopAgent(owner);
+      fleet.startAgent(owner);
+    },
+    stops: () => machine.acts.filter((act) => /^(shutdown|destroy)/.test(act)),
+    waits: () => fleet.view(owner)?.guests[0]?.drainWaits,
+  };
+}
+
+test.each([live, boot])("a guest stays, and says why, when its destination is gone (%j)", (terms) => {
+  const { fleet, owner, other, drain, stops, waits } = settled({ movable: true });
+  fleet.powerOff(other);
+  fleet.pass(10_000);
+  drain(terms);
+  fleet.pass(10_000);
+  expect([fleet.running("g"), stops(), waits()]).toEqual([[owner], [], "no other host can take it"]);
+});
+
+test("a guest that may be down is shut down then, also by a restarted agent", () => {
+  const { fleet, other, drain, failMove, restartAgent, stops } = settled({ movable: true });
+  drain(anyway);
+  fleet.powerOff(other);
+  failMove(false);
+  restartAgent();
+  fleet.pass(15_000);
+  expect([fleet.running("g"), stops()]).toEqual([[], ["shutdown g"]]);
+});
+
+test("a guest planned live is not restarted when it cannot migrate, also by a restarted agent", () => {
+  const { fleet, owner, drain, failMove, restartAgent, stops, waits } = settled({ movable: true });
+  drain(live);
+  restartAgent();
+  fleet.pass(3_000);
+  expect(fleet.lastAct(owner)).toMatchObject({ kind: "move", liveOnly: true });
+  failMove(true);
+  fleet.pass(1_500);
+  expect([fleet.running("g"), stops(), waits()]).toEqual([[owner], [], "its last migration failed: the CPUs differ"]);
+});
+
+test("a guest planned live that is no longer movable stays until a new drain allows more", () => {
+  const { fleet, other, drain, stops, waits } = settled();
+  drain(live);
+  fleet.pass(5_000);
+  expect([stops(), waits()]).toEqual([[], "it cannot migrate live, and the drain may not restart it"]);
+  drain(boot);
+  fleet.pass(5_000);
+  expect(fleet.running("g")).toEqual([other]);
+});
+
+test("when the time for a migration is up, the guest is shut down only once a host can start it", () => {
+  const { fleet, owner, other, command, drain, stops } = settled();
+  drain(live);
+  fleet.powerOff(other);
+  fleet.pass(10_000);
+  command({ kind: "release", guest: "g", to: other, byDrain: true });
+  fleet.pass(5_000);
+  expect([fleet.running("g"), stops()]).toEqual([[owner], []]);
+  fleet.powerOn(other);
+  fleet.passUntil(() => fleet.running("g")[0] === other, 30_000);
+});
+
+test("a guest whose destination dies during its shutdown starts here again", () => {
+  const { fleet, owner, other, machine, command, drain, stops } = settled();
+  machine.hanging.add("shutdown");
+  command({ kind: "move", guest: "g", to: other, boots: true });
+  drain(boot);
+  const act = fleet.lastAct(owner);
+  if (act !== undefined) fleet.give(owner, { kind: "act-done", act, outcome: "done" });
+  expect(stops()).toEqual(["shutdown g"]);
+  fleet.powerOff(other);
+  fleet.pass(4_000);
+  machine.domains.delete("g");
+  fleet.pass(10_000);
+  expect(fleet.running("g")).toEqual([owner]);
+});
+
+test("a guest that an outage paused is resumed and shut down, not destroyed", () => {
+  const { fleet, owner, other, machine, drain, stops } = settled();
+  machine.cut = true;
+  fleet.machine(other).cut = true;
+  fleet.passUntil(() => fleet.state(owner, "g") === "paused", 10_000);
+  drain(boot);
+  fleet.pass(3_000);
+  machine.cut = false;
+  fleet.pass(3_000);
+  fleet.machine(other).cut = false;
+  fleet.passUntil(() => fleet.running("g")[0] === other, 30_000);
+  expect(stops()).toEqual(["shutdown g"]);
+});
+
+test("a paused guest is resumed before its shutdown while the destination is ready", () => {
+  const { fleet, owner, other, machine, drain, stops } = settled();
+  machine.stoppedMs = fleet.nowMs;
+  fleet.pauseByDeadMan(owner, "g");
+  drain(boot);
+  fleet.passUntil(() => fleet.running("g")[0] === other, 10_000);
+  expect(stops()).toEqual(["shutdown g"]);
+});
+
+test("a drain stored by an older release leaves no guest down", () => {
+  const { fleet, owner, other, machine, restartAgent, stops } = settled();
+  fleet.powerOff(other);
+  machine.store.set("draining", { kind: "draining", value: true });
+  restartAgent();
+  fleet.pass(15_000);
+  expect([fleet.running("g"), stops()]).toEqual([[owner], []]);
+});
+
+test("terms whose drain never came do not apply to a later one", () => {
+  const { fleet, machine, command } = settled({ movable: true });
+  command({ kind: "drain-terms", terms: anyway });
+  fleet.pass(61_000);
+  command({ kind: "drain" });
+  expect(machine.store.get("draining")).toEqual({ kind: "draining", value: true, terms: boot });
+});
