@@ -154,6 +154,8 @@ export const productionRules = Object.freeze({
   stopsDespite: (obstacle: string | undefined): boolean => obstacle === undefined,
   /** A drain does no worse to a guest than the operator allowed, whatever fails meanwhile. */
   drainLimit: (allowed: DrainLimit): DrainLimit => allowed,
+  /** Having just started, a host takes no silence for absence: in gossip mode it listens for `freshMs` to members that it has not heard. */
+  listensAtStartMs: (freshMs: number): number => freshMs,
 
   // Guests on this host: protocol, steps 8, 10 and 12.
 

@@ -37,9 +37,13 @@ export function isFresh(parts: GuestParts, host: string, now: Now): boolean {
   return isRecent(parts, parts.gossip.heardMs(host), now);
 }
 
-function isRecent({ gossip, rules, membership }: GuestParts, heardMs: number | undefined, now: Now): boolean {
-  const limitMs = Math.max(rules.grantMs(membership.config.profile), 3 * gossip.refreshMs);
-  return heardMs !== undefined && now.bootMs - heardMs < limitMs;
+/** How long a host must be silent before its copies count as gone. */
+export function freshMs({ gossip, rules, membership }: GuestParts): number {
+  return Math.max(rules.grantMs(membership.config.profile), 3 * gossip.refreshMs);
+}
+
+function isRecent(parts: GuestParts, heardMs: number | undefined, now: Now): boolean {
+  return heardMs !== undefined && now.bootMs - heardMs < freshMs(parts);
 }
 
 /** The voters do not call it late: what it last said to run runs still, however long ago it was heard. */

@@ -13,7 +13,7 @@ import { force } from "./acts.ts";
 import { avoidsUntilMs } from "./candidates.ts";
 import { free, ownedClaim } from "./claim.ts";
 import { become } from "./claim-change.ts";
-import { isFresh } from "./copies.ts";
+import { freshMs, isFresh } from "./copies.ts";
 import { evaluateOwned } from "./owned.ts";
 import { deadManAlive, type GuestParts, memoryLeftKib } from "./parts.ts";
 import { isOwnTurn, noteOccupied, noteVacant } from "./planning.ts";
@@ -81,7 +81,8 @@ function evaluateAbsence(
   }
   if (!here.hypervisorUp || !deadManAlive(here, now) || avoidsUntilMs(g) > now.bootMs) return;
   const next = g.known?.owner === null ? g.known.next : undefined;
-  const dueMs = Math.max(g.knownSinceMs, here.startedMs + lookMs) + (next === undefined ? 0 : 5_000);
+  const listenedMs = parts.gathering.allHeardMs(parts.rules.listensAtStartMs(freshMs(parts))) + lookMs;
+  const dueMs = Math.max(g.knownSinceMs, listenedMs) + (next === undefined ? 0 : 5_000);
   const isHeir = next === parts.self && memoryLeftKib(here) >= promise.memoryKib;
   if (!isHeir && dueMs > now.bootMs) {
     parts.wakeGuest(g, dueMs);

@@ -87,6 +87,13 @@ export class Gathering {
     return Math.max(this.#startedMs + settleMs, this.#firstLeaseMs) + turnUpMs;
   }
 
+  /** When the last of the other hosts was first heard. One that is not counts as heard `patienceMs` after this host's start. */
+  allHeardMs(patienceMs: number): number {
+    const limitMs = this.#startedMs + patienceMs;
+    const heardMs = this.#others.map(({ host }) => Math.min(limitMs, this.#heardMs.get(host) ?? limitMs));
+    return Math.max(this.#startedMs, ...heardMs);
+  }
+
   /** Removed hosts are candidates for nothing, whatever was last heard of them. Without a list every host belongs. */
   isMember(host: HostId): boolean {
     return this.#listed?.has(host) ?? true;

@@ -31,6 +31,12 @@ export const maintenanceMutants: readonly Mutant[] = [
     "drain-loses-its-destination",
   ),
   inStories(
+    "claims-before-listening",
+    "a restarted agent claims a guest in gossip mode before it has heard the other hosts",
+    { listensAtStartMs: () => 0 },
+    "gossip-mode-agent-restarts",
+  ),
+  inStories(
     "failed-move-is-vouched-for",
     "the owner gives its word however the move ended",
     { vouchesForCopy: () => true },
