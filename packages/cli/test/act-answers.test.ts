@@ -87,11 +87,14 @@ describe("-o json of a command that does something", () => {
     const released = await run(["release", "web2", "--wait", "-o", "json", "--socket", agent.socketPath], {
       onOutput: (text) => {
         if (!text.includes("web2 is running on h2")) return;
-        const moved = gossip.map((word) =>
-          word.what.body?.kind === "guest" && word.what.body.guest === "web2"
-            ? { ...word, what: { ...word.what, origin: "w", body: { ...word.what.body, owner: "w", epoch: 9 } } }
-            : word,
-        );
+        const moved = gossip.map((word) => {
+          const { origin, body } = word.what;
+          if (body?.kind === "host" && origin === "w")
+            return { ...word, what: { ...word.what, body: { ...body, hypervisor: true } } };
+          return body?.kind === "guest" && body.guest === "web2"
+            ? { ...word, what: { ...word.what, origin: "w", body: { ...body, owner: "w", epoch: 9 } } }
+            : word;
+        });
         agent.show(fleetSnapshot({ gossip: moved }));
       },
     });
