@@ -129,6 +129,8 @@ export type HostEvent =
   | { readonly kind: "same-policy"; readonly everywhere: boolean }
   /** The whole list of members, this host included; replaces the one before. No host is waited for while none was given. */
   | { readonly kind: "members"; readonly hosts: readonly FleetHost[] }
+  /** All guests of which this host has a domain, saved memory or a state record. No register is deleted before the first such list. */
+  | { readonly kind: "remains"; readonly guests: readonly GuestId[] }
   /** What this host can carry. `hypervisorUp: false` while libvirt does not answer. */
   | {
       readonly kind: "capacity";

@@ -120,7 +120,11 @@ export class HostMachine implements Host {
         return;
       case "members":
         gathering.onMembers(event.hosts);
+        life.collection.onMembers(event.hosts);
         guests.touchAll();
+        return;
+      case "remains":
+        life.collection.onRemains(event.guests);
         return;
       case "capacity":
         if (here.hypervisorUp !== event.hypervisorUp) guests.touchAll();
@@ -216,6 +220,7 @@ export class HostMachine implements Host {
     }
     claimant.tick(now);
     gossip.tick(now);
+    life.collection.tick(now);
     let rounds = 0;
     do {
       if (++rounds > roundsMost) throw new TypeError("the looks at guests do not come to rest");
@@ -271,6 +276,7 @@ export class HostMachine implements Host {
         lease,
         life.longLease.nextMs,
         life.holds.nextMs,
+        life.collection.nextMs,
         clearing,
       ),
     );

@@ -26,6 +26,8 @@ export interface HostInit {
   readonly powerUpWaitMs?: number;
   /** It sends guests away by itself when it has too many. @default false */
   readonly balances?: boolean;
+  /** For tests: the longest that anything of a former guest is kept. @default a day */
+  readonly retentionMs?: number;
 }
 
 /** A machine without timers, sockets or disks. One reading of both clocks per event. */

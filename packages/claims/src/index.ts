@@ -1,5 +1,7 @@
 /** The ownership protocol as state machines: events and `now` go in, one ordered batch comes out. Pure. */
 
+export { collectSteps } from "./collection/collect-messages.ts";
+export { defaultRetentionMs } from "./collection/retention.ts";
 export { createHost } from "./create-host.ts";
 export type * from "./dead-man/boundary.ts";
 export { createDeadMan } from "./dead-man/create-dead-man.ts";

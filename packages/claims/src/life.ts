@@ -1,4 +1,5 @@
 import type { Claimant } from "./claimant/claimant.ts";
+import type { Collection } from "./collection/collection.ts";
 import type { Gossip } from "./gossip/gossip.ts";
 import type { Guests } from "./guests/guests.ts";
 import type { Circumstances } from "./guests/parts.ts";
@@ -28,6 +29,7 @@ export interface Life {
   readonly gathering: Gathering;
   readonly guests: Guests;
   readonly voter: Voter | undefined;
+  readonly collection: Collection;
   readonly change: VoterSetChange;
   readonly here: Circumstances;
 }

@@ -6,6 +6,7 @@
  * a count of messages. One PREPARE or ACCEPT carries many guests under one ballot and one FENCE covers all guests of a
  * host, so that a takeover of a thousand guests costs a handful of messages (`voter/`).
  */
+import type { Collect, CollectReply } from "./collection/collect-messages.ts";
 import type { Hold, HoldReply } from "./hold/hold-messages.ts";
 import type { Ballot, ClaimValue, Configuration, GuestId, HostId, KnownHost, Register, VoterId } from "./words.ts";
 
@@ -296,7 +297,7 @@ export type VoterReply =
 /** What gossip consists of. */
 export type GossipMessage = GossipPush | GossipDigest | GossipSummary | GossipWant;
 /** Everything that may arrive from another agent. */
-export type Message = VoterRequest | VoterReply | ConfigNotice | GossipMessage;
+export type Message = VoterRequest | VoterReply | ConfigNotice | Collect | CollectReply | GossipMessage;
 
 /** A request for so many registers is work: it is repeated more seldom, and lets renewals go first. */
 export const largeRequestFrom = 8;

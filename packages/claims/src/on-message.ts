@@ -23,6 +23,10 @@ export function onMessage(components: MessageComponents, life: Life, from: HostI
     onGossip(components.outbox, life, from, message, now);
     return;
   }
+  if (message.kind === "collect") {
+    life.collection.onRequest(from, message, now);
+    return;
+  }
   if (isRequest(message)) {
     if (message.kind === "fence" && message.confirmedBy !== undefined)
       life.guests.onConfirmedOff(message.host, message.inc);
@@ -35,7 +39,8 @@ export function onMessage(components: MessageComponents, life: Life, from: HostI
     return;
   }
   if (!components.rules.acceptsReply(message.life, life.holder.identity.life)) return;
-  onReply(life, from, message, now);
+  if (message.kind === "collect-reply") life.collection.onReply(from, message, now);
+  else onReply(life, from, message, now);
 }
 
 /** Another voter set holds: what was under way with the old one begins anew. */

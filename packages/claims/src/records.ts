@@ -74,7 +74,7 @@ export type DurableRecord =
   /** The configuration that this voter answers for; absent until it is activated. */
   | { readonly kind: "voter-active"; readonly value: { readonly cfg: number } }
   | { readonly kind: "voter-host"; readonly host: HostId; readonly value: KnownHost }
-  | { readonly kind: "voter-register"; readonly guest: GuestId; readonly value: Register }
+  | { readonly kind: "voter-register"; readonly guest: GuestId; readonly value: Register | null }
   | {
       readonly kind: "voter-next";
       readonly value: {

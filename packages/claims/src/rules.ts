@@ -221,6 +221,26 @@ export const productionRules = Object.freeze({
   /** The guests of a held host wait for it also when it has begun anew. */
   awaitsHeldHost: (isHeld: boolean): boolean => isHeld,
 
+  // Registers of former guests: protocol, step 17.
+
+  /** Each step needs everyone who was asked: a silent member may have a copy, and a silent voter an old claim. */
+  isUnanimous: (asked: readonly HostId[], answered: readonly HostId[]): boolean =>
+    asked.every((host) => answered.includes(host)),
+  /** The collector asks every member that this host knows of. */
+  asksSameMembers: (asked: number, known: number): boolean => asked === known,
+  /** The epoch and the state version matter for as long as a host tracks the guest, or has a domain, saved memory or a state record of it. */
+  hasForgotten: (isTracked: boolean, hasRemains: boolean): boolean => !isTracked && !hasRemains,
+  /** A claim that was never released grants nothing once its incarnation is fenced. */
+  isClaimObsolete: (isFenced: boolean): boolean => isFenced,
+  /** A UUID or disk is held through its guest's register. */
+  isMarkObsolete: (guestHasRegister: boolean): boolean => !guestHasRegister,
+  /** A register is erased or deleted only while the collector's ballot is its last promise. */
+  mayErase: (promised: Ballot, ballot: Ballot): boolean => compareBallots(promised, ballot) === 0,
+  /** A deleted register's promise stays in force. */
+  keepsFloor: (): boolean => true,
+  /** Nothing is deleted once a voter change is proposed: a copy in progress would bring it back. */
+  collectsDuringChange: (): boolean => false,
+
   // Where guests go and when they start: docs/placement.md. No second copy comes of weakening these, and each has its story in the simulator.
 
   placement: placementRules,

@@ -2,6 +2,8 @@
 
 import { Claimant } from "./claimant/claimant.ts";
 import type { ClaimantParts } from "./claimant/parts.ts";
+import { Collection } from "./collection/collection.ts";
+import { defaultRetentionMs } from "./collection/retention.ts";
 import type { StartEvent } from "./events.ts";
 import { Gossip } from "./gossip/gossip.ts";
 import { ClaimPace } from "./guests/claim-pace.ts";
@@ -87,6 +89,7 @@ export function startLife(components: LifeComponents, init: HostInit, event: Sta
   const parts = { rules, outbox, membership, holder, voter, random, self: host, hypervisor, members, holds };
   const change = new VoterSetChange(parts, now);
   return {
+    collection: new Collection({ ...guests.parts, voter, random }, now),
     ...{ bootId, nonce, earlierFeed, rebootPending: identity.bootId !== bootId },
     ...{ membership, holder, holds, longLease, claimant, gossip, gathering, guests, voter, change, here },
   };
@@ -111,7 +114,8 @@ function firstLife(nonce: string): number {
   return 1 + (hashText(nonce) % 65_536) * 4_294_967_296 + hashText(`${nonce}/life`);
 }
 
-function circumstances({ hypervisor, balances = false }: HostInit, event: StartEvent, now: Now): Circumstances {
+function circumstances(init: HostInit, event: StartEvent, now: Now): Circumstances {
+  const { hypervisor, balances = false, retentionMs = defaultRetentionMs } = init;
   const drain = event.durable.find((r) => r.kind === "draining");
   return {
     hypervisor,
@@ -145,6 +149,7 @@ function circumstances({ hypervisor, balances = false }: HostInit, event: StartE
     newlyWanted: 0,
     policyHeardMs: 0,
     plans: { tookMs: new Map(), isUrgent: false, fresh: new Set(), nextMs: Number.POSITIVE_INFINITY },
+    retentionMs,
     balances,
     balanceMs: 0,
   };

@@ -24,7 +24,7 @@ export interface ClaimValue {
   readonly owner: HostId | null;
   /** Incarnation of the owner that this claim belongs to; 0 when released. */
   readonly inc: number;
-  /** Grows by one with every change of ownership; never falls. */
+  /** Grows by one with every change of ownership; starts again only with a deleted register (protocol, step 17). */
   readonly epoch: number;
   /** Names the run: `host/life/count` of the claimant; behind it the hosts that may still reach the guest's disks (`claimant/unfenced.ts`). */
   readonly runId: string;
@@ -93,6 +93,8 @@ export interface FleetHost {
   readonly host: HostId;
   /** False for a witness, and for one that only reads: neither ever runs a guest. */
   readonly hypervisor: boolean;
+  /** It only reads: it stores nothing of guests and answers no request. */
+  readonly observer?: boolean;
   /** Placement keys that are this host's own names: where one of them is asked for, no other host is meant. */
   readonly classes: readonly string[];
 }

@@ -37,7 +37,7 @@ test("a guest that came and went is forgotten by every host after a while, and o
   }
 });
 
-test("the voters keep what they promised for it: promised again, it goes on with the next epoch", () => {
+test("while the voters keep its register: promised again, it goes on with the next epoch", () => {
   const { fleet } = cameAndWent();
   fleet.pass(aWhileMs);
   for (const host of three)

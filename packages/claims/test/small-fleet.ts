@@ -35,6 +35,7 @@ export interface SmallFleetInit {
   /** Hosts that are not switched on at the beginning. */
   readonly off?: readonly HostId[];
   readonly members?: readonly FleetHost[];
+  readonly retentionMs?: number;
 }
 
 export class SmallFleet {
@@ -51,12 +52,14 @@ export class SmallFleet {
   messages: { readonly from: HostId; readonly to: HostId; readonly message: Message; readonly atMs: number }[] = [];
   readonly #queue: { readonly atMs: number; readonly run: () => void }[] = [];
   readonly #lastActs = new Map<HostId, Act>();
+  readonly #settings: { readonly retentionMs?: number };
   #boots = 0;
   #started = 0;
 
   constructor(init: SmallFleetInit) {
     this.rules = { ...productionRules, ...init.rules };
     this.members = init.members;
+    this.#settings = init.retentionMs === undefined ? {} : { retentionMs: init.retentionMs };
     this.config = configuration(init.voters ?? init.hosts.slice(0, 3), init.profile);
     for (const name of [...init.hosts, ...(init.witnesses ?? [])]) {
       const hypervisor = init.hosts.includes(name);
@@ -102,7 +105,10 @@ export class SmallFleet {
   startAgent(name: HostId): void {
     const m = this.machine(name);
     this.#started += 1;
-    const agent = createHostWith({ host: name, fleet: "f", seed: this.#started, hypervisor: m.hypervisor }, this.rules);
+    const agent = createHostWith(
+      { host: name, fleet: "f", seed: this.#started, hypervisor: m.hypervisor, ...this.#settings },
+      this.rules,
+    );
     m.agent = agent;
     m.wakeAtMs = 0;
     this.give(name, {

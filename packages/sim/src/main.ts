@@ -20,6 +20,7 @@ const usage = `usage: npm run sim -- [options]
   --people                       promises under guards, dropped and renamed guests, virsh, one host's policy broken after a power cut
   --maintenance                  live moves and holds, with the faults in their midst
   --data                         snapshots, disk moves, firmware writes, stale copies and hosts that lack something
+  --former                       guests that leave policy and return, with their registers deleted meanwhile
   --jobs J                       threads; all cores when there are many seeds
   --scenario NAME|all [--update] run one story and compare its log with the golden one (or write it)
   --mutant NAME|all              run one weakened protocol until the oracle catches it
@@ -60,6 +61,7 @@ function readArguments() {
         rare: { type: "boolean" },
         lasting: { type: "boolean" },
         people: { type: "boolean" },
+        former: { type: "boolean" },
         maintenance: { type: "boolean" },
         data: { type: "boolean" },
         jobs: { type: "string" },
@@ -85,6 +87,7 @@ function drawOptions(): DrawOptions {
     ...(values.lasting === undefined ? {} : { lasting: values.lasting }),
     ...(values.maintenance === undefined ? {} : { maintenance: values.maintenance }),
     ...(values.data === undefined ? {} : { data: values.data }),
+    ...(values.former === undefined ? {} : { former: values.former }),
     ...(values.people === undefined ? {} : { people: values.people }),
   };
 }
@@ -95,7 +98,7 @@ function sameDraw(): string {
   for (const name of ["hosts", "profile", "timing"] as const) {
     if (values[name] !== undefined) parts.push(` --${name} ${values[name]}`);
   }
-  for (const name of ["rare", "lasting", "people", "maintenance", "data"] as const)
+  for (const name of ["rare", "lasting", "people", "maintenance", "data", "former"] as const)
     if (values[name] === true) parts.push(` --${name}`);
   return parts.join("");
 }

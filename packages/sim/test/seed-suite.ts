@@ -8,11 +8,14 @@ const circumstances = {
   people: "with people at work beside them",
   maintenance: "with live moves and holds under way",
   data: "with snapshots, disk moves, stale copies and unlike hosts",
+  former: "with the registers of former guests deleted",
 };
 
 /** One test per hundred seeds; a failure prints the seed, the shortest trace and the command that replays it. */
 export function testSeeds(first: number, count: number, draw: DrawOptions = {}): void {
-  const chosen = (["lasting", "people", "maintenance", "data"] as const).filter((name) => draw[name] === true);
+  const chosen = (["lasting", "people", "maintenance", "data", "former"] as const).filter(
+    (name) => draw[name] === true,
+  );
   const option = chosen.map((name) => ` --${name}`).join("");
   const lost = chosen.map((name) => `, ${circumstances[name]}`).join("");
   for (let block = first; block < first + count; block += blockSize) {

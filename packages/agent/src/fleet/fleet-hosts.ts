@@ -10,6 +10,7 @@ export function fleetHosts({ members }: MemberDocument): readonly FleetHost[] {
   return members.map(({ hostId, hypervisor, role }) => {
     const name = hostId.toLowerCase();
     const classes = new Set([canonify(name), canonify(name.split(".", 1)[0] ?? name)]);
-    return { host: hostId, hypervisor: hypervisor && role !== "observer", classes: [...classes] };
+    const observer = role === "observer";
+    return { host: hostId, hypervisor: hypervisor && !observer, ...(observer && { observer }), classes: [...classes] };
   });
 }

@@ -123,12 +123,18 @@ export class Claimant implements Claiming {
     return batch;
   }
 
-  #begin(batch: readonly Begun[], now: Now): void {
-    const { holder, self, membership } = this.parts;
-    const floor = this.parts.rules.ballotFloor(membership.config.number);
+  /** Above every ballot that this host has used or seen. */
+  newBallot(): Ballot {
+    const { holder, self, membership, rules } = this.parts;
+    const floor = rules.ballotFloor(membership.config.number);
     const ballot = ballotAbove(Math.max(floor, this.#highestSeen), self, holder.identity.life);
     this.sawBallot(ballot);
-    const attempt = new Attempt(ballot, now);
+    return ballot;
+  }
+
+  #begin(batch: readonly Begun[], now: Now): void {
+    const { holder, membership } = this.parts;
+    const attempt = new Attempt(this.newBallot(), now);
     for (const { guest, intent, marks } of batch) {
       attempt.addClaim(guest, intent, marks);
       for (const name of [guest, ...marks]) this.#under.set(name, attempt);

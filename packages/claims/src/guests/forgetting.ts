@@ -3,15 +3,14 @@
  *
  * Everything that a host knows of a guest without owning it or seeing it is hearsay: the registers have it too, and a host that wants the
  * guest asks them. So it can be dropped; not at once, for policy reaches hosts one by one, and who promises the guest still is
- * told meanwhile that it is free. What voters remember is never dropped (protocol, "What is repeated, and what is forgotten").
+ * told meanwhile that it is free. The registers outlast it (protocol, step 17).
  */
+import { forgetAfterMs } from "../collection/retention.ts";
 import type { Now } from "../time.ts";
 import type { GuestId } from "../words.ts";
 import type { GuestParts } from "./parts.ts";
 import { type GuestState, isActive } from "./state.ts";
 
-/** So long a guest is quiet before it is forgotten. @default 10 min: policy is everywhere long before */
-const quietMs = 600_000;
 /** Names that were promised once are remembered as far as there are this many besides the present ones; the last promised stay. */
 export const promisedNamesMost = 10_000;
 
@@ -22,7 +21,7 @@ export function isForgettable(parts: GuestParts, g: GuestState, now: Now): boole
     return false;
   }
   g.quietSinceMs ??= now.bootMs;
-  return now.bootMs - g.quietSinceMs >= quietMs;
+  return now.bootMs - g.quietSinceMs >= forgetAfterMs(parts.here.retentionMs);
 }
 
 /** Nothing of it is here, nothing is under way, and no other part waits for anything. */

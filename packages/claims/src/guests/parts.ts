@@ -106,6 +106,7 @@ export interface Circumstances {
   newlyWanted: number;
   policyHeardMs: number;
   readonly plans: PlansWanted;
+  readonly retentionMs: number;
   /** `balance: auto`, and when that is next looked at (boot-time). */
   balances: boolean;
   balanceMs: number;

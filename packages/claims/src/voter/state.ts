@@ -43,6 +43,12 @@ export interface VoterState {
   holdDownUntil: Deadline | undefined;
 }
 
+/**
+ * Its promise stands in for that of every deleted register. Being a register itself, under a name that no guest can have, it is
+ * stored and copied by every release.
+ */
+export const floorRegister: GuestId = "floor/";
+
 /** The ballot that stands in the way of lower ones. */
 export function promisedFor(
   { registers, activeCfg = 1, self }: VoterState,
@@ -50,7 +56,7 @@ export function promisedFor(
   guest: GuestId,
 ): Ballot {
   const floor = ballotFloor(activeCfg);
-  const promised = registers.get(guest)?.promised ?? noBallot;
+  const promised = (registers.get(guest) ?? registers.get(floorRegister))?.promised ?? noBallot;
   return promised.n > floor || floor === 0 ? promised : { n: floor, host: self, life: 0 };
 }
 

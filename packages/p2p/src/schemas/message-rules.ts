@@ -10,6 +10,7 @@ export function isAllowed(role: MemberRole, message: Message): boolean {
 
 /** Whether the other side's release knows this kind: to it, any other one is malformed. */
 export function isKnownTo(peer: { can(feature: string): boolean }, { kind }: Message): boolean {
+  if (kind === "collect" || kind === "collect-reply") return peer.can("collection");
   return (kind !== "hold" && kind !== "hold-reply") || peer.can("holds");
 }
 

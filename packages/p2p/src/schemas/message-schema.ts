@@ -1,5 +1,13 @@
 /** The schema of every protocol message, key by key. Anything else is refused. */
-import type { AcceptReply, Ballot, ClaimValue, Configuration, Message, SnapshotPage } from "@berth/claims";
+import {
+  type AcceptReply,
+  type Ballot,
+  type ClaimValue,
+  type Configuration,
+  collectSteps,
+  type Message,
+  type SnapshotPage,
+} from "@berth/claims";
 import { z } from "zod";
 import { count, counter, guestId, head, holdSubject, hostId, id, short, text } from "./common-schema.ts";
 import { gossipMessages } from "./gossip-schema.ts";
@@ -183,9 +191,23 @@ const notice = z.strictObject({
   sealed: z.boolean(),
 });
 
+const round = {
+  ...request,
+  ballot,
+  step: z.enum(collectSteps),
+  registers: z
+    .array(z.strictObject({ guest: guestId, acceptedBallot: ballot.exactOptional(), value: value.exactOptional() }))
+    .max(guests),
+};
+const collection = [
+  z.strictObject({ kind: z.literal("collect"), ...round, members: counter }),
+  z.strictObject({ kind: z.literal("collect-reply"), ...round }),
+] as const;
+
 export const messageSchema: z.ZodType<Message> = z.discriminatedUnion("kind", [
   ...requests,
   ...replies,
+  ...collection,
   notice,
   ...gossipMessages,
 ]);

@@ -21,6 +21,7 @@ export const protocolFeatures: readonly string[] = [
   "failed-promises",
   "state-records",
   "readiness",
+  "collection",
 ];
 
 /** Names of one fleet. Each contains the fleet's id, so that agents of two fleets share no protocol. */

@@ -17,7 +17,7 @@ import {
   recordKey,
 } from "@berth/claims";
 import { RecordService } from "../data/record-service.ts";
-import type { Notice, StoredRecord } from "../data/state-record.ts";
+import { type Notice, type StoredRecord, storedKey } from "../data/state-record.ts";
 import type { Scheduled } from "../time/event-queue.ts";
 import type { HostPorts, ProcessHost } from "./host-ports.ts";
 
@@ -371,12 +371,21 @@ export class AgentProcess {
       this.#heartbeatSeen = machine.heartbeat;
       this.handle({ kind: "dead-man-alive", watchdog: machine.watchdogMs > 0, stoppedMs: machine.stoppedMs });
     }
+    this.#reportRemains();
     this.#sinceObserved += 1;
     if (this.#sinceObserved >= 2) this.observe();
     this.#sinceHeard += 1;
     if (this.#sinceHeard < 4) return;
     this.#sinceHeard = 0;
     this.handle({ kind: "peers-heard", peers: this.#ports.heardPeers(machine.node) });
+  }
+
+  /** Only where retention is short enough to matter. */
+  #reportRemains(): void {
+    if (this.#ports.settings.retentionMs === undefined) return;
+    const { hypervisor, disk } = this.machine;
+    const recorded = [...this.#ports.data.keys()].filter((guest) => disk.records.has(storedKey(guest)));
+    this.handle({ kind: "remains", guests: [...hypervisor.processes.keys(), ...hypervisor.saved.keys(), ...recorded] });
   }
 
   #tellCapacity(): void {

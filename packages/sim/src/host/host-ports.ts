@@ -96,7 +96,7 @@ export interface HostPorts {
   /** Begins a live move from this machine. */
   move(from: number, act: Extract<Act, { kind: "move" }>, ended: (end: MoveEnd) => void): { cancel(): void };
   /** What all hosts have in their configuration. */
-  readonly settings: Pick<HostInit, "powerUpWaitMs" | "balances">;
+  readonly settings: Pick<HostInit, "powerUpWaitMs" | "balances" | "retentionMs">;
   /** The core threw. */
   coreThrew(host: string, error: unknown): void;
 }

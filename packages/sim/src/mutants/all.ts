@@ -4,6 +4,7 @@ import { drawFleet } from "../seeds/draw-fleet.ts";
 import { runFleet } from "../seeds/run-fleet.ts";
 import { changeOfMindMutants } from "./change-of-mind.ts";
 import { clockMutants } from "./clock.ts";
+import { collectionMutants } from "./collection.ts";
 import { dataMutants } from "./data.ts";
 import { guestMutants } from "./guest.ts";
 import { maintenanceMutants } from "./maintenance.ts";
@@ -26,6 +27,7 @@ export const mutants: readonly Mutant[] = [
   ...storyMutants,
   ...voterSetMutants,
   ...maintenanceMutants,
+  ...collectionMutants,
 ];
 
 /** @throws RangeError when there is none of that name */

@@ -149,7 +149,7 @@ export class ClaimOracle {
         if (record.value !== null) this.addConfig(record.value);
         return;
       case "voter-register": {
-        const { acceptedBallot, value } = record.value;
+        const { acceptedBallot, value } = record.value ?? {};
         if (acceptedBallot !== undefined && value !== undefined)
           this.#accept(voter, record.guest, acceptedBallot, value);
         return;
@@ -205,7 +205,7 @@ export class ClaimOracle {
     const before = this.#latest.get(guest);
     if (before !== undefined && isOlder(entry, before)) return;
     const { value, era } = entry;
-    if (before?.era === era) {
+    if (before?.era === era && !this.#isErasedBetween(guest, before.ballot, entry.ballot)) {
       if (value.epoch < before.value.epoch) {
         this.#report("EPOCH_FELL", `the epoch of ${guest} fell from ${before.value.epoch} to ${value.epoch}`);
       } else if (value.epoch === before.value.epoch && !sameValue(value, before.value)) {
@@ -219,6 +219,17 @@ export class ClaimOracle {
     this.#latest.set(guest, now);
     this.#listener.chosen(guest, now, before);
   }
+
+  /** Epochs start again after a tombstone, which a claimant may adopt from a single voter. */
+  #isErasedBetween(guest: GuestId, after: Ballot, until: Ballot): boolean {
+    for (const { ballot, value } of this.#accepted.get(guest)?.values() ?? [])
+      if (isTombstone(value) && compareBallots(after, ballot) < 0 && compareBallots(ballot, until) <= 0) return true;
+    return false;
+  }
+}
+
+export function isTombstone({ epoch }: ClaimValue): boolean {
+  return epoch === 0;
 }
 
 /** Order of proposals: number, then host, then life. Written again here so that the oracle does not ask the core. */

@@ -4,6 +4,7 @@ import type { EndedBy, GuestProcess } from "../host/guest-process.ts";
 import type { Machine } from "../host/machine.ts";
 import type { EventQueue } from "../time/event-queue.ts";
 import { type ChosenClaim, ClaimOracle, fencedBy } from "./claims.ts";
+import { CollectionOracle } from "./collection.ts";
 import { type DataFigures, DataOracle } from "./data.ts";
 import { type Copy, type Excuse, ExecutionOracle } from "./executions.ts";
 import { LeaseOracle } from "./leases.ts";
@@ -60,6 +61,7 @@ export class Oracle {
   readonly leases: LeaseOracle;
   readonly executions: ExecutionOracle;
   readonly writes: WriteOracle;
+  readonly collection: CollectionOracle;
   /** By guest, for those whose data is modelled. */
   readonly data = new Map<string, DataOracle>();
   readonly dataFigures: DataFigures = { windowsMs: [], staleInWindow: 0 };
@@ -104,6 +106,8 @@ export class Oracle {
       },
       report,
     );
+    const hasData = (guest: string): boolean => this.data.has(guest);
+    this.collection = new CollectionOracle({ machines, claims: this.claims, hasData, report });
     this.leases = new LeaseOracle(this.claims, times.fenceMs, times.stretch);
     for (const [guest, fact] of facts) this.executions.addGuest(guest, () => fact.gossip);
   }
@@ -124,6 +128,7 @@ export class Oracle {
   /** A message leaves. A voter's grant is judged against that voter's own disk. */
   sent(from: Machine, to: string, message: Message): void {
     this.obstacles?.sent(from, message);
+    this.collection.sent(message);
     this.leases.sent(from.name, message, this.#queue.nowMs);
     if (message.kind !== "renew-reply" || message.verdict.kind !== "ack") return;
     const known = from.disk.records.get(`voter-host/${to}`) as DurableRecord | undefined;
@@ -149,6 +154,7 @@ export class Oracle {
       if (record.kind === "config") this.claims.addConfig(record.value);
       return;
     }
+    this.collection.written(voter, record);
     this.claims.written(voter, record, activates);
     if (!activates || record.kind !== "voter-host" || fencedBy(record.value) === 0) return;
     const fence: CopiedFence = { voter, host: record.host, inc: fencedBy(record.value) };

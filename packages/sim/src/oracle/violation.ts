@@ -22,6 +22,12 @@ export type ViolationCode =
   | "CLAIM_FORKED"
   /** A chosen claim had a lower epoch than one chosen before it. */
   | "EPOCH_FELL"
+  /** A register was erased although an owner, memory or data depended on it. */
+  | "COLLECTED_EARLY"
+  /** A voter took a ballot below the one under which it had erased the register. */
+  | "PROMISE_BROKEN"
+  /** A voter reported a value from before the register was deleted. */
+  | "CLAIM_RESURRECTED"
   /** A voter granted a lease to an incarnation that its own disk says is fenced. */
   | "FENCED_GRANTED"
   /** An incarnation was fenced by a majority while its lease could still be in force at the holder. */

@@ -1,6 +1,7 @@
 import { grantMs, profiles } from "@berth/claims";
 import { withData } from "../faults/data.ts";
 import { endOf, type Fault, type FaultKind } from "../faults/faults.ts";
+import { withFormerGuests } from "../faults/former-guests.ts";
 import { withLastBlow } from "../faults/last-blow.ts";
 import { withLostHost } from "../faults/lasting.ts";
 import { withMaintenance } from "../faults/maintenance.ts";
@@ -51,6 +52,8 @@ export interface DrawOptions {
   readonly maintenance?: boolean;
   /** Also the guests' data: snapshots, disk moves, stale copies and hosts that lack something. */
   readonly data?: boolean;
+  /** Also guests that leave policy and return, with their registers deleted meanwhile. */
+  readonly former?: boolean;
   /** Disks, faults of their storage and a last blow also where kinds or extra faults are given; for mutants. */
   readonly storage?: boolean;
   /** Every fleet gets one of the rare faults (a copied disk, `confirm-dead`, `reset-quorum`), not one in five. */
@@ -88,7 +91,8 @@ export function drawFleet(seed: number, options: DrawOptions = {}): FleetSpec {
   const rare = withModeChange(withRareFault(spec, { ...window, always: options.rare === true }), times);
   const plain = stored(options.people === true ? withPeople(rare, window) : rare);
   const maintained = options.maintenance === true ? withMaintenance(plain, window) : plain;
-  const fleet = options.data === true ? withData(maintained, window) : maintained;
+  const recorded = options.data === true ? withData(maintained, window) : maintained;
+  const fleet = options.former === true ? withFormerGuests(recorded, window) : recorded;
   return options.lasting === true ? withLostHost(fleet, settleMs(leaseMs), 15 * fenceMs) : fleet;
 }
 

@@ -1,0 +1,213 @@
+/**
+ * Deletes the registers of guests of which nothing is left anywhere (protocol, step 17). Every voter searches its own registers
+ * now and then, and every member answers. Nothing is repeated: a round that fails leaves its registers to the next search.
+ */
+
+import { attemptKey } from "../claimant/attempt.ts";
+import type { Claimant } from "../claimant/claimant.ts";
+import { markHolder } from "../claimant/marks.ts";
+import type { GuestParts } from "../guests/parts.ts";
+import { hashText } from "../placement/rendezvous.ts";
+import type { Random } from "../random.ts";
+import type { Now } from "../time.ts";
+import { isObsolete, onCollect } from "../voter/on-collect.ts";
+import { floorRegister } from "../voter/state.ts";
+import type { Voter } from "../voter/voter.ts";
+import type { Ballot, FleetHost, GuestId, HostId } from "../words.ts";
+import {
+  type Collect,
+  type CollectEntry,
+  type CollectReply,
+  type CollectStep,
+  collectSteps,
+  isForMembers,
+  registersPerRound,
+} from "./collect-messages.ts";
+import { sweepPeriodMs } from "./retention.ts";
+
+export interface CollectionParts
+  extends Pick<
+    GuestParts,
+    "self" | "rules" | "outbox" | "membership" | "holder" | "holds" | "gossip" | "all" | "here"
+  > {
+  readonly claimant: Pick<Claimant, "newBallot" | "sawBallot">;
+  readonly voter: Voter | undefined;
+  readonly random: Random;
+}
+
+interface Round {
+  readonly ballot: Ballot;
+  readonly cfg: number;
+  readonly members: readonly HostId[];
+  step: CollectStep;
+  entries: readonly CollectEntry[];
+  readonly replies: Map<HostId, readonly CollectEntry[]>;
+}
+
+const stepTimeoutMs = 5_000;
+/** Between two rounds, so that claims and renewals never queue behind a backlog. */
+const pauseMs = 50;
+
+export class Collection {
+  readonly #parts: CollectionParts;
+  #members: readonly HostId[] | undefined;
+  #remains: ReadonlySet<GuestId> | undefined;
+  /** What the search in progress has yet to look at, the next one last. */
+  #pending: GuestId[] = [];
+  #round: Round | undefined;
+  #nextMs: number;
+
+  constructor(parts: CollectionParts, now: Now) {
+    this.#parts = parts;
+    this.#nextMs = now.bootMs + sweepPeriodMs(parts.here.retentionMs);
+  }
+
+  get nextMs(): number {
+    return this.#nextMs;
+  }
+
+  onMembers(hosts: readonly FleetHost[]): void {
+    this.#members = hosts.flatMap(({ host, observer }) => (observer === true ? [] : [host])).sort();
+  }
+
+  onRemains(guests: readonly GuestId[]): void {
+    this.#remains = new Set(guests);
+  }
+
+  tick(now: Now): void {
+    if (now.bootMs < this.#nextMs) return;
+    const { voter, claimant, membership } = this.#parts;
+    const members = this.#members;
+    // A round that is still there has timed out, and the next would fare no better.
+    if (this.#round !== undefined || members === undefined || voter === undefined || !this.#isServing) {
+      this.#endSearch(now);
+      return;
+    }
+    if (this.#pending.length === 0) {
+      // A UUID or disk register follows its guest's.
+      const isMark = (guest: GuestId) => markHolder(voter.state.registers.get(guest)?.value) !== undefined;
+      const names = [...voter.state.registers.keys()];
+      this.#pending = [...names.filter(isMark), ...names.filter((guest) => !isMark(guest))];
+    }
+    const entries = this.#takeCandidates(voter, now);
+    if (entries.length === 0) {
+      this.#endSearch(now);
+      return;
+    }
+    const cfg = membership.config.number;
+    this.#round = { ballot: claimant.newBallot(), cfg, members, step: "check", entries, replies: new Map() };
+    this.#send(this.#round, now);
+  }
+
+  /** As a member, and as a voter if this host is one. */
+  onRequest(from: HostId, request: Collect, now: Now): void {
+    const { self, rules, outbox, membership, voter, claimant } = this.#parts;
+    const { fleet, cfg, life, ballot, step } = request;
+    if (ballot.host !== from || cfg !== membership.config.number) return;
+    if (this.#members === undefined || !rules.asksSameMembers(request.members, hashOf(this.#members))) return;
+    const isVoter = membership.config.voters.some(({ host }) => host === self);
+    if (isVoter ? !this.#isServing : !isForMembers(step)) return;
+    // The floor will rise to this ballot, and a first claim below it would cost a round trip.
+    claimant.sawBallot(ballot);
+    // Two collectors would outbid each other.
+    if (from !== self && this.#round === undefined) this.#nextMs = Math.max(this.#nextMs, now.bootMs + 10 * pauseMs);
+    const asked = request.registers.filter(({ guest }) => !isForMembers(step) || this.#hasForgotten(guest));
+    const done =
+      isVoter && voter !== undefined
+        ? onCollect({ state: voter.state, rules, outbox }, { ...request, registers: asked }, now)
+        : asked;
+    const registers = step === "promise" ? done : done.map(({ guest }) => ({ guest }));
+    outbox.send(from, { kind: "collect-reply", fleet, cfg, life, ballot, step, registers });
+  }
+
+  onReply(from: HostId, reply: CollectReply, now: Now): void {
+    const round = this.#round;
+    if (round?.step !== reply.step || attemptKey(round.ballot) !== attemptKey(reply.ballot)) return;
+    if (round.cfg !== this.#parts.membership.config.number) return;
+    const asked = this.#addressees(round);
+    if (!asked.includes(from)) return;
+    round.replies.set(from, reply.registers);
+    if (!this.#parts.rules.isUnanimous(asked, [...round.replies.keys()])) return;
+    round.entries = round.entries.flatMap((entry) => this.#agreed(round, entry) ?? []);
+    const next = collectSteps[collectSteps.indexOf(round.step) + 1];
+    if (next === undefined || round.entries.length === 0) {
+      this.#round = undefined;
+      if (this.#pending.length === 0) this.#endSearch(now);
+      else this.#nextMs = now.bootMs + pauseMs;
+      return;
+    }
+    round.step = next;
+    this.#send(round, now);
+  }
+
+  /** The entry for the next step; undefined unless every reply lists it. */
+  #agreed({ step, replies }: Round, entry: CollectEntry): CollectEntry | undefined {
+    const { guest } = entry;
+    let highest: CollectEntry = { guest };
+    for (const registers of replies.values()) {
+      const found = registers.find((each) => each.guest === guest);
+      if (found === undefined) return undefined;
+      const [theirs, best] = [found.acceptedBallot, highest.acceptedBallot];
+      if (theirs !== undefined && (best === undefined || this.#parts.rules.isHigher(theirs, best))) highest = found;
+    }
+    return step === "promise" && highest.value !== undefined ? { guest, value: highest.value } : { guest };
+  }
+
+  #send(round: Round, now: Now): void {
+    const { outbox, membership, holder } = this.#parts;
+    const { ballot, cfg, step, entries: registers } = round;
+    const head = { fleet: membership.fleet, cfg, life: holder.identity.life, members: hashOf(round.members) };
+    round.replies.clear();
+    for (const host of this.#addressees(round))
+      outbox.send(host, { kind: "collect", ...head, ballot, step, registers });
+    this.#nextMs = now.bootMs + stepTimeoutMs;
+  }
+
+  #addressees({ step, members }: Round): readonly HostId[] {
+    const voters = this.#parts.membership.config.voters.map(({ host }) => host);
+    return [...new Set(isForMembers(step) ? [...voters, ...members] : voters)];
+  }
+
+  #takeCandidates({ state }: Voter, now: Now): readonly CollectEntry[] {
+    const { rules, outbox, claimant } = this.#parts;
+    const entries: CollectEntry[] = [];
+    while (entries.length < registersPerRound) {
+      const guest = this.#pending.pop();
+      if (guest === undefined) break;
+      const register = state.registers.get(guest);
+      if (register === undefined) continue;
+      claimant.sawBallot(register.promised);
+      const { value } = register;
+      if (guest === floorRegister || !this.#hasForgotten(guest) || !isObsolete({ state, rules, outbox }, value, now))
+        continue;
+      entries.push(value === undefined ? { guest } : { guest, value });
+    }
+    return entries;
+  }
+
+  #endSearch(now: Now): void {
+    const { here, random } = this.#parts;
+    this.#round = undefined;
+    this.#pending = [];
+    this.#nextMs = now.bootMs + sweepPeriodMs(here.retentionMs) * (0.5 + random.next());
+  }
+
+  get #isServing(): boolean {
+    const { voter, rules } = this.#parts;
+    if (voter?.active !== true || voter.state.sealed !== undefined) return false;
+    return voter.state.next.next === undefined || rules.collectsDuringChange();
+  }
+
+  /** A host that has not seen its policy, its hypervisor or its state records does not know. */
+  #hasForgotten(guest: GuestId): boolean {
+    const { rules, here, all, gossip, holds } = this.#parts;
+    const isInformed = !here.hypervisor || (here.policySeen && here.observedOnce && here.hypervisorUp);
+    if (!isInformed || this.#remains === undefined) return false;
+    const isTracked = all.has(guest) || gossip.store.guest(guest).size > 0 || holds.ofGuest(guest) !== undefined;
+    return rules.hasForgotten(isTracked, this.#remains.has(guest));
+  }
+}
+
+function hashOf(members: readonly HostId[]): number {
+  return hashText(members.join("\n")) >>> 0;
+}

@@ -1,0 +1,36 @@
+import { Prng } from "../time/prng.ts";
+import type { FleetSpec, GuestSpec } from "../world/fleet-spec.ts";
+import type { Fault } from "./faults.ts";
+
+/** Guests that are shut down, leave policy and mostly return, with retention so short that their registers are deleted among the faults. */
+export function withFormerGuests(
+  spec: FleetSpec,
+  window: { readonly fromMs: number; readonly forMs: number },
+): FleetSpec {
+  const random = Prng.stream(spec.seed, "former guests");
+  const guests: GuestSpec[] = [...spec.guests];
+  const faults: Fault[] = [...spec.faults];
+  const eligible = Array.from({ length: spec.hosts }, (_, node) => node);
+  for (let count = 1 + random.below(3); count > 0; count -= 1) {
+    const guest = guests.length;
+    guests.push({
+      ...{ name: `old${guest + 1}`, mode: "quorum", onIsolated: { kind: "pause" }, keep: "longest_running" },
+      ...{ eligible, memoryMib: 1024, runsAlreadyOn: [] },
+    });
+    let atMs = window.fromMs;
+    const after = (mostMs: number): number => {
+      atMs += Math.round(random.unit() * mostMs);
+      return atMs;
+    };
+    for (let lives = 1 + random.below(2); lives > 0; lives -= 1) {
+      faults.push({ atMs: after(window.forMs / 3), kind: "policy", guest, wanted: "down" });
+      faults.push({ atMs: after(10_000), kind: "promise", guest, promised: false });
+      if (random.chance(0.15)) break;
+      faults.push({ atMs: after(40_000), kind: "promise", guest, promised: true });
+      faults.push({ atMs, kind: "policy", guest, wanted: "running" });
+      atMs += 5_000;
+    }
+  }
+  const settings = { ...spec.settings, retentionMs: random.pick([500, 2_000, 5_000]) };
+  return { ...spec, guests, settings, faults: faults.sort((a, b) => a.atMs - b.atMs) };
+}

@@ -1,0 +1,71 @@
+/** A register is deleted only when nothing depends on it, its promise stays in force, and its old values never return. */
+import type { Ballot, ClaimValue, DurableRecord, GuestId, Message, VoterId } from "@berth/claims";
+import type { Machine } from "../host/machine.ts";
+import { type ClaimOracle, compareBallots, isTombstone } from "./claims.ts";
+import type { ViolationCode } from "./violation.ts";
+
+interface Parts {
+  readonly machines: readonly Machine[];
+  readonly claims: ClaimOracle;
+  /** Whether the guest's data is modelled. The simulator never deletes data. */
+  readonly hasData: (guest: GuestId) => boolean;
+  readonly report: (code: ViolationCode, text: string) => void;
+}
+
+export class CollectionOracle {
+  readonly #parts: Parts;
+  /** By voter and register: the ballot of the last tombstone. */
+  readonly #erased = new Map<string, Ballot>();
+  /** The ballot of the last tombstone that a voter has dropped. */
+  readonly #cleared = new Map<GuestId, Ballot>();
+
+  constructor(parts: Parts) {
+    this.#parts = parts;
+  }
+
+  /** How many registers have lost their value. */
+  get cleared(): number {
+    return this.#cleared.size;
+  }
+
+  /** Before the claim oracle sees the record. */
+  written(voter: VoterId, record: DurableRecord): void {
+    if (record.kind !== "voter-register" || record.value === null) return;
+    const { guest } = record;
+    const { promised, acceptedBallot, value } = record.value;
+    const erased = this.#erased.get(`${voter}\n${guest}`);
+    if (erased !== undefined && compareBallots(promised, erased) < 0)
+      this.#parts.report("PROMISE_BROKEN", `${voter} takes ballot ${promised.n} for ${guest}, erased at ${erased.n}`);
+    if (erased !== undefined && value === undefined && compareBallots(promised, erased) === 0)
+      this.#cleared.set(guest, erased);
+    if (acceptedBallot === undefined || value === undefined || !isTombstone(value)) return;
+    this.#erased.set(`${voter}\n${guest}`, acceptedBallot);
+    const before = this.#parts.claims.owner(guest);
+    if (before === undefined || compareBallots(before.ballot, acceptedBallot) >= 0) return;
+    const why = this.#stillNeeded(guest, before.value);
+    if (why !== undefined) this.#parts.report("COLLECTED_EARLY", `${voter} erases ${guest}, although ${why}`);
+  }
+
+  sent(message: Message): void {
+    // The founder of a new voter set may have left the old one long ago.
+    if (message.kind !== "prepare-reply" || this.#cleared.size === 0 || this.#parts.claims.wasReset) return;
+    for (const { guest, acceptedBallot } of message.results) {
+      const cleared = this.#cleared.get(guest);
+      if (cleared !== undefined && acceptedBallot !== undefined && compareBallots(acceptedBallot, cleared) < 0)
+        this.#parts.report("CLAIM_RESURRECTED", `${message.voter} reports a value of ${guest} that was erased`);
+    }
+  }
+
+  #stillNeeded(name: GuestId, { owner, inc, runId }: ClaimValue): string | undefined {
+    const { machines, claims, hasData } = this.#parts;
+    const [run, holder] = runId.split("\n");
+    const claim = holder === undefined ? undefined : claims.owner(holder)?.value;
+    if (holder !== undefined) return claim?.runId.split("\t", 1)[0] === run ? `${holder} holds it` : undefined;
+    if (owner !== null && inc > claims.fencedInc(owner)) return `${owner} owns it`;
+    if (hasData(name) && runId.includes("\t#")) return "its data exists";
+    const keeper = machines.find(
+      ({ hypervisor }) => hypervisor.saved.has(name) || hypervisor.processes.get(name)?.handMade === false,
+    );
+    return keeper && `${keeper.name} has its memory`;
+  }
+}
