@@ -7,6 +7,7 @@ import { type DrawOptions, drawFleet } from "./seeds/draw-fleet.ts";
 import { type ManySeeds, runManySeeds } from "./seeds/many-seeds.ts";
 import { runFleet } from "./seeds/run-fleet.ts";
 import { describeFailure, fleetText, runSeed, shorten } from "./seeds/seed-run.ts";
+import type { SeedSums } from "./seeds/seed-worker.ts";
 import { Journal } from "./time/journal.ts";
 import type { ProfileName, Timing } from "./world/fleet-spec.ts";
 
@@ -21,6 +22,9 @@ const usage = `usage: npm run sim -- [options]
   --maintenance                  live moves and holds, with the faults in their midst
   --data                         snapshots, disk moves, firmware writes, stale copies and hosts that lack something
   --former                       guests that leave policy and return, with their registers deleted meanwhile
+  --mixed                        each seed draws which of the six options above apply
+  --keep-going                   with --seeds: continues after a violation, and lists all failing seeds at the end
+  --shorten                      with --seed: prints the shortest trace of its violation instead of the log
   --jobs J                       threads; all cores when there are many seeds
   --scenario NAME|all [--update] run one story and compare its log with the golden one (or write it)
   --mutant NAME|all              run one weakened protocol until the oracle catches it
@@ -44,6 +48,7 @@ async function main(): Promise<number> {
   if (values.scenario !== undefined) return scenarios(values.scenario, values.update === true);
   if (values.mutant !== undefined) return mutantRuns(values.mutant);
   if (values.seeds !== undefined) return seeds(toNumber("seeds", values.seeds));
+  if (values.seed !== undefined && values.shorten === true) return shortestTrace(toNumber("seed", values.seed));
   if (values.seed !== undefined) return oneSeed(toNumber("seed", values.seed));
   return say(usage, 64);
 }
@@ -64,6 +69,9 @@ function readArguments() {
         former: { type: "boolean" },
         maintenance: { type: "boolean" },
         data: { type: "boolean" },
+        mixed: { type: "boolean" },
+        "keep-going": { type: "boolean" },
+        shorten: { type: "boolean" },
         jobs: { type: "string" },
         scenario: { type: "string" },
         mutant: { type: "string" },
@@ -88,6 +96,7 @@ function drawOptions(): DrawOptions {
     ...(values.maintenance === undefined ? {} : { maintenance: values.maintenance }),
     ...(values.data === undefined ? {} : { data: values.data }),
     ...(values.former === undefined ? {} : { former: values.former }),
+    ...(values.mixed === undefined ? {} : { mixed: values.mixed }),
     ...(values.people === undefined ? {} : { people: values.people }),
   };
 }
@@ -98,7 +107,7 @@ function sameDraw(): string {
   for (const name of ["hosts", "profile", "timing"] as const) {
     if (values[name] !== undefined) parts.push(` --${name} ${values[name]}`);
   }
-  for (const name of ["rare", "lasting", "people", "maintenance", "data", "former"] as const)
+  for (const name of ["rare", "lasting", "people", "maintenance", "data", "former", "mixed"] as const)
     if (values[name] === true) parts.push(` --${name}`);
   return parts.join("");
 }
@@ -120,22 +129,42 @@ async function seeds(count: number): Promise<number> {
   const first = values.seed === undefined ? 1 : toNumber("seed", values.seed);
   const jobs = values.jobs === undefined ? {} : { jobs: toNumber("jobs", values.jobs) };
   let lastSaidMs = 0;
-  const onProgress = (soFar: ManySeeds): void => {
+  const keepGoing = values["keep-going"] === true;
+  const onProgress = (soFar: ManySeeds, block: SeedSums): void => {
+    if (keepGoing) for (const failure of block.failures) process.stderr.write(`${failureText(failure)}\n`);
     if (soFar.realMs - lastSaidMs < 5000 || soFar.ran >= count) return;
     lastSaidMs = soFar.realMs;
     const leftS = ((soFar.realMs / soFar.ran) * (count - soFar.ran)) / 1000;
     process.stderr.write(`${soFar.ran} of ${count} fleets, ${speed(soFar)}, about ${duration(leftS)} left\n`);
   };
-  const sums = await runManySeeds({ first, count, draw: drawOptions(), mutant: undefined, onProgress, ...jobs });
-  if (sums.failed === undefined) {
-    const days = (sums.virtualMs / 86_400_000).toFixed(2);
-    const text = `${sums.ran} fleets (seeds ${first} to ${first + count - 1}), ${days} virtual days, ${sums.takeovers} takeovers, ${sums.events} events: no violation; ${speed(sums)}, ${duration(sums.realMs / 1000)}`;
-    return say(values.data === true ? `${text}\n${windowText(sums)}` : text, 0);
+  const sums = await runManySeeds({ first, count, draw: drawOptions(), keepGoing, onProgress, ...jobs });
+  const { failures } = sums;
+  if (failures[0] !== undefined && !keepGoing) {
+    process.stderr.write(`seed ${failures[0].seed} failed; looking for the shortest trace\n`);
+    shortestTrace(failures[0].seed);
+    return 1;
   }
-  const failure = runSeed(sums.failed, drawOptions());
-  if (failure === undefined) return say(`seed ${sums.failed} failed in a worker and not here: not deterministic`, 1);
-  process.stderr.write(`seed ${sums.failed} failed; looking for the shortest trace\n`);
-  return say(describeFailure(shorten(failure), `npm run sim -- --seed ${sums.failed}${sameDraw()}`), 1);
+  const days = (sums.virtualMs / 86_400_000).toFixed(2);
+  const verdict = failures.length === 0 ? "no violation" : `${failures.length} with a violation`;
+  say(
+    `${sums.ran} fleets (seeds ${first} to ${first + count - 1}), ${days} virtual days, ${sums.takeovers} takeovers, ${sums.events} events: ${verdict}; ${speed(sums)}, ${duration(sums.realMs / 1000)}`,
+    0,
+  );
+  if (sums.data.windowsMs.length > 0) say(windowText(sums), 0);
+  const causes = Object.entries(sums.causes).map(([cause, times]) => `  ${cause}: ${times}`);
+  say(["causes of pauses and ends:", ...causes.sort()].join("\n"), 0);
+  if (failures.length === 0) return 0;
+  return say([...failures.map(failureText), `replay: npm run sim -- --seed SEED${sameDraw()} --shorten`].join("\n"), 1);
+}
+
+function failureText({ seed, violation }: SeedSums["failures"][number]): string {
+  return `seed ${seed}: ${violation.code}: ${violation.text.split("\n", 1)[0]}`;
+}
+
+function shortestTrace(seed: number): number {
+  const failure = runSeed(seed, drawOptions());
+  if (failure === undefined) return say(`seed ${seed} has no violation in this run`, 0);
+  return say(describeFailure(shorten(failure), `npm run sim -- --seed ${seed}${sameDraw()}`), 1);
 }
 
 function scenarios(name: string, update: boolean): number {

@@ -183,7 +183,6 @@ const maintenance = {
     operator.tell(fleet.machineAt(host), { kind: "hold", subject, forMs, stamp: Math.round(fleet.queue.nowMs) }),
   reboot: ({ host, forMs }, { fleet, operator }) => {
     const machine = fleet.machineAt(host);
-    for (const { name } of fleet.spec.guests) fleet.noteRelease(name);
     operator.tell(machine, { kind: "switching-off" });
     fleet.queue.after(
       shutdownMs,
@@ -297,7 +296,7 @@ function wipe(fleet: Fleet, operator: Operator, machine: Machine, forMs: number)
 
 function change(fleet: Fleet, guest: number, wanted: Partial<Wish>): void {
   const wish = fleet.wishes[guest];
-  if (wish !== undefined) Object.assign(wish, wanted, { changedAtMs: fleet.queue.nowMs });
+  if (wish !== undefined) Object.assign(wish, wanted);
 }
 
 /** What a person with virsh asks of one host. */

@@ -153,6 +153,7 @@ export class AgentProcess {
       return;
     }
     if (event.kind === "policy") this.machine.policyHeardMs = this.#ports.queue.nowMs;
+    this.#ports.delivered(this.machine.node, event);
     this.#loop.handle(event);
     if (event.kind === "peer-connected") this.records?.onPeerConnected(event.host);
   }
@@ -256,7 +257,6 @@ export class AgentProcess {
         return;
       case "suspend":
       case "destroy":
-        if (act.kind === "destroy") this.machine.destroyOrdered.add(act.guest);
         hypervisor.call(act.kind, act.guest, false, answered);
         return;
       case "shutdown":

@@ -63,7 +63,7 @@ export class DeadManProcess {
 
   /** After SIGCONT or a thaw: its timer is overdue, within one poll it looks. */
   unhalt(): void {
-    if (!this.#alive || this.#halted) return;
+    if (!this.#alive || this.halted) return;
     for (const work of this.#held.splice(0)) this.#whenAwake(work);
     const { queue, random, adversarial } = this.#ports;
     queue.cancel(this.#timer);
@@ -71,7 +71,7 @@ export class DeadManProcess {
     this.#timer = queue.after(adversarial ? pollMs : random.between(0, pollMs), this.#onPoll, undefined);
   }
 
-  get #halted(): boolean {
+  get halted(): boolean {
     return this.#stopped || this.#machine.frozen;
   }
 
@@ -110,13 +110,13 @@ export class DeadManProcess {
 
   /** The kernel keeps an answer that a stopped process does not fetch. */
   #hold(work: () => void): void {
-    if (this.#halted) this.#held.push(work);
+    if (this.halted) this.#held.push(work);
     else this.#whenAwake(work);
   }
 
   /** A stopped process does nothing; what it misses it does at its next poll. */
   #whenAwake(work: () => void): void {
-    if (!this.#alive || this.#halted) return;
+    if (!this.#alive || this.halted) return;
     try {
       work();
     } catch (error) {

@@ -48,8 +48,6 @@ export interface ProcessHost {
   policyHeardMs: number;
   /** Guests that libvirt itself starts at boot. */
   readonly autostart: Set<string>;
-  /** Guests for which the agent of this boot ordered a destroy. */
-  readonly destroyOrdered: Set<string>;
   now(): Now;
   trueMsAtBoot(bootMs: number): number;
   drawNonce(): string;
@@ -87,6 +85,8 @@ export interface HostPorts {
   heardPeers(node: number): readonly PeerHeard[];
   /** A machine is a member from now on. */
   joined(node: number): void;
+  /** An agent receives this event. */
+  delivered(node: number, event: HostEvent): void;
   /** An agent has started: its peers will hear of it. */
   agentStarted(node: number): void;
   /** A watchdog device fired: power off now, and boot. */

@@ -14,6 +14,9 @@ import type { EndedBy, GuestProcess } from "./guest-process.ts";
  */
 export type Operation = "start" | "suspend" | "resume" | "destroy" | "let-go" | "save" | "restore";
 
+/** What Berth can ask for: a libvirt call, a shutdown, or a signal. */
+export type Order = Operation | "shutdown" | "kill";
+
 /** What a libvirt call answers. `failed`: no such domain, already there, or libvirtd went away. `held`: another host has its disk. */
 export type Answer = "done" | "failed" | "held";
 
@@ -32,6 +35,8 @@ interface Call {
 
 /** The world's ear on a hypervisor: the checker and the log. */
 export interface HypervisorListener {
+  /** Berth has asked for this; it may take effect much later, or never. */
+  ordered?(order: Order, guest: string): void;
   /** A copy began to execute, or stopped executing. */
   executionChanged(process: GuestProcess, executing: boolean): void;
   /** A process ended; `by` says who did it. */
@@ -119,6 +124,7 @@ export class Hypervisor {
       this.#queue.after(1, answered, "failed" as const);
       return;
     }
+    if (!byHand) this.#listener.ordered?.(operation, guest);
     const waiting = this.#calls.get(guest);
     if (waiting === undefined) {
       this.#calls.set(guest, [call]);
@@ -126,16 +132,22 @@ export class Hypervisor {
     } else waiting.push(call);
   }
 
+  isBusyWith(guest: string): boolean {
+    return this.#calls.has(guest);
+  }
+
   /** Asks the guest's operating system to stop; it takes its time, and a paused guest does not hear. */
   shutdown(guest: string): void {
     const process = this.processes.get(guest);
     if (process === undefined || process.paused) return;
+    this.#listener.ordered?.("shutdown", guest);
     const deaf = !this.steady && this.#random.chance(0.1);
     if (!deaf) this.#queue.after(this.steady ? 1000 : this.#random.between(200, 4000), this.#shutDown, process);
   }
 
   /** SIGKILL, not through libvirtd. */
   kill(process: GuestProcess): void {
+    this.#listener.ordered?.("kill", process.guest);
     this.#queue.after(
       this.#random.between(5, 20),
       (target: GuestProcess) => {

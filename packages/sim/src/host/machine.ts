@@ -48,8 +48,6 @@ export class Machine implements ProcessHost {
   readonly memoryKib: number;
   /** Guests that libvirt itself starts at boot. */
   readonly autostart = new Set<string>();
-  /** Guests for which the agent of this boot ordered a destroy. */
-  readonly destroyOrdered = new Set<string>();
   policy: readonly PromisedGuest[] = [];
   policyHeardMs = Number.POSITIVE_INFINITY;
   configFile: Configuration;
@@ -261,7 +259,6 @@ export class Machine implements ProcessHost {
     this.disk.powerLoss();
     this.feed = undefined;
     this.stoppedMs = 0;
-    this.destroyOrdered.clear();
   }
 
   #powerOn(): void {

@@ -9,6 +9,7 @@ import { dataMutants } from "./data.ts";
 import { guestMutants } from "./guest.ts";
 import { maintenanceMutants } from "./maintenance.ts";
 import type { Mutant } from "./mutant.ts";
+import { outageMutants } from "./outages.ts";
 import { peopleMutants } from "./people.ts";
 import { quorumMutants } from "./quorum.ts";
 import { storageMutants } from "./storage.ts";
@@ -28,6 +29,7 @@ export const mutants: readonly Mutant[] = [
   ...voterSetMutants,
   ...maintenanceMutants,
   ...collectionMutants,
+  ...outageMutants,
 ];
 
 /** @throws RangeError when there is none of that name */

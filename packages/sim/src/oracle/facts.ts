@@ -1,5 +1,4 @@
 import { grantMs, type Profile } from "@berth/claims";
-import type { Machine } from "../host/machine.ts";
 import type { Wish } from "../world/fleet.ts";
 import type { FleetSpec, GuestSpec } from "../world/fleet-spec.ts";
 import type { GuestFacts, OracleTimes } from "./oracle.ts";
@@ -23,35 +22,20 @@ export function oracleTimes({ rho }: FleetSpec, profile: Profile): OracleTimes {
 export interface WishesNow {
   nowMs(): number;
   wish(index: number): Wish | undefined;
-  /** The number in whose classes a machine is. */
-  placeOf(machine: Machine): number;
-  /** An operator lets the guest go from there. */
-  mayLeave(guest: string, machine: Machine): boolean;
 }
 
 /** What is expected of each guest. */
 export function guestFacts(guests: readonly GuestSpec[], world: WishesNow): Map<string, GuestFacts> {
   const facts = new Map<string, GuestFacts>();
-  for (const [index, { name, mode, onIsolated, twinOf, promise }] of guests.entries()) {
+  for (const [index, { name, mode, twinOf }] of guests.entries()) {
     const disk = guests[twinOf ?? index]?.name ?? name;
-    const mayStopOn = (machine: Machine): boolean => {
-      const wish = world.wish(index);
-      if (wish === undefined || world.nowMs() - wish.changedAtMs < policyHeardMs) return true;
-      if (wish.wanted !== "running" || !wish.promised || !wish.eligible.includes(world.placeOf(machine))) return true;
-      return promise?.wishes?.priority === 0 || world.mayLeave(name, machine);
-    };
     facts.set(name, {
-      get modeChangedAtMs() {
-        return world.wish(index)?.modeChangedAtMs ?? Number.NEGATIVE_INFINITY;
-      },
       get gossip() {
         const wish = world.wish(index);
         const isNew = world.nowMs() - (wish?.modeChangedAtMs ?? Number.NEGATIVE_INFINITY) < policyHeardMs;
         return isNew || (wish?.mode ?? mode) === "gossip";
       },
       disk,
-      pausesWhenIsolated: onIsolated.kind === "pause",
-      mayStopOn,
     });
   }
   return facts;

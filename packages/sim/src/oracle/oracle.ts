@@ -1,14 +1,16 @@
 import type { DurableRecord, Message, VoterId } from "@berth/claims";
 import type { GuestData } from "../data/guest-data.ts";
-import type { EndedBy, GuestProcess } from "../host/guest-process.ts";
+import type { GuestProcess } from "../host/guest-process.ts";
 import type { Machine } from "../host/machine.ts";
 import type { EventQueue } from "../time/event-queue.ts";
+import type { Fleet } from "../world/fleet.ts";
 import { type ChosenClaim, ClaimOracle, fencedBy } from "./claims.ts";
 import { CollectionOracle } from "./collection.ts";
 import { type DataFigures, DataOracle } from "./data.ts";
 import { type Copy, type Excuse, ExecutionOracle } from "./executions.ts";
 import { LeaseOracle } from "./leases.ts";
 import { ObstacleOracle } from "./obstacles.ts";
+import { OutageOracle } from "./outages.ts";
 import type { Violation, ViolationCode } from "./violation.ts";
 import { WriteOracle } from "./writes.ts";
 
@@ -29,24 +31,15 @@ export interface OracleTimes {
   readonly copiedFenceMs: number;
 }
 
-/** What the fleet wants of a guest now: needed to judge a destroy. */
+/** What the fleet wants of a guest now. */
 export interface GuestFacts {
   readonly gossip: boolean;
-  /** True time at which its mode last changed; minus infinity when never. */
-  readonly modeChangedAtMs: number;
   /** The name of its disk. */
   readonly disk: string;
-  readonly pausesWhenIsolated: boolean;
-  /** Policy, drain, release or class give a reason to stop it on this machine. */
-  mayStopOn(machine: Machine): boolean;
 }
 
-/** A slow destroy of a guest. */
-const destroyTakesMs = 2_000;
 /** A message may wait this long behind the writes of a slow disk. */
 const slowSendMs = 10_000;
-/** The product tries for two minutes, at least every 4 s. */
-const refusedMs = 100_000;
 
 interface CopiedFence {
   readonly voter: VoterId;
@@ -62,6 +55,7 @@ export class Oracle {
   readonly executions: ExecutionOracle;
   readonly writes: WriteOracle;
   readonly collection: CollectionOracle;
+  readonly outages: OutageOracle;
   /** By guest, for those whose data is modelled. */
   readonly data = new Map<string, DataOracle>();
   readonly dataFigures: DataFigures = { windowsMs: [], staleInWindow: 0 };
@@ -77,8 +71,6 @@ export class Oracle {
   #facts: ReadonlyMap<string, GuestFacts>;
   #chosenAtMs = new Map<string, number>();
   #deadlineChecks = new Set<number>();
-  /** When a machine got a lease again after D_A and more without one. */
-  #leaseBackMs = new Map<string, number>();
   #onDeadline = (machine: Machine): void => {
     this.#deadlineChecks.delete(machine.node);
     this.#checkDeadline(machine);
@@ -86,12 +78,9 @@ export class Oracle {
   #onWakeOver = (copy: Copy): void => this.#wakeOver(copy);
   #onQuarantineOver = ({ voter, host, inc }: CopiedFence): void => this.claims.fenceStands(voter, host, inc);
 
-  constructor(
-    queue: EventQueue,
-    times: OracleTimes,
-    machines: readonly Machine[],
-    facts: ReadonlyMap<string, GuestFacts>,
-  ) {
+  constructor(fleet: Fleet, times: OracleTimes, facts: ReadonlyMap<string, GuestFacts>) {
+    const { queue, machines } = fleet;
+    this.outages = new OutageOracle(fleet);
     this.#queue = queue;
     this.#times = times;
     this.#machines = machines;
@@ -129,6 +118,7 @@ export class Oracle {
   sent(from: Machine, to: string, message: Message): void {
     this.obstacles?.sent(from, message);
     this.collection.sent(message);
+    this.outages.sent(from, message);
     this.leases.sent(from.name, message, this.#queue.nowMs);
     if (message.kind !== "renew-reply" || message.verdict.kind !== "ack") return;
     const known = from.disk.records.get(`voter-host/${to}`) as DurableRecord | undefined;
@@ -139,11 +129,7 @@ export class Oracle {
 
   arrived(to: Machine, message: Message): void {
     if (message.kind !== "renew-reply" && message.kind !== "hold-reply") return;
-    const before = this.leases.validUntilMs(to.name);
-    const { nowMs } = this.#queue;
-    this.leases.arrived(to.name, message, nowMs);
-    const isLater = this.leases.validUntilMs(to.name) > before;
-    if (isLater && nowMs - before >= this.#times.copiedFenceMs) this.#leaseBackMs.set(to.name, nowMs);
+    this.leases.arrived(to.name, message, this.#queue.nowMs);
   }
 
   /** @param activates the record was written in the batch with which the voter was activated: it is the copy's, not its own */
@@ -162,6 +148,7 @@ export class Oracle {
   }
 
   executionChanged(machine: Machine, process: GuestProcess, executing: boolean, planted: boolean): void {
+    this.outages.executionChanged(machine, process, executing);
     if (!executing) {
       this.executions.ended(process);
       this.writes.halted(process);
@@ -184,46 +171,6 @@ export class Oracle {
       const machine = this.#machines[node];
       if (machine !== undefined) this.#checkDeadline(machine);
     }
-  }
-
-  ended(machine: Machine, process: GuestProcess, by: EndedBy): void {
-    const ordered = machine.destroyOrdered.delete(process.guest);
-    // A copy that a person made by hand may have been run past by others, and one that never executed has no memory: no loss.
-    if (by !== "destroy" || !ordered || process.handMade || !this.writes.hasRun(process)) return;
-    const facts = this.#facts.get(process.guest);
-    if (facts === undefined || facts.gossip || !facts.pausesWhenIsolated || facts.mayStopOn(machine)) return;
-    // In gossip mode another host may have run it since it was paused.
-    if (process.startedAtMs < facts.modeChangedAtMs || this.#isRefused(process)) return;
-    const owner = this.claims.owner(process.guest);
-    if (owner?.value.owner !== machine.identity) return;
-    if (owner.value.inc <= this.claims.fencedOnDisks(machine.identity)) return;
-    if (owner.value.inc !== incarnationOf(machine) || this.#isCornered(machine, owner.value.inc)) return;
-    const chosenAtMs = this.#chosenAtMs.get(process.guest) ?? 0;
-    // An empty disk begins again with low incarnations: a claim of the same number from before is not its own.
-    if (machine.wipedAtMs > chosenAtMs) return;
-    // A copy that is older than the claim, on a host whose disk was emptied: whose it was is forgotten, and others may have run the
-    // guest past it. It can appear after the new incarnation has begun, when a slow start had been ordered before.
-    const isForgotten = Number.isFinite(machine.wipedAtMs) && process.startedAtMs < chosenAtMs;
-    if (owner.value.epoch > 1 && isForgotten) return;
-    this.report("DESTROYED_WRONGLY", `${process.guest} was destroyed on ${machine.name}, which owns it and wants it`);
-  }
-
-  /** A copy that cannot have its disk again for so long is given up: its storage has shut it out, or is away for longer than its peers were. */
-  #isRefused({ refusedSinceMs }: GuestProcess): boolean {
-    return refusedSinceMs !== undefined && this.#queue.nowMs - refusedSinceMs > refusedMs;
-  }
-
-  /**
-   * One voter has fenced it, or knows another machine by its name, and no majority has granted it a lease for D_A, until just now at least: it may
-   * give its incarnation up, guests and all. A grant that comes while it does so changes nothing any more.
-   */
-  #isCornered(machine: Machine, inc: number): boolean {
-    const { nowMs } = this.#queue;
-    const withoutLeaseMs = nowMs - this.leases.validUntilMs(machine.name);
-    const isBackMs = nowMs - (this.#leaseBackMs.get(machine.name) ?? Number.NEGATIVE_INFINITY);
-    const hadNone = withoutLeaseMs >= this.#times.copiedFenceMs || isBackMs < destroyTakesMs;
-    const { identity } = machine;
-    return hadNone && (inc <= this.claims.fencedAnywhere(identity) || this.#machinesOf(identity).length > 1);
   }
 
   #excuse(machine: Machine, process: GuestProcess, planted: boolean): Excuse | undefined {
@@ -277,6 +224,7 @@ export class Oracle {
     this.data.get(guest)?.chosen(now, before);
     const from = before?.value.owner;
     const to = now.value.owner;
+    if (from !== undefined && from !== to) this.outages.changedOwner(guest, from);
     if (from !== undefined && from !== null && to !== null && from !== to && this.#facts.has(guest)) {
       this.takeovers.push({ atMs: this.#queue.nowMs, guest, from, to });
     }

@@ -32,8 +32,10 @@ export type ViolationCode =
   | "FENCED_GRANTED"
   /** An incarnation was fenced by a majority while its lease could still be in force at the holder. */
   | "FENCED_ALIVE"
-  /** A copy was destroyed where it was owned and wanted. */
-  | "DESTROYED_WRONGLY"
+  /** Berth ended a guest although it was not told to and no other host can run it. */
+  | "ENDED_WITHOUT_CAUSE"
+  /** Berth paused a guest, or left it paused, although its host can reach a quorum. */
+  | "PAUSED_WITHOUT_CAUSE"
   /** The faults are over, the bound has passed, and the fleet is not whole. */
   | "NOT_RECOVERED"
   /** A host is lost or cut off, and D_A and ten seconds later a guest does not run where it could. */

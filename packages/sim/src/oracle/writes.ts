@@ -56,11 +56,6 @@ export class WriteOracle {
     return this.#log(disk).runs;
   }
 
-  /** Whether this copy ever executed by the protocol's doing. */
-  hasRun(process: GuestProcess): boolean {
-    return this.#runs.has(process);
-  }
-
   /** A write is on the disk. */
   landed(process: GuestProcess, where: string): void {
     const run = this.#runs.get(process);

@@ -60,12 +60,15 @@ export interface DrawOptions {
   readonly rare?: boolean;
   /** One host of every fleet of three or more is lost at some time and does not come back. */
   readonly lasting?: boolean;
+  /** Each seed draws which of `people`, `maintenance`, `data`, `lasting`, `rare` and `former` apply, besides those that are given. */
+  readonly mixed?: boolean;
   /** Faults in every fleet besides the drawn ones; for mutants. */
   readonly extra?: readonly Fault[];
 }
 
 /** The fleet of one seed. */
-export function drawFleet(seed: number, options: DrawOptions = {}): FleetSpec {
+export function drawFleet(seed: number, given: DrawOptions = {}): FleetSpec {
+  const options = given.mixed === true ? { ...drawMix(seed), ...given } : given;
   const random = Prng.stream(seed, "fleet");
   const fitting = sizes.filter(({ hosts }) => options.hosts === undefined || hosts === options.hosts);
   const size = fitting.length > 0 ? random.pick(fitting) : sizeFor(options.hosts ?? 3);
@@ -94,6 +97,19 @@ export function drawFleet(seed: number, options: DrawOptions = {}): FleetSpec {
   const recorded = options.data === true ? withData(maintained, window) : maintained;
   const fleet = options.former === true ? withFormerGuests(recorded, window) : recorded;
   return options.lasting === true ? withLostHost(fleet, settleMs(leaseMs), 15 * fenceMs) : fleet;
+}
+
+function drawMix(seed: number): DrawOptions {
+  const random = Prng.stream(seed, "mix");
+  const [people, maintenance, data] = [random.chance(0.5), random.chance(0.5), random.chance(0.4)];
+  return {
+    people,
+    maintenance,
+    data,
+    lasting: random.chance(0.25),
+    rare: random.chance(0.25),
+    former: random.chance(0.25),
+  };
 }
 
 /** From power on to every guest running: quarantine of the voters, claims, starts. */

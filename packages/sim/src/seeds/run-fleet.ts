@@ -17,6 +17,8 @@ export interface FleetResult {
   readonly events: number;
   readonly takeovers: number;
   readonly data: DataFigures;
+  /** How often each cause explained a pause or an end. */
+  readonly causes: Readonly<Record<string, number>>;
   readonly overlaps: readonly { readonly cause: string; readonly forMs: number }[];
 }
 
@@ -50,6 +52,7 @@ export function runFleet(spec: FleetSpec, options: WorldOptions = {}): FleetResu
     virtualMs: world.queue.nowMs,
     events: world.queue.scheduled,
     takeovers: world.oracle.takeovers.length,
+    causes: world.oracle.outages.causes,
     data: world.oracle.dataFigures,
     overlaps: world.oracle.executions.overlaps,
   };

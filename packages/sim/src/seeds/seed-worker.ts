@@ -1,48 +1,62 @@
+/** One worker of a long run: takes blocks of seeds and answers with their sums. */
 import { parentPort, workerData } from "node:worker_threads";
-import { mutantNamed } from "../mutants/all.ts";
 import type { DataFigures } from "../oracle/data.ts";
-import type { DrawOptions } from "./draw-fleet.ts";
-import { drawFleet } from "./draw-fleet.ts";
+import type { Violation } from "../oracle/violation.ts";
+import { type DrawOptions, drawFleet } from "./draw-fleet.ts";
 import { runFleet } from "./run-fleet.ts";
 
-/** One worker of a long run: takes blocks of seeds and answers with their sums, or with the first seed that failed. */
 export interface SeedBlock {
   readonly first: number;
   readonly count: number;
 }
 
-/** Sums over a block of seeds. */
-export interface BlockResult extends SeedBlock {
-  readonly failed: number | undefined;
-  readonly virtualMs: number;
-  readonly events: number;
-  readonly takeovers: number;
+export interface SeedSums {
+  ran: number;
+  virtualMs: number;
+  events: number;
+  takeovers: number;
+  readonly failures: { readonly seed: number; readonly violation: Violation }[];
   readonly data: DataFigures;
+  /** How often each cause explained a pause or an end. */
+  readonly causes: Record<string, number>;
 }
 
 /** What every block of a run has in common. */
 export interface SeedWorkerData {
   readonly draw: DrawOptions;
-  readonly mutant: string | undefined;
+  /** Continues after a violation. */
+  readonly keepGoing: boolean;
+}
+
+export function emptySums(): SeedSums {
+  const data = { windowsMs: [], staleInWindow: 0 };
+  return { ran: 0, virtualMs: 0, events: 0, takeovers: 0, failures: [], data, causes: {} };
+}
+
+export function addSums(sums: SeedSums, more: Readonly<SeedSums>): void {
+  for (const key of ["ran", "virtualMs", "events", "takeovers"] as const) sums[key] += more[key];
+  sums.failures.push(...more.failures);
+  sums.data.windowsMs.push(...more.data.windowsMs);
+  sums.data.staleInWindow += more.data.staleInWindow;
+  for (const [cause, count] of Object.entries(more.causes)) sums.causes[cause] = (sums.causes[cause] ?? 0) + count;
 }
 
 /** Runs a block of seeds in this thread. */
-export function runBlock(block: SeedBlock, { draw, mutant }: SeedWorkerData): BlockResult {
-  const world = mutant === undefined ? {} : mutantNamed(mutant).world;
-  let virtualMs = 0;
-  let events = 0;
-  let takeovers = 0;
-  const data: DataFigures = { windowsMs: [], staleInWindow: 0 };
-  for (let seed = block.first; seed < block.first + block.count; seed++) {
-    const result = runFleet(drawFleet(seed, draw), world);
-    virtualMs += result.virtualMs;
-    events += result.events;
-    takeovers += result.takeovers;
-    data.windowsMs.push(...result.data.windowsMs);
-    data.staleInWindow += result.data.staleInWindow;
-    if (result.violation !== undefined) return { ...block, failed: seed, virtualMs, events, takeovers, data };
+export function runBlock({ first, count }: SeedBlock, { draw, keepGoing }: SeedWorkerData): SeedSums {
+  const sums = emptySums();
+  for (let seed = first; seed < first + count && (keepGoing || sums.failures.length === 0); seed++)
+    addSums(sums, sumsOf(seed, draw));
+  return sums;
+}
+
+function sumsOf(seed: number, draw: DrawOptions): SeedSums {
+  try {
+    const { violation, ...result } = runFleet(drawFleet(seed, draw));
+    return { ...result, ran: 1, failures: violation === undefined ? [] : [{ seed, violation }] };
+  } catch (error) {
+    const violation = { code: "CORE_THREW", atMs: 0, text: `the simulator threw: ${String(error)}` } as const;
+    return { ...emptySums(), ran: 1, failures: [{ seed, violation }] };
   }
-  return { ...block, failed: undefined, virtualMs, events, takeovers, data };
 }
 
 parentPort?.on("message", (block: SeedBlock) => {

@@ -16,8 +16,6 @@ export interface Wish {
   modeChangedAtMs: number;
   /** Node numbers whose class matches. */
   eligible: readonly number[];
-  /** True time of the last change; hosts hear of it up to some seconds later. */
-  changedAtMs: number;
 }
 
 /** The world as faults, operators and questions about its wholeness see it. */
@@ -46,8 +44,6 @@ export interface Fleet {
   policyFor(machine: Machine): PromisedGuest[];
   /** Every machine hears of the present wishes, each in its own time. */
   spreadPolicy(): void;
-  /** An operator released this guest: a stop of it is not wrong. */
-  noteRelease(guest: string): void;
   /** Every two members that can talk connect. */
   connectAll(): void;
 }

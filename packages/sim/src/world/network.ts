@@ -90,6 +90,13 @@ export class Network<M> {
     return !this.#isCut(from, to);
   }
 
+  /** Whether it would also arrive for certain, and without delay. */
+  isClear(from: number, to: number): boolean {
+    const { loss, late } = this.weather;
+    if (this.#isCut(from, to) || loss > 0) return false;
+    return from === to || (late === 0 && this.#holdOut[from] === 0 && this.#holdIn[to] === 0);
+  }
+
   /** Cuts or (with -1) heals one direction. */
   cut(from: number, to: number, by: 1 | -1): void {
     const at = from * this.#size + to;

@@ -36,7 +36,6 @@ export class Operator {
     const owner = this.#fleet.oracle.claims.owner(guest)?.value.owner;
     const machine = owner === undefined || owner === null ? undefined : this.#fleet.machineNamed(owner);
     if (machine === undefined || !machine.answering) return;
-    this.#fleet.noteRelease(guest);
     this.tell(machine, to === machine ? { kind: "release", guest } : { kind: "release", guest, to: to.name });
   }
 

@@ -70,7 +70,6 @@ export class World implements Fleet {
   #disks = new Map<string, GuestDisk>();
   #byName = new Map<string, Machine>();
   #planting = false;
-  #released = new Set<string>();
 
   constructor(spec: FleetSpec, options: WorldOptions = {}) {
     this.spec = spec;
@@ -87,7 +86,6 @@ export class World implements Fleet {
       wanted: "running",
       promised: comesLater !== true,
       eligible,
-      changedAtMs: Number.NEGATIVE_INFINITY,
     }));
     const size = nodeCount(spec);
     this.network = new Network(this.queue, Prng.stream(spec.seed, "network"), size, (envelope) =>
@@ -100,7 +98,7 @@ export class World implements Fleet {
     const config = firstConfig(spec, this.profile);
     this.machines = Array.from({ length: size }, (_, node) => this.#makeMachine(node, ports, config));
     for (const machine of this.machines) this.#byName.set(machine.name, machine);
-    this.oracle = new Oracle(this.queue, oracleTimes(spec, this.profile), this.machines, this.#facts());
+    this.oracle = new Oracle(this, oracleTimes(spec, this.profile), this.#facts());
     this.oracle.watchData(this.#data.values());
     this.oracle.claims.addConfig(config);
     this.operator = new Operator(this);
@@ -118,7 +116,12 @@ export class World implements Fleet {
 
   /** Each of these happens at its time. */
   plan(faults: readonly Fault[]): void {
-    for (const fault of faults) this.queue.at(fault.atMs, (due: Fault) => injectFault(this, this.operator, due), fault);
+    const inject = (fault: Fault): void => {
+      injectFault(this, this.operator, fault);
+      // It may be over before the next regular sample.
+      this.oracle.outages.sample();
+    };
+    for (const fault of faults) this.queue.at(fault.atMs, inject, fault);
   }
 
   get verbose(): boolean {
@@ -166,10 +169,6 @@ export class World implements Fleet {
   /** The number in whose classes a machine is: its own, unless it goes by another one's name. */
   #placeOf(machine: Machine): number {
     return (this.#byName.get(machine.identity) ?? machine).node;
-  }
-
-  noteRelease(guest: string): void {
-    this.#released.add(guest);
   }
 
   /** Two machines can talk again, or one of them has started: both connect. */
@@ -266,12 +265,14 @@ export class World implements Fleet {
         if (node >= spec.hosts + spec.witnesses)
           this.queue.after(memberHeardMs, () => this.#spreadMembers(), undefined);
       },
+      delivered: (node, event) => this.oracle.outages.delivered(this.machineAt(node), event),
       agentStarted: (node) => {
         const machine = this.machineAt(node);
         for (const peer of this.members()) this.connect(machine, peer);
       },
       resetHost: (node) => {
         const machine = this.machineAt(node);
+        this.oracle.outages.reset(machine);
         machine.addOffReason(1);
         this.queue.after(bootMs, (target: Machine) => target.addOffReason(-1), machine);
       },
@@ -298,6 +299,7 @@ export class World implements Fleet {
       {
         written: (key, value, batch) => this.#written(node, key, value, batch),
         executionChanged: (process, executing) => this.#executionChanged(this.machineAt(node), process, executing),
+        ordered: (order, guest) => this.oracle.outages.ordered(this.machineAt(node), order, guest),
         landed: (process, waking) => {
           if (!waking) this.oracle.writes.landed(process, this.machineAt(node).name);
         },
@@ -328,7 +330,6 @@ export class World implements Fleet {
 
   #ended(machine: Machine, process: GuestProcess, by: EndedBy): void {
     if (this.verbose) this.say(machine.name, `${process.guest} is off (${by})`);
-    this.oracle.ended(machine, process, by);
     machine.agent?.observe();
   }
 
@@ -347,8 +348,6 @@ export class World implements Fleet {
     return guestFacts(this.spec.guests, {
       nowMs: () => this.queue.nowMs,
       wish: (index) => this.wishes[index],
-      placeOf: (machine) => this.#placeOf(machine),
-      mayLeave: (guest, machine) => this.draining.has(machine.node) || this.#released.has(guest),
     });
   }
 }

@@ -1,0 +1,90 @@
+import { productionRules } from "@berth/claims/testing";
+import type { Fault } from "../faults/faults.ts";
+import { productionBuilds } from "../host/builds.ts";
+import { buildsWith, type Mutant, mutant, withRules } from "./mutant.ts";
+import { anyHost, story } from "./story-fleet.ts";
+
+const outage = (forMs: number): Fault => ({ atMs: 20_000, kind: "outage", forMs });
+
+/** These keep the first two guarantees and leave the fleet whole in the end, so only the oracle of the third catches them. */
+export const outageMutants: readonly Mutant[] = [
+  withRules(
+    {
+      name: "pauses-early",
+      weakens: "a host gives its lease up with half of it left",
+      seeds: 0,
+      directed: [story([outage(2_000)])],
+    },
+    { holderPassed: (deadline, now) => productionRules.holderPassed(deadline, { ...now, bootMs: now.bootMs + 2_000 }) },
+  ),
+  withRules(
+    {
+      name: "needs-every-voter",
+      weakens: "a lease takes all voters, so the loss of one pauses every guest",
+      seeds: 0,
+      directed: [story([{ atMs: 20_000, kind: "power-loss", host: 3, forMs: 10_000 }])],
+    },
+    { isQuorum: (voters, acks) => voters.every((voter) => [...acks].includes(voter)) },
+  ),
+  mutant(
+    {
+      name: "resumes-late",
+      weakens: "after an outage, guests stay paused until many renewals have succeeded",
+      seeds: 0,
+      directed: [story([outage(6_000)])],
+    },
+    { builds: { ...productionBuilds, host: (init) => buildsWith({ mayResume: hesitant(40) }).host(init) } },
+  ),
+  mutant(
+    {
+      name: "reset-without-need",
+      weakens: "the watchdog device is not fed for a while after a pause, although every guest has stopped",
+      seeds: 0,
+      directed: [story([outage(15_000)], "lan-watchdog")],
+    },
+    { builds: { ...productionBuilds, deadMan: () => buildsWith({ feedsWatchdog: starving() }).deadMan() } },
+  ),
+  withRules(
+    {
+      name: "migrated-copy-is-dropped",
+      weakens: "a guest boots at the destination of a flawless migration",
+      seeds: 0,
+      directed: [story([anyHost, { atMs: 20_000, kind: "move", guest: 0, to: 1 }])].map((spec) => ({
+        ...spec,
+        guests: spec.guests.map((guest) => ({ ...guest, promise: { movable: true } })),
+      })),
+    },
+    { resumesArrived: () => false },
+  ),
+  withRules(
+    {
+      name: "drain-stops-for-nobody",
+      weakens: "a drain shuts a guest down although its only destination was lost long ago",
+      seeds: 0,
+      directed: [
+        story([
+          { atMs: 10_000, kind: "class", guest: 0, hosts: [0, 1] },
+          { atMs: 30_000, kind: "hold", host: 0, subject: "guest/web1", forMs: 70_000 },
+          { atMs: 32_000, kind: "drain", host: 0 },
+          { atMs: 33_000, kind: "power-loss", host: 1, forMs: 100_000 },
+        ]),
+      ],
+    },
+    { drainLimit: () => "down" },
+  ),
+];
+
+/** Allows only every `count`th resume. */
+function hesitant(count: number): typeof productionRules.mayResume {
+  let asked = 0;
+  return (view) => productionRules.mayResume(view) && asked++ % count === 0;
+}
+
+/** Stops feeding for 100 polls whenever a guest has had to be stopped. */
+function starving(): typeof productionRules.feedsWatchdog {
+  let polls = 0;
+  return (unstopped) => {
+    polls = unstopped > 0 ? 100 : polls - 1;
+    return polls <= 0;
+  };
+}

@@ -1,0 +1,53 @@
+/** What policy and operators have told one host, recorded as it is delivered. Each question is whether that held at any time since a given one. */
+import type { HostEvent, PromisedGuest } from "@berth/claims";
+
+const never = Number.NEGATIVE_INFINITY;
+const inForce = Number.POSITIVE_INFINITY;
+
+export class Instructions {
+  #drainUntilMs = never;
+  #switchingOff = false;
+  #policies: { readonly guests: readonly PromisedGuest[]; untilMs: number }[] = [];
+  readonly #released = new Set<string>();
+
+  delivered(event: HostEvent, nowMs: number): void {
+    if (event.kind === "start") this.#switchingOff = false;
+    if (event.kind === "policy") {
+      const last = this.#policies.at(-1);
+      if (last !== undefined) last.untilMs = nowMs;
+      this.#policies.push({ guests: event.guests, untilMs: inForce });
+    }
+    if (event.kind !== "operator") return;
+    const { command } = event;
+    if (command.kind === "switching-off") this.#switchingOff = true;
+    if (command.kind === "release" || (command.kind === "move" && command.boots)) this.#released.add(command.guest);
+    if (command.kind === "undrain") this.#drainUntilMs = Math.min(this.#drainUntilMs, nowMs);
+    if (command.kind === "drain") this.#drainUntilMs = inForce;
+  }
+
+  /** The guest has left this host, so its release is done. */
+  left(guest: string): void {
+    this.#released.delete(guest);
+  }
+
+  isReleased(guest: string): boolean {
+    return this.#switchingOff || this.#released.has(guest);
+  }
+
+  isDrained(sinceMs: number): boolean {
+    return this.#drainUntilMs >= sinceMs;
+  }
+
+  /** The guest's promises since then. If policy has dropped the guest, its last promise stays in force. */
+  promises(guest: string, sinceMs: number): PromisedGuest[] {
+    const found: PromisedGuest[] = [];
+    let isInForce = true;
+    for (const { guests, untilMs } of this.#policies.toReversed()) {
+      if (untilMs < sinceMs && !isInForce) break;
+      const promise = guests.find((each) => each.guest === guest);
+      if (promise !== undefined) found.push(promise);
+      isInForce = promise === undefined;
+    }
+    return found;
+  }
+}

@@ -1,0 +1,157 @@
+/** Every reason for which Berth may pause or end a guest. docs/protocol.md lists the exceptions under the same names. */
+import { grantMs, type PromisedGuest } from "@berth/claims";
+import type { GuestProcess } from "../host/guest-process.ts";
+import type { Order } from "../host/hypervisor.ts";
+import type { Machine } from "../host/machine.ts";
+import { incarnationOf } from "./oracle.ts";
+import type { CopyHistory, HostHistory, OutageOracle } from "./outages.ts";
+
+export interface Harm {
+  /** `long pause`: the guest is still paused, although its host has had a quorum and the time to resume it. */
+  readonly kind: "pause" | "long pause" | "end";
+  readonly order: Order | "reset";
+  readonly machine: Machine;
+  readonly process: GuestProcess;
+  readonly host: HostHistory;
+  readonly copy: CopyHistory;
+  readonly nowMs: number;
+  /** The earliest time at which the order can have been decided. */
+  readonly decidedMs: number;
+  readonly oracle: OutageOracle;
+}
+
+type Causes = Readonly<Record<string, (harm: Harm) => boolean>>;
+
+/** A peer's last report counts for this long, or for D_A if that is longer. */
+const reportMs = 30_000;
+/** The product tries to resume a copy for two minutes. */
+const refusedMs = 100_000;
+
+/** What the guarantee itself allows. */
+const allowed: Causes = {
+  "no quorum": (harm) => harm.kind === "pause" && hasNoQuorum(harm),
+  "told by policy": (harm) => harm.kind === "end" && promises(harm).some(({ wanted }) => wanted === "down"),
+  "told by on_isolated": (harm) => harm.kind === "end" && promises(harm).some((promise) => goesDown(harm, promise)),
+  "told by an operator": (harm) =>
+    harm.kind === "end" && (harm.host.instructions.isReleased(harm.process.guest) || isDrainedDown(harm)),
+  "told to make room": (harm) => harm.kind === "end" && promises(harm).some(({ wishes }) => wishes?.priority === 0),
+  "handed to another host": (harm) =>
+    harm.kind === "end" && mustLeave(harm) && (harm.copy.isEnding || canRunElsewhere(harm, harm.decidedMs)),
+  "another host has it": (harm) => {
+    if (harm.copy.isOvertaken || isClaimedElsewhere(harm)) return true;
+    return harm.process.executions > 0 && isDuplicate(harm);
+  },
+};
+
+/** What the first guarantee forces. */
+const exceptions: Causes = {
+  "fenced host": ({ machine, host, oracle }) => {
+    const { claims } = oracle.fleet.oracle;
+    const inc = incarnationOf(machine);
+    const isFenced = inc <= claims.fencedOnDisks(machine.identity) || inc === host.corneredInc;
+    return isFenced && (inc <= host.contestedInc || claims.wasReset);
+  },
+  "lost identity": (harm) => {
+    const { machine, copy, oracle } = harm;
+    const isCloned = oracle.fleet.clones.some(({ identity }) => identity === machine.identity);
+    return machine.wipedAtMs > copy.resumedMs || (isCloned && hasNoQuorum(harm));
+  },
+  "unclaimed copy": ({ machine, process, copy, oracle }) => {
+    const isFromGossip = oracle.fleet.spec.guests.some(
+      ({ name, changesMode }) => name === process.guest && changesMode,
+    );
+    const isUnclaimed = !machine.disk.records.has(`owned/${process.guest}`) || copy.resumedMs < copy.haltedMs;
+    return isUnclaimed && (process.handMade || process.byHand || (isFromGossip && process.paused));
+  },
+  "interrupted handover": ({ kind, machine, process, copy, oracle }) => {
+    const source = oracle.seen(process.restoredFrom)?.machine;
+    if (kind !== "end" || process.executions > 0 || source === undefined) return false;
+    return [source, machine].some((each) => {
+      return Math.max(oracle.reach.of(each).lostMs, oracle.host(each).stalledMs) >= copy.seenMs;
+    });
+  },
+  "locked out of its disk": ({ kind, process, nowMs }) =>
+    kind === "end" && nowMs - (process.refusedSinceMs ?? nowMs) > refusedMs,
+  "cannot be stopped": (harm) => {
+    const { order, machine, oracle } = harm;
+    if (order !== "reset") return false;
+    const isStuck = [...machine.hypervisor.processes.values()].some(({ unkillable, isDying }) => unkillable || isDying);
+    return isStuck || harm.host.impairedMs > harm.nowMs - oracle.profile.watchdogMs;
+  },
+};
+
+/** Known faults of the product, which the first guarantee does not force. */
+const excused: Causes = {
+  "suspend did not return": (harm) => harm.order === "kill" && hasNoQuorum(harm),
+  "slow state disk": ({ nowMs, oracle }) =>
+    oracle.fleet.machines.some((each) => oracle.host(each).slowDiskMs > nowMs - oracle.profile.fenceMs),
+  "voter change": ({ kind, nowMs, oracle }) =>
+    kind !== "end" && oracle.reach.changingMs > nowMs - 3 * oracle.profile.fenceMs,
+};
+
+const causes = Object.entries({ ...allowed, ...exceptions, ...excused });
+
+/** The name of the first cause that holds. */
+export function causeOf(harm: Harm): string | undefined {
+  return causes.find(([, holds]) => holds(harm))?.[0];
+}
+
+function promises({ host, process, decidedMs }: Harm): PromisedGuest[] {
+  return host.instructions.promises(process.guest, decidedMs);
+}
+
+function hasNoQuorum({ oracle, machine, nowMs }: Harm): boolean {
+  return oracle.reach.of(machine).leaseDueMs <= nowMs;
+}
+
+function goesDown(harm: Harm, { onIsolated }: PromisedGuest): boolean {
+  if (onIsolated.kind !== "down" && onIsolated.kind !== "pause-then-down") return false;
+  const afterMs = onIsolated.kind === "down" ? 0 : onIsolated.afterMs;
+  return harm.copy.isEnding || harm.oracle.reach.of(harm.machine).leaseDueMs + afterMs <= harm.nowMs;
+}
+
+function mustLeave(harm: Harm): boolean {
+  return harm.host.instructions.isDrained(harm.decidedMs) || promises(harm).some(({ eligible }) => !eligible);
+}
+
+/** A drain accepts that a guest stays off if no other host could take it when the drain was ordered. */
+function isDrainedDown(harm: Harm): boolean {
+  return harm.host.instructions.isDrained(harm.decidedMs) && harm.host.stranded.has(harm.process.guest);
+}
+
+function canRunElsewhere({ oracle, machine, process }: Harm, atMs: number): boolean {
+  const sinceMs = atMs - knownMs(oracle);
+  return oracle.fleet.machines.some((other) => {
+    if (other === machine || oracle.reach.of(other).upMs < sinceMs) return false;
+    const { instructions } = oracle.host(other);
+    return instructions.promises(process.guest, sinceMs).some(({ eligible }) => eligible);
+  });
+}
+
+function isClaimedElsewhere({ oracle, machine, process }: Harm): boolean {
+  return oracle.namesOf(process.guest).some((guest) => {
+    const owner = oracle.fleet.oracle.claims.owner(guest)?.value.owner ?? null;
+    // After a migration, the source has the claim until it hands it over.
+    if (process.executions === 0 && owner === oracle.seen(process.restoredFrom)?.machine.identity) return false;
+    return (
+      owner !== null && (owner !== machine.identity || guest !== process.guest) && !isGossip(oracle, machine, guest)
+    );
+  });
+}
+
+function isGossip(oracle: OutageOracle, machine: Machine, guest: string): boolean {
+  const { instructions, promptMs } = oracle.host(machine);
+  return instructions.promises(guest, promptMs).every(({ mode }) => mode === "gossip");
+}
+
+/** Without a claim at the voters, a copy yields to one that another host reports. */
+function isDuplicate(harm: Harm): boolean {
+  const { oracle, machine, process, copy, decidedMs } = harm;
+  const isOwner = oracle.fleet.oracle.claims.owner(process.guest)?.value.owner === machine.identity;
+  const hasNoClaim = !isOwner || promises(harm).some(({ mode }) => mode === "gossip");
+  return hasNoClaim && copy.rivalMs >= Math.min(decidedMs, copy.haltedMs) - knownMs(oracle);
+}
+
+function knownMs({ profile }: OutageOracle): number {
+  return Math.max(grantMs(profile), reportMs);
+}

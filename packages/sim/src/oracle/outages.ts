@@ -1,0 +1,265 @@
+/**
+ * The third guarantee: Berth ends no guest unless it was told to or another host can run it, and pauses none while its host can reach a quorum.
+ *
+ * A pause or an end is judged when Berth orders it, because a call to the hypervisor cannot be withdrawn. It needs one of the causes in
+ * `outage-causes.ts`. A pause must also end once its cause has.
+ */
+import { grantMs, type HostEvent, type Message, type Profile } from "@berth/claims";
+import type { GuestProcess } from "../host/guest-process.ts";
+import type { Order } from "../host/hypervisor.ts";
+import type { Machine } from "../host/machine.ts";
+import { entryOf } from "../time/map-entry.ts";
+import type { Fleet } from "../world/fleet.ts";
+import { Instructions } from "./instructions.ts";
+import { incarnationOf } from "./oracle.ts";
+import { causeOf, type Harm } from "./outage-causes.ts";
+import { QuorumReach } from "./quorum-reach.ts";
+
+/** From a decision to its order, on a host with a healthy disk. */
+const decisionMs = 500;
+/** Besides two renewals: a failed resume is repeated within 4 s, and the agent must have heard its dead-man and listed its guests. */
+const resumeMs = 6_000;
+const never = Number.NEGATIVE_INFINITY;
+
+export interface HostHistory {
+  readonly instructions: Instructions;
+  /** The latest sample at which no order could be waiting for the disk or for a stopped agent. */
+  promptMs: number;
+  stalledMs: number;
+  slowDiskMs: number;
+  /** The latest sample at which hypervisor, dead-man or storage would have kept a guest from resuming. */
+  impairedMs: number;
+  /** The latest incarnation that a voter had fenced while it was without a quorum for D_A. */
+  corneredInc: number;
+  /** The latest incarnation that was fenced by an operator, or by a host that may run one of its guests. */
+  contestedInc: number;
+  /** Guests that it has tried to claim. */
+  readonly claimed: Set<string>;
+  /** Guests that no other host was ready for when its drain was ordered. */
+  readonly stranded: Set<string>;
+}
+
+export interface CopyHistory {
+  readonly machine: Machine;
+  /** When it was first seen. */
+  readonly seenMs: number;
+  /** When Berth last ordered it to resume. */
+  resumedMs: number;
+  /** When it last stopped executing. */
+  haltedMs: number;
+  /** The latest sample at which it executed, or was kept from it by something other than Berth. */
+  excusedMs: number;
+  /** The latest time at which another host had a process or a claim for its disk. */
+  rivalMs: number;
+  /** Another process has executed on its disk since it last did. */
+  isOvertaken: boolean;
+  /** An order to end it had a cause. */
+  isEnding: boolean;
+}
+
+export class OutageOracle {
+  /** How often each cause explained a pause or an end. */
+  readonly causes: Record<string, number> = {};
+  readonly fleet: Fleet;
+  readonly reach: QuorumReach;
+  readonly #hosts = new Map<Machine, HostHistory>();
+  readonly #copies = new WeakMap<GuestProcess, CopyHistory>();
+  readonly #onSample = (): void => {
+    this.sample();
+    this.fleet.queue.after(this.profile.renewMs / 4, this.#onSample, undefined);
+  };
+
+  constructor(fleet: Fleet) {
+    this.fleet = fleet;
+    this.reach = new QuorumReach(fleet);
+    fleet.queue.after(0, this.#onSample, undefined);
+  }
+
+  get profile(): Profile {
+    const config = this.fleet.oracle.claims.latestConfig();
+    if (config === undefined) throw new TypeError("the fleet has no configuration");
+    return config.profile;
+  }
+
+  host(machine: Machine): HostHistory {
+    return entryOf(this.#hosts, machine, () => ({
+      ...{ instructions: new Instructions(), claimed: new Set<string>(), stranded: new Set<string>() },
+      ...{ corneredInc: 0, contestedInc: 0 },
+      ...{ promptMs: 0, stalledMs: never, slowDiskMs: never, impairedMs: never },
+    }));
+  }
+
+  copy(machine: Machine, process: GuestProcess): CopyHistory {
+    let copy = this.#copies.get(process);
+    if (copy === undefined) {
+      const { nowMs } = this.fleet.queue;
+      const times = { seenMs: nowMs, resumedMs: never, haltedMs: nowMs, excusedMs: nowMs, rivalMs: never };
+      copy = { machine, ...times, isOvertaken: false, isEnding: false };
+      this.#copies.set(process, copy);
+    }
+    return copy;
+  }
+
+  /** The history of a process that has been seen on some host. */
+  seen(process: GuestProcess | undefined): CopyHistory | undefined {
+    return process && this.#copies.get(process);
+  }
+
+  /** The names under which a guest's disk is promised. */
+  namesOf(guest: string): string[] {
+    const { guests } = this.fleet.spec;
+    const index = guests.findIndex(({ name }) => name === guest);
+    const disk = guests[index]?.twinOf ?? index;
+    return guests.filter(({ twinOf }, at) => (twinOf ?? at) === disk).map(({ name }) => name);
+  }
+
+  delivered(machine: Machine, event: HostEvent): void {
+    const { instructions, stranded } = this.host(machine);
+    instructions.delivered(event, this.fleet.queue.nowMs);
+    if (event.kind !== "operator" || event.command.kind !== "drain") return;
+    for (const { name } of this.fleet.spec.guests)
+      if (!this.fleet.machines.some((other) => other !== machine && this.#isReady(other, machine, name)))
+        stranded.add(name);
+  }
+
+  /** It has been able to take the guest for so long that `peer` must know. */
+  #isReady(machine: Machine, peer: Machine, guest: string): boolean {
+    const sinceMs = this.fleet.queue.nowMs - grantMs(this.profile) - resumeMs;
+    const { instructions, impairedMs, stalledMs } = this.host(machine);
+    const troubleMs = Math.max(impairedMs, stalledMs, this.reach.of(machine).lostMs, this.reach.of(peer).lostMs);
+    if (troubleMs >= sinceMs || instructions.isDrained(sinceMs) || !this.reach.isLinked(machine, peer)) return false;
+    const promises = instructions.promises(guest, sinceMs);
+    return promises.length > 0 && promises.every(({ eligible }) => eligible) && !this.fleet.oracle.data.has(guest);
+  }
+
+  /** Another claim of the guest was chosen, so a release of it is done. */
+  changedOwner(guest: string, from: string | null): void {
+    for (const machine of this.fleet.machines)
+      if (machine.identity === from && !machine.hypervisor.processes.has(guest))
+        this.host(machine).instructions.left(guest);
+  }
+
+  sent(from: Machine, message: Message): void {
+    if (message.kind === "accept")
+      for (const { guest, value } of message.values)
+        if (value.owner === from.identity) this.host(from).claimed.add(guest);
+    if (message.kind !== "fence") return;
+    const { instructions, promptMs } = this.host(from);
+    const mayRun = (guest: string): boolean =>
+      from.hypervisor.processes.has(guest) ||
+      instructions.promises(guest, promptMs - this.profile.fenceMs).some(({ eligible }) => eligible);
+    for (const machine of this.fleet.machines) {
+      const target = this.host(machine);
+      if (machine.identity !== message.host || target.contestedInc >= message.inc) continue;
+      const isWanted = [...target.claimed].some((guest) => this.namesOf(guest).some(mayRun));
+      if (isWanted || message.confirmedBy !== undefined) target.contestedInc = message.inc;
+    }
+  }
+
+  executionChanged(machine: Machine, process: GuestProcess, executing: boolean): void {
+    const { nowMs } = this.fleet.queue;
+    const copy = this.copy(machine, process);
+    copy.excusedMs = nowMs;
+    copy.haltedMs = nowMs;
+    if (executing) copy.isOvertaken = false;
+    for (const other of this.fleet.machines) {
+      for (const name of this.namesOf(process.guest)) {
+        const rival = other.hypervisor.processes.get(name);
+        if (rival === undefined || rival === process || (rival.isMoving && rival.restoredFrom === process)) continue;
+        const history = this.copy(other, rival);
+        history.isOvertaken ||= !other.hypervisor.isExecuting(rival);
+        history.rivalMs = nowMs;
+        copy.rivalMs = nowMs;
+      }
+    }
+  }
+
+  /** Berth has asked the hypervisor or the kernel to do this. */
+  ordered(machine: Machine, order: Order, guest: string): void {
+    const process = machine.hypervisor.processes.get(guest);
+    if (process === undefined) return;
+    const copy = this.copy(machine, process);
+    if (order === "resume") copy.resumedMs = this.fleet.queue.nowMs;
+    if (order === "suspend" && machine.hypervisor.isExecuting(process)) this.#judge("pause", order, machine, process);
+    if (order === "shutdown" || order === "destroy" || order === "kill") this.#end(order, machine, process);
+  }
+
+  /** The watchdog device ends every guest of the host. */
+  reset(machine: Machine): void {
+    for (const process of machine.hypervisor.processes.values()) this.#end("reset", machine, process);
+  }
+
+  sample(): void {
+    const { machines, queue, oracle } = this.fleet;
+    const { nowMs } = queue;
+    const { profile } = this;
+    this.reach.sample(profile);
+    for (const machine of machines) {
+      const host = this.host(machine);
+      const { disk, hypervisor } = machine;
+      if (disk.slowMs > 0 || disk.settledAtMs(nowMs) > nowMs + decisionMs / 5) host.slowDiskMs = nowMs;
+      if (host.slowDiskMs === nowMs || machine.agent?.halted === true) host.stalledMs = nowMs;
+      if (nowMs - host.stalledMs > decisionMs) host.promptMs = nowMs;
+      if (!hypervisor.libvirtdUp || hypervisor.slowness > 1 || machine.deadMan?.halted !== false)
+        host.impairedMs = nowMs;
+      if (machine.storage.lostMs !== undefined) host.impairedMs = nowMs;
+      if (hypervisor.processes.size === 0) continue;
+      const inc = incarnationOf(machine);
+      const isLong = nowMs - this.reach.of(machine).leaseDueMs >= grantMs(profile);
+      if (isLong && inc <= oracle.claims.fencedAnywhere(machine.identity)) host.corneredInc = inc;
+      for (const process of hypervisor.processes.values()) this.#sampleCopy(machine, process);
+    }
+  }
+
+  #sampleCopy(machine: Machine, process: GuestProcess): void {
+    const { machines, queue } = this.fleet;
+    const { nowMs } = queue;
+    const copy = this.copy(machine, process);
+    const { guest } = process;
+    const isRival = (other: Machine): boolean =>
+      other !== machine &&
+      (other.hypervisor.processes.has(guest) || (other.powered && other.disk.records.has(`owned/${guest}`)));
+    if (machines.some(isRival)) copy.rivalMs = nowMs;
+    if (machine.hypervisor.isExecuting(process) || !this.#couldResume(machine, process)) {
+      copy.excusedMs = nowMs;
+      return;
+    }
+    const { impairedMs, stalledMs } = this.host(machine);
+    const pausedMs = nowMs - Math.max(copy.excusedMs, this.reach.of(machine).lostMs, impairedMs, stalledMs);
+    if (pausedMs <= 2 * this.profile.renewMs + resumeMs) return;
+    copy.excusedMs = nowMs;
+    this.#judge("long pause", "suspend", machine, process);
+  }
+
+  #couldResume({ hypervisor, isPolicyBroken }: Machine, process: GuestProcess): boolean {
+    if (process.executions === 0 || process.pausedByHand || process.isMoving || isPolicyBroken) return false;
+    if (process.unkillable || process.isDying || process.refusedSinceMs !== undefined) return false;
+    return !hypervisor.isBusyWith(process.guest);
+  }
+
+  #end(order: Order | "reset", machine: Machine, process: GuestProcess): void {
+    const source = this.seen(process.restoredFrom);
+    const isLeftAtSource = source?.machine.hypervisor.processes.get(process.guest) === process.restoredFrom;
+    const hasMemory = process.executions > 0 || (process.copiedAfter !== undefined && !isLeftAtSource);
+    if (hasMemory && !process.isDying) this.#judge("end", order, machine, process);
+  }
+
+  #judge(kind: Harm["kind"], order: Harm["order"], machine: Machine, process: GuestProcess): void {
+    if (kind !== "long pause") this.sample();
+    const { nowMs } = this.fleet.queue;
+    const [host, copy] = [this.host(machine), this.copy(machine, process)];
+    const decidedMs = host.promptMs - decisionMs;
+    const cause = causeOf({ kind, order, machine, process, host, copy, nowMs, decidedMs, oracle: this });
+    const where = `${process.guest} on ${machine.name}`;
+    if (cause !== undefined) {
+      const name = `${kind}: ${cause}`;
+      if (!copy.isEnding) this.causes[name] = (this.causes[name] ?? 0) + 1;
+      copy.isEnding ||= kind === "end";
+    } else if (kind === "end")
+      this.fleet.oracle.report("ENDED_WITHOUT_CAUSE", `${order} of ${where}: not asked for, and not for another host`);
+    else {
+      const what = kind === "pause" ? "is paused" : "stays paused";
+      this.fleet.oracle.report("PAUSED_WITHOUT_CAUSE", `${where} ${what} although its host can reach a quorum`);
+    }
+  }
+}

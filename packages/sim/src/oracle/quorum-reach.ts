@@ -1,0 +1,113 @@
+/**
+ * Which hosts can reach a quorum, sampled from links, processes and disks. Whether a host makes use of that is what is being checked, so its
+ * lease plays no part here.
+ */
+import type { Configuration, DurableRecord, Profile } from "@berth/claims";
+import type { Machine } from "../host/machine.ts";
+import type { Fleet } from "../world/fleet.ts";
+import { fencedBy } from "./claims.ts";
+import { voterOf } from "./oracle.ts";
+
+/** A round trip, with the syncs of a healthy disk at both ends. */
+const roundTripMs = 150;
+const never = Number.NEGATIVE_INFINITY;
+
+export interface Reach {
+  /** Start of the present period with a quorum; infinity while there is none. */
+  sinceMs: number;
+  /** The latest sample without a quorum. */
+  lostMs: number;
+  /** A host that renews on time holds a lease until then at least. */
+  leaseDueMs: number;
+  /** The latest sample at which its agent was running. */
+  upMs: number;
+  /** The latest sample at which its agent was not running, or was a new process. */
+  downMs: number;
+  /** The voters that it has reached in every sample since the given time. */
+  readonly voters: Map<Machine, number>;
+  agent: Machine["agent"];
+}
+
+export class QuorumReach {
+  readonly #fleet: Fleet;
+  readonly #reaches = new Map<Machine, Reach>();
+  /** The latest sample during a voter change. */
+  changingMs = never;
+  #configNumber = 1;
+
+  constructor(fleet: Fleet) {
+    this.#fleet = fleet;
+  }
+
+  of(machine: Machine): Reach {
+    let reach = this.#reaches.get(machine);
+    if (reach === undefined) {
+      const times = { lostMs: never, leaseDueMs: never, upMs: never, downMs: never };
+      reach = { ...times, sinceMs: Number.POSITIVE_INFINITY, voters: new Map(), agent: undefined };
+      this.#reaches.set(machine, reach);
+    }
+    return reach;
+  }
+
+  sample(profile: Profile): void {
+    const { machines, queue, oracle } = this.#fleet;
+    const { nowMs } = queue;
+    for (const machine of machines) {
+      const reach = this.of(machine);
+      if (machine.answering) reach.upMs = nowMs;
+      if (!machine.answering || reach.agent !== machine.agent) reach.downMs = nowMs;
+      reach.agent = machine.agent;
+    }
+    const latest = oracle.claims.latestConfig();
+    const active = oracle.claims.configNumbered(oracle.claims.activeNumber());
+    if (latest === undefined || active === undefined) return;
+    if (latest !== active || latest.number !== this.#configNumber) this.changingMs = nowMs;
+    this.#configNumber = latest.number;
+    for (const machine of machines) {
+      if (!machine.member || !machine.isHypervisor) continue;
+      const reach = this.of(machine);
+      // A voter change needs both sets.
+      const nextMs = latest === active ? never : this.#majoritySinceMs(machine, latest, false);
+      reach.sinceMs = Math.max(this.#majoritySinceMs(machine, active, true), nextMs);
+      if (reach.sinceMs >= nowMs) reach.lostMs = nowMs;
+      const renewedMs = nowMs - profile.renewMs * (1 + 2 * profile.rho) - roundTripMs;
+      if (reach.sinceMs <= renewedMs) reach.leaseDueMs = renewedMs + profile.fenceMs * (1 - 2 * profile.rho);
+    }
+  }
+
+  /** Since when the host has reached one and the same majority; infinity if it reaches none. */
+  #majoritySinceMs(machine: Machine, config: Configuration, isActive: boolean): number {
+    const fleet = this.#fleet;
+    const { nowMs } = fleet.queue;
+    const { voters } = this.of(machine);
+    const sinceMs: number[] = [];
+    for (const { voter, host } of config.voters) {
+      const peer = fleet.machineNamed(host);
+      if (peer === undefined) continue;
+      const isThere = voterOf(peer) === voter && this.isLinked(machine, peer);
+      const mayGrant =
+        !isActive || (Math.max(1, fleet.oracle.claims.activeOf(voter)) >= config.number && admits(peer, machine));
+      if (!isThere || !mayGrant) voters.delete(peer);
+      else {
+        if (!voters.has(peer)) voters.set(peer, nowMs);
+        sinceMs.push(voters.get(peer) ?? nowMs);
+      }
+    }
+    return sinceMs.sort((a, b) => a - b)[Math.floor(config.voters.length / 2)] ?? Number.POSITIVE_INFINITY;
+  }
+
+  /** Both agents run, and no message between them is lost or late. */
+  isLinked(a: Machine, b: Machine): boolean {
+    const { network, queue } = this.#fleet;
+    const areUp = this.of(a).downMs < queue.nowMs && this.of(b).downMs < queue.nowMs;
+    return areUp && network.isClear(a.node, b.node) && network.isClear(b.node, a.node);
+  }
+}
+
+/** The voter's disk has this machine's incarnation, and has not fenced it. */
+function admits(voter: Machine, host: Machine): boolean {
+  const known = voter.disk.records.get(`voter-host/${host.identity}`) as DurableRecord | undefined;
+  const own = host.disk.records.get("identity") as DurableRecord | undefined;
+  if (known?.kind !== "voter-host" || own?.kind !== "identity") return false;
+  return known.value.nonce === own.value.nonce && fencedBy(known.value) < own.value.inc;
+}
