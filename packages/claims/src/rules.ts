@@ -19,7 +19,7 @@ import type { DeadManFeed, FeedGuest } from "./ready.ts";
 import type { DurableRecord } from "./records.ts";
 import type { StateVersion } from "./state-version.ts";
 import { bothPassed, eitherPassed } from "./time.ts";
-import type { Ballot, ClaimValue, Configuration, HostId, KnownHost, Profile, VoterId } from "./words.ts";
+import type { Ballot, ClaimValue, Configuration, HostId, KnownHost, Profile, Register, VoterId } from "./words.ts";
 
 /** The voter's view of a lease when a claimant wants it ended. */
 export interface LeaseView {
@@ -102,6 +102,15 @@ export const productionRules = Object.freeze({
 
   /** The copy for the new set comes from a majority of sealed voters, never from one. */
   copiesFrom: isQuorum,
+  /** What changed since a baseline ends a snapshot, so only a sealed voter serves it. */
+  endsSnapshot: (isSealed: boolean): boolean => isSealed,
+  /** Registers are replaced, never modified: every one that is not the baseline's is sent after the seal. */
+  changedSinceBaseline: (then: Register | undefined, now: Register): boolean => then !== now,
+  /** Pages of two baselines do not add up to one. */
+  isSameBaseline: (asked: string, kept: string): boolean => asked === kept,
+  /** Copied registers take effect before the activation only on a voter that cannot answer for the old set. */
+  mergesBeforeActivation: (disk: VoterId, { previous }: Configuration): boolean =>
+    previous?.voters.every(({ voter }) => voter !== disk) === true,
   /** A configuration that was taken and grants this host a lease is complete: the host that was completing it stops. */
   needsCompleting: (taken: boolean, leased: boolean): boolean => !(taken && leased),
   /** At a `reset-quorum` every host is fenced, the survivors too: the lost majority may have chosen claims that the founder never heard of. */

@@ -84,7 +84,7 @@ export function startLife(components: LifeComponents, init: HostInit, event: Sta
   const voter =
     disk === undefined
       ? undefined
-      : new Voter({ rules, outbox, membership }, { disk, self: host, holds, durable }, now);
+      : new Voter({ rules, outbox, membership }, { disk, self: host, life: identity.life, holds, durable }, now);
   const members = () => [...gathering.listed, ...gossip.store.hosts.keys()];
   const parts = { rules, outbox, membership, holder, voter, random, self: host, hypervisor, members, holds };
   const change = new VoterSetChange(parts, now);

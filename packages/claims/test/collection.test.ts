@@ -174,7 +174,7 @@ test("a claim that was never released is deleted once its incarnation has ended,
 
 test("nothing is deleted while a change of the voters is in progress, and the new set takes it up", () => {
   const fleet = retired();
-  fleet.drop = (_from, _to, { kind }) => kind === "seal" || kind === "snapshot";
+  fleet.drop = (_from, _to, message) => message.kind === "propose-config" && message.phase === "accept";
   fleet.give("h1", { kind: "operator", command: { kind: "change-voters", voters: fleet.config.voters } });
   fleet.pass(1_000);
   reportRemains(fleet);

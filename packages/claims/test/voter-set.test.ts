@@ -83,7 +83,7 @@ test("a change whose coordinator dies half-way is completed by the host that not
   const { fleet, owner } = settled();
   const coordinator = hosts.find((h) => h !== owner && h !== "h4" && h !== "h5") ?? "";
   fleet.drop = (from, _to, message) =>
-    from === coordinator && (message.kind === "install" || message.kind === "activate");
+    from === coordinator && (message.kind === "activate" || (message.kind === "install" && message.pageNumber > 0));
   fleet.give(coordinator, { kind: "operator", command: { kind: "change-voters", voters: voters(["h1", "h4", "h5"]) } });
   fleet.pass(500);
   fleet.powerOff(coordinator);

@@ -16,6 +16,7 @@ class OneVoter {
   readonly store = new Map<string, DurableRecord>();
   now: Now = { bootMs: 1_000, monoMs: 1_000 };
   readonly outbox = new Outbox({ rules: productionRules });
+  #life = 0;
   #voter: Voter;
 
   readonly #profile: Profile;
@@ -32,7 +33,13 @@ class OneVoter {
     const durable = [...this.store.values()];
     return new Voter(
       { rules: productionRules, outbox: this.outbox, membership },
-      { disk: "disk-v1", self: "v1", durable, holds: new HoldOrders({ outbox: this.outbox }, durable, this.now) },
+      {
+        disk: "disk-v1",
+        self: "v1",
+        life: ++this.#life,
+        durable,
+        holds: new HoldOrders({ outbox: this.outbox }, durable, this.now),
+      },
       this.now,
     );
   }

@@ -195,7 +195,7 @@ export class Collection {
   get #isServing(): boolean {
     const { voter, rules } = this.#parts;
     if (voter?.active !== true || voter.state.sealed !== undefined) return false;
-    return voter.state.next.next === undefined || rules.collectsDuringChange();
+    return voter.state.next.promised.n === 0 || rules.collectsDuringChange();
   }
 
   /** A host that has not seen its policy, its hypervisor or its state records does not know. */

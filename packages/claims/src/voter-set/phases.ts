@@ -1,8 +1,17 @@
 /** The phases of a change, one after the other: what is sent in each, and which answers end it. */
-import type { Message, ProposeConfigReply, SnapshotPage, SnapshotReply, VoterReply } from "../messages.ts";
+import type {
+  InstallReply,
+  Message,
+  ProposeConfigReply,
+  SnapshotPage,
+  SnapshotReply,
+  VoterReply,
+} from "../messages.ts";
+import { baselineCursor, isPastBaseline } from "../voter/snapshot-source.ts";
 import type { Ballot, Configuration, HostId, Voter, VoterId } from "../words.ts";
+import { Delivery } from "./delivery.ts";
+import { MergedState } from "./merged-state.ts";
 import type { ChangeParts } from "./parts.ts";
-import { mergeSnapshots } from "./snapshots.ts";
 
 /** A change of the voter set that is under way. */
 export interface Change {
@@ -11,19 +20,36 @@ export interface Change {
   readonly ballot: Ballot;
   /** Names this copy, so that pages of different copies are never mixed. */
   readonly copy: string;
-  phase: "choosing" | "writing" | "sealing" | "copying" | "installing" | "activating" | "complete" | "rejected";
+  phase:
+    | "choosing"
+    | "precopying"
+    | "preinstalling"
+    | "writing"
+    | "sealing"
+    | "copying"
+    | "installing"
+    | "activating"
+    | "complete"
+    | "rejected";
+  /** Resend periods since the phase began or a page arrived. */
+  idlePeriods: number;
   /** Voters that answered in this phase. */
   answers: VoterId[];
   rejections: VoterId[];
   best: { readonly ballot: Ballot; readonly next: Configuration } | undefined;
   readonly wanted: Configuration;
-  readonly sealed: VoterId[];
   /** Voters of the new set that answer for it. */
   readonly activated: VoterId[];
-  readonly snapshots: Map<VoterId, { readonly pages: SnapshotPage[]; cursor: string; whole: boolean }>;
+  readonly snapshots: Map<VoterId, { readonly hosts: SnapshotPage["hosts"][]; cursor: string; whole: boolean }>;
+  readonly merged: MergedState;
   pages: readonly SnapshotPage[];
-  readonly installed: Map<VoterId, Set<number>>;
+  readonly deliveries: Map<VoterId, Delivery>;
 }
+
+/** Resend periods without a page until the change goes on without a baseline: releases up to 0.2.0 serve none. */
+const baselinePeriods = 6;
+/** Resend periods without a page until a change that has sealed nobody is abandoned. */
+const abandonPeriods = 20;
 
 /** A change at its beginning, in the given phase. */
 export function newChange(
@@ -35,8 +61,33 @@ export function newChange(
 ): Change {
   return {
     ...{ old, next, wanted: next, ballot, copy, phase, answers: [], rejections: [], best: undefined },
-    ...{ sealed: [], activated: [], snapshots: new Map(), pages: [], installed: new Map() },
+    ...{ idlePeriods: 0, activated: [], snapshots: new Map(), merged: new MergedState() },
+    ...{ pages: [], deliveries: new Map() },
   };
+}
+
+function enter(change: Change, phase: Change["phase"]): void {
+  change.phase = phase;
+  change.idlePeriods = 0;
+  change.answers = [];
+  change.rejections = [];
+}
+
+/** One resend period has passed. False when the change is to be abandoned. */
+export function onResendPeriod({ rules }: ChangeParts, change: Change): boolean {
+  const { phase, old, next, snapshots } = change;
+  change.idlePeriods += 1;
+  for (const delivery of change.deliveries.values()) delivery.retry();
+  const isServed = rules.isQuorum(ids(old.voters), [...snapshots.keys()]);
+  if (phase === "precopying" && !isServed && change.idlePeriods > baselinePeriods) enter(change, "writing");
+  // A majority suffices, but the others are waited for while they make progress: the new set then tolerates a failure from its start.
+  if (phase === "preinstalling" && change.idlePeriods > 1 && rules.isQuorum(ids(next.voters), change.answers))
+    enter(change, "writing");
+  return (phase !== "precopying" && phase !== "preinstalling") || change.idlePeriods <= abandonPeriods;
+}
+
+function ids(voters: readonly Voter[]): readonly VoterId[] {
+  return voters.map(({ voter }) => voter);
 }
 
 /** Sends what this phase still needs, to every host that has not answered. */
@@ -60,9 +111,16 @@ export function sendPhase(parts: ChangeParts, change: Change): void {
     case "sealing":
       to(old.voters, () => ({ kind: "seal", ...head, next }));
       return;
-    case "copying":
-      for (const voter of old.voters.filter((v) => change.sealed.includes(v.voter))) askSnapshot(parts, change, voter);
+    case "precopying":
+      for (const voter of old.voters) askSnapshot(parts, change, voter);
+      for (const voter of next.voters) sendPages(parts, change, voter);
       return;
+    case "copying":
+      // Those that missed the seal may be needed, if one of the sealed majority is lost now.
+      if (change.idlePeriods > 0) to(old.voters, () => ({ kind: "seal", ...head, next }));
+      for (const voter of old.voters) askSnapshot(parts, change, voter);
+      return;
+    case "preinstalling":
     case "installing":
       for (const voter of next.voters) sendPages(parts, change, voter);
       return;
@@ -75,35 +133,31 @@ export function sendPhase(parts: ChangeParts, change: Change): void {
   }
 }
 
-function askSnapshot({ membership, holder, outbox }: ChangeParts, change: Change, voter: Voter): void {
-  const snapshot = change.snapshots.get(voter.voter);
-  if (snapshot?.whole === true) return;
-  outbox.send(voter.host, {
-    kind: "snapshot",
-    fleet: membership.fleet,
-    life: holder.identity.life,
-    cfg: change.old.number,
-    cursor: snapshot?.cursor ?? "",
-  });
+function cursorOf({ snapshots, phase }: Change, voter: VoterId): string {
+  return snapshots.get(voter)?.cursor ?? (phase === "copying" ? "" : baselineCursor);
 }
 
-/** Sends the pages of the copy that a voter is not known to have. */
+function askSnapshot({ membership, holder, outbox }: ChangeParts, change: Change, { voter, host }: Voter): void {
+  const cursor = cursorOf(change, voter);
+  if (change.snapshots.get(voter)?.whole === true || (change.phase !== "copying" && isPastBaseline(cursor))) return;
+  const { life } = holder.identity;
+  outbox.send(host, { kind: "snapshot", fleet: membership.fleet, life, cfg: change.old.number, cursor });
+}
+
+export function deliveryTo({ deliveries }: Change, voter: VoterId): Delivery {
+  const delivery = deliveries.get(voter) ?? new Delivery();
+  deliveries.set(voter, delivery);
+  return delivery;
+}
+
+/** Sends the next pages that a voter lacks. */
 export function sendPages({ membership, holder, outbox }: ChangeParts, change: Change, voter: Voter): void {
-  const have = change.installed.get(voter.voter);
-  change.pages.forEach((page, pageNumber) => {
-    if (have?.has(pageNumber)) return;
-    outbox.send(voter.host, {
-      kind: "install",
-      fleet: membership.fleet,
-      life: holder.identity.life,
-      cfg: change.old.number,
-      next: change.next,
-      copy: change.copy,
-      pageNumber,
-      pageCount: change.pages.length,
-      page,
-    });
-  });
+  const { next, copy, pages, old } = change;
+  const head = { fleet: membership.fleet, life: holder.identity.life, cfg: old.number };
+  for (const pageNumber of deliveryTo(change, voter.voter).take(pages.length)) {
+    const page = pages[pageNumber] as SnapshotPage;
+    outbox.send(voter.host, { kind: "install", ...head, next, copy, pageNumber, pageCount: pages.length, page });
+  }
 }
 
 /** Tells one voter to answer for the new set from now on. */
@@ -125,19 +179,19 @@ export function onChangeReply(parts: ChangeParts, change: Change, from: HostId, 
       return;
     case "seal-reply":
       if (change.phase !== "sealing" || !reply.sealed) return;
-      change.sealed.push(reply.voter);
       advance(parts, change, change.old.voters, reply.voter, "copying");
       return;
     case "snapshot-reply":
       onSnapshotPage(parts, change, reply, from);
       return;
     case "install-reply":
-      onInstalled(parts, change, reply);
+      onInstalled(parts, change, reply, from);
       return;
     case "activate-reply":
       if (change.phase !== "activating" || reply.copy !== change.copy) return;
       // It missed the copy, and may be needed now: one that has it can have been lost since.
       if (!reply.active) {
+        deliveryTo(change, reply.voter).onIncomplete(change.pages.length);
         sendPages(parts, change, { voter: reply.voter, host: from });
         return;
       }
@@ -158,16 +212,7 @@ function advance(
   phase: Change["phase"],
 ): void {
   change.answers.push(voter);
-  if (
-    !parts.rules.isQuorum(
-      set.map((v) => v.voter),
-      change.answers,
-    )
-  )
-    return;
-  change.phase = phase;
-  change.answers = [];
-  change.rejections = [];
+  if (parts.rules.isQuorum(ids(set), change.answers)) enter(change, phase);
 }
 
 /** The choice of the next set: the highest accepted proposal wins over the own wish; the wish is then refused. */
@@ -176,8 +221,7 @@ function onProposed(parts: ChangeParts, change: Change, reply: ProposeConfigRepl
   if (reply.phase !== expected || reply.ballot.n !== change.ballot.n) return;
   if (reply.rejectedBy !== undefined) {
     if (!change.rejections.includes(reply.voter)) change.rejections.push(reply.voter);
-    const voters = change.old.voters.map((v) => v.voter);
-    if (parts.rules.isQuorum(voters, change.rejections)) change.phase = "rejected";
+    if (parts.rules.isQuorum(ids(change.old.voters), change.rejections)) change.phase = "rejected";
     return;
   }
   if (reply.phase === "accept") {
@@ -188,45 +232,44 @@ function onProposed(parts: ChangeParts, change: Change, reply: ProposeConfigRepl
   if (acceptedBallot !== undefined && next !== undefined)
     if (change.best === undefined || parts.rules.isHigher(acceptedBallot, change.best.ballot))
       change.best = { ballot: acceptedBallot, next };
-  advance(parts, change, change.old.voters, reply.voter, "writing");
+  advance(parts, change, change.old.voters, reply.voter, "precopying");
   if (change.best !== undefined) change.next = change.best.next;
 }
 
-/** The copy: whole snapshots of a majority are merged; the highest ballot and every fence survive. */
+/** Baselines of a majority begin the copy, and whole snapshots of a majority complete it. The highest ballot and every fence survive. */
 function onSnapshotPage(parts: ChangeParts, change: Change, reply: SnapshotReply, from: HostId): void {
-  if (change.phase !== "copying") return;
-  const snapshot = change.snapshots.get(reply.voter) ?? { pages: [], cursor: "", whole: false };
-  if (snapshot.whole || reply.cursor !== snapshot.cursor) return;
-  change.snapshots.set(reply.voter, snapshot);
-  snapshot.pages.push(reply.page);
-  if (reply.nextCursor !== undefined) {
-    snapshot.cursor = reply.nextCursor;
-    askSnapshot(parts, change, { voter: reply.voter, host: from });
-    return;
+  const { phase, snapshots, merged } = change;
+  if (phase !== "precopying" && phase !== "preinstalling" && phase !== "copying") return;
+  const snapshot = snapshots.get(reply.voter) ?? { hosts: [], cursor: "", whole: false };
+  if (snapshot.whole || reply.cursor !== cursorOf(change, reply.voter)) return;
+  snapshots.set(reply.voter, snapshot);
+  snapshot.hosts.push(reply.page.hosts);
+  snapshot.cursor = reply.nextCursor ?? "";
+  snapshot.whole = reply.nextCursor === undefined;
+  merged.add(reply.page.registers);
+  change.idlePeriods = 0;
+  askSnapshot(parts, change, { voter: reply.voter, host: from });
+  if (phase === "preinstalling") return;
+  if (phase === "precopying" && merged.fillsPage) {
+    change.pages = [...change.pages, ...merged.takePages([])];
+    for (const voter of change.next.voters) sendPages(parts, change, voter);
   }
-  snapshot.whole = true;
-  const whole = [...change.snapshots].filter(([, s]) => s.whole);
-  if (
-    !parts.rules.copiesFrom(
-      change.old.voters.map((v) => v.voter),
-      whole.map(([voter]) => voter),
-    )
-  )
-    return;
-  change.pages = mergeSnapshots(whole.flatMap(([, s]) => s.pages));
-  change.phase = "installing";
-  change.answers = [];
+  const read = [...snapshots].filter(([, s]) => s.whole || (phase === "precopying" && isPastBaseline(s.cursor)));
+  const readFrom = read.map(([voter]) => voter);
+  if (!parts.rules.copiesFrom(ids(change.old.voters), readFrom)) return;
+  const hosts = phase === "copying" ? read.flatMap(([, s]) => s.hosts.flat()) : [];
+  change.pages = [...change.pages, ...merged.takePages(hosts)];
+  enter(change, phase === "copying" ? "installing" : "preinstalling");
 }
 
-function onInstalled(
-  parts: ChangeParts,
-  change: Change,
-  reply: Extract<VoterReply, { readonly kind: "install-reply" }>,
-): void {
-  if (reply.copy !== change.copy || change.phase !== "installing") return;
-  const have = change.installed.get(reply.voter) ?? new Set<number>();
-  have.add(reply.pageNumber);
-  change.installed.set(reply.voter, have);
-  if (have.size < change.pages.length || change.answers.includes(reply.voter)) return;
-  advance(parts, change, change.next.voters, reply.voter, "activating");
+function onInstalled(parts: ChangeParts, change: Change, reply: InstallReply, from: HostId): void {
+  const delivery = deliveryTo(change, reply.voter);
+  if (reply.copy !== change.copy || !delivery.acknowledge(reply.pageNumber)) return;
+  const voter = { voter: reply.voter, host: from };
+  change.idlePeriods = 0;
+  if (!delivery.has(change.pages.length)) sendPages(parts, change, voter);
+  else if (change.phase === "activating") sendActivate(parts, change, voter);
+  else if (change.phase === "installing") advance(parts, change, change.next.voters, reply.voter, "activating");
+  else if (change.phase === "preinstalling" && change.answers.push(reply.voter) === change.next.voters.length)
+    enter(change, "writing");
 }

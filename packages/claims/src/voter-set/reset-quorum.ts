@@ -11,7 +11,7 @@ import { grantMs } from "../profile.ts";
 import { isVoterCountAllowed } from "../quorum.ts";
 import type { Rules } from "../rules.ts";
 import type { Now } from "../time.ts";
-import { allPages } from "../voter/on-snapshot.ts";
+import { allPages } from "../voter/snapshot-source.ts";
 import type { VoterState } from "../voter/state.ts";
 import type { Configuration, HostId, KnownHost } from "../words.ts";
 import type { ChangeParts } from "./parts.ts";

@@ -8,7 +8,7 @@
 import type { VoterReply } from "../messages.ts";
 import type { HostId, Voter, VoterId } from "../words.ts";
 import type { ChangeParts } from "./parts.ts";
-import { type Change, sendActivate, sendPages } from "./phases.ts";
+import { type Change, deliveryTo, sendActivate, sendPages } from "./phases.ts";
 
 /** What is left to do of a change whose new set answers already. */
 export class Stragglers {
@@ -36,16 +36,16 @@ export class Stragglers {
   onReply(from: HostId, reply: VoterReply): void {
     const voter = this.#left().find((v) => v.voter === reply.voter && v.host === from);
     if (voter === undefined || !("copy" in reply) || reply.copy !== this.#change.copy) return;
-    if (reply.kind === "activate-reply") {
-      if (reply.active) this.#active.add(voter.voter);
-      else sendPages(this.#parts, this.#change, voter);
+    const delivery = deliveryTo(this.#change, voter.voter);
+    const pageCount = this.#change.pages.length;
+    if (reply.kind === "activate-reply" && reply.active) {
+      this.#active.add(voter.voter);
       return;
     }
-    if (reply.kind !== "install-reply") return;
-    const have = this.#change.installed.get(voter.voter) ?? new Set<number>();
-    have.add(reply.pageNumber);
-    this.#change.installed.set(voter.voter, have);
-    if (have.size === this.#change.pages.length) sendActivate(this.#parts, this.#change, voter);
+    if (reply.kind === "activate-reply") delivery.onIncomplete(pageCount);
+    else if (!delivery.acknowledge(reply.pageNumber)) return;
+    if (delivery.has(pageCount)) sendActivate(this.#parts, this.#change, voter);
+    else sendPages(this.#parts, this.#change, voter);
   }
 
   #left(): readonly Voter[] {

@@ -1,6 +1,6 @@
 /**
- * Change of the voter set (protocol, step 11): choose C+1 on the old voters, seal a majority of them, copy what they remember, write it
- * to a majority of the new set, activate.
+ * Change of the voter set (protocol, step 11): copy the registers to the new set while the old one still works, choose C+1 on the old
+ * voters, seal a majority of them, copy what changed meanwhile, activate. Nobody grants leases from the seal to the activation.
  *
  * Every step can be repeated by every host: the choice is a Paxos register, a seal names what was chosen, sealed memory does
  * not change, and a new voter believes only a whole copy. So a coordinator that dies half-way is replaced by the host that
@@ -14,7 +14,7 @@ import { isVoterCountAllowed, majority } from "../quorum.ts";
 import type { Now } from "../time.ts";
 import type { Configuration, HostId, Voter as VoterEntry } from "../words.ts";
 import type { ChangeParts } from "./parts.ts";
-import { type Change, newChange, onChangeReply, sendPhase } from "./phases.ts";
+import { type Change, newChange, onChangeReply, onResendPeriod, sendPhase } from "./phases.ts";
 import { foundFromReset } from "./reset-quorum.ts";
 import { Stragglers } from "./stragglers.ts";
 
@@ -136,9 +136,11 @@ export class VoterSetChange {
   }
 
   tick(now: Now): void {
+    this.#parts.voter?.tick(now);
     if (now.bootMs < this.nextWakeMs) return;
     this.nextWakeMs = Number.POSITIVE_INFINITY;
     const { begun, config } = this.#parts.membership;
+    if (this.#change !== undefined && !onResendPeriod(this.#parts, this.#change)) this.#abandon();
     // A set to which the registers are not copied yet chooses no other: the change that made it comes first.
     const isInVain = this.#change?.phase === "choosing" && config.previous !== undefined && this.#isStuck(now);
     if (this.#change !== undefined && !isInVain && !this.#isOver(this.#change, now)) {
@@ -152,6 +154,12 @@ export class VoterSetChange {
     if (this.#change !== undefined) return;
     if (this.#stragglers?.ask() === true) this.nextWakeMs = Math.min(this.nextWakeMs, now.bootMs + stragglersMs);
     else this.#stragglers = undefined;
+  }
+
+  #abandon(): void {
+    this.#change = undefined;
+    const text = "too few voters answered while the registers were copied; the configuration is unchanged";
+    this.#parts.outbox.note({ level: "warning", code: "CHANGE_REFUSED", text });
   }
 
   /**

@@ -17,3 +17,9 @@ export function mergeRegister(a: Register | undefined, b: Register): Register {
   if (accepted.acceptedBallot === undefined || accepted.value === undefined) return { promised };
   return { promised, acceptedBallot: accepted.acceptedBallot, value: accepted.value };
 }
+
+/** Whether merging `other` would change `own`. */
+export function addsTo(own: Register | undefined, other: Register): boolean {
+  if (own === undefined || compareBallots(other.promised, own.promised) > 0) return true;
+  return compareBallots(other.acceptedBallot ?? noBallot, own.acceptedBallot ?? noBallot) > 0;
+}

@@ -5,18 +5,25 @@
 import type { Activate, ActivateReply, Install, InstallReply, SnapshotPage } from "../messages.ts";
 import { after, type Now } from "../time.ts";
 import type { Configuration } from "../words.ts";
-import { mergeHost, mergeRegister } from "./merge.ts";
+import { addsTo, mergeHost, mergeRegister } from "./merge.ts";
 import type { VoterParts } from "./parts.ts";
 import { pageKey, type VoterState } from "./state.ts";
 
-/** Keeps one page durably. Nothing is believed yet. */
+/**
+ * Keeps one page durably, and leaves as little as possible to the activation, during which nobody grants leases. A voter outside the old
+ * set merges the registers at once. One that may still answer for the old set would break its promises by that, and stages what it lacks.
+ */
 export function onInstall(parts: VoterParts, request: Install): InstallReply | undefined {
-  const { state, outbox } = parts;
-  if (!isForMe(parts, request.next)) return undefined;
-  const { fleet, cfg, life, copy, pageNumber, page } = request;
-  if (!isActiveFor(state, request.next)) {
-    state.pages.set(pageKey(copy, pageNumber), page);
-    outbox.persist({ kind: "voter-page", copy, pageNumber, value: page });
+  const { state, outbox, rules } = parts;
+  const { fleet, cfg, life, next, copy, pageNumber, page } = request;
+  if (!isForMe(parts, next)) return undefined;
+  if (!isActiveFor(state, next)) {
+    const registers = page.registers.filter(({ guest, register }) => addsTo(state.registers.get(guest), register));
+    const mergesNow = rules.mergesBeforeActivation(state.disk, next);
+    if (mergesNow) applyPage(parts, { hosts: [], registers });
+    const value = { ...page, registers: mergesNow ? [] : registers };
+    state.pages.set(pageKey(copy, pageNumber), value);
+    outbox.persist({ kind: "voter-page", copy, pageNumber, value });
   }
   return { kind: "install-reply", fleet, cfg, life, voter: state.disk, copy, pageNumber };
 }

@@ -20,14 +20,15 @@ import { onPrepare } from "./on-prepare.ts";
 import { onProposeConfig } from "./on-propose-config.ts";
 import { onRenew } from "./on-renew.ts";
 import { onSeal } from "./on-seal.ts";
-import { onSnapshot } from "./on-snapshot.ts";
 import type { VoterParts } from "./parts.ts";
+import { SnapshotSource } from "./snapshot-source.ts";
 import { loadVoter, type VoterState } from "./state.ts";
 
 /** Where a voter comes from: its disk and what is on it. */
 export interface VoterInit {
   readonly disk: VoterId;
   readonly self: HostId;
+  readonly life: number;
   readonly holds: HoldOrders;
   readonly durable: readonly DurableRecord[];
 }
@@ -36,13 +37,15 @@ export interface VoterInit {
 export class Voter {
   readonly #parts: VoterParts;
   readonly #late: LateHosts;
+  readonly #snapshots: SnapshotSource;
 
   constructor(components: Omit<VoterParts, "state">, init: VoterInit, now: Now) {
     const quarantine = after(now, components.rules.quarantineMs(components.membership.config));
-    const { durable, ...own } = init;
+    const { durable, life, ...own } = init;
     const state = loadVoter({ ...own, long: new LongGrants(components, durable, now) }, durable, quarantine);
     this.#parts = { ...components, state };
     this.#late = new LateHosts({ state, rules: components.rules });
+    this.#snapshots = new SnapshotSource(this.#parts, life);
   }
 
   /** This disk's durable and volatile memory, for snapshots and status. */
@@ -59,6 +62,10 @@ export class Voter {
   /** What is left of the quarantine, in milliseconds; 0 when it is over. */
   quarantineMs(now: Now): number {
     return Math.max(0, voterRemainingMs(this.#parts.state.quarantineUntil, now));
+  }
+
+  tick(now: Now): void {
+    this.#snapshots.tick(now);
   }
 
   /** Answers one request; silence is an answer too. */
@@ -118,11 +125,15 @@ export class Voter {
       case "seal":
         return mayEnd ? onSeal(this.#parts, request) : undefined;
       case "snapshot":
-        return onSnapshot(this.#parts, request);
+        return this.#snapshots.answer(request, now);
       case "install":
         return onInstall(this.#parts, request);
-      case "activate":
-        return onActivate(this.#parts, request, now);
+      case "activate": {
+        const before = this.state.activeCfg;
+        const reply = onActivate(this.#parts, request, now);
+        if (this.state.activeCfg !== before) this.#snapshots.forget();
+        return reply;
+      }
     }
   }
 }

@@ -67,13 +67,4 @@ export const quorumMutants: readonly Mutant[] = [
     },
     { nextLife: (previous) => previous + 1 },
   ),
-  withRules(
-    {
-      name: "sealed-answers",
-      weakens: "a sealed voter goes on granting and accepting",
-      seeds: 400,
-      draw: { hosts: 3, kinds: ["replace-voter", "weather", "delay", "partition", "release", "power-loss"] },
-    },
-    { answersWhenSealed: () => true },
-  ),
 ];

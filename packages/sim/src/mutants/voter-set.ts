@@ -54,16 +54,42 @@ const outageAfterChange: FleetSpec = {
   ],
 };
 
-/** The voter that carries a change out has missed a claim; then the other voter that knows it is lost, and its owner too. */
+/** The voter that carries a change out has missed a claim, and the others answer slowly; then the other voter that knows it is lost, and its owner too. */
 const changedByLaggard: FleetSpec = {
   ...story([
     { atMs: 0, kind: "partition", side: [0], forMs: 15_000 },
+    ...[1, 2].map((host) => ({ atMs: 15_500, kind: "delay", host, outMs: 1_300, inMs: 0, forMs: 8_000 }) as const),
     { atMs: 16_000, kind: "replace-voter", out: 1, by: 4 },
-    { atMs: 18_000, kind: "host-lost", host: 2 },
-    { atMs: 18_000, kind: "host-lost", host: 3 },
-    { atMs: 18_000, kind: "class", guest: 0, hosts: [0] },
+    { atMs: 22_000, kind: "host-lost", host: 2 },
+    { atMs: 22_000, kind: "host-lost", host: 3 },
+    { atMs: 22_000, kind: "class", guest: 0, hosts: [0] },
   ]),
   ...{ voters: [0, 1, 2], guests: [guest("web1", [3])] },
+};
+
+/** The new voter is cut off while the registers are copied, and the guest is first claimed meanwhile. Its owner is lost right after the change. */
+const claimedDuringCopy: FleetSpec = {
+  ...story([
+    { atMs: 0, kind: "policy", guest: 0, wanted: "down" },
+    { atMs: 14_000, kind: "partition", side: [3], forMs: 6_000 },
+    { atMs: 15_000, kind: "replace-voter", out: 0, by: 3 },
+    { atMs: 15_500, kind: "policy", guest: 0, wanted: "running" },
+    { atMs: 19_900, kind: "host-lost", host: 1 },
+    { atMs: 30_000, kind: "class", guest: 0, hosts: [2] },
+  ]),
+  ...{ voters: [0], guests: [guest("web1", [1])] },
+};
+
+/** The only old voter runs the guest. It is cut off after its last page has left, and never learns that the change is complete. */
+const cutOffWhenSealed: FleetSpec = {
+  ...story([
+    { atMs: 10_000, kind: "class", guest: 0, hosts: [1, 2] },
+    { atMs: 14_000, kind: "delay", host: 1, outMs: 400, inMs: 0, forMs: 4_000 },
+    { atMs: 15_000, kind: "replace-voter", out: 1, by: 2 },
+    { atMs: 16_850, kind: "deaf", host: 1, forMs: 20_000 },
+    { atMs: 17_300, kind: "mute", host: 1, forMs: 20_000 },
+  ]),
+  ...{ voters: [1], guests: [guest("web1", [1])] },
 };
 
 /** The founder has missed high ballots that the other surviving voter has accepted. The new set chooses without that one, and then needs it. */
@@ -93,12 +119,30 @@ export const voterSetMutants: readonly Mutant[] = [
   ),
   withRules(
     {
+      name: "sealed-answers",
+      weakens: "a sealed voter goes on granting and accepting",
+      seeds: 0,
+      directed: inTimings(cutOffWhenSealed),
+    },
+    { answersWhenSealed: () => true },
+  ),
+  withRules(
+    {
       name: "copy-from-one",
       weakens: "the copy for a new voter set is taken from one sealed voter, not from a majority",
       seeds: 0,
       directed: inTimings(changedByLaggard),
     },
     { copiesFrom: (_voters, whole) => whole.length > 0 },
+  ),
+  withRules(
+    {
+      name: "copy-misses-changes",
+      weakens: "registers that change between the baseline and the seal are not copied to the new voters",
+      seeds: 0,
+      directed: inTimings(claimedDuringCopy),
+    },
+    { changedSinceBaseline: () => false },
   ),
   withRules(
     {

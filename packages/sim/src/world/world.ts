@@ -341,7 +341,14 @@ export class World implements Fleet {
     this.hash.addTime(this.queue.nowMs);
     this.hash.addName(key);
     const activates = batch.some((write) => write.key === "voter-active");
-    this.oracle.written(this.machineAt(node), value as DurableRecord | undefined, activates);
+    const machine = this.machineAt(node);
+    // A register that is copied ahead of a voter change counts as accepted from the activation on.
+    const isCopied = !activates && batch.some((write) => write.key.startsWith("voter-page/"));
+    if (isCopied && key.startsWith("voter-register/")) return;
+    if (key === "voter-active")
+      for (const [name, record] of machine.disk.records)
+        if (name.startsWith("voter-register/")) this.oracle.written(machine, record as DurableRecord, true);
+    this.oracle.written(machine, value as DurableRecord | undefined, activates);
   }
 
   #facts(): Map<string, GuestFacts> {

@@ -1,0 +1,40 @@
+/** Which pages of a copy one new voter has. Few are in flight at a time, so that renewals never queue behind many. */
+
+const inFlightMost = 4;
+
+export class Delivery {
+  readonly #stored = new Set<number>();
+  readonly #inFlight = new Set<number>();
+
+  has(pageCount: number): boolean {
+    return this.#stored.size >= pageCount;
+  }
+
+  /** The pages to send now. */
+  take(pageCount: number): readonly number[] {
+    const due: number[] = [];
+    for (let page = 0; page < pageCount && this.#inFlight.size < inFlightMost; page += 1) {
+      if (this.#stored.has(page) || this.#inFlight.has(page)) continue;
+      this.#inFlight.add(page);
+      due.push(page);
+    }
+    return due;
+  }
+
+  /** False for a duplicate. */
+  acknowledge(page: number): boolean {
+    this.#inFlight.delete(page);
+    return this.#stored.size < this.#stored.add(page).size;
+  }
+
+  /** Takes the pages in flight for lost. */
+  retry(): void {
+    this.#inFlight.clear();
+  }
+
+  /** The voter lacks pages. If it has acknowledged all, it has dropped them since, when an earlier change activated it. */
+  onIncomplete(pageCount: number): void {
+    if (this.has(pageCount)) this.#stored.clear();
+    this.retry();
+  }
+}
