@@ -146,6 +146,8 @@ export type HostEvent =
       readonly watchdog: boolean;
       /** When it last had to stop guests, boot-time; absent where it does not tell. */
       readonly stoppedMs?: number;
+      /** The guests that it has frozen. @default none */
+      readonly frozen?: readonly GuestId[];
     }
   /** A connection to a peer came up: a full gossip exchange follows. */
   | { readonly kind: "peer-connected"; readonly host: HostId }

@@ -135,7 +135,7 @@ export class HostMachine implements Host {
         guests.hostDirty = true;
         return;
       case "dead-man-alive":
-        guests.onDeadManAlive();
+        guests.onDeadManAlive(event.frozen ?? []);
         here.deadManSeenMs = now.bootMs;
         here.deadManStoppedMs = event.stoppedMs;
         return;

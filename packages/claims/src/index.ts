@@ -11,7 +11,7 @@ export { type Copy, compareCopies, survivor } from "./guests/survivor-order.ts";
 export { type HoldOrder, type HoldSubject, holdMostMs, holdsMost } from "./hold/hold-messages.ts";
 export type * from "./host.ts";
 export { commonWake } from "./loop/common-wake.ts";
-export { DeadManLoop, type DeadManPorts } from "./loop/dead-man-loop.ts";
+export { DeadManLoop, type DeadManPorts, type FreezerPort } from "./loop/dead-man-loop.ts";
 export { GossipHold, type HoldTimer } from "./loop/gossip-hold.ts";
 export { HostLoop, type LoopPorts } from "./loop/host-loop.ts";
 export { LookOrder } from "./loop/look-order.ts";

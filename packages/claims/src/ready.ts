@@ -57,6 +57,11 @@ export interface FeedGuest {
   readonly onIsolated: OnIsolated;
   /** Owned here, and it is not resumed under the lease: policy, an operator or its hypervisor keeps it paused. @default false */
   readonly staysPaused?: true;
+  /**
+   * The incarnation whose lease this file carries has its claim. Only such a guest is frozen and thawed; a frozen one without it is killed.
+   * Earlier releases never set it. @default false
+   */
+  readonly owned?: true;
 }
 
 /** The dead-man's tmpfs file, replaced as a whole (write, rename). */

@@ -8,7 +8,7 @@
 
 import { ballotFloor, compareBallots } from "./ballot.ts";
 import { runName } from "./claimant/unfenced.ts";
-import type { DeadManObservation } from "./dead-man/boundary.ts";
+import type { DeadManObservation, FrozenState } from "./dead-man/boundary.ts";
 import type { ActOutcome } from "./events.ts";
 import type { Hold, HoldOrder } from "./hold/hold-messages.ts";
 import type { DrainLimit } from "./move/move-state.ts";
@@ -292,8 +292,18 @@ export const productionRules = Object.freeze({
   seversConnections: (): boolean => true,
   /** Where this kernel is the storage's client, what was under way outlives the process: then only a reset ends it. */
   endsWithProcess: (kernelStorage: boolean, drained: boolean): boolean => drained || !kernelStorage,
-  /** At +K1 whatever is not confirmed stopped is killed. */
+  /** At +K1 whatever is not confirmed stopped is frozen or killed. */
   killsUnconfirmed: (): boolean => true,
+  /** A guest that could continue here keeps its memory. */
+  freezes: (owned: boolean): boolean => owned,
+  /** A signal that was sent proves nothing: only the kernel's view of the process counts. */
+  frozenState: (seen: FrozenState): FrozenState => seen,
+  /** A frozen process repeats its pending writes when it continues, paused or not: so a thaw needs what a resume needs. */
+  mayThaw: (leased: boolean, owned: boolean): boolean => leased && owned,
+  /** An NFSv4 client refuses writes under a lost lock only while the process that held the lock exists. */
+  mayKillFrozen: (storage: Extract<FrozenState, { kind: "frozen" }>["storage"]): boolean => storage === "responds",
+  /** A frozen process cannot release its locks, and storage that responds honors them for ever. */
+  blocksSuccessor: (holdsLocks: boolean): boolean => holdsLocks,
   /** At +K a host with anything still alive must reset. */
   feedsWatchdog: (unstopped: number, pastStop: boolean): boolean => !(pastStop && unstopped > 0),
 });

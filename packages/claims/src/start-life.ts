@@ -128,6 +128,7 @@ function circumstances(init: HostInit, event: StartEvent, now: Now): Circumstanc
     drainTerms: drain?.terms ?? defaultTerms,
     offeredTerms: undefined,
     deadManSeenMs: Number.NEGATIVE_INFINITY,
+    frozen: new Set(),
     deadManStoppedMs: undefined,
     observedOnce: !hypervisor,
     confirmedOff: new Map(),

@@ -1,5 +1,5 @@
 import type { CallOutcome, DeadManObservation, ProcessIdentity } from "@berth/claims";
-import type { FenceDriver, NamedGuest, TrackedGuest } from "./fence-driver.ts";
+import type { FenceDriver, GuestFreezer, NamedGuest, TrackedGuest } from "./fence-driver.ts";
 
 /** Routes each guest to the driver that has it now, and otherwise to the first one. */
 export class CombinedFenceDriver implements FenceDriver {
@@ -17,6 +17,11 @@ export class CombinedFenceDriver implements FenceDriver {
 
   get degraded(): readonly string[] {
     return this.#all.flatMap(({ degraded }) => degraded);
+  }
+
+  /** The first driver's, which finds no process for a guest of the others. */
+  get freezer(): GuestFreezer | undefined {
+    return this.#first.freezer;
   }
 
   async poll(guests: readonly TrackedGuest[]): Promise<readonly DeadManObservation[]> {

@@ -1,4 +1,4 @@
-import type { CallOutcome, DeadManObservation, GuestId, ProcessIdentity } from "@berth/claims";
+import type { CallOutcome, DeadManObservation, FrozenState, GuestId, ProcessIdentity } from "@berth/claims";
 
 /** Identifies a guest on a hypervisor's command line. The UUID is empty if unknown. */
 export interface NamedGuest {
@@ -10,8 +10,16 @@ export interface TrackedGuest extends NamedGuest {
   readonly process?: ProcessIdentity;
 }
 
+/** Stops and continues a guest's process with its memory. Immediate, and independent of the hypervisor. */
+export interface GuestFreezer {
+  /** @returns the process that was signalled; undefined if the guest must be killed instead */
+  freeze(guest: NamedGuest): ProcessIdentity | undefined;
+  inspect(guest: GuestId, process: ProcessIdentity): FrozenState;
+  thaw(guest: GuestId, process: ProcessIdentity): void;
+}
+
 /**
- * Pauses or kills guests for the dead-man when the lease expires. Never throws and never waits for the agent; a failed call is
+ * Pauses, freezes or kills guests for the dead-man when the lease expires. Never throws and never waits for the agent; a failed call is
  * repeated at the next poll.
  */
 export interface FenceDriver {
@@ -19,6 +27,8 @@ export interface FenceDriver {
   readonly up: boolean;
   /** Messages about what this host cannot do for its guests. Empty until probed, shortly after start-up. */
   readonly degraded: readonly string[];
+  /** Without one, a guest that cannot be paused is killed. */
+  readonly freezer?: GuestFreezer | undefined;
   /** Whether the guest certainly belongs to this driver. A driver without this method is asked about every guest. */
   has?(guest: NamedGuest): boolean;
   /** Returns each guest's state within a fraction of K1. */

@@ -30,6 +30,13 @@ export class GuestStorage {
     return this.#recorded.get(guest)?.writesOutlive ?? false;
   }
 
+  /** Whether it reaches any storage through a network, itself or through the kernel. */
+  isRemote(guest: GuestId, process: ProcessIdentity): boolean {
+    if (!this.#recorded.has(guest)) this.record(new Map([[guest, process]]));
+    const use = this.#recorded.get(guest);
+    return use !== undefined && (use.writesOutlive || use.connections.length > 0);
+  }
+
   retain(guests: ReadonlySet<GuestId>): void {
     for (const guest of this.#recorded.keys()) if (!guests.has(guest)) this.#recorded.delete(guest);
   }

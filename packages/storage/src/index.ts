@@ -23,7 +23,8 @@ export {
   type PresentPath,
   statPaths,
 } from "./inspect.ts";
+export { MountProbes } from "./mount-probes.ts";
 export { type Mount, parseMounts } from "./mounts.ts";
-export { openFiles } from "./open-files.ts";
+export { openFiles, type WritableFile, writableFiles } from "./open-files.ts";
 export { connectionsOf, destroyConnections, probeConnectionDestroy, tcpConnections } from "./tcp-connections.ts";
 export { markUnfinished, unfinishedCopyProblem, unfinishedMarkPath, unmarkUnfinished } from "./unfinished-copy.ts";

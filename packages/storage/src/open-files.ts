@@ -30,6 +30,31 @@ export function writesOutliveProcess(pid: number, files: readonly OpenFile[]): b
   });
 }
 
+export interface WritableFile {
+  /** In procfs. */
+  readonly path: string;
+  /** QEMU holds its image lock on it. */
+  readonly isLocked: boolean;
+  /** Names its mount if other hosts may share that. */
+  readonly remoteMount: string | undefined;
+}
+
+/** The files, not devices, that a process has open for writing. */
+export function writableFiles(pid: number): readonly WritableFile[] {
+  const mounts = attempt(() => readMounts(pid)) ?? [];
+  return openFiles(pid).flatMap((file) => {
+    if (!file.target.startsWith("/") || file.target.startsWith("/memfd:")) return [];
+    const info = readAttribute(`/proc/${pid}/fdinfo/${file.fd}`) ?? "";
+    // The access mode is in the two lowest bits of the octal flags.
+    if (!/^flags:\s*\d*[1256]$/m.test(info)) return [];
+    const location = attempt(() => locate(pid, file, mounts)) ?? {};
+    if (location.device !== undefined) return [];
+    const { type = "", source = "", point = file.target } = location.file?.mount ?? {};
+    const remoteMount = backendOf(location).shared ? `${type} ${source} ${point}` : undefined;
+    return [{ path: `/proc/${pid}/fd/${file.fd}`, isLocked: /^lock:.* OFDLCK /m.test(info), remoteMount }];
+  });
+}
+
 function locate(pid: number, { fd, target }: OpenFile, mounts: readonly Mount[]): DiskLocation {
   const mountId = /^mnt_id:\s*(\d+)/m.exec(readAttribute(`/proc/${pid}/fdinfo/${fd}`) ?? "")?.[1];
   // A descriptor that libvirtd passed in has the mount ID of another namespace.

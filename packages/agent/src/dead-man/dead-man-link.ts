@@ -1,4 +1,4 @@
-import type { DeadManFeed, GuestId, Now } from "@berth/claims";
+import type { DeadManFeed, FrozenGuest, GuestId, Now } from "@berth/claims";
 
 export interface DeadManHeartbeat {
   readonly pid: number;
@@ -21,6 +21,8 @@ export interface DeadManHeartbeat {
   readonly degraded: readonly string[];
   /** Guests that let go of their disks and do not have them again: for the dead-man's own next life. @default none */
   readonly withoutDisks?: readonly GuestId[];
+  /** Guests that it has frozen, and that only it or its successor may thaw or kill. @default none */
+  readonly frozen?: readonly FrozenGuest[];
 }
 
 export type DeadManSign =

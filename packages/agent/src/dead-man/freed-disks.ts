@@ -1,4 +1,4 @@
-import type { CallOutcome, FeedGuest, GuestId, Note } from "@berth/claims";
+import type { CallOutcome, FeedGuest, FrozenGuest, GuestId, Note } from "@berth/claims";
 
 /** `FenceDriver.reacquireDisks`. */
 type TakeDisks = (guest: GuestId, staysPaused: boolean) => Promise<CallOutcome>;
@@ -24,9 +24,15 @@ export class FreedDisks {
     else if (code === "KILLED") this.#guests.delete(guest);
   }
 
+  /** One that was frozen while it released its disks completes that when it is thawed. */
+  noteFrozen(frozen: readonly FrozenGuest[]): void {
+    for (const { guest, drained } of frozen) if (drained) this.#guests.add(guest);
+  }
+
   /** To be called while a lease holds. One that is no longer listed is off, or was left to libvirt long after its resume. */
-  leased(listed: readonly FeedGuest[]): void {
+  leased(listed: readonly FeedGuest[], frozen: readonly FrozenGuest[]): void {
     for (const guest of this.#guests) {
+      if (frozen.some((one) => one.guest === guest)) continue;
       const found = listed.find((one) => one.guest === guest);
       if (found === undefined) this.#guests.delete(guest);
       else if (!this.#asked.has(guest)) void this.#ask(found);

@@ -41,9 +41,14 @@ export class DeadManMonitor {
     this.#sign = "alive";
     this.#heartbeat = sign.heartbeat;
     this.#aliveAt = now;
-    const { watchdog, expiredMs } = sign.heartbeat;
+    const { watchdog, expiredMs, frozen = [] } = sign.heartbeat;
     const stopped = expiredMs === undefined ? {} : { stoppedMs: expiredMs };
-    return { kind: "dead-man-alive", watchdog: watchdog === "fed", ...stopped };
+    return {
+      kind: "dead-man-alive",
+      watchdog: watchdog === "fed",
+      ...stopped,
+      frozen: frozen.map(({ guest }) => guest),
+    };
   }
 
   /** How the dead-man's state weakens fencing. @param watchdogMs W of the profile */

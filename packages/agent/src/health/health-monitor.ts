@@ -7,7 +7,8 @@ import type { DeadManMonitor } from "./dead-man-monitor.ts";
 import { clonedHosts } from "./host-problems.ts";
 import type { LagMonitor } from "./lag-monitor.ts";
 
-interface Dependencies extends Pick<HostContext, "home" | "clock" | "network" | "eventLog" | "domains" | "ownership"> {
+interface Dependencies
+  extends Pick<HostContext, "home" | "clock" | "network" | "eventLog" | "events" | "domains" | "ownership"> {
   readonly protocol: Pick<ProtocolLoop, "handle" | "config">;
   readonly membership: Membership;
   readonly hypervisors: Pick<HostHypervisors, "unwatched">;
@@ -22,7 +23,10 @@ export class HealthMonitor implements Service {
   /** Four reads of the heartbeat within the time for which the protocol trusts one. */
   readonly tickMs = 500;
   readonly #deps: Dependencies;
-  readonly #states = new Map<string, unknown>([["membership", false]]);
+  readonly #states = new Map<string, unknown>([
+    ["membership", false],
+    ["frozen", ""],
+  ]);
   #cloned: ReadonlySet<HostId> = new Set();
 
   constructor(dependencies: Dependencies) {
@@ -46,6 +50,8 @@ export class HealthMonitor implements Service {
     const { clock, protocol, ownership, membership, deadMan, domains, network, eventLog } = this.#deps;
     const heartbeat = deadMan.poll(clock);
     if (heartbeat !== undefined) protocol.handle(heartbeat);
+    const frozen = deadMan.heartbeat?.frozen?.map(({ guest }) => guest) ?? [];
+    if (this.#changed("frozen", frozen.join("\n"))) this.#deps.events.emit("frozen-guests-changed", frozen);
     if (this.#changed("membership", membership.isRemoved) && membership.isRemoved)
       eventLog.write({ level: "alarm", code: "FLEET_REMOVED", text: this.#removedText() });
     const isLeased = ownership.standing().leaseRemainingMs > 0;

@@ -25,6 +25,8 @@ export interface HostEvents {
   "domain-changed": [GuestId];
   /** The protocol has seen the result of a poll. */
   "domains-polled": [];
+  /** The dead-man has frozen or thawed a guest: all that are frozen now. */
+  "frozen-guests-changed": [readonly GuestId[]];
   /** A guest has a new state record here, or an operator has accepted other data for it. */
   "record-changed": [GuestId];
   /** The hypervisors were polled for the first time, or became reachable or unreachable. */

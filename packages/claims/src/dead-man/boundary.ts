@@ -17,6 +17,25 @@ export interface DeadManObservation {
 /** How a call to the hypervisor ended. A `failed` one is made again at the next poll. */
 export type CallOutcome = "done" | "failed";
 
+export interface FrozenGuest {
+  readonly guest: GuestId;
+  readonly process: ProcessIdentity;
+  /** Its suspend had returned: it has no write in flight. */
+  readonly drained: boolean;
+}
+
+/** What the kernel shows of a process that was told to freeze. */
+export type FrozenState =
+  | { readonly kind: "gone" }
+  | { readonly kind: "executing" }
+  | {
+      readonly kind: "frozen";
+      /** `waits`: it has requests in the kernel, or one of its mounts does not respond. `unknown`: ask again. */
+      readonly storage: "responds" | "waits" | "unknown";
+      /** Another host could not open its disks. */
+      readonly holdsLocks: boolean;
+    };
+
 /** What happens to the dead-man. */
 export type DeadManEvent =
   /** First event. `feed` is the tmpfs file, absent after boot; `guests` are those of the store's `owned` records. */
@@ -25,11 +44,16 @@ export type DeadManEvent =
       readonly bootId: string;
       readonly feed?: DeadManFeed;
       readonly guests: readonly GuestId[];
+      /** What the previous dead-man of this boot left frozen. */
+      readonly frozen?: readonly FrozenGuest[];
     }
   /** Every `pollMs`: the tmpfs file as it stands now. */
   | { readonly kind: "poll"; readonly feed?: DeadManFeed }
   /** Answer to `observe`: a guest that is not listed is off, and confirmed to be. */
   | { readonly kind: "observed"; readonly guests: readonly DeadManObservation[] }
+  /** Answer to `freeze`: the process that was signalled, or none where this guest cannot be frozen. */
+  | { readonly kind: "freezing"; readonly guest: GuestId; readonly process: ProcessIdentity | undefined }
+  | { readonly kind: "inspected"; readonly guest: GuestId; readonly state: FrozenState }
   /** A suspend or a let-go has returned. Never told for the other acts. */
   | { readonly kind: "act-done"; readonly act: DeadManCall; readonly outcome: CallOutcome };
 
@@ -47,6 +71,9 @@ export type DeadManAct =
   | DeadManCall
   /** Destroy the connections to its disks' storage, with all that the kernel has still to send on them. */
   | { readonly kind: "sever"; readonly guest: GuestId }
+  /** These three are immediate, and independent of the hypervisor. */
+  | { readonly kind: "freeze"; readonly guest: GuestId }
+  | { readonly kind: "inspect" | "thaw"; readonly guest: GuestId; readonly process: ProcessIdentity }
   /** By cgroup or SIGKILL, never through libvirtd. Without `process`, by the pid file. */
   | { readonly kind: "kill"; readonly guest: GuestId; readonly process?: ProcessIdentity };
 

@@ -4,13 +4,13 @@
  * It is the half of the promise that does not depend on the agent being alive. The agent moves the deadline forward with
  * every lease; when the agent is stopped, killed, busy or cut off, the deadline stays where it is and passes. Then every
  * protected guest is suspended at once (+0). Where that does not return, requests hang at the storage, and its connections are destroyed
- * (+0.25 s). A suspended guest lets go of its disks; one that has not done all this is killed (+K1), and if anything is still
- * alive, or may still write, the watchdog device is no longer fed and the host resets (+K). It trusts only what it sees.
+ * (+0.25 s). A suspended guest lets go of its disks; one that has not done all this is frozen, or else killed (+K1), and if anything
+ * may still execute or write, the watchdog device is no longer fed and the host resets (+K). It trusts only what it sees.
  */
 import type { DeadManFeed, FeedGuest, Note } from "../ready.ts";
 import type { Rules } from "../rules.ts";
 import { holderRemainingMs, type Now } from "../time.ts";
-import type { GuestId } from "../words.ts";
+import type { GuestId, ProcessIdentity } from "../words.ts";
 import type {
   CallOutcome,
   DeadManAct,
@@ -18,8 +18,11 @@ import type {
   DeadManEvent,
   DeadManObservation,
   DeadManReady,
+  FrozenGuest,
+  FrozenState,
 } from "./boundary.ts";
-import { forgetStop, lateMs, newlyWatched, nextStep, severMs, type Watched } from "./watched-guest.ts";
+import { type Frozen, frozenStep } from "./frozen-guest.ts";
+import { forgetStop, lateMs, mustGoDown, newlyWatched, nextStep, severMs, type Watched } from "./watched-guest.ts";
 
 /** Times used before the agent ever wrote its file: those of the default profile. */
 const bootTimes = { killMs: 500, stopMs: 1_000, pollMs: 100 };
@@ -34,6 +37,7 @@ export class DeadMan {
   #bootGuests: readonly GuestId[] = [];
   #startedMs = 0;
   #watched = new Map<GuestId, Watched>();
+  readonly #frozen = new Map<GuestId, Frozen>();
   #expired = false;
   #feedWatchdog = true;
   #nextWakeMs = 0;
@@ -54,6 +58,7 @@ export class DeadMan {
         this.#bootGuests = event.guests;
         this.#startedMs = now.bootMs;
         this.#take(event.feed);
+        for (const frozen of event.frozen ?? []) this.#trackFrozen(frozen, now, now.bootMs);
         this.#poll(now);
         return;
       case "poll":
@@ -63,10 +68,20 @@ export class DeadMan {
       case "observed":
         this.#observed(event.guests);
         return;
+      case "freezing":
+        this.#onFreezing(event.guest, event.process, now);
+        return;
+      case "inspected":
+        this.#onInspected(event.guest, event.state, now);
+        return;
       case "act-done":
         this.#returned(event.act, event.outcome, now);
         return;
     }
+  }
+
+  get frozen(): readonly FrozenGuest[] {
+    return [...this.#frozen.values()].map(({ guest, process, drained }) => ({ guest, process, drained }));
   }
 
   takeReady(): DeadManReady {
@@ -89,8 +104,10 @@ export class DeadMan {
   #poll(now: Now): void {
     const pollMs = this.#feed?.pollMs ?? bootTimes.pollMs;
     this.#nextWakeMs = now.bootMs + pollMs;
-    const expired = this.#feed === undefined || this.#rules.holderPassed(this.#feed.deadline, now);
+    const expired = this.#hasExpired(now);
     if (expired !== this.#expired) this.#turn(expired);
+    for (const { guest, process, nextInspectionMs } of this.#frozen.values())
+      if (now.bootMs >= nextInspectionMs) this.#acts.push({ kind: "inspect", guest, process });
     if (!expired) {
       this.#feedWatchdog = true;
       return;
@@ -99,10 +116,15 @@ export class DeadMan {
     this.#enforce(now);
   }
 
+  #hasExpired(now: Now): boolean {
+    return this.#feed === undefined || this.#rules.holderPassed(this.#feed.deadline, now);
+  }
+
   #turn(expired: boolean): void {
     this.#expired = expired;
     this.#watched.clear();
     this.#nextLookMs = 0;
+    for (const frozen of this.#frozen.values()) frozen.nextInspectionMs = 0;
     this.#note(
       expired ? "warning" : "info",
       expired ? "DEADLINE_PASSED" : "DEADLINE_AHEAD",
@@ -154,16 +176,94 @@ export class DeadMan {
 
   /** Orders what is next for one guest. @returns whether it is stopped */
   #enforceOne(w: Watched, now: Now): boolean {
+    const frozen = this.#frozen.get(w.guest.guest);
+    if (frozen !== undefined) return this.#isStoppedFrozen(w, frozen, now);
     const step = nextStep(w, this.#rules, now.bootMs, this.#feed ?? bootTimes);
     if (step.kind === "clean") {
       w.unstoppedMs = now.bootMs;
       w.suspendAsked = false;
       return true;
     }
+    if (step.kind === "freeze") this.#acts.push({ kind: "freeze", guest: w.guest.guest });
     if (step.kind === "kill") this.#kill(w, step.why);
     if (step.kind === "stop" || (step.kind === "held" && now.bootMs >= this.#nextLookMs)) this.#call(w);
     if (step.kind === "stop" && step.sever) this.#sever(w.guest.guest);
     return step.kind === "held";
+  }
+
+  /** Freezing recalls no more from the kernel than killing does. */
+  #isStoppedFrozen(w: Watched, { isConfirmed, drained }: Frozen, now: Now): boolean {
+    w.writesOn = !this.#rules.endsWithProcess(w.kernelStorage, drained);
+    if (!isConfirmed || w.writesOn) return false;
+    w.unstoppedMs = now.bootMs;
+    return true;
+  }
+
+  #onFreezing(guest: GuestId, process: ProcessIdentity | undefined, now: Now): void {
+    const w = this.#watched.get(guest);
+    if (w === undefined) return;
+    w.freezeTried = true;
+    if (process === undefined) {
+      this.#enforceOne(w, now);
+      return;
+    }
+    const drained = this.#rules.isDrained(w.drainedMs !== undefined, w.state);
+    this.#trackFrozen({ guest, process, drained }, now, Number.NEGATIVE_INFINITY);
+    this.#sever(guest);
+  }
+
+  /** Half of the time between K1 and K is the freeze's; the rest is left for a kill. */
+  #trackFrozen(frozen: FrozenGuest, now: Now, waitedMs: number): void {
+    const { killMs, stopMs, pollMs } = this.#feed ?? bootTimes;
+    const confirmByMs = now.bootMs + (stopMs - killMs) / 2 - pollMs;
+    this.#frozen.set(frozen.guest, { ...frozen, isConfirmed: false, confirmByMs, nextInspectionMs: 0, waitedMs });
+  }
+
+  #onInspected(guest: GuestId, seen: FrozenState, now: Now): void {
+    const frozen = this.#frozen.get(guest);
+    if (frozen === undefined) return;
+    const state = this.#rules.frozenState(seen);
+    const w = this.#watched.get(guest);
+    const step = frozenStep(frozen, state, this.#rules, {
+      nowMs: now.bootMs,
+      leased: !this.#hasExpired(now),
+      listed: this.#feed?.guests.find((listed) => listed.guest === guest),
+      mustGoDown: w !== undefined && mustGoDown(w.guest, now.bootMs - w.sinceMs),
+    });
+    if (step.kind === "stay") {
+      if (state.kind === "frozen") this.#staysFrozen(frozen, state.storage, now);
+      return;
+    }
+    this.#frozen.delete(guest);
+    if (step.kind === "thaw") this.#thaw(frozen);
+    if (step.kind === "kill") this.#killFrozen(frozen, step.why);
+    if (w === undefined) return;
+    w.freezeTried = step.kind === "kill";
+    w.killTold ||= step.kind === "kill";
+    if (state.kind === "executing") forgetStop(w);
+    if (state.kind === "gone") w.state = "off";
+  }
+
+  #staysFrozen(frozen: Frozen, storage: Extract<FrozenState, { kind: "frozen" }>["storage"], now: Now): void {
+    const { guest } = frozen;
+    if (storage === "waits") frozen.waitedMs = now.bootMs;
+    if (storage !== "unknown") frozen.nextInspectionMs = now.bootMs + calmLookMs;
+    if (frozen.isConfirmed) return;
+    frozen.isConfirmed = true;
+    // Again, because it could reconnect until now.
+    this.#sever(guest);
+    this.#note("warning", "FROZEN", `${guest}: not paused in time: frozen, and its connections to storage cut`, guest);
+  }
+
+  #thaw({ guest, process }: Frozen): void {
+    this.#acts.push({ kind: "thaw", guest, process });
+    this.#note("info", "THAWED", `${guest}: lease and claim are this host's: thawed`, guest);
+  }
+
+  #killFrozen({ guest, process }: Frozen, why: string): void {
+    this.#sever(guest);
+    this.#acts.push({ kind: "kill", guest, process });
+    this.#note("alarm", "KILLED", `${guest}: ${why}: killed`, guest);
   }
 
   /** The next call for a guest that is not clean, one at a time. */

@@ -24,6 +24,8 @@ export interface Watched {
   /** Boot-time moment at which its suspend returned; undefined while requests may be under way. */
   drainedMs: number | undefined;
   letGo: boolean;
+  /** It gets one attempt; then it is killed. */
+  freezeTried: boolean;
   /** That it holds its disks was told. */
   heldTold: boolean;
   /** That this process was killed was told. */
@@ -45,6 +47,7 @@ export function newlyWatched(guest: FeedGuest, sinceMs: number): Watched {
     suspendAsked: false,
     drainedMs: undefined,
     letGo: false,
+    freezeTried: false,
     heldTold: false,
     killTold: false,
     writesOn: false,
@@ -58,6 +61,7 @@ export type Step =
   /** As clean, but its disks are locked: policy would rather wait than lose its memory. */
   | { readonly kind: "held" }
   | { readonly kind: "stop"; readonly sever: boolean }
+  | { readonly kind: "freeze" }
   | { readonly kind: "kill"; readonly why: string }
   /** Killed, and what it had under way goes on: only a reset of the host ends that. */
   | { readonly kind: "writes-on" };
@@ -90,7 +94,9 @@ export function nextStep(w: Watched, rules: Rules, nowMs: number, { killMs }: { 
   const stopped = isHarmless(w, rules);
   if (stopped && (w.letGo || !rules.letsGoOfDisks())) return { kind: "clean" };
   if (stopped && overdue && w.guest.onIsolated.kind === "hold") return { kind: "held" };
-  return overdue ? { kind: "kill", why: whyKilled(stopped, drained) } : stop;
+  if (!overdue) return stop;
+  const freezes = !w.freezeTried && rules.freezes(w.guest.owned === true);
+  return freezes ? { kind: "freeze" } : { kind: "kill", why: whyKilled(stopped, drained) };
 }
 
 /** It runs again, or it is another process: what was known of its stop says nothing any more. */
@@ -100,7 +106,7 @@ export function forgetStop(w: Watched): void {
 }
 
 /** `on_isolated: down`, and `pause_then_down` after its time. */
-function mustGoDown({ onIsolated }: FeedGuest, lateMs: number): boolean {
+export function mustGoDown({ onIsolated }: FeedGuest, lateMs: number): boolean {
   if (onIsolated.kind === "down") return true;
   return onIsolated.kind === "pause-then-down" && lateMs >= onIsolated.afterMs;
 }

@@ -5,6 +5,7 @@
 import type { HostEvent } from "../events.ts";
 import { after, type Now } from "../time.ts";
 import type { HostId } from "../words.ts";
+import { isFrozen } from "./frozen.ts";
 import type { GuestParts } from "./parts.ts";
 import { type GuestState, ruling } from "./state.ts";
 
@@ -41,7 +42,7 @@ export function isFree(parts: GuestParts, g: GuestState, now: Now): boolean {
   if (g.act !== undefined && now.bootMs - g.actSinceMs >= limitMsOf(g)) g.act = undefined;
   const againMs = g.failedMs + Math.min(failedPauseMostMs, failedPauseMs * 2 ** Math.max(0, g.failures - 1));
   if (now.bootMs < againMs) parts.wakeGuest(g, againMs);
-  return g.act === undefined && !g.awaitsLook && now.bootMs >= againMs;
+  return g.act === undefined && !g.awaitsLook && now.bootMs >= againMs && !isFrozen(parts, g);
 }
 
 /** Begins an act that waits its turn. */
@@ -76,9 +77,15 @@ export function begin(
   parts.wakeGuest(g, now.bootMs + limitMsOf(g));
 }
 
-/** Suspends or destroys whatever else is under way; repeated while it shows no effect. */
+/** Suspends or destroys whatever else is under way; repeated while it shows no effect. A frozen guest is destroyed by the dead-man. */
 export function force(parts: GuestParts, g: GuestState, kind: "suspend" | "destroy", why: string, now: Now): void {
   const { forced } = g;
+  if (isFrozen(parts, g)) {
+    if (kind === "suspend" || forced?.kind === "destroy") return;
+    g.forced = { kind, againMs: now.bootMs };
+    parts.feedChanged();
+    return;
+  }
   const stands = forced?.kind === kind || (forced?.kind === "destroy" && kind === "suspend");
   if (forced !== undefined && stands && now.bootMs < forced.againMs) {
     parts.wakeGuest(g, forced.againMs);

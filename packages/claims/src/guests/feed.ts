@@ -2,6 +2,7 @@
 import type { DeadManFeed, FeedGuest } from "../ready.ts";
 import type { Deadline } from "../time.ts";
 import { ownedClaim } from "./claim.ts";
+import { isFrozen } from "./frozen.ts";
 import type { GuestParts } from "./parts.ts";
 import { type GuestState, isActive, ruling } from "./state.ts";
 
@@ -18,8 +19,12 @@ export function buildFeed(
   earlier: DeadManFeed | undefined,
 ): DeadManFeed | undefined {
   const deadline = parts.holder.validUntil ?? passedDeadline;
-  if (!parts.here.policySeen || !parts.here.observedOnce)
-    return earlier === undefined ? undefined : { ...earlier, deadline };
+  if (!parts.here.policySeen || !parts.here.observedOnce) {
+    if (earlier === undefined) return undefined;
+    // Frozen guests can keep the hypervisor from ever giving that list.
+    const guests = parts.holder.isFenced ? earlier.guests.map(({ owned: _, ...guest }) => guest) : earlier.guests;
+    return { ...earlier, deadline, guests };
+  }
   const { killMs, stopMs, pollMs } = parts.membership.config.profile;
   const guests: FeedGuest[] = [];
   for (const g of parts.all.values()) {
@@ -41,7 +46,16 @@ function isProtected({ rules }: GuestParts, g: GuestState): boolean {
   return promise?.mode === "quorum" || (promise === undefined && g.earlier !== undefined);
 }
 
-function feedGuest({ holder }: GuestParts, g: GuestState): FeedGuest {
+/** Whether its memory may continue under this incarnation's next lease. */
+function isOwned(parts: GuestParts, g: GuestState): boolean {
+  const { holder } = parts;
+  const claim = ownedClaim(g);
+  if (claim?.by !== "quorum" || claim.inc !== holder.identity.inc || claim.staleCopy === true) return false;
+  return !(isFrozen(parts, g) && (holder.isFenced || g.forced?.kind === "destroy"));
+}
+
+function feedGuest(parts: GuestParts, g: GuestState): FeedGuest {
+  const { holder } = parts;
   const process = g.observed?.process;
   const promise = ruling(g);
   const staysPaused = g.phase === "suspended" && ownedClaim(g)?.inc === holder.identity.inc;
@@ -52,5 +66,6 @@ function feedGuest({ holder }: GuestParts, g: GuestState): FeedGuest {
     resumeInFlight: g.resumeInFlight,
     onIsolated: promise?.onIsolated ?? g.earlier?.onIsolated ?? { kind: "pause" },
     ...(staysPaused && { staysPaused }),
+    ...(isOwned(parts, g) && { owned: true }),
   };
 }

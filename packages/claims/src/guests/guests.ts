@@ -17,6 +17,7 @@ import { allowBoot } from "./drain-terms.ts";
 import { recallGuests } from "./earlier-life.ts";
 import { evaluate } from "./evaluate.ts";
 import { isForgettable } from "./forgetting.ts";
+import { noteFrozen } from "./frozen.ts";
 import { LoadCount } from "./load.ts";
 import { lookAtAll, noteActDone } from "./looks.ts";
 import { News } from "./news.ts";
@@ -103,7 +104,8 @@ export class Guests {
     for (const g of this.parts.all.values()) this.parts.touch(g);
   }
 
-  onDeadManAlive(): void {
+  onDeadManAlive(frozen: readonly GuestId[]): void {
+    noteFrozen(this.parts, frozen);
     for (const name of this.#unguarded) this.#turns.touch(name);
     this.#unguarded.clear();
   }

@@ -5,6 +5,7 @@
 import type { Now } from "../time.ts";
 import type { PromisedGuest } from "../words.ts";
 import { force } from "./acts.ts";
+import { isFrozen, sayFrozen } from "./frozen.ts";
 import type { GuestParts } from "./parts.ts";
 import { type GuestState, isActive, say } from "./state.ts";
 
@@ -23,7 +24,8 @@ export function isolate(parts: GuestParts, g: GuestState, promise: PromisedGuest
   }
   if (downAtMs !== undefined) parts.wakeGuest(g, downAtMs);
   if (g.observed?.state === "running") force(parts, g, "suspend", "this host has no lease", now);
-  say(g, "isolated", "paused: this host has no lease");
+  if (isFrozen(parts, g)) sayFrozen(g, false);
+  else say(g, "isolated", "paused: this host has no lease");
 }
 
 function destroyIsolated(parts: GuestParts, g: GuestState, now: Now): void {

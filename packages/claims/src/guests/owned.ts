@@ -9,6 +9,7 @@ import { ownedClaim } from "./claim.ts";
 import { become } from "./claim-change.ts";
 import { fenceDisks } from "./disk-fence.ts";
 import { leaveToLibvirt } from "./dropped.ts";
+import { isFrozen, sayFrozen } from "./frozen.ts";
 import { isolate } from "./isolation.ts";
 import { leave } from "./leaving.ts";
 import { deadManAlive, type GuestParts, roomLeft } from "./parts.ts";
@@ -49,6 +50,11 @@ export function evaluateOwned(parts: GuestParts, g: GuestState, promise: Promise
   g.isolatedSinceMs = undefined;
   // Also for a guest that is leaving: a migration or a shutdown may take minutes.
   if (g.isVersionPending) refresh(parts, g, now);
+  // Not even a handover: it would destroy a guest that can still shut down or migrate once it is thawed.
+  if (isFrozen(parts, g) && promise.wanted !== "down") {
+    sayFrozen(g, true);
+    return;
+  }
   if (leave(parts, g, promise, now)) return;
   if (leaveToLibvirt(parts, g, now)) return;
   refresh(parts, g, now);

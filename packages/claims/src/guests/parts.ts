@@ -71,6 +71,8 @@ export interface Circumstances {
   deadManSeenMs: number;
   /** When it last had to stop guests (boot-time); undefined while it does not tell. */
   deadManStoppedMs: number | undefined;
+  /** The guests that it has frozen, by its last heartbeat. */
+  frozen: ReadonlySet<GuestId>;
   /** At least one whole list of domains was seen in this life. */
   observedOnce: boolean;
   /** An old incarnation is being taken down: nothing may be claimed in its name. */

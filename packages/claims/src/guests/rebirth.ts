@@ -20,6 +20,7 @@ function isOld(g: GuestState): boolean {
 /** Takes the old incarnation's guests down; true when none is left and the next incarnation may begin. */
 export function clearOldIncarnation(parts: GuestParts, now: Now): boolean {
   const { here, rules } = parts;
+  if (here.frozen.size > 0) parts.feedChanged();
   let pending = here.hypervisor && !here.observedOnce ? 1 : 0;
   for (const g of parts.all.values()) {
     if (!isOld(g)) continue;

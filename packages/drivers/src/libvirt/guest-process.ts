@@ -43,6 +43,16 @@ function livingThread(pid: number): string | undefined {
   });
 }
 
+/** The state letter of each thread (proc_pid_stat(5)) by its id, oldest first. */
+export function threadStates(pid: number): ReadonlyMap<number, string> {
+  const states = new Map<number, string>();
+  for (const thread of threadsOf(pid)) {
+    const stat = readOrUndefined(`${thread}/stat`);
+    if (stat !== undefined) states.set(Number.parseInt(stat, 10), stat.charAt(stat.lastIndexOf(")") + 2));
+  }
+  return states;
+}
+
 function threadsOf(pid: number): readonly string[] {
   try {
     return readdirSync(`/proc/${pid}/task`).map((thread) => `/proc/${pid}/task/${thread}`);

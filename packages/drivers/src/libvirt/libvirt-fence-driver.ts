@@ -1,8 +1,8 @@
-/** Suspends and polls guests through libvirt; finds and kills their processes without it. */
+/** Suspends and polls guests through libvirt; finds, freezes and kills their processes without it. */
 import type { CallOutcome, DeadManObservation, GuestId, ProcessIdentity } from "@berth/claims";
 import { settledWithin } from "@berth/runtime/process/settled-within";
 import { GuestStorage, probeConnectionDestroy } from "@berth/storage";
-import type { FenceDriver, NamedGuest, TrackedGuest } from "../fence-driver.ts";
+import type { FenceDriver, GuestFreezer, NamedGuest, TrackedGuest } from "../fence-driver.ts";
 import { pollGuests } from "./guest-poll.ts";
 import {
   type CommandLines,
@@ -14,6 +14,7 @@ import {
   readCommandLines,
 } from "./guest-process.ts";
 import { type LibvirtPower, openLibvirtPower } from "./libvirt-power.ts";
+import { QemuFreezer } from "./qemu-freezer.ts";
 
 /** A poll waits this long for pending suspends, so that it sees their effect. A suspend takes 3 ms. */
 const suspendWaitMs = 60;
@@ -28,10 +29,24 @@ class LibvirtFenceDriver implements FenceDriver {
   readonly #libvirt: LibvirtPower;
   readonly #places: ProcessPaths;
   readonly #storage = new GuestStorage();
+  readonly #freezer = new QemuFreezer(this.#storage);
+  readonly #releasing = new Map<GuestId, AbortController>();
   readonly #suspending = new Map<GuestId, Promise<CallOutcome>>();
   #degraded: readonly string[] = [];
   /** Of this turn of the event loop: a host's guests are killed in one, and each may have to be looked for. */
   #commandLines: CommandLines | undefined;
+
+  readonly freezer: GuestFreezer = {
+    freeze: (named) => {
+      const process = this.#presentProcess(named);
+      if (process === undefined || !this.#freezer.freeze(named.guest, process)) return undefined;
+      // After the thaw it is resumed, and must keep its disks.
+      this.#releasing.get(named.guest)?.abort();
+      return process;
+    },
+    inspect: (guest, process) => this.#freezer.inspect(guest, process),
+    thaw: (guest, process) => this.#freezer.thaw(guest, process),
+  };
 
   constructor(components: { readonly libvirt: LibvirtPower }, init: { readonly places: ProcessPaths }) {
     this.#libvirt = components.libvirt;
@@ -50,7 +65,7 @@ class LibvirtFenceDriver implements FenceDriver {
   async probe(): Promise<void> {
     const reason = await probeConnectionDestroy();
     if (reason === undefined) return;
-    const effect = "a guest whose network storage hangs is killed, and its last writes may come late";
+    const effect = "the last writes of a guest whose network storage hangs may come late";
     this.#degraded = [`connections to storage cannot be cut (${reason}): ${effect}`];
   }
 
@@ -69,7 +84,11 @@ class LibvirtFenceDriver implements FenceDriver {
   }
 
   releaseDisks(named: NamedGuest): Promise<CallOutcome> {
-    return this.#libvirt.releaseDisks(named, this.#programOf(named));
+    const release = new AbortController();
+    this.#releasing.set(named.guest, release);
+    return this.#libvirt.releaseDisks(named, this.#programOf(named), release.signal).finally(() => {
+      if (this.#releasing.get(named.guest) === release) this.#releasing.delete(named.guest);
+    });
   }
 
   reacquireDisks(named: NamedGuest, staysPaused: boolean): Promise<CallOutcome> {
@@ -90,6 +109,7 @@ class LibvirtFenceDriver implements FenceDriver {
   }
 
   kill(named: NamedGuest, recorded: ProcessIdentity | undefined): "done" | "failed" {
+    this.#freezer.forget(named.guest);
     const outcome = recorded === undefined ? "gone" : killProcess(recorded, this.#places);
     // The recorded process may be an earlier run of the guest: the one that runs now is killed as well.
     const present = outcome === "gone" ? this.#presentProcess(named) : undefined;

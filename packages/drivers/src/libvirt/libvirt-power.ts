@@ -28,8 +28,12 @@ export interface LibvirtPower {
   activeDomains(): Promise<readonly DomainReading[] | undefined>;
   /** Done when QEMU has answered that the guest is stopped. */
   suspend(guest: NamedGuest): Promise<CallOutcome>;
-  /** Done when the suspended guest holds none of its disks. @param program names its QEMU, which is asked once what it can do */
-  releaseDisks(guest: NamedGuest, program: string): Promise<CallOutcome>;
+  /**
+   * Done when the suspended guest holds none of its disks.
+   * @param program names its QEMU, which is asked once what it can do
+   * @param cancel no further command is sent after it
+   */
+  releaseDisks(guest: NamedGuest, program: string, cancel: AbortSignal): Promise<CallOutcome>;
   reacquireDisks(guest: NamedGuest, program: string, staysPaused: boolean): Promise<CallOutcome>;
   close(): Promise<void>;
 }
@@ -113,8 +117,19 @@ class ManyConnections implements LibvirtPower {
     });
   }
 
-  releaseDisks(guest: NamedGuest, program: string): Promise<CallOutcome> {
-    return this.#ask(guest, program, releaseDisks);
+  releaseDisks(guest: NamedGuest, program: string, cancel: AbortSignal): Promise<CallOutcome> {
+    return this.#ask(guest, program, async (execute, way) => {
+      const unlessCancelled: Execute = async (command, args) => {
+        cancel.throwIfAborted();
+        return execute(command, args);
+      };
+      try {
+        return await releaseDisks(unlessCancelled, way);
+      } catch (error) {
+        if (cancel.aborted && error === cancel.reason) return false;
+        throw error;
+      }
+    });
   }
 
   reacquireDisks(guest: NamedGuest, program: string, staysPaused: boolean): Promise<CallOutcome> {

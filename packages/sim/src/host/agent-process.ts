@@ -369,7 +369,8 @@ export class AgentProcess {
     const { machine } = this;
     if (machine.heartbeat !== this.#heartbeatSeen) {
       this.#heartbeatSeen = machine.heartbeat;
-      this.handle({ kind: "dead-man-alive", watchdog: machine.watchdogMs > 0, stoppedMs: machine.stoppedMs });
+      const { stoppedMs, frozenGuests: frozen } = machine;
+      this.handle({ kind: "dead-man-alive", watchdog: machine.watchdogMs > 0, stoppedMs, frozen });
     }
     this.#reportRemains();
     this.#sinceObserved += 1;

@@ -1,7 +1,7 @@
 import { createDeadMan, createHost, type DeadMan, type Host, type HostInit } from "@berth/claims";
 
 /** What the simulator needs of a dead-man: a mutant may be something else altogether. */
-export type DeadManCore = Pick<DeadMan, "step" | "takeReady">;
+export type DeadManCore = Pick<DeadMan, "step" | "takeReady" | "frozen">;
 
 /** The two machines under test, as made. A mutant is another pair of makers. */
 export interface Builds {

@@ -4,9 +4,11 @@ import {
   DeadManLoop,
   type DeadManObservation,
   type DeadManPorts,
+  type FreezerPort,
   holderRemainingMs,
 } from "@berth/claims";
 import type { Scheduled } from "../time/event-queue.ts";
+import type { DeadManCore } from "./builds.ts";
 import type { GuestProcess } from "./guest-process.ts";
 import type { HostPorts, ProcessHost } from "./host-ports.ts";
 import type { Operation } from "./hypervisor.ts";
@@ -25,6 +27,7 @@ const stateDeadlineMs = 100;
 export class DeadManProcess {
   readonly #machine: ProcessHost;
   readonly #ports: HostPorts;
+  readonly #core: DeadManCore;
   readonly #loop: DeadManLoop;
   #alive = true;
   #stopped = false;
@@ -35,7 +38,8 @@ export class DeadManProcess {
   constructor(machine: ProcessHost, ports: HostPorts) {
     this.#machine = machine;
     this.#ports = ports;
-    this.#loop = new DeadManLoop({ machine: ports.builds.deadMan(), ports: this.#loopPorts() });
+    this.#core = ports.builds.deadMan();
+    this.#loop = new DeadManLoop({ machine: this.#core, ports: this.#loopPorts() });
   }
 
   start(): void {
@@ -90,14 +94,43 @@ export class DeadManProcess {
       letGo: (guest, done) => this.#call("let-go", guest, done),
       sever: (guest) => machine.storage.sever(guest),
       kill: (act) => this.#kill(act),
+      freezer: this.#freezer(),
       watchdog: (feeds, now) => {
         const { feed } = machine;
         const isOver = feed === undefined || holderRemainingMs(feed.deadline, now) <= 0;
         machine.stoppedMs = isOver ? now.bootMs : Math.max(machine.stoppedMs, this.#loop.suspendedMs(now));
+        machine.frozenGuests = this.#core.frozen.map(({ guest }) => guest);
         if (feeds) machine.feedWatchdog();
       },
       note: ({ text }) => {
         if (this.#ports.verbose) this.#ports.say(machine.name, `dead-man: ${text}`);
+      },
+    };
+  }
+
+  #freezer(): FreezerPort {
+    const { hypervisor, storage } = this.#machine;
+    const find = (guest: string, pid: number): GuestProcess | undefined => {
+      const process = hypervisor.processes.get(guest);
+      return process?.pid === pid ? process : undefined;
+    };
+    return {
+      freeze: (guest) => {
+        const process = hypervisor.processes.get(guest);
+        if (process === undefined) return undefined;
+        hypervisor.freeze(process);
+        return { pid: process.pid, startTicks: process.startTicks };
+      },
+      inspect: (guest, { pid }) => {
+        const process = find(guest, pid);
+        if (process === undefined) return { kind: "gone" };
+        if (process.isFrozen !== true || process.unkillable || process.isDying) return { kind: "executing" };
+        const waits = storage.isKernels(guest) && storage.lostMs !== undefined;
+        return { kind: "frozen", storage: waits ? "waits" : "responds", holdsLocks: storage.holdsLock(process) };
+      },
+      thaw: (guest, { pid }) => {
+        const process = find(guest, pid);
+        if (process !== undefined) hypervisor.thaw(process);
       },
     };
   }

@@ -9,6 +9,8 @@ export interface GuestProcess {
   paused: boolean;
   /** Its main loop is stuck in the kernel: no suspend, no resume, no SIGKILL. Only a host reset ends it. */
   unkillable: boolean;
+  /** SIGSTOP has taken effect: it executes nothing, answers no call and keeps its locks. */
+  isFrozen?: boolean;
   /** An operator with virsh started or resumed it; cleared when the agent next starts, resumes or suspends it. */
   byHand: boolean;
   /** The resume under which it executes was ordered before its host slept, and landed when the host woke. */

@@ -42,6 +42,8 @@ export interface ProcessHost {
   readonly heartbeat: number;
   /** When the dead-man last had to stop guests, by the boot-time clock; 0 for never. */
   stoppedMs: number;
+  /** The guests that the dead-man's heartbeat lists as frozen. */
+  frozenGuests: readonly string[];
   /** The host's copy of the policy cannot be read: a new agent knows of no guest. */
   readonly isPolicyBroken: boolean;
   /** True time at which an agent here took in the policy as it is now; infinity while none has. */

@@ -54,6 +54,10 @@ export const measuredTimes: HypervisorTimes = {
 
 /** Each call at its measured time, give or take half, with a rare slow one. */
 const worstFactor = 4;
+/** How often a SIGSTOP goes to a thread that waits in the kernel, so that the others run on. */
+const missedStopChance = 0.1;
+/** How often a call to a frozen process is looked at. */
+const frozenPollMs = 50;
 
 /** libvirtd and the guest processes of one machine. */
 export class Hypervisor {
@@ -104,6 +108,7 @@ export class Hypervisor {
       !this.#frozen &&
       !process.paused &&
       !process.isDying &&
+      process.isFrozen !== true &&
       this.processes.get(process.guest) === process
     );
   }
@@ -157,6 +162,17 @@ export class Hypervisor {
     );
   }
 
+  /** SIGSTOP, not through libvirtd. */
+  freeze(process: GuestProcess): void {
+    if (process.unkillable || (!this.steady && this.#random.chance(missedStopChance))) return;
+    this.#change(process, () => Object.assign(process, { isFrozen: true }));
+  }
+
+  thaw(process: GuestProcess): void {
+    this.#change(process, () => Object.assign(process, { isFrozen: false }));
+    this.#storage.thawed(process);
+  }
+
   /** From now on calls of this kind begin but do not end, until {@link unhang}. */
   hang(operation: Operation): void {
     this.#hanging.add(operation);
@@ -184,7 +200,7 @@ export class Hypervisor {
       for (const [index, call] of calls.entries()) {
         this.#queue.cancel(call.timer);
         call.dropped = true;
-        if (index === 0 && this.#random.chance(0.5)) this.#effect(call);
+        if (index === 0 && !this.#waitsForThaw(call) && this.#random.chance(0.5)) this.#effect(call);
         this.#queue.after(1, call.answered, "failed" as const);
       }
     }
@@ -260,8 +276,19 @@ export class Hypervisor {
       call.timer = this.#queue.after(50, this.#finish, call);
       return;
     }
+    if (this.#waitsForThaw(call)) {
+      call.timer = this.#queue.after(frozenPollMs, this.#finish, call);
+      return;
+    }
     const answer = this.#effect(call);
     const process = this.processes.get(call.guest);
+    if (call.operation === "let-go" && answer === "done" && process !== undefined) {
+      call.drains = true;
+      this.#storage.whenUnlocked(process, () =>
+        this.#answer(call, this.processes.get(call.guest) === process ? "done" : "failed"),
+      );
+      return;
+    }
     if (call.operation !== "suspend" || answer !== "done" || process === undefined) {
       this.#answer(call, answer);
       return;
@@ -272,8 +299,21 @@ export class Hypervisor {
     );
   }
 
+  #waitsForThaw({ operation, guest }: Call): boolean {
+    const process = this.processes.get(guest);
+    return operation !== "destroy" && process?.isFrozen === true && !process.isDying;
+  }
+
   #answer(call: Call, answer: Answer): void {
     if (call.dropped) return;
+    if (this.#waitsForThaw(call)) {
+      this.#queue.after(
+        frozenPollMs,
+        () => this.#answer(call, this.processes.has(call.guest) ? answer : "failed"),
+        undefined,
+      );
+      return;
+    }
     this.#queue.after(this.#random.between(0, 1), call.answered, answer);
     const calls = this.#calls.get(call.guest);
     calls?.shift();
@@ -350,9 +390,12 @@ export class Hypervisor {
   }
 
   setPaused(process: GuestProcess, paused: boolean): void {
-    if (process.paused === paused) return;
+    if (process.paused !== paused) this.#change(process, () => Object.assign(process, { paused }));
+  }
+
+  #change(process: GuestProcess, apply: () => void): void {
     const before = this.isExecuting(process);
-    process.paused = paused;
+    apply();
     const after = this.isExecuting(process);
     if (before !== after) this.#changed(process, after);
   }
@@ -372,6 +415,7 @@ export class Hypervisor {
     if (clings && process.isDying) return;
     if (clings) {
       process.isDying = true;
+      this.#storage.killed(process);
       this.#storage.whenDrained(process, () => this.end(process, by));
     } else {
       this.processes.delete(process.guest);

@@ -4,6 +4,7 @@ import type { DeadManCore } from "./builds.ts";
 export function inertDeadMan(): DeadManCore {
   let nextWakeMs = 0;
   return {
+    frozen: [],
     step: (_event, now) => {
       nextWakeMs = now.bootMs + 100;
     },

@@ -57,6 +57,7 @@ export class Machine implements ProcessHost {
   heartbeat = 0;
   /** When the dead-man last had to stop guests, by the boot-time clock; 0 for never. */
   stoppedMs = 0;
+  frozenGuests: readonly string[] = [];
   /** The host's copy of the policy cannot be read: a running agent keeps what it has, a new one knows of no guest. */
   isPolicyBroken = false;
   agent: AgentProcess | undefined;
@@ -142,7 +143,7 @@ export class Machine implements ProcessHost {
       guests.push({
         guest: process.guest,
         uuid: this.#uuidOf(process.guest),
-        state: process.paused ? "paused" : "running",
+        state: process.paused || this.frozenGuests.includes(process.guest) ? "paused" : "running",
         process: { pid: process.pid, startTicks: process.startTicks },
         startedAtMs: process.startedAtMs,
         autostart: this.autostart.has(process.guest),
@@ -259,6 +260,7 @@ export class Machine implements ProcessHost {
     this.disk.powerLoss();
     this.feed = undefined;
     this.stoppedMs = 0;
+    this.frozenGuests = [];
   }
 
   #powerOn(): void {

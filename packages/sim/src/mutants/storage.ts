@@ -1,11 +1,83 @@
 import { forEverMs } from "../faults/faults.ts";
+import type { DiskSpec } from "../storage/guest-disk.ts";
+import type { FleetSpec } from "../world/fleet-spec.ts";
 import { type Mutant, mutant, withRules } from "./mutant.ts";
-import { anyHost, story } from "./story-fleet.ts";
+import { anyHost, inTimings, story } from "./story-fleet.ts";
 
 const cutOff = { kinds: ["partition", "storage-cut", "agent-stop"] as const, storage: true };
 
+const onDisk = (spec: FleetSpec, disk: DiskSpec): FleetSpec => ({
+  ...spec,
+  guests: spec.guests.map((guest) => ({ ...guest, disk })),
+});
+
+/** h1 loses its storage and its peers together, each for so long. */
+function isolated(disk: DiskSpec, storageMs: number, peersMs: number): readonly FleetSpec[] {
+  const storage = { atMs: 20_000, kind: "storage-cut", hosts: [0], forMs: storageMs } as const;
+  const peers = { atMs: 20_000, kind: "partition", side: [0], forMs: peersMs } as const;
+  return inTimings(onDisk(story([anyHost, storage, peers]), disk));
+}
+
+/** No suspend returns on h1, which then loses its peers. Its storage responds. */
+function suspendHangs(peersMs: number): FleetSpec {
+  const hang = { atMs: 19_000, kind: "hang", operation: "suspend", host: 0, forMs: peersMs } as const;
+  return story([anyHost, hang, { atMs: 20_000, kind: "partition", side: [0], forMs: peersMs }]);
+}
+
+const freezeMutants: readonly Mutant[] = [
+  withRules(
+    {
+      name: "thaws-without-lease",
+      weakens: "a frozen guest is thawed while its host has no lease",
+      seeds: 0,
+      directed: inTimings(suspendHangs(30_000)),
+    },
+    { mayThaw: (_leased, owned) => owned },
+  ),
+  withRules(
+    {
+      name: "signalled-is-frozen",
+      weakens: "a process counts as frozen once it was signalled",
+      seeds: 0,
+      directed: Array.from({ length: 80 }, (_, seed) => ({ ...suspendHangs(10_000), seed, tailMs: 15_000 })),
+    },
+    {
+      frozenState: (seen) =>
+        seen.kind === "executing" ? { kind: "frozen", storage: "responds", holdsLocks: false } : seen,
+    },
+  ),
+  withRules(
+    {
+      name: "frozen-keeps-its-locks",
+      weakens: "a frozen guest keeps its locks on storage that responds",
+      seeds: 0,
+      directed: [onDisk(suspendHangs(forEverMs), { kind: "locks", client: "process" })],
+    },
+    { blocksSuccessor: () => false },
+  ),
+  withRules(
+    {
+      name: "kills-while-waiting",
+      weakens: "a frozen guest is killed while it waits for NFSv4",
+      seeds: 0,
+      directed: isolated({ kind: "locks", client: "kernel", clientEnforcesLock: true }, 40_000, 20_000),
+    },
+    { mayKillFrozen: () => true },
+  ),
+  withRules(
+    {
+      name: "never-freezes",
+      weakens: "a guest whose suspend does not return is killed",
+      seeds: 0,
+      directed: isolated({ kind: "locks", client: "kernel", clientEnforcesLock: true }, 20_000, 20_000),
+    },
+    { freezes: () => false },
+  ),
+];
+
 /** Weakenings of what happens to a guest's disk when its host has to let it go. */
 export const storageMutants: readonly Mutant[] = [
+  ...freezeMutants,
   withRules(
     {
       name: "keeps-its-locks",

@@ -103,7 +103,7 @@ function judge(world: World, expectation: Expectation): string | undefined {
     case "paused":
     case "off": {
       const process = world.machineAt(expectation.node).hypervisor.processes.get(expectation.guest);
-      const state = process === undefined ? "off" : process.paused ? "paused" : "running";
+      const state = process === undefined ? "off" : process.paused || process.isFrozen === true ? "paused" : "running";
       return state === expectation.kind
         ? undefined
         : `${expectation.guest} is ${state} there, expected ${expectation.kind}`;

@@ -19,6 +19,8 @@ export interface DiskSpec {
   readonly client: DiskClient;
   /** After so long without contact the storage gives a lock away, in ms. @default {@link lockLeaseMs} */
   readonly leaseMs?: number;
+  /** As on NFSv4, it is the client that refuses writes under a lost lock, and it forgets the lock when the process is killed. @default false */
+  readonly clientEnforcesLock?: boolean;
 }
 
 /** What a disk lies on when a fleet does not say: the protocol alone must hold there. */
@@ -41,8 +43,12 @@ export interface Connection {
   executes: boolean;
   /** Requests are under way and wait for the storage. */
   waits: boolean;
+  /** Those requests were destroyed with their connection, and only the process still has them, to repeat them. */
+  severed: boolean;
   /** The storage takes nothing from it any more. */
   revoked: boolean;
+  /** Its writes land all the same: see `DiskSpec.clientEnforcesLock`. */
+  isUnchecked?: boolean;
   /** Called when nothing is under way any more. */
   readonly drained: (() => void)[];
 }
@@ -55,11 +61,13 @@ export class GuestDisk {
   readonly name: string;
   readonly kind: DiskKind;
   readonly client: DiskClient;
+  readonly clientEnforcesLock: boolean;
   readonly #leaseMs: number;
   /** Who has the lock, as the storage knows it. */
   holder: Connection | undefined;
 
-  constructor(name: string, { kind, client, leaseMs = lockLeaseMs }: DiskSpec) {
+  constructor(name: string, { kind, client, leaseMs = lockLeaseMs, clientEnforcesLock = false }: DiskSpec) {
+    this.clientEnforcesLock = clientEnforcesLock;
     this.#leaseMs = leaseMs;
     this.name = name;
     this.kind = kind;

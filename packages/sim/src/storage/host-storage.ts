@@ -50,6 +50,7 @@ export class HostStorage implements StorageContact {
     const disk = this.#diskOf(process.guest);
     const connection: Connection = {
       ...{ process, disk, contact: this, open: false, executes: false, waits: false, revoked: false, drained: [] },
+      severed: false,
     };
     if (this.lostMs !== undefined || !(process.isMoving || disk.take(connection, this.#queue.nowMs))) return false;
     this.#connections.set(process, connection);
@@ -102,12 +103,46 @@ export class HostStorage implements StorageContact {
     return true;
   }
 
-  /** Destroys the guest's connections, also those that killed processes have left. A kernel's own cannot be destroyed. */
+  /** Calls back when a release of the disk returns: a kernel waits for its server, also for an idle guest. */
+  whenUnlocked(process: GuestProcess, done: () => void): void {
+    const connection = this.#connections.get(process);
+    if (connection?.disk.client === "kernel" && this.#cuts > 0) connection.drained.push(done);
+    else done();
+  }
+
+  /** Whether another host would be refused the disk because of this process. */
+  holdsLock(process: GuestProcess): boolean {
+    const connection = this.#connections.get(process);
+    return connection?.open === true && connection.disk.kind === "locks";
+  }
+
+  /** A process that continues repeats what it still has, paused or not. */
+  thawed(process: GuestProcess): void {
+    const connection = this.#connections.get(process);
+    if (connection?.waits !== true || this.lostMs !== undefined) return;
+    this.#land(connection, false);
+    this.#free(connection, 1, writeMostMs);
+  }
+
+  /** The process is killed while the kernel has requests of it. */
+  killed(process: GuestProcess): void {
+    const connection = this.#connections.get(process);
+    if (connection !== undefined) connection.isUnchecked = connection.disk.clientEnforcesLock;
+  }
+
+  /**
+   * Destroys the guest's connections, also those that killed processes have left. A kernel's own cannot be destroyed. A client of Ceph does not
+   * fail its requests then, but keeps them for its next connection.
+   */
   sever(guest: string): void {
     const own = (connection: Connection): boolean =>
       connection.process.guest === guest && connection.disk.client === "process";
     this.#orphans = this.#orphans.filter((connection) => !own(connection));
-    for (const connection of this.#connections.values()) if (own(connection)) this.#free(connection, 3, 26);
+    for (const connection of this.#connections.values()) {
+      if (!own(connection)) continue;
+      if (connection.disk.kind === "fences the old client") connection.severed = connection.waits;
+      else this.#free(connection, 3, 26);
+    }
   }
 
   /** The storage is told to take nothing more for this guest's disk from this host, whatever is under way and under which name. */
@@ -134,7 +169,7 @@ export class HostStorage implements StorageContact {
     if (connection === undefined) return;
     this.#connections.delete(process);
     connection.open = false;
-    if (connection.waits && !this.#off) this.#orphans.push(connection);
+    if (connection.waits && !connection.severed && !this.#off) this.#orphans.push(connection);
     this.#close(connection);
     for (const done of connection.drained.splice(0)) this.#queue.after(1, done, undefined);
   }
@@ -171,6 +206,7 @@ export class HostStorage implements StorageContact {
     this.#orphans = [];
     for (const connection of orphans) this.#land(connection, waking);
     for (const connection of this.#connections.values()) {
+      if (connection.severed && connection.process.isFrozen === true) continue;
       if (connection.waits || connection.executes) this.#land(connection, waking);
       this.#free(connection, 1, writeMostMs);
     }
@@ -182,12 +218,13 @@ export class HostStorage implements StorageContact {
     else this.#closing.push(connection);
   }
 
-  #land({ process, revoked }: Connection, waking: boolean): void {
-    if (!revoked) this.#listener.landed(process, waking);
+  #land({ process, revoked, isUnchecked }: Connection, waking: boolean): void {
+    if (!revoked || isUnchecked === true) this.#listener.landed(process, waking);
   }
 
   #free(connection: Connection, leastMs: number, mostMs: number): void {
     connection.waits = false;
+    connection.severed = false;
     for (const done of connection.drained.splice(0))
       this.#queue.after(this.#random.between(leastMs, mostMs), done, undefined);
   }

@@ -101,6 +101,7 @@ export class Migration {
     if (!this.#from.hypervisor.libvirtdUp || !this.#to.hypervisor.libvirtdUp) return "a hypervisor is away";
     if (this.#from.hypervisor.processes.get(guest) !== this.#source || this.#source?.unkillable === true)
       return "its process is gone";
+    if (this.#source?.isFrozen === true) return "its process is frozen";
     return this.#copy !== undefined && this.#to.hypervisor.processes.get(guest) !== this.#copy
       ? "its copy is gone"
       : undefined;

@@ -1,0 +1,32 @@
+/**
+ * Guests that the dead-man has frozen. It alone thaws or kills them, as its file says (`FeedGuest.owned`): a call through the hypervisor would
+ * hang, and libvirt's destroy would kill a process that still waits for its storage.
+ */
+import type { GuestId } from "../words.ts";
+import { type GuestParts, stateOf } from "./parts.ts";
+import { type GuestState, say } from "./state.ts";
+
+export function isFrozen({ here }: GuestParts, g: GuestState): boolean {
+  return here.frozen.has(g.guest);
+}
+
+/** Takes the list of a heartbeat. */
+export function noteFrozen(parts: GuestParts, guests: readonly GuestId[]): void {
+  const before = parts.here.frozen;
+  if (before.size === 0 && guests.length === 0) return;
+  parts.here.frozen = new Set(guests);
+  for (const guest of new Set([...before, ...guests])) {
+    if (before.has(guest) && parts.here.frozen.has(guest)) continue;
+    const g = stateOf(parts, guest);
+    parts.touch(g);
+    parts.feedChanged();
+    if (before.has(guest)) continue;
+    g.forced = undefined;
+    const text = `${guest} is frozen: it could not be paused in time when the lease expired`;
+    parts.outbox.note({ level: "warning", code: "GUEST_FROZEN", guest, text });
+  }
+}
+
+export function sayFrozen(g: GuestState, leased: boolean): void {
+  say(g, "isolated", leased ? "frozen: it continues when its storage responds" : "frozen: this host has no lease");
+}
