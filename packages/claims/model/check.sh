@@ -54,6 +54,8 @@ holds "takeover" -DWARM -DTRIES0=0
 holds "takeover and a crash" -DWARM -DTRIES0=0 -DCRASHES=1
 holds "the former owner returns and takes over again" -DLATE -DTRIES1=0
 holds "the same and a crash" -DLATE -DTRIES1=0 -DCRASHES=1 -DTF=1
+holds "the former owner returns with a frozen copy" -DLATE -DFOUND=3 -DTRIES1=0 -DTF=1 -DPATIENT
+holds "its new incarnation begins beside that copy" -DFROZENINC -DLATE -DFOUND=3 -DTRIES1=0 -DTF=1 -DPATIENT
 holds "release beside a claim" -DWARM -DRELEASES=1 -DPATIENT -DTF=1
 breaks "lease timed from the answer" -DACKTIME -DWARM -DTRIES0=0
 breaks "takeover without a fence" -DNOFENCE -DWARM -DTRIES0=0
@@ -63,4 +65,6 @@ breaks "a voter restarts without quarantine" -DNOQUAR -DWARM -DTRIES0=0 -DCRASHE
 breaks "registers not durable" -DVOLATILE -DWARM -DTRIES0=0 -DCRASHES=1
 breaks "a release told before it is forgotten" -DTOLDFIRST -DWARM -DRELEASES=1 -DTF=1
 breaks "a new incarnation beside the old copy" -DEARLYINC -DLATE -DTRIES1=0 -DTF=1 -DPATIENT
+breaks "a thaw without a lease" -DTHAWUNLEASED -DWARM -DTRIES0=0
+breaks "a thaw without the claim" -DTHAWUNOWNED -DFROZENINC -DLATE -DFOUND=3 -DTRIES1=0 -DTF=1 -DPATIENT
 exit $status

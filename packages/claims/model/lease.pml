@@ -1,12 +1,12 @@
 /*
- * One guest, two hosts, three voters: lease, claim, fence, restart, reboot, release (docs/protocol.md).
+ * One guest, two hosts, three voters: lease, claim, fence, freeze, restart, reboot, release (docs/protocol.md).
  *
  * Time is counted in ticks, and everything else happens in no time, in any order. A message that is late is one that is handled
  * late: answers to RENEW come at any moment at which they are worth anything, an ACCEPT of a try that was given up sits in
  * `ghost`. Losing a message is never handling it. What must not happen: two hosts execute the guest; or a host resumes a
- * suspended copy although another one has executed the guest since.
+ * suspended copy, or thaws a frozen one, although another one has executed the guest since.
  *
- *     ./check.sh            the protocol holds within bounds, eight weakenings break it
+ *     ./check.sh            the protocol holds within bounds, ten weakenings break it
  *
  * What makes the search small enough to be whole, and why nothing is lost by it:
  * - Voters are sorted after each step (`canon`): they differ in nothing but what they remember.
@@ -20,7 +20,7 @@
  *
  * Weakenings: ACKTIME (lease from the answer), NOQUAR, NOFENCE, VOLATILE (registers), TOLDFIRST (release told, then
  * forgotten), EARLYINC (a new incarnation beside the old copy, which it takes for its own), SHORT (D_A = T_fence), ONEACK
- * (a lease from one voter).
+ * (a lease from one voter), THAWUNLEASED, THAWUNOWNED (with FROZENINC, a new incarnation beside a frozen copy, which alone does no harm).
  */
 #ifndef TF
 #define TF 2 /* T_fence: the holder's lease, from the sending */
@@ -59,7 +59,7 @@ typedef Host {
   byte inc;
   byte valid; /* ticks of lease left */
   byte asked; /* what the answer to the RENEW under way would be worth in ticks, 0 none */
-  byte copy;  /* 0 off, 1 paused, 2 running */
+  byte copy;  /* 0 off, 1 paused, 2 running, 3 frozen */
   byte stale; /* somebody else ran the guest since this copy was paused */
   byte owned; /* durable: incarnation of the claim, 0 none */
   byte phase; /* 0 none, 1 prepare, 2 accept */
@@ -84,10 +84,24 @@ byte crashes, releases;
 #ifdef EARLYINC
 #define mayReincarnate(x) true
 #define keepsFoundCopy true
+#elif defined(FROZENINC)
+#define mayReincarnate(x) (H[x].copy == 0 || H[x].copy == 3)
+#define keepsFoundCopy false
 #else
 #define mayReincarnate(x) (H[x].copy == 0)
 #define keepsFoundCopy false
 #endif
+#if defined(THAWUNLEASED)
+#define mayThaw(x) (H[x].owned == H[x].inc)
+#elif defined(THAWUNOWNED)
+#define mayThaw(x) (H[x].valid > 0)
+#else
+#define mayThaw(x) (H[x].valid > 0 && H[x].owned == H[x].inc)
+#endif
+#ifndef FOUND
+#define FOUND 1 /* the former owner's copy with LATE */
+#endif
+#define isKept(x) (H[x].copy == 1 || H[x].copy == 3)
 #define highest(a, b) ((a) > (b) -> (a) : (b))
 #define above(b, x) (((b) / 2 + 1) * 2 + (x))
 #define mayTry(x) claims(x)
@@ -128,7 +142,7 @@ inline grant(i, x) {
 inline execute(x) {
   assert(H[1 - x].copy != 2);
   H[x].copy = 2;
-  if :: H[1 - x].copy == 1 -> H[1 - x].stale = 1 :: else fi
+  if :: isKept(1 - x) -> H[1 - x].stale = 1 :: else fi
 }
 
 #define me (_pid - 1)
@@ -178,7 +192,7 @@ proctype Agent() {
   :: d_step { accepts(2) }
   :: d_step { H[me].phase == 2 && gotQuorum(me) ->
        if
-       :: H[me].kind == 0 -> H[me].owned = H[me].inc; if :: H[me].copy == 1 && !keepsFoundCopy -> H[me].copy = 0; H[me].stale = 0 :: else fi
+       :: H[me].kind == 0 -> H[me].owned = H[me].inc; if :: isKept(me) && !keepsFoundCopy -> H[me].copy = 0; H[me].stale = 0 :: else fi
        :: H[me].kind == 1 -> H[me].owned = 0
        fi;
        endTry(me); canon() }
@@ -193,9 +207,11 @@ proctype Agent() {
   :: d_step { arrives(2) }
   /* start or resume */
   :: d_step { H[me].copy < 2 && H[me].valid > 0 && H[me].owned == H[me].inc && !(H[me].phase && H[me].kind == 1) -> assert(!H[me].stale); execute(me) }
-  /* the dead-man suspends it, or kills it */
+  /* the dead-man suspends, freezes, thaws or kills it; a thawed process writes at once, so a thaw counts as execution */
   :: d_step { H[me].copy == 2 && H[me].valid == 0 -> H[me].copy = 1 }
-  :: d_step { H[me].copy == 1 -> H[me].copy = 0; H[me].stale = 0 }
+  :: d_step { H[me].copy == 2 && H[me].valid == 0 -> H[me].copy = 3 }
+  :: d_step { H[me].copy == 3 && mayThaw(me) -> assert(!H[me].stale); execute(me) }
+  :: d_step { isKept(me) -> H[me].copy = 0; H[me].stale = 0 }
   /* fenced by a majority: off, then the next incarnation */
   :: d_step { H[me].inc < MAXINC && fencedByMost(me, H[me].inc) && mayReincarnate(me) ->
        H[me].inc++; H[me].owned = 0; H[me].valid = 0; H[me].asked = 0; leaveGhost(me); endTry(me); canon() }
@@ -226,7 +242,7 @@ init {
   atomic { d_step {
     H[0].inc = 1; H[1].inc = 1;
 #ifdef LATE
-    H[0].owned = 1; H[0].copy = 1; H[0].stale = 1;
+    H[0].owned = 1; H[0].copy = FOUND; H[0].stale = 1;
     H[1].valid = TF; H[1].owned = 1; H[1].copy = 2;
     V[0].fenced[0] = 1; V[0].linc[0] = 1; V[0].lease[1] = DA; V[0].linc[1] = 1; V[0].promised = 3; V[0].ballot = 3; V[0].value = 5;
     V[1].fenced[0] = 1; V[1].linc[0] = 1; V[1].lease[1] = DA; V[1].linc[1] = 1; V[1].promised = 3; V[1].ballot = 3; V[1].value = 5;
