@@ -125,8 +125,9 @@ export class DeadManProcess {
         const process = find(guest, pid);
         if (process === undefined) return { kind: "gone" };
         if (process.isFrozen !== true || process.unkillable || process.isDying) return { kind: "executing" };
-        const waits = storage.isKernels(guest) && storage.lostMs !== undefined;
-        return { kind: "frozen", storage: waits ? "waits" : "responds", holdsLocks: storage.holdsLock(process) };
+        const holdsLocks = storage.holdsLock(process);
+        const waits = (holdsLocks || storage.isKernels(guest)) && storage.lostMs !== undefined;
+        return { kind: "frozen", storage: waits ? "waits" : "responds", holdsLocks };
       },
       thaw: (guest, { pid }) => {
         const process = find(guest, pid);

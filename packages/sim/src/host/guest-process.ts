@@ -11,6 +11,8 @@ export interface GuestProcess {
   unkillable: boolean;
   /** SIGSTOP has taken effect: it executes nothing, answers no call and keeps its locks. */
   isFrozen?: boolean;
+  /** The last SIGSTOP took no effect. */
+  missedFreeze?: boolean;
   /** An operator with virsh started or resumed it; cleared when the agent next starts, resumes or suspends it. */
   byHand: boolean;
   /** The resume under which it executes was ordered before its host slept, and landed when the host woke. */

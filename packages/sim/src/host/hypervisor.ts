@@ -164,8 +164,9 @@ export class Hypervisor {
 
   /** SIGSTOP, not through libvirtd. */
   freeze(process: GuestProcess): void {
-    if (process.unkillable || (!this.steady && this.#random.chance(missedStopChance))) return;
-    this.#change(process, () => Object.assign(process, { isFrozen: true }));
+    this.#listener.ordered?.("suspend", process.guest);
+    process.missedFreeze = process.unkillable || (!this.steady && this.#random.chance(missedStopChance));
+    if (!process.missedFreeze) this.#change(process, () => Object.assign(process, { isFrozen: true }));
   }
 
   thaw(process: GuestProcess): void {

@@ -18,6 +18,11 @@ function isolated(disk: DiskSpec, storageMs: number, peersMs: number): readonly 
   return inTimings(onDisk(story([anyHost, storage, peers]), disk));
 }
 
+function switchOutage(disk: DiskSpec): FleetSpec {
+  const storage = { atMs: 20_000, kind: "storage-cut", hosts: [0, 1, 2, 3], forMs: 12_000 } as const;
+  return onDisk(story([anyHost, storage, { atMs: 20_000, kind: "outage", forMs: 12_000 }]), disk);
+}
+
 /** No suspend returns on h1, which then loses its peers. Its storage responds. */
 function suspendHangs(peersMs: number): FleetSpec {
   const hang = { atMs: 19_000, kind: "hang", operation: "suspend", host: 0, forMs: peersMs } as const;
@@ -69,7 +74,7 @@ const freezeMutants: readonly Mutant[] = [
       name: "never-freezes",
       weakens: "a guest whose suspend does not return is killed",
       seeds: 0,
-      directed: isolated({ kind: "locks", client: "kernel", clientEnforcesLock: true }, 20_000, 20_000),
+      directed: [switchOutage({ kind: "fences the old client", client: "process" })],
     },
     { freezes: () => false },
   ),

@@ -1,5 +1,5 @@
 /** Every reason for which Berth may pause or end a guest. docs/protocol.md lists the exceptions under the same names. */
-import { grantMs, type PromisedGuest } from "@berth/claims";
+import { type DurableRecord, grantMs, type PromisedGuest } from "@berth/claims";
 import type { GuestProcess } from "../host/guest-process.ts";
 import type { Order } from "../host/hypervisor.ts";
 import type { Machine } from "../host/machine.ts";
@@ -32,6 +32,7 @@ const allowed: Causes = {
   "no quorum": (harm) => harm.kind === "pause" && hasNoQuorum(harm),
   "told by policy": (harm) => harm.kind === "end" && promises(harm).some(({ wanted }) => wanted === "down"),
   "told by on_isolated": (harm) => harm.kind === "end" && promises(harm).some((promise) => goesDown(harm, promise)),
+  "told while it was frozen": ({ order, copy }) => order === "kill" && copy.isEndDeferred === true,
   "told by an operator": (harm) =>
     harm.kind === "end" && (harm.host.instructions.isReleased(harm.process.guest) || isDrainedDown(harm)),
   "told to make room": (harm) => harm.kind === "end" && promises(harm).some(({ wishes }) => wishes?.priority === 0),
@@ -72,17 +73,33 @@ const exceptions: Causes = {
   },
   "locked out of its disk": ({ kind, process, nowMs }) =>
     kind === "end" && nowMs - (process.refusedSinceMs ?? nowMs) > refusedMs,
+  "cannot be frozen": (harm) => {
+    const { order, machine, process } = harm;
+    const owned = machine.disk.records.get(`owned/${process.guest}`) as DurableRecord | undefined;
+    const hasClaim = owned?.kind === "owned" && owned.value?.by === "quorum" && owned.value.staleCopy !== true;
+    return order === "kill" && hasNoQuorum(harm) && (!hasClaim || process.unkillable || process.missedFreeze === true);
+  },
+  "frozen with its locks": (harm) => {
+    const { order, machine, process, nowMs, oracle } = harm;
+    const blocks =
+      process.isFrozen === true && machine.storage.holdsLock(process) && machine.storage.lostMs === undefined;
+    // A lease takes some renewals to return.
+    const troubleMs = Math.max(oracle.reach.of(machine).lostMs, harm.host.stalledMs);
+    return order === "kill" && blocks && (hasNoQuorum(harm) || troubleMs > nowMs - oracle.profile.fenceMs);
+  },
   "cannot be stopped": (harm) => {
     const { order, machine, oracle } = harm;
     if (order !== "reset") return false;
-    const isStuck = [...machine.hypervisor.processes.values()].some(({ unkillable, isDying }) => unkillable || isDying);
+    const isStuck = [...machine.hypervisor.processes.values()].some(
+      ({ unkillable, isDying, isFrozen, guest }) =>
+        unkillable || isDying || (isFrozen && machine.storage.isKernels(guest)),
+    );
     return isStuck || harm.host.impairedMs > harm.nowMs - oracle.profile.watchdogMs;
   },
 };
 
 /** Known faults of the product, which the first guarantee does not force. */
 const excused: Causes = {
-  "suspend did not return": (harm) => harm.order === "kill" && hasNoQuorum(harm),
   "slow state disk": ({ nowMs, oracle }) =>
     oracle.fleet.machines.some((each) => oracle.host(each).slowDiskMs > nowMs - oracle.profile.fenceMs),
   "voter change": ({ kind, nowMs, oracle }) =>
@@ -94,6 +111,11 @@ const causes = Object.entries({ ...allowed, ...exceptions, ...excused });
 /** The name of the first cause that holds. */
 export function causeOf(harm: Harm): string | undefined {
   return causes.find(([, holds]) => holds(harm))?.[0];
+}
+
+/** Whether its policy asks for its end now. */
+export function isToldDown(harm: Harm): boolean {
+  return promises(harm).some((promise) => promise.wanted === "down" || goesDown(harm, promise));
 }
 
 function promises({ host, process, decidedMs }: Harm): PromisedGuest[] {

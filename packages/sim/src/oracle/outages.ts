@@ -12,7 +12,7 @@ import { entryOf } from "../time/map-entry.ts";
 import type { Fleet } from "../world/fleet.ts";
 import { Instructions } from "./instructions.ts";
 import { incarnationOf } from "./oracle.ts";
-import { causeOf, type Harm } from "./outage-causes.ts";
+import { causeOf, type Harm, isToldDown } from "./outage-causes.ts";
 import { QuorumReach } from "./quorum-reach.ts";
 
 /** From a decision to its order, on a host with a healthy disk. */
@@ -55,6 +55,8 @@ export interface CopyHistory {
   isOvertaken: boolean;
   /** An order to end it had a cause. */
   isEnding: boolean;
+  /** Policy asked for its end while it was frozen: the kill waits for its storage. */
+  isEndDeferred?: boolean;
 }
 
 export class OutageOracle {
@@ -220,6 +222,7 @@ export class OutageOracle {
       other !== machine &&
       (other.hypervisor.processes.has(guest) || (other.powered && other.disk.records.has(`owned/${guest}`)));
     if (machines.some(isRival)) copy.rivalMs = nowMs;
+    if (process.isFrozen === true) copy.isEndDeferred ||= isToldDown(this.#harm("end", "kill", machine, process));
     if (machine.hypervisor.isExecuting(process) || !this.#couldResume(machine, process)) {
       copy.excusedMs = nowMs;
       return;
@@ -244,12 +247,16 @@ export class OutageOracle {
     if (hasMemory && !process.isDying) this.#judge("end", order, machine, process);
   }
 
+  #harm(kind: Harm["kind"], order: Harm["order"], machine: Machine, process: GuestProcess): Harm {
+    const [host, copy] = [this.host(machine), this.copy(machine, process)];
+    const { nowMs } = this.fleet.queue;
+    return { kind, order, machine, process, host, copy, nowMs, decidedMs: host.promptMs - decisionMs, oracle: this };
+  }
+
   #judge(kind: Harm["kind"], order: Harm["order"], machine: Machine, process: GuestProcess): void {
     if (kind !== "long pause") this.sample();
-    const { nowMs } = this.fleet.queue;
-    const [host, copy] = [this.host(machine), this.copy(machine, process)];
-    const decidedMs = host.promptMs - decisionMs;
-    const cause = causeOf({ kind, order, machine, process, host, copy, nowMs, decidedMs, oracle: this });
+    const copy = this.copy(machine, process);
+    const cause = causeOf(this.#harm(kind, order, machine, process));
     const where = `${process.guest} on ${machine.name}`;
     if (cause !== undefined) {
       const name = `${kind}: ${cause}`;
