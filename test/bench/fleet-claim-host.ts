@@ -61,7 +61,9 @@ const claimed = new Map<string, number>();
 const observed = new Map<string, GuestObservation>();
 const events = new EventEmitter<HostEvents>();
 const link = openDeadManLink("/run/berth", bootId);
-const loop = new ProtocolLoop({ machine, clock, store: timedStore, link, network, events });
+// This benchmark counts the leases that ordinary renewals lose.
+const keeper = { order: () => {}, takeReports: () => [], stop: async () => {} };
+const loop = new ProtocolLoop({ machine, clock, store: timedStore, link, keeper, network, events });
 // A hypervisor that completes every action at once.
 events.on("action", (act) => setImmediate(() => carryOut(act)));
 events.on("protocol-note", ({ code, guest, text }) => {

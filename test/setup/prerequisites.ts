@@ -46,6 +46,7 @@ const table = {
     obstacle: () => (existsSync("/dev/fuse") ? undefined : "there is no /dev/fuse"),
     packages: { bindfs: "/usr/bin/bindfs" },
   },
+  strace: { packages: { strace: "/usr/bin/strace" } },
   gcc: { packages: { gcc: "/usr/bin/gcc" } },
   libvirt: {
     obstacle: namespaceProblem,
@@ -109,6 +110,7 @@ export const taggedPrerequisites = [
   "dpkg",
   "faketime",
   "fuse",
+  "strace",
   "systemd",
 ] as const satisfies PrerequisiteName[];
 

@@ -4,6 +4,7 @@
  */
 
 import type { HoldSubject } from "./hold/hold-messages.ts";
+import type { KeeperReport } from "./lease-keeper/boundary.ts";
 import type { Message } from "./messages.ts";
 import type { ArrivalEvent, DrainTerms } from "./move/move-state.ts";
 import type { Act, DeadManFeed } from "./ready.ts";
@@ -149,6 +150,8 @@ export type HostEvent =
       /** The guests that it has frozen. @default none */
       readonly frozen?: readonly GuestId[];
     }
+  /** What the lease keeper has done since the last event. */
+  | { readonly kind: "leases-extended"; readonly reports: readonly KeeperReport[] }
   /** A connection to a peer came up: a full gossip exchange follows. */
   | { readonly kind: "peer-connected"; readonly host: HostId }
   /** The whole list of peers to which a link stands, every two seconds or so: replaces the one before. */

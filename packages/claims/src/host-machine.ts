@@ -14,7 +14,7 @@ import { isSwitchedOff } from "./hold/held-guests.ts";
 import type { GuestView, HeardEntry, Host, HostInit, HostStanding, HostView } from "./host.ts";
 import type { Life } from "./life.ts";
 import { onArrival, refusesArrival } from "./move/arrival.ts";
-import { onConfigChange, onMessage } from "./on-message.ts";
+import { onConfigChange, onLeasesExtended, onMessage } from "./on-message.ts";
 import { Outbox } from "./outbox.ts";
 import type { Books } from "./placement/books.ts";
 import { Random } from "./random.ts";
@@ -95,6 +95,9 @@ export class HostMachine implements Host {
         return;
       case "message":
         onMessage(this.#components, life, event.from, event.message, now);
+        return;
+      case "leases-extended":
+        onLeasesExtended(life, event.reports, now);
         return;
       case "observed":
         guests.onObserved(event.guests, now);
@@ -235,6 +238,7 @@ export class HostMachine implements Host {
       gossip.flush();
     }
     this.#feed(life);
+    holder.orderKeeper(life.bootId);
     this.#nextWakeMs = this.#earliestWake(life, now);
   }
 

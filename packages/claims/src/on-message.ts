@@ -1,9 +1,12 @@
 /** A message comes in: it goes to the small machine that asked for it or that it is for, or nowhere. */
+import type { KeeperReport } from "./lease-keeper/boundary.ts";
 import type { Life } from "./life.ts";
 import type { GossipMessage, Message, VoterReply, VoterRequest } from "./messages.ts";
 import type { Outbox } from "./outbox.ts";
+import { claimLeaseMs } from "./profile.ts";
 import type { Rules } from "./rules.ts";
 import type { Now } from "./time.ts";
+import { extendLease } from "./voter/lease-view.ts";
 import type { Configuration, HostId } from "./words.ts";
 
 /** What the handling of messages needs besides the life. */
@@ -41,6 +44,17 @@ export function onMessage(components: MessageComponents, life: Life, from: HostI
   if (!components.rules.acceptsReply(message.life, life.holder.identity.life)) return;
   if (message.kind === "collect-reply") life.collection.onReply(from, message, now);
   else onReply(life, from, message, now);
+}
+
+/** The keeper's extensions count like this machine's own renewals and grants. */
+export function onLeasesExtended(life: Life, reports: readonly KeeperReport[], now: Now): void {
+  const { holder, voter, guests, membership } = life;
+  const wasShort = holder.remainingMs(now) < claimLeaseMs(membership.config.profile);
+  for (const report of reports) {
+    if (report.kind === "own") holder.onExtended(report);
+    else if (report.cfg === voter?.state.activeCfg) extendLease(voter.state, report.host, report.inc, report.expires);
+  }
+  if (wasShort && holder.isLeased(now)) guests.touchAll();
 }
 
 /** Another voter set holds: what was under way with the old one begins anew. */

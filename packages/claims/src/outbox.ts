@@ -2,6 +2,7 @@
  * Where the small machines of one host put what is to be done. It keeps the order of `ready.ts`: every record of a batch
  * becomes durable before anything is sent, every send precedes every act.
  */
+import type { KeeperOrder } from "./lease-keeper/boundary.ts";
 import type { Message } from "./messages.ts";
 import type { Act, DeadManFeed, Note, Ready, Send } from "./ready.ts";
 import type { DurableRecord } from "./records.ts";
@@ -18,6 +19,7 @@ export class Outbox {
   #act: Act[] = [];
   #notes: Note[] = [];
   #feed: DeadManFeed | undefined;
+  #keeper: KeeperOrder[] | undefined;
   #nextAct = 1;
 
   constructor(components: { readonly rules: Rules }) {
@@ -47,6 +49,11 @@ export class Outbox {
     this.#feed = feed;
   }
 
+  order(order: KeeperOrder): void {
+    this.#keeper ??= [];
+    this.#keeper.push(order);
+  }
+
   /** The batch so far; the outbox is empty afterwards. */
   take(nextWakeMs: number | undefined): Ready {
     const ready: Ready = {
@@ -54,6 +61,7 @@ export class Outbox {
       ...(this.#feed === undefined ? {} : { feed: this.#feed }),
       send: this.#send,
       act: this.#act,
+      ...(this.#keeper === undefined ? {} : { keeper: this.#keeper }),
       notes: this.#notes,
       ...(nextWakeMs === undefined ? {} : { nextWakeMs }),
     };
@@ -62,6 +70,7 @@ export class Outbox {
     this.#act = [];
     this.#notes = [];
     this.#feed = undefined;
+    this.#keeper = undefined;
     return ready;
   }
 }

@@ -4,10 +4,11 @@
  *   persist (all on the disk)  ->  feed (the dead-man's file replaced)  ->  send  ->  act
  *
  * Nothing of a batch is sent before all of its records are durable, and no guest is started or resumed before the
- * dead-man knows of it. Batches are carried out in the order in which they were taken; only renewals and their answers may pass
- * the writes of claims (`loop/host-loop.ts`).
+ * dead-man knows of it. Batches are carried out in the order in which they were taken; only what concerns the lease may pass
+ * unrelated writes (`loop/host-loop.ts`).
  */
 
+import type { KeeperOrder } from "./lease-keeper/boundary.ts";
 import type { Message } from "./messages.ts";
 import type { DurableRecord } from "./records.ts";
 import type { StateVersion } from "./state-version.ts";
@@ -67,6 +68,8 @@ export interface FeedGuest {
 /** The dead-man's tmpfs file, replaced as a whole (write, rename). */
 export interface DeadManFeed {
   readonly bootId: string;
+  /** The incarnation whose lease this is; releases up to 0.2.0 do not write it. */
+  readonly inc?: number;
   /** The lease's end: the one absolute deadline. */
   readonly deadline: Deadline;
   readonly killMs: number;
@@ -91,6 +94,7 @@ export interface Ready {
   readonly feed?: DeadManFeed;
   readonly send: readonly Send[];
   readonly act: readonly Act[];
+  readonly keeper?: readonly KeeperOrder[];
   readonly notes: readonly Note[];
   /** Boot-time moment of the next `wake` at the latest; absent before `start`. */
   readonly nextWakeMs?: number;

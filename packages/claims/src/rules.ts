@@ -18,7 +18,7 @@ import { isQuorum } from "./quorum.ts";
 import type { DeadManFeed, FeedGuest } from "./ready.ts";
 import type { DurableRecord } from "./records.ts";
 import type { StateVersion } from "./state-version.ts";
-import { bothPassed, eitherPassed } from "./time.ts";
+import { bothPassed, type Deadline, eitherPassed, type Now } from "./time.ts";
 import type { Ballot, ClaimValue, Configuration, HostId, KnownHost, Profile, Register, VoterId } from "./words.ts";
 
 /** The voter's view of a lease when a claimant wants it ended. */
@@ -124,6 +124,11 @@ export const productionRules = Object.freeze({
   ackInTime: eitherPassedNot,
   /** A new incarnation only when every protected guest of the old one is confirmed off. */
   mayReincarnate: (notConfirmedOff: number): boolean => notConfirmedOff === 0,
+
+  // Lease keeper: protocol, step 17.
+
+  /** Only a grant that has not expired is extended: after that the voter may have fenced the host. */
+  extendsGrant: (expires: Deadline, now: Now): boolean => !bothPassed(expires, now),
 
   // Claimant: protocol, step 7.
 

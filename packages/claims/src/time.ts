@@ -29,6 +29,11 @@ export function earlier(a: Deadline, b: Deadline): Deadline {
   return { bootMs: Math.min(a.bootMs, b.bootMs), monoMs: Math.min(a.monoMs, b.monoMs) };
 }
 
+/** The later of two moments, on each clock. */
+export function later(a: Deadline, b: Deadline): Deadline {
+  return { bootMs: Math.max(a.bootMs, b.bootMs), monoMs: Math.max(a.monoMs, b.monoMs) };
+}
+
 /** The holder's reading: elapsed = max of the two clocks, so one clock at the deadline is enough. */
 export function eitherPassed(deadline: Deadline, now: Now): boolean {
   return now.bootMs >= deadline.bootMs || now.monoMs >= deadline.monoMs;

@@ -5,6 +5,7 @@ import type { MemberDocument } from "@berth/p2p/member-document";
 import type { MemberStatus, PeerCounter } from "@berth/p2p/peer-network";
 import type { RolloutView } from "@berth/p2p/pushed-policy";
 import type { DeadManHeartbeat, DeadManSign } from "../dead-man/dead-man-link.ts";
+import type { LeaseChannelState } from "../health/lease-channel-monitor.ts";
 import type { PolicyInForce } from "../host/policy-in-force.ts";
 import type { PassReport } from "../pass/pass-report.ts";
 
@@ -30,6 +31,8 @@ export interface AgentSnapshot {
   readonly deadMan: { readonly sign: DeadManSign["kind"]; readonly heartbeat?: DeadManHeartbeat };
   /** Reasons why "never twice" is weaker here than it should be; empty when it holds in full. */
   readonly degraded: readonly string[];
+  /** Absent from an agent of an older release. */
+  readonly leaseChannel?: LeaseChannelState;
   readonly members: MemberDocument;
   readonly peers: readonly MemberStatus[];
   readonly counters: Readonly<Record<PeerCounter, number>>;

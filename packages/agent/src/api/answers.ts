@@ -311,6 +311,8 @@ export interface StatusItem {
   };
   readonly hypervisor: { readonly up: boolean; readonly problem?: string; readonly age_seconds: number | null };
   readonly degraded: readonly string[];
+  /** How often the lease thread extended this host's lease, and what keeps it from doing so. */
+  readonly lease_channel?: { readonly extensions: number; readonly problems: readonly string[] };
   /** The disk with Berth's own state; null before the first look. */
   readonly state_disk: { readonly free_bytes: number; readonly total_bytes: number; readonly problem?: string } | null;
   readonly acts: readonly {

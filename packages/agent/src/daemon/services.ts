@@ -8,6 +8,7 @@ import type { Host } from "@berth/claims";
 import type { HypervisorOpener } from "@berth/drivers/driver-table";
 import type { HostKey } from "@berth/p2p/identity/host-key";
 import type { DeadManLink } from "../dead-man/dead-man-link.ts";
+import { deadManPaths } from "../dead-man/file-link.ts";
 import type { EventLog } from "../events/event-log.ts";
 import type { Logger } from "../events/logger.ts";
 import { FleetKeeper } from "../fleet/fleet-keeper.ts";
@@ -20,11 +21,13 @@ import { DiskSpaceMonitor } from "../health/disk-space-monitor.ts";
 import { GuestHealth } from "../health/guest-health.ts";
 import { HealthMonitor } from "../health/health-monitor.ts";
 import { LagMonitor } from "../health/lag-monitor.ts";
+import { LeaseChannelMonitor } from "../health/lease-channel-monitor.ts";
 import { PolicyState } from "../host/current-policy.ts";
 import type { HostContext, HostEvents } from "../host/host-context.ts";
 import { DomainState } from "../host/observed-domains.ts";
 import { Ownership } from "../host/ownership.ts";
 import { ProtocolLoop } from "../host/protocol-loop.ts";
+import { KeeperThread } from "../lease/keeper-thread.ts";
 import { Moves } from "../move/moves.ts";
 import { Operations, type SnapshotSource } from "../operations/operations.ts";
 import { FleetPass } from "../pass/fleet-pass.ts";
@@ -72,6 +75,7 @@ export function createServices(resources: Resources, source: SnapshotSource) {
   const group = new ServiceGroup([
     ...working,
     services.readiness,
+    services.leaseChannel,
     lag,
     health,
     diskSpace,
@@ -89,7 +93,12 @@ function withState(resources: Resources) {
     domains: new DomainState(),
     ownership: new Ownership(resources.machine, resources.clock),
   };
-  return { ...base, protocol: new ProtocolLoop(base) };
+  const { home, key, agent } = resources;
+  const keeper = new KeeperThread(
+    { fleet: home.fleet, self: home.self, signer: key.signer },
+    deadManPaths(agent.runDir).lease,
+  );
+  return { ...base, keeper, protocol: new ProtocolLoop({ ...base, keeper }) };
 }
 
 function withFleet(base: ReturnType<typeof withState>) {
@@ -129,6 +138,7 @@ function withStatus(base: ReturnType<typeof withGuests>) {
   const monitors = {
     deadMan: new DeadManMonitor(base.link),
     lag: new LagMonitor(base),
+    leaseChannel: new LeaseChannelMonitor(base),
     diskSpace: new DiskSpaceMonitor(base.home.stateDir, base.eventLog),
     guestHealth: new GuestHealth(base, base.guests),
     rollbacks: new RollbackDetector(base),
@@ -139,6 +149,7 @@ function withStatus(base: ReturnType<typeof withGuests>) {
 
 function subscribe(services: ReturnType<typeof withStatus> & { readonly operations: Operations }): void {
   const { events, eventLog, network, policy, policyService, reconciler, recorder, guests, moves, readiness } = services;
+  services.keeper.on("report", () => services.protocol.handle({ kind: "wake" }));
   events.on("action", (action) => guests.act(action));
   events.on("protocol-note", (note) => {
     eventLog.write(note);

@@ -23,6 +23,7 @@ export function takeSnapshot(services: Services, startedMs: number): AgentSnapsh
     rollout: services.rollout.view,
     deadMan: { sign, ...(heartbeat && { heartbeat }) },
     degraded: services.health.degraded,
+    leaseChannel: services.leaseChannel.state,
     members: services.membership.members,
     peers: network.members(),
     counters: network.counters(),

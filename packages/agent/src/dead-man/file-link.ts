@@ -1,13 +1,23 @@
-import { mkdirSync } from "node:fs";
+import { existsSync, mkdirSync } from "node:fs";
 import { join } from "node:path";
-import type { DeadManFeed, Now } from "@berth/claims";
+import { type DeadManFeed, type ExtendedLease, type Now, withExtension } from "@berth/claims";
 import { AgentError, reasonOf } from "@berth/runtime/agent-error";
 import type { DeadManHeartbeat, DeadManLink, DeadManSign } from "./dead-man-link.ts";
 import { readTmpfsFile, replaceTmpfsFile } from "./tmpfs-file.ts";
 
-/** The two files in the run directory: the agent replaces `feed`, the dead-man `heartbeat`. */
-export function deadManPaths(runDir: string): { readonly feed: string; readonly heartbeat: string } {
-  return { feed: join(runDir, "dead-man-feed"), heartbeat: join(runDir, "dead-man-heartbeat") };
+/** The agent's main thread replaces `feed`, its lease thread `lease`, and the dead-man `heartbeat`. */
+type DeadManPaths = Readonly<Record<"feed" | "lease" | "heartbeat", string>>;
+
+export function deadManPaths(runDir: string): DeadManPaths {
+  const path = (name: string) => join(runDir, `dead-man-${name}`);
+  return { feed: path("feed"), lease: path("lease"), heartbeat: path("heartbeat") };
+}
+
+/** The feed with the lease thread's extension. Undefined when the feed is absent or damaged. */
+export function readExtendedFeed(paths: DeadManPaths): DeadManFeed | undefined {
+  const feed = readTmpfsFile(paths.feed) as DeadManFeed | undefined;
+  // A missing file is the usual case, and an exception at every poll would cost more than this check.
+  return existsSync(paths.lease) ? withExtension(feed, readTmpfsFile(paths.lease) as ExtendedLease | undefined) : feed;
 }
 
 /** How far a reading of the other process may lie ahead of ours: two ticks of the coarser clock. */
@@ -30,12 +40,12 @@ export function openDeadManLink(runDir: string, bootId: string): DeadManLink {
 }
 
 class FileLink implements DeadManLink {
-  readonly #paths: { readonly feed: string; readonly heartbeat: string };
+  readonly #paths: DeadManPaths;
   readonly #bootId: string;
   #seen = "";
 
   constructor(components: {
-    readonly paths: { readonly feed: string; readonly heartbeat: string };
+    readonly paths: DeadManPaths;
     readonly bootId: string;
   }) {
     this.#paths = components.paths;
@@ -43,7 +53,7 @@ class FileLink implements DeadManLink {
   }
 
   readFeed(): DeadManFeed | undefined {
-    const feed = readTmpfsFile(this.#paths.feed) as DeadManFeed | undefined;
+    const feed = readExtendedFeed(this.#paths);
     return feed?.bootId === this.#bootId ? feed : undefined;
   }
 

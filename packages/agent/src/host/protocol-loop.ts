@@ -1,8 +1,8 @@
 /**
  * Runs the protocol's state machine on real clocks, disk and network.
  *
- * Events go in one at a time, each with one reading of both clocks. Each output batch is carried out strictly in order: persist,
- * feed the dead-man, send, act. Waiting batches share one write, and none is carried out before its own and all earlier writes are durable.
+ * Events go in one at a time, each with one reading of both clocks. Each output batch is carried out in the order of
+ * `HostLoop`. Waiting batches share one write.
  *
  * Once per renewal period every host wakes at the same wall-clock instant and does early what would soon be due. Renewals, gossip
  * and heartbeats then leave together and wake each receiver once. A host that misses that instant loses nothing.
@@ -14,6 +14,7 @@ import type { PeerNetwork } from "@berth/p2p/peer-network";
 import { WallTicks } from "@berth/runtime/clock/wall-ticks";
 import { processTimer } from "@berth/runtime/process/process-timer";
 import type { DeadManLink } from "../dead-man/dead-man-link.ts";
+import type { KeeperThread } from "../lease/keeper-thread.ts";
 import type { RecordStore } from "../store/record-store.ts";
 import type { HostContext } from "./host-context.ts";
 
@@ -21,6 +22,7 @@ export interface LoopDependencies extends Pick<HostContext, "clock" | "events"> 
   readonly machine: Host;
   readonly store: Pick<RecordStore, "put">;
   readonly link: Pick<DeadManLink, "writeFeed">;
+  readonly keeper: Pick<KeeperThread, "order" | "takeReports" | "stop">;
   readonly network: Pick<PeerNetwork, "self" | "send" | "broadcast" | "members">;
 }
 
@@ -40,7 +42,7 @@ export class ProtocolLoop {
   #beganMs = 0;
 
   constructor(dependencies: LoopDependencies) {
-    const { machine, clock, link, network, events } = dependencies;
+    const { machine, clock, link, keeper, network, events } = dependencies;
     this.#deps = dependencies;
     this.#gossip = new GossipHold(
       (push) => network.broadcast(push),
@@ -55,7 +57,6 @@ export class ProtocolLoop {
           this.#beganMs = performance.now();
           return this.#steppedAt;
         },
-        fenceMs: () => this.config.profile.fenceMs,
         wakeAt: (bootMs, now) => this.#schedule(bootMs, now),
         persist: (records, done) => this.#persist(records, done),
         stored: (records) => events.emit("persisted", records),
@@ -63,6 +64,8 @@ export class ProtocolLoop {
         send: (send) => this.#send(send),
         act: (act) => events.emit("action", act),
         note: (note) => events.emit("protocol-note", note),
+        order: (order) => keeper.order(order),
+        takeReports: () => keeper.takeReports(),
         failed: (error) => this.#failed(error),
       },
     });
@@ -96,7 +99,7 @@ export class ProtocolLoop {
   async freeze(): Promise<void> {
     this.#loop.end();
     this.#stopTimers();
-    await Promise.allSettled(this.#writes);
+    await Promise.allSettled([...this.#writes, this.#deps.keeper.stop()]);
     this.#gossip.flush();
   }
 

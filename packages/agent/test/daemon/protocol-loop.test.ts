@@ -4,7 +4,7 @@ import { type LoopDependencies, ProtocolLoop } from "../../src/host/protocol-loo
 import { hostContext } from "./host-context.ts";
 
 const record = (guest: string): DurableRecord => ({ kind: "adopting", guest, value: true });
-const message = (life: number) => ({ kind: "renew", life }) as unknown as Message;
+const message = (life: number) => ({ kind: "prepare", life }) as unknown as Message;
 const act = (guest: string): Act => ({ id: 1, guest, kind: "suspend", why: "test" });
 const feed = { bootId: "b", deadline: { bootMs: 0, monoMs: 0 }, killMs: 1, stopMs: 1, pollMs: 1, guests: [] };
 const nothing: Ready = { persist: [], send: [], act: [], notes: [] };
@@ -37,6 +37,7 @@ function loopOver(batches: readonly Partial<Ready>[], change: Partial<LoopDepend
       },
     },
     link: { writeFeed: () => void done.push("feed") },
+    keeper: { order: () => {}, takeReports: () => [], stop: async () => {} },
     network: {
       self: "h1",
       members: () => [],

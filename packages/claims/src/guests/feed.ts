@@ -19,11 +19,12 @@ export function buildFeed(
   earlier: DeadManFeed | undefined,
 ): DeadManFeed | undefined {
   const deadline = parts.holder.validUntil ?? passedDeadline;
+  const { inc } = parts.holder.identity;
   if (!parts.here.policySeen || !parts.here.observedOnce) {
     if (earlier === undefined) return undefined;
     // Frozen guests can keep the hypervisor from ever giving that list.
     const guests = parts.holder.isFenced ? earlier.guests.map(({ owned: _, ...guest }) => guest) : earlier.guests;
-    return { ...earlier, deadline, guests };
+    return { ...earlier, inc, deadline, guests };
   }
   const { killMs, stopMs, pollMs } = parts.membership.config.profile;
   const guests: FeedGuest[] = [];
@@ -31,7 +32,7 @@ export function buildFeed(
     if (!isProtected(parts, g)) continue;
     guests.push(feedGuest(parts, g));
   }
-  return { bootId, deadline, killMs, stopMs, pollMs, guests };
+  return { bootId, inc, deadline, killMs, stopMs, pollMs, guests };
 }
 
 /**

@@ -5,13 +5,14 @@
  * we spoke; so ours ends first however long messages took. An answer is worth something only for the request it
  * answers, in this life, and only while the lease it grants has not run out (protocol, step 3).
  */
+import type { ExtendedLease, OwnLease } from "../lease-keeper/boundary.ts";
 import type { Membership } from "../membership.ts";
 import type { Renew, RenewReply } from "../messages.ts";
 import type { Outbox } from "../outbox.ts";
 import { majority } from "../quorum.ts";
 import type { Identity } from "../records.ts";
 import type { Rules } from "../rules.ts";
-import { after, type Deadline, earlier, holderElapsedMs, holderRemainingMs, type Now } from "../time.ts";
+import { after, type Deadline, earlier, holderElapsedMs, holderRemainingMs, later, type Now } from "../time.ts";
 import type { HostId, VoterId } from "../words.ts";
 import { LateKnowledge } from "./late-knowledge.ts";
 
@@ -52,7 +53,10 @@ export class Holder {
   #attempts = new Map<number, Attempt>();
   #lastAttempt = 0;
   #validUntil: Deadline | undefined;
+  /** The same without the keeper's extensions. */
+  #renewedUntil: Deadline | undefined;
   #heldUntil: Deadline | undefined;
+  #ordered: Pick<OwnLease, "cfg" | "validUntil"> | undefined;
   #fencedBy: VoterId[] = [];
   #fencedInc = 0;
   #corneredSince: Now | undefined;
@@ -99,6 +103,22 @@ export class Holder {
     if (this.#heldUntil !== undefined) this.#heldUntil = earlier(this.#heldUntil, until);
   }
 
+  /** The keeper extends only a running lease, so there was no gap, however late this report is. */
+  onExtended({ inc, deadline }: ExtendedLease): void {
+    if (inc === this.#identity.inc && this.#validUntil !== undefined)
+      this.#validUntil = later(this.#validUntil, deadline);
+  }
+
+  /** Tells the keeper of each change of the lease, which also shows that this agent is not stuck. */
+  orderKeeper(bootId: string): void {
+    const { number: cfg, voters, profile } = this.#parts.membership.config;
+    const validUntil = this.#paused || this.isFenced ? undefined : this.#validUntil;
+    if (validUntil === this.#ordered?.validUntil && cfg === (this.#ordered?.cfg ?? cfg)) return;
+    const lease = validUntil && { ...this.#identity, bootId, cfg, voters, profile, validUntil };
+    this.#ordered = lease;
+    this.#parts.outbox.order({ kind: "own", lease });
+  }
+
   /** A lease is held and neither clock has reached its end. */
   isLeased(now: Now): boolean {
     const { validUntil } = this;
@@ -128,7 +148,8 @@ export class Holder {
   /** A renewal was not granted by the time of the next one: the voters, or this host, have too much to do. */
   isStrained(now: Now): boolean {
     const { fenceMs, renewMs } = this.#parts.membership.config.profile;
-    return this.isLeased(now) && this.remainingMs(now) < fenceMs - 2 * renewMs;
+    const until = later(this.#renewedUntil ?? this.#validUntil ?? now, this.#heldUntil ?? now);
+    return this.isLeased(now) && holderRemainingMs(until, now) < fenceMs - 2 * renewMs;
   }
 
   /** What is left of the lease, 0 when none. Milliseconds. */
@@ -259,13 +280,14 @@ export class Holder {
     if (!rules.isQuorum(membership.voterIds, attempt.acks)) return false;
     const until = after(rules.leaseStart(attempt.sentAt, now), attempt.fenceMs);
     if (!rules.ackInTime(until, now)) return false;
+    this.#renewedUntil = later(until, this.#renewedUntil ?? until);
+    this.#grantedBy = reply.cfg;
     if (this.#validUntil !== undefined && holderRemainingMs(this.#validUntil, until) >= 0) return false;
     if (!this.isLeased(now)) this.#heldSinceMs = now.bootMs;
     if (this.#validUntil !== undefined && !this.isLeased(now))
       this.#regained = [{ atMs: now.bootMs, untilMs: until.bootMs }, ...this.#regained.slice(0, 1)];
     const wasEnough = rules.leaseSuffices(this.remainingMs(now), membership.config);
     this.#validUntil = until;
-    this.#grantedBy = reply.cfg;
     return !wasEnough;
   }
 
@@ -304,6 +326,7 @@ export class Holder {
     this.#identity = { ...this.#identity, inc, nonce: init.nonce, bootId: init.bootId };
     this.#parts.outbox.persist({ kind: "identity", value: this.#identity });
     this.#validUntil = undefined;
+    this.#renewedUntil = undefined;
     this.#heldUntil = undefined;
     this.#attempts = new Map();
     this.#forgetFences();

@@ -6,7 +6,7 @@
  */
 import { guestsPerMessage, type LateHost } from "../messages.ts";
 import type { LeaseView, Rules } from "../rules.ts";
-import { type Deadline, type Now, voterRemainingMs } from "../time.ts";
+import { type Deadline, later, type Now, voterRemainingMs } from "../time.ts";
 import type { Configuration, HostId } from "../words.ts";
 import type { VoterState } from "./state.ts";
 
@@ -14,6 +14,13 @@ import type { VoterState } from "./state.ts";
 const heldToldMs = 10_000;
 /** A host with more of its grant left is not named yet: to a voter that is short of time all seem late, and each name is work for all. */
 const nearMs = 10_000;
+
+/** Never shortens it: the lease keeper may have extended it after `now` was read. */
+export function extendLease(state: VoterState, host: HostId, inc: number, until: Deadline): Deadline {
+  const expires = later(until, state.leases.get(host)?.expires ?? until);
+  state.leases.set(host, { inc, expires });
+  return expires;
+}
 
 /** The lease of `host` as the rules want to see it. */
 export function leaseView(state: VoterState, rules: Rules, host: HostId, now: Now): LeaseView {

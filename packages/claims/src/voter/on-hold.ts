@@ -4,6 +4,7 @@ import { ordersText } from "../hold/hold-orders.ts";
 import type { Renew } from "../messages.ts";
 import { after, type Now } from "../time.ts";
 import type { Configuration, HostId } from "../words.ts";
+import { extendLease } from "./lease-view.ts";
 import type { VoterParts } from "./parts.ts";
 
 /** Whether it is granted. */
@@ -14,7 +15,7 @@ export function onHold(
   hold: Hold,
   now: Now,
 ): boolean {
-  const { holds, long, hosts, leases, told } = state;
+  const { holds, long, hosts, told } = state;
   holds.merge(hold.orders, now);
   if (ordersText(hold.orders) === ordersText(holds.list(now))) told.set(from, `${hold.life}/${holds.version}`);
   const known = hosts.get(from);
@@ -24,7 +25,7 @@ export function onHold(
   const hadOne = long.remainingMs(from, now) > 0;
   if (!long.set(from, hold, profile, now)) return false;
   // A host that cuts its lease keeps T_fence of it.
-  if (hadOne) leases.set(from, { inc: hold.inc, expires: after(now, rules.grantMs(profile)) });
+  if (hadOne) extendLease(state, from, hold.inc, after(now, rules.grantMs(profile)));
   return true;
 }
 

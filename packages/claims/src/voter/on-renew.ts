@@ -2,7 +2,7 @@ import type { Renew, RenewReply } from "../messages.ts";
 import { after, type Now } from "../time.ts";
 import type { Configuration, HostId, KnownHost } from "../words.ts";
 import { noteHeard } from "./hold-down.ts";
-import { fenceableInMs, leaseView } from "./lease-view.ts";
+import { extendLease, fenceableInMs, leaseView } from "./lease-view.ts";
 import type { VoterParts } from "./parts.ts";
 
 /**
@@ -30,7 +30,10 @@ export function onRenew(
     const advanced = advance(parts, from, known, renew, now);
     if (advanced !== undefined) return advanced;
   }
-  state.leases.set(from, { inc: renew.inc, expires: after(now, rules.grantMs(config.profile)) });
+  const { inc, nonce } = renew;
+  const grantMs = rules.grantMs(config.profile);
+  const expires = extendLease(state, from, inc, after(now, grantMs));
+  outbox.order({ kind: "grant", grant: { host: from, cfg: config.number, inc, nonce, expires, grantMs } });
   return { kind: "ack" };
 }
 

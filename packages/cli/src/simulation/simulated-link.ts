@@ -1,8 +1,9 @@
 /**
  * One host's way to another, as a TCP proxy that can go dark. Bytes that may not pass are held, not lost, as TCP repeats them
  * once the network is back; connections stay open, and neither side learns that the other has closed one. That is what a
- * pulled cable looks like, where a closed port would be an answer.
+ * pulled cable looks like, where a closed port would be an answer. Datagrams that may not pass are lost.
  */
+import { createSocket, type RemoteInfo } from "node:dgram";
 import { once } from "node:events";
 import { connect, createServer, type Server, type Socket } from "node:net";
 
@@ -36,6 +37,8 @@ export class SimulatedLink {
   readonly #init: LinkInit;
   readonly #server: Server;
   readonly #pairs = new Set<Pair>();
+  readonly #datagrams = createSocket("udp4");
+  #datagramSource: RemoteInfo | undefined;
   #passes: LinkDirections = { out: true, back: true };
 
   constructor(init: LinkInit) {
@@ -49,7 +52,8 @@ export class SimulatedLink {
   async open(): Promise<void> {
     const { address, port } = this.#init.near;
     this.#server.listen(port, address);
-    await once(this.#server, "listening");
+    this.#datagrams.on("message", (bytes, source) => this.#relay(bytes, source)).bind(port, address);
+    await Promise.all([once(this.#server, "listening"), once(this.#datagrams, "listening")]);
   }
 
   /** Lets bytes pass or holds them, on connections that are open and on those to come. */
@@ -65,8 +69,18 @@ export class SimulatedLink {
 
   async close(): Promise<void> {
     this.#server.close();
+    this.#datagrams.close();
     this.reset();
     if (this.#server.listening) await once(this.#server, "close");
+  }
+
+  #relay(bytes: Buffer, source: RemoteInfo): void {
+    const { far } = this.#init;
+    const isReply = source.address === far.address && source.port === far.port;
+    if (!isReply) this.#datagramSource = source;
+    const to = isReply ? this.#datagramSource : far;
+    if (to !== undefined && this.#passes[isReply ? "back" : "out"])
+      this.#datagrams.send(bytes, to.port, to.address, () => {});
   }
 
   #accept(near: Socket): void {

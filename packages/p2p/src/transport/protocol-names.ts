@@ -22,6 +22,7 @@ export const protocolFeatures: readonly string[] = [
   "state-records",
   "readiness",
   "collection",
+  "lease-channel",
 ];
 
 /** Names of one fleet. Each contains the fleet's id, so that agents of two fleets share no protocol. */

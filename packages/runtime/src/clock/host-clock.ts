@@ -7,10 +7,10 @@
  * differences on the same clock are ever formed.
  */
 import { readFileSync } from "node:fs";
-import { uptime } from "node:os";
 import { setTimeout as delay } from "node:timers/promises";
 import { clocksUsable, type Now } from "@berth/claims";
 import { AgentError, reasonOf } from "../agent-error.ts";
+import { kernelReadings } from "./kernel-clocks.ts";
 
 export interface HostClock {
   /**
@@ -25,12 +25,6 @@ export interface ClockReadings {
   readonly bootMs: () => number;
   readonly monoMs: () => number;
 }
-
-/** `CLOCK_BOOTTIME` in ticks of 10 ms (Node has no finer one), and `CLOCK_MONOTONIC`. */
-const kernelReadings: ClockReadings = {
-  bootMs: () => uptime() * 1000,
-  monoMs: () => Number(process.hrtime.bigint()) / 1e6,
-};
 
 /** Time between the two readings at start. @default 100: five times the tolerance, and not noticed at a start */
 const checkMs = 100;

@@ -43,6 +43,10 @@ export interface FaultShapes {
   readonly "agent-crash": OnHostLasting;
   /** SIGSTOP and, later, SIGCONT. */
   readonly "agent-stop": OnHostLasting;
+  /** The agent's main thread is blocked; its lease thread runs on. */
+  readonly "agent-stall": OnHostLasting;
+  /** The host's TCP connections deliver nothing, as in an MTU black hole; datagrams pass. */
+  readonly "streams-lost": OnHostLasting;
   readonly "deadman-stop": OnHostLasting;
   /** The agent and its voter restart at once; a voter answers again after its quarantine. */
   readonly "agent-restart": OnHost;

@@ -38,6 +38,11 @@ const networkFaults = {
       for (const other of fleet.machines) if (other.node !== host) fleet.network.cut(host, other.node, by);
       if (by < 0) fleet.connectAll();
     }),
+  "streams-lost": ({ host, forMs }, { fleet }) =>
+    during(fleet, forMs, "its connections work again", (by) => {
+      fleet.network.cutStreams(host, by);
+      if (by < 0) fleet.connectAll();
+    }),
   outage: ({ forMs }, { fleet }) =>
     during(fleet, forMs, "the network is back", (by) => {
       fleet.network.outage(by);
@@ -61,6 +66,10 @@ const processFaults = {
   "agent-crash": ({ host, forMs }, { fleet }) =>
     during(fleet, forMs, "", (by) => fleet.machineAt(host).addAgentDownReason(by)),
   "agent-stop": ({ host, forMs }, { fleet }) => stopFor(fleet, fleet.machineAt(host), forMs, true, false),
+  "agent-stall": ({ host, forMs }, { fleet }) => {
+    const { agent } = fleet.machineAt(host);
+    during(fleet, forMs, "", (by) => agent?.stall(by));
+  },
   "deadman-stop": ({ host, forMs }, { fleet }) => stopFor(fleet, fleet.machineAt(host), forMs, false, true),
   "both-stopped": ({ host, forMs }, { fleet }) => stopFor(fleet, fleet.machineAt(host), forMs, true, true),
   "agent-restart": ({ host }, { fleet }) => fleet.machineAt(host).restartAgent(),

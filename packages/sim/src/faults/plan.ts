@@ -212,7 +212,7 @@ function wakes(other: Fault, stuck: Fault & { host: number }): boolean {
 
 /** Faults with which an agent does not suspend its guests in time: then the dead-man has to. */
 const hindersAgent: ReadonlySet<FaultKind> = new Set([
-  ...(["agent-crash", "agent-stop", "wipe-disk", "slow-disk"] as const),
+  ...(["agent-crash", "agent-stop", "agent-stall", "wipe-disk", "slow-disk"] as const),
   ...(["libvirtd-restart", "slow-hypervisor", "hang", "storage-cut"] as const),
 ]);
 

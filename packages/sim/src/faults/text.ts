@@ -20,6 +20,8 @@ const texts: { readonly [K in FaultKind]: (fault: FaultShapes[K], names: Names) 
   delay: (f, n) =>
     `${n.host(f.host)} sends ${seconds(f.outMs)} late and hears ${seconds(f.inMs)} late, for ${seconds(f.forMs)}`,
   "agent-crash": (f, n) => `the agent of ${n.host(f.host)} crashes and stays down for ${seconds(f.forMs)}`,
+  "agent-stall": (f, n) => `the main thread of the agent of ${n.host(f.host)} is blocked for ${seconds(f.forMs)}`,
+  "streams-lost": (f, n) => `only datagrams reach and leave ${n.host(f.host)} for ${seconds(f.forMs)}`,
   "agent-stop": (f, n) => `the agent of ${n.host(f.host)} is stopped (SIGSTOP) for ${seconds(f.forMs)}`,
   "deadman-stop": (f, n) => `the dead-man of ${n.host(f.host)} is stopped for ${seconds(f.forMs)}`,
   "agent-restart": (f, n) => `the agent of ${n.host(f.host)}, and with it its voter, restarts`,

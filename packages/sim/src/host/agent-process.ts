@@ -15,11 +15,13 @@ import {
   type LoopPorts,
   type Note,
   recordKey,
+  withExtension,
 } from "@berth/claims";
 import { RecordService } from "../data/record-service.ts";
 import { type Notice, type StoredRecord, storedKey } from "../data/state-record.ts";
 import type { Scheduled } from "../time/event-queue.ts";
 import type { HostPorts, ProcessHost } from "./host-ports.ts";
+import { KeeperThread } from "./keeper-thread.ts";
 
 /**
  * One life of an agent: the protocol's machine and the loop around it, as the agent's own loop does it.
@@ -42,11 +44,13 @@ export class AgentProcess {
   readonly stuck = new Set<string>();
   /** Only in fleets whose guests have data. */
   readonly records: RecordService | undefined;
+  readonly keeper: KeeperThread;
   readonly #ports: HostPorts;
   readonly #core: Host;
   readonly #loop: HostLoop;
   #alive = true;
   #stopped = false;
+  #stalls = 0;
   #backlog: HostEvent[] = [];
   #held: (() => void)[] = [];
   #wake: Scheduled | undefined;
@@ -82,6 +86,7 @@ export class AgentProcess {
       hypervisor: machine.isHypervisor,
     });
     this.#gossip = new GossipHold((push) => ports.send(machine.node, "*", push), this.#timer());
+    this.keeper = new KeeperThread(this, ports);
     this.#loop = new HostLoop({ machine: this.#core, ports: this.#loopPorts() });
     this.records = ports.data.size === 0 ? undefined : new RecordService(this, ports);
   }
@@ -94,16 +99,21 @@ export class AgentProcess {
     return this.#alive;
   }
 
-  /** Nothing is handled now: SIGSTOP, or the host is frozen. */
-  get halted(): boolean {
+  /** SIGSTOP, or the host is frozen. */
+  get stopped(): boolean {
     return this.#stopped || this.machine.frozen;
+  }
+
+  /** The main thread handles nothing now. */
+  get halted(): boolean {
+    return this.#stalls > 0 || this.stopped;
   }
 
   start(): void {
     const { machine } = this;
     const stored = [...machine.disk.records.values()] as (DurableRecord | StoredRecord)[];
     const durable = stored.filter((record) => record.kind !== "state-record");
-    const feed = machine.feed;
+    const feed = withExtension(machine.feed, machine.extendedLease);
     const nonce = machine.drawNonce();
     const base = { kind: "start" as const, durable, bootId: machine.bootId, config: machine.configFile, nonce };
     this.handle(feed === undefined ? base : { ...base, feed });
@@ -133,8 +143,15 @@ export class AgentProcess {
     this.unhalt();
   }
 
+  /** Blocks the main thread alone, or (with -1) lets it continue. */
+  stall(by: 1 | -1): void {
+    this.#stalls += by;
+    this.unhalt();
+  }
+
   /** After SIGCONT or a thaw: what waited is handled, in the order in which it came. */
   unhalt(): void {
+    if (this.#alive) this.keeper.resume();
     if (!this.#alive || this.halted) return;
     const held = this.#held;
     this.#held = [];
@@ -202,6 +219,8 @@ export class AgentProcess {
       },
       act: (act) => this.#act(act),
       note: (note) => this.#note(note),
+      order: (order) => this.keeper.order(order),
+      takeReports: () => this.keeper.takeReports(),
       failed: (error) => this.#ports.coreThrew(machine.name, error),
     };
   }

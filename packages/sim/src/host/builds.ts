@@ -1,12 +1,14 @@
 import { createDeadMan, createHost, type DeadMan, type Host, type HostInit } from "@berth/claims";
+import { type KeeperPorts, LeaseKeeper } from "@berth/claims/lease-keeper";
 
 /** What the simulator needs of a dead-man: a mutant may be something else altogether. */
 export type DeadManCore = Pick<DeadMan, "step" | "takeReady" | "frozen">;
 
-/** The two machines under test, as made. A mutant is another pair of makers. */
+/** The machines under test. A mutant builds others. */
 export interface Builds {
   readonly host: (init: HostInit) => Host;
   readonly deadMan: () => DeadManCore;
+  readonly keeper: (ports: KeeperPorts) => LeaseKeeper;
 }
 
 /** What a careless driver does wrong; all off in the product's loop, each one a mutant. */
@@ -25,7 +27,15 @@ export interface LoopFlaws {
   readonly zombieIsGone?: boolean;
   /** Tells a start that met another host's lock as one that failed. */
   readonly heldIsFailed?: boolean;
+  /** The voter does not learn what the lease keeper has granted. */
+  readonly dropsGrantReports?: boolean;
+  /** Does not tell the lease keeper that the voter is sealed. */
+  readonly keepsGrants?: boolean;
 }
 
 /** The protocol as the product runs it. */
-export const productionBuilds: Builds = { host: createHost, deadMan: createDeadMan };
+export const productionBuilds: Builds = {
+  host: createHost,
+  deadMan: createDeadMan,
+  keeper: (ports) => new LeaseKeeper(ports),
+};

@@ -6,6 +6,7 @@ import {
   type DeadManPorts,
   type FreezerPort,
   holderRemainingMs,
+  withExtension,
 } from "@berth/claims";
 import type { Scheduled } from "../time/event-queue.ts";
 import type { DeadManCore } from "./builds.ts";
@@ -85,7 +86,7 @@ export class DeadManProcess {
     return {
       now: () => machine.now(),
       wakeAt: (bootMs) => this.#schedule(bootMs),
-      readFeed: () => machine.feed,
+      readFeed: () => withExtension(machine.feed, machine.extendedLease),
       look: (done) => {
         const slow = Math.min(hypervisor.slowness * 2, stateDeadlineMs);
         this.#ports.queue.after(slow, () => this.#hold(() => done(this.#observation())), undefined);
@@ -163,7 +164,7 @@ export class DeadManProcess {
     queue.cancel(this.#timer);
     const machine = this.#machine;
     const next = machine.trueMsAtBoot(nextWakeMs);
-    const deadline = machine.feed?.deadline;
+    const deadline = withExtension(machine.feed, machine.extendedLease)?.deadline;
     const quietUntil = deadline === undefined ? 0 : machine.trueMsAtBoot(deadline.bootMs) - idlePollMs;
     const idle = queue.nowMs + idlePollMs;
     this.#timer = queue.at(idle < quietUntil ? Math.max(next, idle) : next, this.#onPoll, undefined);

@@ -44,6 +44,8 @@ export class Disk {
   steady = false;
   #unsynced: Cached[] = [];
   #busyUntilMs = 0;
+  /** When the last sync that was scheduled begins. */
+  #lastSyncMs = 0;
   #inFlight = new Set<Batch>();
   #queue: EventQueue;
   #random: Prng;
@@ -72,8 +74,12 @@ export class Disk {
     const batch: Batch = { writes, synced, settled: false };
     this.#inFlight.add(batch);
     const typical = this.steady ? 0.5 : this.#random.longTail(0.5, 17);
-    // One batch after the other: a later one never overtakes an earlier one.
-    this.#busyUntilMs = Math.max(this.#busyUntilMs, this.#queue.nowMs) + typical + this.slowMs;
+    const { nowMs } = this.#queue;
+    // A later batch never overtakes an earlier one. Those that wait for a slow disk share one sync, as in the agent's store.
+    if (this.slowMs === 0 || this.#lastSyncMs <= nowMs) {
+      this.#lastSyncMs = Math.max(this.#busyUntilMs, nowMs);
+      this.#busyUntilMs = this.#lastSyncMs + typical + this.slowMs;
+    }
     this.#queue.at(this.#busyUntilMs, this.#settle, batch);
   }
 
@@ -87,6 +93,7 @@ export class Disk {
     }
     this.#inFlight.clear();
     this.#busyUntilMs = 0;
+    this.#lastSyncMs = 0;
     const { nowMs } = this.#queue;
     for (const { key, value, atMs } of this.#unsynced.reverse())
       if (nowMs - atMs < writeBackMs) this.#put(key, value, []);

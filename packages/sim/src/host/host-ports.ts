@@ -2,6 +2,8 @@ import type {
   Act,
   Configuration,
   DeadManFeed,
+  ExtendedLease,
+  Extension,
   FleetHost,
   GuestObservation,
   HostEvent,
@@ -38,6 +40,8 @@ export interface ProcessHost {
   readonly memoryKib: number;
   /** The dead-man's file in tmpfs. */
   feed: DeadManFeed | undefined;
+  /** The lease thread's file beside it. */
+  extendedLease: ExtendedLease | undefined;
   /** Counts the dead-man's heartbeats. */
   readonly heartbeat: number;
   /** When the dead-man last had to stop guests, by the boot-time clock; 0 for never. */
@@ -72,6 +76,7 @@ export interface HostPorts {
   readonly steady: boolean;
   /** Sends to one machine by name, or to every other one by `*`. */
   send(from: number, to: string, message: Message): void;
+  sendDatagram(from: number, to: string, message: Extension): void;
   notify(from: number, to: string, notice: Notice): void;
   /** The guests whose data is modelled. */
   readonly data: ReadonlyMap<string, GuestData>;

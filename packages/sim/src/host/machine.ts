@@ -1,4 +1,4 @@
-import type { Configuration, DeadManFeed, GuestObservation, Now, PromisedGuest } from "@berth/claims";
+import type { Configuration, DeadManFeed, ExtendedLease, GuestObservation, Now, PromisedGuest } from "@berth/claims";
 import type { HostStorage } from "../storage/host-storage.ts";
 import type { Scheduled } from "../time/event-queue.ts";
 import type { Prng } from "../time/prng.ts";
@@ -53,6 +53,7 @@ export class Machine implements ProcessHost {
   configFile: Configuration;
   /** The dead-man's file in tmpfs. */
   feed: DeadManFeed | undefined;
+  extendedLease: ExtendedLease | undefined;
   /** Counts the dead-man's heartbeats. */
   heartbeat = 0;
   /** When the dead-man last had to stop guests, by the boot-time clock; 0 for never. */
@@ -259,6 +260,7 @@ export class Machine implements ProcessHost {
     this.hypervisor.powerOff();
     this.disk.powerLoss();
     this.feed = undefined;
+    this.extendedLease = undefined;
     this.stoppedMs = 0;
     this.frozenGuests = [];
   }

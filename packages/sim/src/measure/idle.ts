@@ -1,12 +1,5 @@
-import {
-  createDeadMan,
-  createHost,
-  type Host,
-  type HostEvent,
-  type HostInit,
-  profiles,
-  type Ready,
-} from "@berth/claims";
+import { createHost, type Host, type HostEvent, type HostInit, profiles, type Ready } from "@berth/claims";
+import { productionBuilds } from "../host/builds.ts";
 import { type FleetSpec, nodeName, type ProfileName } from "../world/fleet-spec.ts";
 import { World } from "../world/world.ts";
 import { table } from "./statistics.ts";
@@ -77,7 +70,7 @@ export interface IdleRates {
 export function measureIdle(profile: ProfileName): IdleRates {
   const counts = new Map<string, IdleCount>();
   const builds = {
-    deadMan: createDeadMan,
+    ...productionBuilds,
     host: (init: HostInit): Host => {
       const count = new IdleCount();
       counts.set(init.host, count);

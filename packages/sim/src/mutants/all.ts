@@ -7,6 +7,7 @@ import { clockMutants } from "./clock.ts";
 import { collectionMutants } from "./collection.ts";
 import { dataMutants } from "./data.ts";
 import { guestMutants } from "./guest.ts";
+import { leaseKeeperMutants } from "./lease-keeper.ts";
 import { maintenanceMutants } from "./maintenance.ts";
 import type { Mutant } from "./mutant.ts";
 import { outageMutants } from "./outages.ts";
@@ -19,6 +20,7 @@ import { voterSetMutants } from "./voter-set.ts";
 /** Every weakening of the protocol that the suite must catch. */
 export const mutants: readonly Mutant[] = [
   ...clockMutants,
+  ...leaseKeeperMutants,
   ...quorumMutants,
   ...guestMutants,
   ...storageMutants,

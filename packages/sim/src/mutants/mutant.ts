@@ -1,3 +1,4 @@
+import { LeaseKeeper } from "@berth/claims/lease-keeper";
 import { createDeadManWith, createHostWith, productionRules, type Rules } from "@berth/claims/testing";
 import type { Builds } from "../host/builds.ts";
 import type { DrawOptions } from "../seeds/draw-fleet.ts";
@@ -45,5 +46,9 @@ export function mutant(init: MutantInit, world: WorldOptions): Mutant {
 /** The machines under test with some rules replaced. */
 export function buildsWith(changed: Partial<Rules>): Builds {
   const rules: Rules = { ...productionRules, ...changed };
-  return { host: (init) => createHostWith(init, rules), deadMan: () => createDeadManWith(rules) };
+  return {
+    host: (init) => createHostWith(init, rules),
+    deadMan: () => createDeadManWith(rules),
+    keeper: (ports) => new LeaseKeeper(ports, rules),
+  };
 }

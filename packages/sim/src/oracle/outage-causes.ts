@@ -100,8 +100,6 @@ const exceptions: Causes = {
 
 /** Known faults of the product, which the first guarantee does not force. */
 const excused: Causes = {
-  "slow state disk": ({ nowMs, oracle }) =>
-    oracle.fleet.machines.some((each) => oracle.host(each).slowDiskMs > nowMs - oracle.profile.fenceMs),
   "voter change": ({ kind, nowMs, oracle }) =>
     kind !== "end" && oracle.reach.changingMs > nowMs - 3 * oracle.profile.fenceMs,
 };

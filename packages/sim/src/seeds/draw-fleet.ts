@@ -9,6 +9,7 @@ import { withModeChange } from "../faults/mode-change.ts";
 import { withPeople } from "../faults/people.ts";
 import { drawFaults } from "../faults/plan.ts";
 import { withRareFault } from "../faults/rare.ts";
+import { withStalls } from "../faults/stalls.ts";
 import { withStorage } from "../faults/storage.ts";
 import { Prng } from "../time/prng.ts";
 import type { FleetSpec, GuestSpec, OnIsolated, ProfileName } from "../world/fleet-spec.ts";
@@ -91,7 +92,10 @@ export function drawFleet(seed: number, given: DrawOptions = {}): FleetSpec {
   const stored = (fleet: FleetSpec): FleetSpec =>
     withLastBlow(withStorage(fleet, { ...window, hasWatchdog: watchdogMs > 0 }));
   if (options.kinds !== undefined || options.extra !== undefined) return options.storage === true ? stored(spec) : spec;
-  const rare = withModeChange(withRareFault(spec, { ...window, always: options.rare === true }), times);
+  const rare = withModeChange(
+    withRareFault(withStalls(spec, window), { ...window, always: options.rare === true }),
+    times,
+  );
   const plain = stored(options.people === true ? withPeople(rare, window) : rare);
   const maintained = options.maintenance === true ? withMaintenance(plain, window) : plain;
   const recorded = options.data === true ? withData(maintained, window) : maintained;

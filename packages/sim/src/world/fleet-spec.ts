@@ -8,6 +8,8 @@ import type { DiskSpec } from "../storage/guest-disk.ts";
  * writes one by hand, and shrinking takes faults out of one.
  */
 export interface FleetSpec {
+  /** Firewalls admit only TCP, so lease threads reach nobody. @default false */
+  readonly blocksDatagrams?: boolean;
   readonly seed: number;
   readonly profile: ProfileName;
   /** Hosts with a hypervisor that are members from the beginning, numbered from 0. */

@@ -31,6 +31,7 @@ export interface Envelope<M> {
   readonly from: number;
   readonly to: number;
   readonly message: M;
+  readonly isDatagram: boolean;
 }
 
 /** How many messages were sent and what became of them. */
@@ -46,6 +47,7 @@ export class Network<M> {
   readonly counts: NetworkCounts = { sent: 0, delivered: 0, lost: 0, doubled: 0 };
   weather: Weather = fairWeather;
   #cuts: Uint8Array;
+  #streamCuts: Uint8Array;
   #holdOut: Float64Array;
   #holdIn: Float64Array;
   #queue: EventQueue;
@@ -58,10 +60,11 @@ export class Network<M> {
     this.#random = random;
     this.#size = size;
     this.#cuts = new Uint8Array(size * size);
+    this.#streamCuts = new Uint8Array(size);
     this.#holdOut = new Float64Array(size);
     this.#holdIn = new Float64Array(size);
     this.#arrive = (envelope) => {
-      if (this.#isCut(envelope.from, envelope.to)) {
+      if (this.#isCut(envelope.from, envelope.to, envelope.isDatagram)) {
         this.counts.lost += 1;
         return;
       }
@@ -70,14 +73,14 @@ export class Network<M> {
     };
   }
 
-  send(from: number, to: number, message: M): void {
+  send(from: number, to: number, message: M, isDatagram = false): void {
     this.counts.sent += 1;
     const { weather } = this;
-    if (this.#isCut(from, to) || (weather.loss > 0 && this.#random.chance(weather.loss))) {
+    if (this.#isCut(from, to, isDatagram) || (weather.loss > 0 && this.#random.chance(weather.loss))) {
       this.counts.lost += 1;
       return;
     }
-    const envelope: Envelope<M> = { from, to, message };
+    const envelope: Envelope<M> = { from, to, message, isDatagram };
     this.#queue.after(this.#delayMs(from, to), this.#arrive, envelope);
     if (weather.duplicate > 0 && this.#random.chance(weather.duplicate)) {
       this.counts.doubled += 1;
@@ -114,6 +117,11 @@ export class Network<M> {
     }
   }
 
+  /** Cuts or heals all that a host sends and receives but datagrams. */
+  cutStreams(host: number, by: 1 | -1): void {
+    this.#streamCuts[host] = Math.max(0, (this.#streamCuts[host] ?? 0) + by);
+  }
+
   /** Cuts or heals every link between two hosts: a switch without power. */
   outage(by: 1 | -1): void {
     for (let from = 0; from < this.#size; from++) {
@@ -130,6 +138,7 @@ export class Network<M> {
   /** Ends every cut and every hold; the weather stays. */
   healAll(): void {
     this.#cuts.fill(0);
+    this.#streamCuts.fill(0);
     this.#holdOut.fill(0);
     this.#holdIn.fill(0);
   }
@@ -144,7 +153,8 @@ export class Network<M> {
     return held + this.#random.between(weather.delayLowMs, weather.delayHighMs);
   }
 
-  #isCut(from: number, to: number): boolean {
+  #isCut(from: number, to: number, isDatagram = false): boolean {
+    if (!isDatagram && from !== to && (this.#streamCuts[from] !== 0 || this.#streamCuts[to] !== 0)) return true;
     return (this.#cuts[from * this.#size + to] ?? 0) > 0;
   }
 }

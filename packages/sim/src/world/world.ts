@@ -1,6 +1,7 @@
 import {
   type Configuration,
   type DurableRecord,
+  type Extension,
   type Message,
   type PeerHeard,
   type Profile,
@@ -24,6 +25,7 @@ import type { Journal } from "../time/journal.ts";
 import { entryOf } from "../time/map-entry.ts";
 import { Prng } from "../time/prng.ts";
 import { TraceHash } from "../time/trace-hash.ts";
+import { asRenewal, isExtension } from "./datagrams.ts";
 import type { Fleet, Wish } from "./fleet.ts";
 import { type FleetSpec, nodeCount } from "./fleet-spec.ts";
 import { firstConfig, foundVoters, plantGuests } from "./founding.ts";
@@ -48,7 +50,7 @@ export class World implements Fleet {
   readonly spec: FleetSpec;
   readonly queue = new EventQueue();
   readonly hash = new TraceHash();
-  readonly network: Network<Message | Notice>;
+  readonly network: Network<Message | Notice | Extension>;
   readonly machines: readonly Machine[];
   readonly oracle: Oracle;
   readonly operator: Operator;
@@ -207,7 +209,7 @@ export class World implements Fleet {
     for (const { agent } of this.machines) agent?.handle({ kind: "members", hosts });
   }
 
-  #arrive(envelope: Envelope<Message | Notice>): void {
+  #arrive(envelope: Envelope<Message | Notice | Extension>): void {
     const from = this.machineAt(envelope.from);
     const to = this.machineAt(envelope.to);
     if (to.agent === undefined) return;
@@ -216,6 +218,11 @@ export class World implements Fleet {
     this.hash.addName(envelope.message.kind);
     if (isNotice(envelope.message)) {
       to.agent.onNotice(from.identity, envelope.message);
+      return;
+    }
+    if (isExtension(envelope.message)) {
+      this.oracle.arrived(to, asRenewal(from, envelope.message));
+      to.agent.keeper.receive(from.identity, envelope.message);
       return;
     }
     this.oracle.arrived(to, envelope.message);
@@ -232,6 +239,13 @@ export class World implements Fleet {
       return;
     }
     for (const target of this.machines) if (target !== from && target.member) this.#sendOne(from, target, message);
+  }
+
+  #sendDatagram(from: Machine, to: string, message: Extension): void {
+    if (this.spec.blocksDatagrams === true && to !== from.identity) return;
+    this.oracle.sent(from, to, asRenewal(from, message));
+    for (const { identity, node, member } of this.machines)
+      if (identity === to && member) this.network.send(from.node, node, message, true);
   }
 
   #sendOne(from: Machine, to: Machine, message: Message | Notice): void {
@@ -251,6 +265,7 @@ export class World implements Fleet {
       adversarial: spec.timing === "adversarial",
       steady: spec.timing === "steady",
       send: (from, to, message) => this.#send(this.machineAt(from), to, message),
+      sendDatagram: (from, to, message) => this.#sendDatagram(this.machineAt(from), to, message),
       notify: (from, to, notice) => this.#send(this.machineAt(from), to, notice),
       data: this.#data,
       recorded: (record) => {

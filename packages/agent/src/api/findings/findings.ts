@@ -11,6 +11,7 @@ import type { FindingRule, FleetLook } from "./finding.ts";
 import * as guests from "./guest-findings.ts";
 import * as holds from "./hold-findings.ts";
 import * as hosts from "./host-findings.ts";
+import { leaseChannelBlocked } from "./lease-findings.ts";
 import * as memory from "./memory-findings.ts";
 import * as policy from "./policy-findings.ts";
 
@@ -214,6 +215,12 @@ export const findingRules = {
     title: "Held",
     whatToDo: "Nothing: a hold ends by itself.",
     find: holds.held,
+  },
+  LEASE_CHANNEL_BLOCKED: {
+    level: "note",
+    title: "The lease thread cannot reach the voters",
+    whatToDo: "Allow UDP between all hosts on the agent's port (7946 unless configured otherwise), as for TCP.",
+    find: leaseChannelBlocked,
   },
   RECENT_ALARMS: {
     level: "note",

@@ -1,0 +1,22 @@
+import type { MessagePort } from "node:worker_threads";
+import type { HostId } from "@berth/claims";
+import type { ChannelIdentity, ChannelPeer, Endpoint } from "@berth/p2p/lease-channel/lease-channel";
+
+export interface ThreadData {
+  readonly identity: ChannelIdentity;
+  /** The file in the run directory that tells the dead-man of an extension. */
+  readonly leasePath: string;
+  /** Orders go in, reports come out. */
+  readonly port: MessagePort;
+}
+
+export interface ChannelSettings {
+  /** Absent if unchanged. */
+  readonly peers?: readonly ChannelPeer[];
+  readonly listen: readonly Endpoint[];
+  readonly probe: readonly HostId[];
+}
+
+export type ChannelEvent =
+  | { readonly kind: "probed"; readonly host: HostId }
+  | { readonly kind: "listen-failed"; readonly endpoint: Endpoint; readonly code: string };

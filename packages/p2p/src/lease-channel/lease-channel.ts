@@ -1,0 +1,119 @@
+/**
+ * The lease keeper's transport: UDP on the port numbers of the peer network, to every address of a host at once. It has no
+ * connection to set up, no queue behind a large message and no retransmission backoff. It must not import libp2p, resolve a name
+ * or open a file.
+ */
+import type { KeyObject } from "node:crypto";
+import { createSocket, type RemoteInfo, type Socket } from "node:dgram";
+import { isIPv6 } from "node:net";
+import type { Extension, HostId } from "@berth/claims";
+import { claimedSender, type Datagram, decodeDatagram, encodeDatagram, senderTag } from "./datagram.ts";
+
+export interface Endpoint {
+  readonly ip: string;
+  readonly port: number;
+}
+
+export interface ChannelPeer {
+  readonly host: HostId;
+  readonly publicKey: KeyObject;
+  readonly endpoints: readonly Endpoint[];
+}
+
+export interface ChannelIdentity {
+  readonly fleet: string;
+  readonly self: HostId;
+  readonly signer: KeyObject;
+}
+
+export interface ChannelListener {
+  /** Returns the reply, if there is one. */
+  receive(from: HostId, message: Extension): Extension | undefined;
+  onProbed(host: HostId): void;
+  onListenFailed(endpoint: Endpoint, code: string): void;
+}
+
+export class LeaseChannel {
+  readonly #identity: ChannelIdentity;
+  readonly #listener: ChannelListener;
+  readonly #sockets = new Map<string, Socket>();
+  #peers = new Map<string, ChannelPeer>();
+  #probe = 0;
+
+  constructor(identity: ChannelIdentity, listener: ChannelListener) {
+    this.#identity = identity;
+    this.#listener = listener;
+  }
+
+  setPeers(peers: readonly ChannelPeer[]): void {
+    this.#peers = new Map(peers.map((peer) => [senderTag(peer.host), peer]));
+  }
+
+  /** May be repeated: it binds what is not bound yet, such as an address that was missing. */
+  listen(endpoints: readonly Endpoint[]): void {
+    for (const endpoint of endpoints) this.#socketAt(endpoint);
+  }
+
+  send(to: HostId, datagram: Datagram): void {
+    const { fleet, self, signer } = this.#identity;
+    const endpoints = this.#peers.get(senderTag(to))?.endpoints ?? [];
+    const bytes = encodeDatagram(datagram, { fleet, from: self, to }, signer);
+    // From a wildcard address, so that the kernel picks the source that fits each network.
+    for (const { ip, port } of endpoints)
+      this.#socketAt({ ip: isIPv6(ip) ? "::" : "0.0.0.0", port: 0 }).send(bytes, port, ip, ignore);
+  }
+
+  probe(hosts: readonly HostId[]): void {
+    this.#probe += 1;
+    for (const host of hosts)
+      this.send(host, { kind: "probe", cfg: 0, inc: 0, life: 0, attempt: this.#probe, nonce: "" });
+  }
+
+  close(): void {
+    for (const socket of this.#sockets.values()) socket.close();
+    this.#sockets.clear();
+  }
+
+  #socketAt(endpoint: Endpoint): Socket {
+    const { ip, port } = endpoint;
+    const key = `${ip} ${port}`;
+    const known = this.#sockets.get(key);
+    if (known !== undefined) return known;
+    const socket = createSocket(isIPv6(ip) ? { type: "udp6", ipv6Only: true } : { type: "udp4" });
+    this.#sockets.set(key, socket);
+    socket.on("message", (bytes, source) => this.#receive(socket, bytes, source));
+    socket.on("error", ({ code = "", syscall }: NodeJS.ErrnoException) => {
+      if (syscall !== "bind" || !this.#sockets.delete(key)) return;
+      socket.close();
+      if (port !== 0) this.#listener.onListenFailed(endpoint, code);
+    });
+    socket.bind({ address: ip, port, exclusive: true });
+    return socket;
+  }
+
+  #receive(socket: Socket, bytes: Buffer, source: RemoteInfo): void {
+    const { fleet, self, signer } = this.#identity;
+    const peer = this.#peers.get(claimedSender(bytes) ?? "");
+    if (peer === undefined || source.port === 0) return;
+    const datagram = decodeDatagram(bytes, { fleet, from: peer.host, to: self }, peer.publicKey);
+    const reply = datagram && this.#answer(peer.host, datagram);
+    if (reply === undefined) return;
+    socket.send(
+      encodeDatagram(reply, { fleet, from: self, to: peer.host }, signer),
+      source.port,
+      source.address,
+      ignore,
+    );
+  }
+
+  #answer(from: HostId, datagram: Datagram): Datagram | undefined {
+    const { kind } = datagram;
+    if (kind === "probe") return { ...datagram, kind: "probed" };
+    if (kind !== "probed") return this.#listener.receive(from, { ...datagram, kind });
+    if (datagram.attempt === this.#probe) this.#listener.onProbed(from);
+    return undefined;
+  }
+}
+
+/** A datagram that cannot be sent is as good as lost, and is repeated. */
+function ignore(): void {}

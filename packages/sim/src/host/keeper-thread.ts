@@ -1,0 +1,85 @@
+import type { Extension, KeeperOrder, KeeperReport } from "@berth/claims";
+import type { LeaseKeeper } from "@berth/claims/lease-keeper";
+import type { Scheduled } from "../time/event-queue.ts";
+import type { HostPorts, ProcessHost } from "./host-ports.ts";
+
+interface Agent {
+  readonly machine: ProcessHost;
+  readonly alive: boolean;
+  /** The whole process stands still, not just its main thread. */
+  readonly stopped: boolean;
+  handle(event: { readonly kind: "wake" }): void;
+}
+
+/** How long one thread may take to notice the other's message. */
+const handOverMs = 0.3;
+/** What a stopped process's UDP socket holds. */
+const datagramsMost = 250;
+
+/** An agent's lease thread: it runs on while the main thread is stalled. */
+export class KeeperThread {
+  readonly #agent: Agent;
+  readonly #ports: HostPorts;
+  readonly #keeper: LeaseKeeper;
+  #orders: KeeperOrder[] = [];
+  #reports: KeeperReport[] = [];
+  #datagrams: (readonly [string, Extension])[] = [];
+  #timer: Scheduled | undefined;
+  #onWake = (): void => {
+    if (this.#agent.alive && !this.#agent.stopped) this.#keeper.wake();
+  };
+
+  constructor(agent: Agent, ports: HostPorts) {
+    const { machine } = agent;
+    const { queue } = ports;
+    this.#agent = agent;
+    this.#ports = ports;
+    this.#keeper = ports.builds.keeper({
+      now: () => machine.now(),
+      wakeAt: (bootMs) => this.#wakeAt(Math.max(machine.trueMsAtBoot(bootMs), queue.nowMs + 1)),
+      takeOrders: () => this.#orders.splice(0),
+      report: (report) => {
+        if (report.kind === "grant" && ports.flaws.dropsGrantReports === true) return;
+        if (this.#reports.push(report) === 1) queue.after(handOverMs, () => agent.handle({ kind: "wake" }), undefined);
+      },
+      publish: (lease) => {
+        machine.extendedLease = lease;
+      },
+      send: (to, request) => ports.sendDatagram(machine.node, to, request),
+    });
+  }
+
+  order(order: KeeperOrder): void {
+    if (order.kind === "revoke" && this.#ports.flaws.keepsGrants === true) return;
+    this.#orders.push(order);
+    // A pending timer takes the order, and so does the next request.
+    if (order.kind === "own" && this.#timer?.live !== true) this.#wakeAt(this.#ports.queue.nowMs + handOverMs);
+  }
+
+  takeReports(): readonly KeeperReport[] {
+    return this.#reports.length === 0 ? none : this.#reports.splice(0);
+  }
+
+  receive(from: string, message: Extension): void {
+    if (this.#agent.stopped) {
+      if (this.#datagrams.length < datagramsMost) this.#datagrams.push([from, message]);
+      return;
+    }
+    const reply = this.#keeper.receive(from, message);
+    if (reply !== undefined) this.#ports.sendDatagram(this.#agent.machine.node, from, reply);
+  }
+
+  /** After SIGCONT or a thaw. */
+  resume(): void {
+    if (this.#agent.stopped) return;
+    for (const [from, message] of this.#datagrams.splice(0)) this.receive(from, message);
+    this.#onWake();
+  }
+
+  #wakeAt(atMs: number): void {
+    this.#ports.queue.cancel(this.#timer);
+    this.#timer = this.#ports.queue.at(atMs, this.#onWake, undefined);
+  }
+}
+
+const none: readonly KeeperReport[] = [];

@@ -1,0 +1,27 @@
+import type { Fault } from "../faults/faults.ts";
+import { type Mutant, mutant } from "./mutant.ts";
+import { anyHost, story } from "./story-fleet.ts";
+
+const ownerStalls: Fault = { atMs: 20_000, kind: "agent-stall", host: 0, forMs: 45_000 };
+
+/** Weakenings of step 17: the voter and its lease keeper disagree about a lease. */
+export const leaseKeeperMutants: readonly Mutant[] = [
+  mutant(
+    {
+      name: "extension-unreported",
+      weakens: "a voter fences a host whose lease its keeper is extending",
+      seeds: 0,
+      directed: [story([anyHost, ownerStalls])],
+    },
+    { loop: { dropsGrantReports: true } },
+  ),
+  mutant(
+    {
+      name: "extension-after-seal",
+      weakens: "the keeper of a sealed voter goes on extending leases",
+      seeds: 0,
+      directed: [story([anyHost, ownerStalls, { atMs: 25_000, kind: "replace-voter", out: 3, by: 4 }])],
+    },
+    { loop: { keepsGrants: true } },
+  ),
+];

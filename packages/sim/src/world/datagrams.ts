@@ -1,0 +1,14 @@
+import type { Extension, Message } from "@berth/claims";
+import type { Machine } from "../host/machine.ts";
+import { voterOf } from "../oracle/oracle.ts";
+
+export function isExtension(message: { readonly kind: string }): message is Extension {
+  return message.kind === "extend" || message.kind === "extended";
+}
+
+/** The oracle holds an extension to the rules of a renewal. Negative attempts keep the two apart. */
+export function asRenewal(from: Machine, { kind, cfg, life, inc, nonce, attempt }: Extension): Message {
+  const head = { fleet: "sim", cfg, life, inc, attempt: -attempt };
+  if (kind === "extend") return { ...head, kind: "renew", nonce };
+  return { ...head, kind: "renew-reply", voter: voterOf(from) ?? "", verdict: { kind: "ack" }, late: [] };
+}

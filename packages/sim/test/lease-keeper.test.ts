@@ -1,0 +1,43 @@
+import { stuckMs } from "@berth/claims";
+import { expect, test } from "vitest";
+import type { Fault } from "../src/faults/faults.ts";
+import { anyHost, story } from "../src/mutants/story-fleet.ts";
+import { World } from "../src/world/world.ts";
+
+const atMs = 20_000;
+
+/** Every start and stop of the guest's execution after the first fault. It begins on h1; h2 to h4 vote. */
+function interruptions(faults: readonly Fault[], blocksDatagrams = false) {
+  const world = new World({ ...story([anyHost, ...faults]), blocksDatagrams });
+  world.runUntil(atMs - 1);
+  const seen: { what: string; afterMs: number }[] = [];
+  world.oracle.onExecution = (_, node, executing) =>
+    seen.push({ what: `${executing ? "runs" : "stops"} on h${node + 1}`, afterMs: world.queue.nowMs - atMs });
+  world.runUntil(atMs + 120_000);
+  expect(world.oracle.violations).toEqual([]);
+  return seen;
+}
+
+const onAll = (fault: object) => [0, 1, 2, 3].map((host) => ({ atMs, host, ...fault }) as Fault);
+
+test.each<[string, Fault[]]>([
+  ["the owner's main thread is blocked", [{ atMs, kind: "agent-stall", host: 0, forMs: 40_000 }]],
+  ["every main thread is blocked", onAll({ kind: "agent-stall", forMs: 40_000 })],
+  ["the owner's connections deliver nothing", [{ atMs, kind: "streams-lost", host: 0, forMs: 90_000 }]],
+])("a guest runs on while %s, and pauses without the lease channel", (_, faults) => {
+  expect(interruptions(faults)).toEqual([]);
+  expect(interruptions(faults, true)[0]?.what).toBe("stops on h1");
+});
+
+test("a guest runs through an outage of 2.7 s, wherever it falls between two renewals", () => {
+  for (let offsetMs = 0; offsetMs < 1_000; offsetMs += 125)
+    expect(interruptions([{ atMs: atMs + offsetMs, kind: "outage", forMs: 2_700 }])).toEqual([]);
+});
+
+test("an agent that stays blocked loses its guest to another host after a minute", () => {
+  const [stop, start] = interruptions([{ atMs, kind: "agent-stall", host: 0, forMs: 200_000 }]);
+  expect(stop?.what).toBe("stops on h1");
+  expect(stop?.afterMs).toBeGreaterThan(stuckMs - 1_000);
+  expect(start?.what).toMatch(/runs on h[23]/);
+  expect(start?.afterMs).toBeLessThan(stuckMs + 10_000);
+});
