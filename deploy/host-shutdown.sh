@@ -15,6 +15,8 @@ mark=$state/drained-by-shutdown
 leave() {
   # Also after a crash systemd asks this first: it must not hold up the restart.
   [ "$(timeout 5 systemctl is-system-running 2> /dev/null)" = stopping ] || return 0
+  # No agent follows, so this one takes no long lease for a restart.
+  touch "${BERTH_RUN_DIR:-/run/berth}/final-stop"
   # A host that a person drained stays drained. (Six blanks: its own line of the answer, not that of another host.)
   if ! "$berth" status -o json 2> /dev/null | grep -q '^ \{6\}"draining": true'; then : > "$mark"; fi
   # Live moves (moves.at_shutdown) may take longer than the unit's time for a stop. The drain has its own end.

@@ -63,7 +63,9 @@ restart_both() {
     for unit in berth-dead-man.service berth-agent.service; do
       if systemctl -q is-active "$unit"; then running="$running $unit"; fi
     done
+    hold_for_restart "$before"
     restart_running || leave_release
+    end_restart_hold
     end_other_dead_man
   fi
   for old in "$root$releases"/*-????????; do
@@ -71,7 +73,7 @@ restart_both() {
   done
 }
 
-# First the dead-man, which is ready when it has polled; then the agent, well before its lease ends.
+# First the dead-man, which is ready when it has polled; then the agent, within the long lease that it takes when it stops.
 restart_running() {
   for unit in $running; do systemctl restart "$unit" || return 1; done
 }
@@ -84,6 +86,7 @@ leave_release() {
   point previous "$earlier"
   install_its_parts
   restart_running || fail "$before does not start again either"
+  end_restart_hold
   rm -rf "${releases:?}/$failed"
   fail "$failed does not start ($logs): $before is in use again"
   exit 3

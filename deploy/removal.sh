@@ -82,6 +82,8 @@ uninstall_all() {
     if owns_guests && "$current/packages/cli/bin/berth.js" fleet leave --operator set-up 2> /dev/null; then
       say "this was the last host of its fleet: its guests run on"
     fi
+    # No agent follows, so this one takes no long lease for a restart.
+    [ ! -d /run/berth ] || touch /run/berth/final-stop
     systemctl -q disable --now berth-agent.path berth-agent.service 2> /dev/null || true
     switch_off
     systemctl -q disable --now berth-dead-man.service 2> /dev/null || true

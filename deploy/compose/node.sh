@@ -82,6 +82,8 @@ stop() {
   say "stops"
   trap '' TERM INT
   # In order: the agent first, so that it can say farewell while all the rest still works.
+  # The guests end with the container: no long lease for a restart.
+  touch /run/berth/final-stop || true
   pkill -TERM -f 'berth.js agent' || true
   for _ in $(seq 100); do pgrep -f 'berth.js agent' > /dev/null || break; sleep 0.1; done
   exit 0

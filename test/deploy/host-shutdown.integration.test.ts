@@ -28,12 +28,17 @@ function run(verb: string, state: string, berth: string): string[] {
   writeFileSync(join(folder, "asked"), "");
   standIn("path/systemctl", `echo ${state}`);
   standIn("packages/cli/bin/berth.js", berth);
-  const env = { PATH: `${join(folder, "path")}:${process.env.PATH}`, BERTH_STATE_DIR: join(folder, "state") };
+  const env = {
+    PATH: `${join(folder, "path")}:${process.env.PATH}`,
+    BERTH_STATE_DIR: join(folder, "state"),
+    BERTH_RUN_DIR: folder,
+  };
   spawnSync(join(folder, "deploy/host-shutdown.sh"), [verb], { env, stdio: "ignore" });
   return readFileSync(join(folder, "asked"), "utf8").split("\n").filter(Boolean);
 }
 
 const marked = () => existsSync(join(folder, "state/drained-by-shutdown"));
+const isFinalStop = () => existsSync(join(folder, "final-stop"));
 const status = (own: boolean, other: boolean) => `case $1 in status) cat <<'END'
 {
   "items": [
@@ -53,11 +58,12 @@ esac`;
 describe("the last act of the agent's unit", () => {
   test("does nothing where only the agent is stopped", () => {
     expect(run("leave", "running", "")).toEqual(["systemctl is-system-running"]);
+    expect(isFinalStop()).toBe(false);
   });
 
   test("drains a host that goes down, and takes that back after the boot, once", () => {
     expect(run("leave", "stopping", status(false, true)).at(-2)).toMatch(/^berth.js drain --anyway --wait/);
-    expect(marked()).toBe(true);
+    expect([marked(), isFinalStop()]).toEqual([true, true]);
     expect(run("back", "running", "")).toEqual(["berth.js undrain"]);
     expect(run("back", "running", "")).toEqual([]);
   });

@@ -61,6 +61,8 @@ export type OperatorCommand =
   | { readonly kind: "hold"; readonly subject: HoldSubject; readonly forMs: number; readonly stamp: number }
   /** This host is being switched off in order: it shuts its guests down and keeps their claims, gives its long lease back, and stays held. */
   | { readonly kind: "switching-off" }
+  /** The agent is about to stop, and another is expected within `forMs`. `stamp` as for a hold. */
+  | { readonly kind: "restarting"; readonly forMs: number; readonly stamp: number }
   /** What the drain that follows, or the one in progress, may do. */
   | { readonly kind: "drain-terms"; readonly terms: DrainTerms }
   | { readonly kind: "drain" }

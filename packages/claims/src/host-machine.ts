@@ -10,7 +10,7 @@ import { buildFeed } from "./guests/feed.ts";
 import { strandedGuests } from "./guests/leaving.ts";
 import { onReadiness } from "./guests/readiness.ts";
 import { onRecorded } from "./guests/state-record.ts";
-import { isSwitchedOff } from "./hold/held-guests.ts";
+import { hasCopyOrClaim, isSwitchedOff } from "./hold/held-guests.ts";
 import type { GuestView, HeardEntry, Host, HostInit, HostStanding, HostView } from "./host.ts";
 import type { Life } from "./life.ts";
 import { onArrival, refusesArrival } from "./move/arrival.ts";
@@ -183,6 +183,9 @@ export class HostMachine implements Host {
         life.holds.order({ subject, serial, remainingMs, ...(typeof owner === "string" && { owner }) }, now);
         return;
       }
+      case "restarting":
+        life.grace.begin(command, [...guests.parts.all.values()].some(hasCopyOrClaim), now);
+        return;
       case "switching-off":
         here.switchingOff = true;
         guests.touchAll();
@@ -214,6 +217,7 @@ export class HostMachine implements Host {
     change.tick(now);
     life.voter?.state.long.tick(now);
     if (isSwitchedOff(guests.parts)) life.longLease.giveBack();
+    life.grace.tick(now);
     if (life.longLease.tick(now)) guests.onLeaseChange();
     const leased = holder.isLeased(now);
     if (leased !== this.#wasLeased) {
@@ -281,6 +285,7 @@ export class HostMachine implements Host {
         life.longLease.nextMs,
         life.holds.nextMs,
         life.collection.nextMs,
+        life.grace.nextMs,
         clearing,
       ),
     );

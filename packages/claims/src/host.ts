@@ -107,6 +107,8 @@ export interface HostView {
   readonly leaseRemainingMs: number;
   /** The holds in force, where there are or were any. `isSettled`: a majority knows of them, and this host's lease is as long as they say. */
   readonly holds?: { readonly orders: readonly HoldOrder[]; readonly isSettled: boolean };
+  /** After `restarting`, until the long leases that the restart needs are granted. */
+  readonly preparesRestart?: true;
   readonly votersHeard: number;
   readonly votersNeeded: number;
   readonly guests: readonly GuestView[];

@@ -5,6 +5,7 @@ import type { Guests } from "./guests/guests.ts";
 import type { Circumstances } from "./guests/parts.ts";
 import type { HoldOrders } from "./hold/hold-orders.ts";
 import type { LongLease } from "./hold/long-lease.ts";
+import type { RestartGrace } from "./hold/restart-grace.ts";
 import type { Holder } from "./holder/holder.ts";
 import type { Membership } from "./membership.ts";
 import type { Gathering } from "./placement/gathering.ts";
@@ -24,6 +25,7 @@ export interface Life {
   readonly holder: Holder;
   readonly holds: HoldOrders;
   readonly longLease: LongLease;
+  readonly grace: RestartGrace;
   readonly claimant: Claimant;
   readonly gossip: Gossip;
   readonly gathering: Gathering;

@@ -234,6 +234,10 @@ export const productionRules = Object.freeze({
   leavesHeldAlone: (isHeld: boolean): boolean => isHeld,
   /** The guests of a held host wait for it also when it has begun anew. */
   awaitsHeldHost: (isHeld: boolean): boolean => isHeld,
+  /** A restarted agent keeps its long lease until a majority answers: the voters may be restarting too. */
+  returnsGrace: (isAnswered: boolean): boolean => isAnswered,
+  /** A voter whose restart costs the quorum has every host take a long lease first. */
+  coversLostQuorum: (isVoter: boolean): boolean => isVoter,
 
   // Registers of former guests: protocol, step 17.
 

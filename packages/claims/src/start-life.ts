@@ -12,6 +12,7 @@ import { Guests } from "./guests/guests.ts";
 import type { Circumstances } from "./guests/parts.ts";
 import { HoldOrders } from "./hold/hold-orders.ts";
 import { LongLease } from "./hold/long-lease.ts";
+import { RestartGrace } from "./hold/restart-grace.ts";
 import { Holder } from "./holder/holder.ts";
 import type { HostInit } from "./host.ts";
 import type { Life } from "./life.ts";
@@ -88,10 +89,11 @@ export function startLife(components: LifeComponents, init: HostInit, event: Sta
   const members = () => [...gathering.listed, ...gossip.store.hosts.keys()];
   const parts = { rules, outbox, membership, holder, voter, random, self: host, hypervisor, members, holds };
   const change = new VoterSetChange(parts, now);
+  const grace = new RestartGrace({ ...parts, longLease }, earlierFeed);
   return {
     collection: new Collection({ ...guests.parts, voter, random }, now),
     ...{ bootId, nonce, earlierFeed, rebootPending: identity.bootId !== bootId },
-    ...{ membership, holder, holds, longLease, claimant, gossip, gathering, guests, voter, change, here },
+    ...{ membership, holder, holds, longLease, grace, claimant, gossip, gathering, guests, voter, change, here },
   };
 }
 

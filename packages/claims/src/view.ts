@@ -5,6 +5,7 @@ import { type GuestState, isActive } from "./guests/state.ts";
 import { claimedVersion, needsRecord } from "./guests/state-record.ts";
 import { troubleOf } from "./guests/trouble.ts";
 import { isSwitchedOff } from "./hold/held-guests.ts";
+import { isRestart } from "./hold/hold-messages.ts";
 import type { GuestView, HostStanding, HostView } from "./host.ts";
 import type { Life } from "./life.ts";
 import { majority } from "./quorum.ts";
@@ -63,10 +64,11 @@ export function hostStanding(life: Life, now: Now): HostStanding {
     leaseRemainingMs: holder.remainingMs(now),
     ...(!holds.isEmpty && {
       holds: {
-        orders: holds.list(now).filter(({ remainingMs }) => remainingMs > 0),
+        orders: holds.list(now).filter(({ subject, remainingMs }) => remainingMs > 0 && !isRestart({ subject })),
         isSettled: longLease.isSettled && (!life.here.switchingOff || isSwitchedOff(life.guests.parts)),
       },
     }),
+    ...(!life.grace.mayStop(now) && { preparesRestart: true }),
     votersHeard: holder.votersHeard(now),
     votersNeeded: majority(config.voters.length),
   };

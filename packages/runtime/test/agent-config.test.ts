@@ -40,6 +40,7 @@ memory_overcommit: 1.5
 moves: { bandwidth: 80, max_pause: 50, auto_converge: false, post_copy_after: 9, address: 192.0.2.7, at_shutdown: 60 }
 remote_orders: false
 power_up_wait: 0
+restart_grace: 90
 balance: auto
 `,
   );
@@ -77,6 +78,7 @@ balance: auto
     },
     remoteOrders: false,
     powerUpWaitSeconds: 0,
+    restartGraceSeconds: 90,
     balance: "auto",
   });
 });

@@ -4,6 +4,7 @@ import type { Note, OperatorCommand } from "@berth/claims";
 export function stepEvent(command: OperatorCommand): Note {
   const note = { level: "info", code: "OPERATOR" } as const;
   switch (command.kind) {
+    case "restarting":
     case "drain-terms":
       return { ...note, text: "told what the drain may do" };
     case "drain":

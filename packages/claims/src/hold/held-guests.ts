@@ -15,8 +15,12 @@ export function heldAway(
   if (holds.isEmpty) return undefined;
   if (!rules.mayClaimHeld(holds.ofGuest(g.guest), self)) return "held: no other host takes it";
   const { owner = null, inc = 0 } = g.known ?? {};
-  if (owner === null || owner === self || !rules.awaitsHeldHost(holds.holdsHost(owner))) return undefined;
+  if (owner === null || owner === self) return undefined;
+  // In quorum mode the owner's long lease keeps the others away.
+  const restarts = g.promise?.mode === "gossip" && holds.restartOf(owner) !== undefined;
+  if (!restarts && !rules.awaitsHeldHost(holds.holdsHost(owner))) return undefined;
   if ((here.confirmedOff.get(owner) ?? 0) >= inc) return undefined;
+  if (restarts) return `owned by ${owner}, whose agent is restarting`;
   // Of the incarnation that has the claim the voters know best: it may have been confirmed dead before this agent started.
   const isReborn =
     (gossip.store.hosts.get(owner)?.inc ?? 0) > inc ||
@@ -29,4 +33,9 @@ export function isSwitchedOff({ here, all }: GuestParts): boolean {
   return (
     here.switchingOff && [...all.values()].every((g) => g.claim.is !== "owned" || (!isActive(g) && g.act === undefined))
   );
+}
+
+/** Whether a long lease would keep anything of the guest. */
+export function hasCopyOrClaim(g: GuestState): boolean {
+  return g.claim.is === "owned" || (isActive(g) && g.promise !== undefined);
 }

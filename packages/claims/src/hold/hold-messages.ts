@@ -4,6 +4,17 @@ import type { GuestId, HostId, VoterId } from "../words.ts";
 /** What is held still. */
 export type HoldSubject = "fleet" | `host/${HostId}` | `guest/${GuestId}`;
 
+const restartSuffix = " (restart)";
+
+/** Announces the restart of an agent (`restart-grace.ts`). No host has such a name, so release 0.2.0 only passes it on. */
+export function restartSubject(host: HostId): HoldSubject {
+  return `host/${host}${restartSuffix}`;
+}
+
+export function isRestart({ subject }: Pick<HoldOrder, "subject">): boolean {
+  return subject.startsWith("host/") && subject.endsWith(restartSuffix);
+}
+
 /** The longest hold, ms. */
 export const holdMostMs = 24 * 3_600_000;
 /** So many holds can be in force, and as many that are over are remembered: all of them travel in one message. */
@@ -16,7 +27,7 @@ export interface HoldOrder {
   readonly serial: number;
   /** 0 when it is over. */
   readonly remainingMs: number;
-  /** Of a guest: the one host that may claim it. */
+  /** Of a guest: the one host that may claim it. Of a restart: present if the quorum is lost meanwhile, so that all hosts need a long lease. */
   readonly owner?: HostId;
 }
 

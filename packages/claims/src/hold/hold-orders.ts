@@ -7,7 +7,15 @@ import type { Outbox } from "../outbox.ts";
 import type { DurableRecord } from "../records.ts";
 import type { Now } from "../time.ts";
 import type { GuestId, HostId } from "../words.ts";
-import { type HoldOrder, type HoldSubject, holdMostMs, holdsMost, notedMs } from "./hold-messages.ts";
+import {
+  type HoldOrder,
+  type HoldSubject,
+  holdMostMs,
+  holdsMost,
+  isRestart,
+  notedMs,
+  restartSubject,
+} from "./hold-messages.ts";
 
 /** Another host's count of the same order is taken when it is shorter by more than the way of a message. */
 const skewMs = 2_000;
@@ -61,6 +69,20 @@ export class HoldOrders {
     return found !== undefined && found.untilMs > 0 ? found : undefined;
   }
 
+  restartOf(host: HostId): Kept | undefined {
+    const found = this.isEmpty ? undefined : this.#kept.get(restartSubject(host));
+    return found !== undefined && found.untilMs > 0 ? found : undefined;
+  }
+
+  /** Until when (boot-time) the restart of another voter may leave `host` without a quorum; 0 when none does. */
+  quorumGapUntilMs(host: HostId): number {
+    let untilMs = 0;
+    for (const order of this.#kept.values())
+      if (order.owner !== undefined && order.owner !== host && isRestart(order))
+        untilMs = Math.max(untilMs, order.untilMs);
+    return untilMs;
+  }
+
   get holdsAnything(): boolean {
     return Number.isFinite(this.nextMs);
   }
@@ -97,8 +119,13 @@ export class HoldOrders {
     const before = this.#kept;
     const all = [...new Map([...before, ...news.map((order) => [order.subject, order] as const)]).values()];
     all.sort((a, b) => b.serial - a.serial || (a.subject < b.subject ? -1 : 1));
-    const some = (inForce: boolean) => all.filter(({ untilMs }) => untilMs > 0 === inForce).slice(0, holdsMost);
-    this.#kept = new Map([...some(true), ...some(false)].map((order) => [order.subject, order]));
+    const [inForce, over] = [all.filter(({ untilMs }) => untilMs > 0), all.filter(({ untilMs }) => untilMs === 0)];
+    // However many hosts restart at once, they displace no operator's hold.
+    const fitting = new Set(
+      inForce.toSorted((a, b) => Number(isRestart(a)) - Number(isRestart(b))).slice(0, holdsMost),
+    );
+    const remembered = [...inForce.filter((order) => fitting.has(order)), ...over.slice(0, holdsMost)];
+    this.#kept = new Map(remembered.map((order) => [order.subject, order]));
     for (const order of news)
       if (before.has(order.subject) || this.#kept.has(order.subject)) this.#tell(order, before.get(order.subject), now);
     this.#outbox.persist({ kind: "holds", value: this.list(now) });
@@ -108,6 +135,7 @@ export class HoldOrders {
 
   #tell({ subject, serial, untilMs }: Kept, before: Kept | undefined, now: Now): void {
     this.version += 1;
+    if (isRestart({ subject })) return;
     const what = subject === "fleet" ? "the fleet" : subject.replace("/", " ");
     if (untilMs > 0 && serial !== before?.serial) {
       const text = `${what} is held for ${Math.ceil((untilMs - now.bootMs) / 60_000)} min`;

@@ -39,6 +39,8 @@ export class LongLease {
   #lastAttempt = 0;
   #isGranted = false;
   #isGivenBack = false;
+  /** Until when (boot-time) this host wants a long lease for its own restart, whatever the orders say. */
+  ownUntilMs = 0;
   /** Boot-time moment of the next request. */
   nextMs = Number.POSITIVE_INFINITY;
 
@@ -51,6 +53,11 @@ export class LongLease {
     return this.#isGranted || this.#parts.holds.isEmpty;
   }
 
+  /** The voter has the present orders, and has granted the lease that they call for. */
+  hasAgreed(voter: VoterId): boolean {
+    return this.#agreed.has(voter);
+  }
+
   /** This host is about to be switched off: its next incarnation shall not have to wait for the end of the hold. */
   giveBack(): void {
     this.#isGivenBack = true;
@@ -61,8 +68,7 @@ export class LongLease {
     const { self, hypervisor, holds, holder, membership, rules } = this.#parts;
     if (holds.isEmpty) return false;
     holds.tick(now);
-    const leaseMs = hypervisor && !this.#isGivenBack ? Math.max(0, holds.hostUntilMs(self) - now.bootMs) : 0;
-    const wanted = `${holds.version}/${holder.identity.inc}/${membership.config.number}/${this.#isGivenBack}`;
+    const wanted = `${holds.version}/${holder.identity.inc}/${membership.config.number}/${this.#isGivenBack}/${this.ownUntilMs}`;
     const isNew = wanted !== this.#wanted;
     if (isNew) {
       this.#wanted = wanted;
@@ -75,6 +81,8 @@ export class LongLease {
     this.nextMs = now.bootMs + (this.#isGranted ? stragglerMs : membership.config.profile.renewMs);
     // The incarnation of an earlier boot is not this one's to speak for: the disk may be a copy, and the original alive.
     if (hypervisor && holder.isPaused) return isNew;
+    const untilMs = Math.max(holds.hostUntilMs(self), holds.quorumGapUntilMs(self), this.ownUntilMs);
+    const leaseMs = hypervisor && !this.#isGivenBack ? Math.max(0, untilMs - now.bootMs) : 0;
     if (rules.cutsBeforeAsking()) holder.cutHold(after(now, Math.max(leaseMs, membership.config.profile.fenceMs)));
     this.#ask(leaseMs, now);
     return isNew;

@@ -39,6 +39,8 @@ function hostConfig(plan: SimulationPlan, host: string, network: SimulatedNetwor
   const places = placesOf(plan, host);
   const others = plan.hosts.filter((other) => other !== host);
   const config = {
+    // Its agents stop only when the whole simulation does.
+    restart_grace: 0,
     embedded: true,
     state_dir: places.stateDir,
     run_dir: places.runDir,

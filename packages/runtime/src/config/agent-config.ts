@@ -47,6 +47,8 @@ export interface AgentConfig {
    * minutes
    */
   readonly powerUpWaitSeconds: number;
+  /** How long guests keep running after a planned stop of the agent; 0 for an ordinary lease. @default 60 */
+  readonly restartGraceSeconds: number;
   /** `auto`: an overloaded host migrates guests away. @default manual */
   readonly balance: "manual" | "auto";
   readonly moves: MoveSettings;
@@ -91,6 +93,7 @@ export function defaultAgentConfig(runDir = "/run/berth"): AgentConfig {
     weight: 1,
     memoryOvercommit: 1,
     powerUpWaitSeconds: 240,
+    restartGraceSeconds: 60,
     balance: "manual",
     moves: defaultMoveSettings,
   };

@@ -93,6 +93,8 @@ export interface FaultShapes {
   readonly hold: OnHostLasting & { readonly subject: HoldSubject };
   /** The host is shut down in order, as one that is held, and is back after `forMs`. */
   readonly reboot: OnHostLasting;
+  /** SIGTERM: the agent takes a long lease of `graceMs` and exits, and the next one starts `forMs` later. */
+  readonly "planned-restart": OnHostLasting & { readonly graceMs: number };
   /** Wherever it runs, the guest ends by itself, again and again for this long. */
   readonly "guest-crash": Lasting & { readonly guest: number };
   /** An operator takes an external snapshot where the guest runs. */
@@ -151,5 +153,13 @@ export function endOf(plan: readonly Fault[], hosts: number): number {
     end = Math.max(end, fault.atMs + lasts + stagger);
   }
   // A voter that restarts counts a hold on from where it last wrote it down, which for a short one is its beginning.
-  return end + Math.max(0, ...plan.map((fault) => (fault.kind === "hold" ? fault.forMs : 0)));
+  return end + Math.max(0, ...plan.map(longLeaseMs));
+}
+
+/** The longest that an agent waits for its long lease before a planned restart. */
+export const stopWaitMs = 8_000;
+
+function longLeaseMs(fault: Fault): number {
+  if (fault.kind === "planned-restart") return stopWaitMs + 2 * fault.graceMs;
+  return fault.kind === "hold" ? fault.forMs : 0;
 }

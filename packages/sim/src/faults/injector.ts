@@ -6,7 +6,7 @@ import { policyHeardMs } from "../oracle/facts.ts";
 import type { Fleet, Wish } from "../world/fleet.ts";
 import { fairWeather } from "../world/network.ts";
 import type { Operator } from "../world/operator.ts";
-import type { Fault, FaultKind, FaultShapes } from "./faults.ts";
+import { type Fault, type FaultKind, type FaultShapes, stopWaitMs } from "./faults.ts";
 import { faultText } from "./text.ts";
 
 /** What a fault can reach. */
@@ -198,6 +198,18 @@ const maintenance = {
       () => during(fleet, forMs - shutdownMs, "", (by) => machine.addOffReason(by)),
       undefined,
     );
+  },
+  "planned-restart": ({ host, forMs, graceMs }, { fleet, operator }) => {
+    const machine = fleet.machineAt(host);
+    const { agent } = machine;
+    const untilMs = fleet.queue.nowMs + stopWaitMs;
+    operator.tell(machine, { kind: "restarting", forMs: graceMs, stamp: Math.round(fleet.queue.nowMs) });
+    const exit = (): void => {
+      if (machine.agent === agent && agent?.preparesRestart === true && fleet.queue.nowMs < untilMs)
+        fleet.queue.after(20, exit, undefined);
+      else during(fleet, forMs, "", (by) => machine.addAgentDownReason(by));
+    };
+    exit();
   },
   "guest-crash": ({ guest, forMs }, { fleet }) => {
     const crash = (name: string): void => {

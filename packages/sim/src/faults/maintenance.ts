@@ -5,7 +5,7 @@ import type { Fault } from "./faults.ts";
 import type { FaultTimes } from "./plan.ts";
 
 /**
- * Live moves and holds on top of what was drawn, from a stream of their own. Each begins shortly before one of the faults, so that the fault meets
+ * Live moves, holds and planned restarts on top of what was drawn, from a stream of their own. Each begins shortly before one of the faults, so that the fault meets
  * one of its phases.
  */
 export function withMaintenance(
@@ -24,8 +24,21 @@ export function withMaintenance(
   // A founder that has not heard of a hold cannot allow for it: an operator ends it first.
   const holds = spec.faults.some(({ kind }) => kind === "reset-quorum") ? 0 : random.pick([0, 0, 1, 3]);
   for (let count = 0; count < holds; count++) faults.push(...drawHold(random, spec, at(), times));
+  const restarts = spec.faults.some(({ kind }) => kind === "reset-quorum") ? 0 : random.pick([0, 0, 1, 2]);
+  for (let count = 0; count < restarts; count++) faults.push(...drawRestarts(random, spec, at(), times));
   const guests = spec.guests.map((guest) => ({ ...guest, promise: { movable: true } }));
   return { ...spec, guests, faults: [...spec.faults, ...faults].sort((a, b) => a.atMs - b.atMs) };
+}
+
+/** Of one agent, or of several at about the same moment. Some are back too late. */
+function drawRestarts(random: Prng, spec: FleetSpec, atMs: number, { fenceMs }: FaultTimes): Fault[] {
+  return Array.from({ length: random.pick([1, 1, 2, spec.hosts]) }, () => ({
+    atMs: atMs + random.below(300),
+    kind: "planned-restart",
+    host: random.below(spec.hosts),
+    forMs: Math.round(fenceMs * random.between(0.1, 6)),
+    graceMs: 5 * fenceMs,
+  }));
 }
 
 function drawHold(random: Prng, spec: FleetSpec, atMs: number, { fenceMs }: FaultTimes): Fault[] {

@@ -59,6 +59,8 @@ const texts: { readonly [K in FaultKind]: (fault: FaultShapes[K], names: Names) 
   stay: (f, n) => `an operator calls off the move of ${n.guest(f.guest)}`,
   hold: (f, n) =>
     `an operator on ${n.host(f.host)} ${f.forMs === 0 ? `ends the hold of ${f.subject}` : `holds ${f.subject} for ${seconds(f.forMs)}`}`,
+  "planned-restart": (f, n) =>
+    `the agent of ${n.host(f.host)} is stopped in order; the next starts after ${seconds(f.forMs)}`,
   reboot: (f, n) => `${n.host(f.host)} is shut down in order; it is up again after ${seconds(f.forMs)}`,
   "guest-crash": (f, n) => `${n.guest(f.guest)} does not stay up, for ${seconds(f.forMs)}`,
   snapshot: (f, n) => `an operator takes an external snapshot of ${n.guest(f.guest)}`,

@@ -95,6 +95,10 @@ export class AgentProcess {
     return this.#core;
   }
 
+  get preparesRestart(): boolean {
+    return this.#core.standing(this.machine.now()).preparesRestart === true;
+  }
+
   get alive(): boolean {
     return this.#alive;
   }

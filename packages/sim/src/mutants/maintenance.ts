@@ -123,6 +123,18 @@ export const maintenanceMutants: readonly Mutant[] = [
     "hold-voters-changed",
   ),
   inStories(
+    "grace-returned-at-once",
+    "a restarted agent returns its long lease before the voters answer",
+    { returnsGrace: () => true },
+    "restart-of-all-voters",
+  ),
+  inStories(
+    "restart-takes-the-quorum",
+    "the last voter of a quorum restarts without regard for the other hosts",
+    { coversLostQuorum: () => false },
+    "restart-of-all-voters",
+  ),
+  inStories(
     "held-host-is-fenced",
     "a held host that gave its lease back is fenced",
     { mayFence: (lease) => productionRules.mayFence({ ...lease, onHold: false }) },

@@ -245,6 +245,7 @@ const readers: Readonly<Record<FaultBody["kind"], (words: Words) => FaultBody>> 
     w.expect("on");
     return { kind: "hold", subject: subject as HoldSubject, host: w.node(), forMs: w.take("ends") ? 0 : w.forMs() };
   },
+  "planned-restart": (w) => ({ kind: "planned-restart", host: w.node(), forMs: w.forMs(), graceMs: 60_000 }),
   reboot: (w) => ({ kind: "reboot", host: w.node(), forMs: w.forMs() }),
   "guest-crash": (w) => ({ kind: "guest-crash", guest: w.guest(), forMs: w.forMs() }),
   "confirm-dead": (w) => ({ kind: "confirm-dead", host: w.node() }),

@@ -160,6 +160,8 @@ function commandText(command: OperatorCommand): string {
       return command.forMs === 0
         ? `end the hold of ${command.subject}`
         : `hold ${command.subject} for ${command.forMs / 1000} s`;
+    case "restarting":
+      return "the agent is to restart";
     case "switching-off":
       return "the host is being switched off";
     case "claim":

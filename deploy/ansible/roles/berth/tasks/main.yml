@@ -68,7 +68,7 @@
   no_log: true
   when: not berth_fleet.stat.exists
 
-# The next host is not touched before this one holds its lease again.
+# The next host is not touched before this one renews its lease again. The long lease of a restart does not show that.
 - name: Wait until this host holds its lease
   ansible.builtin.command:
     cmd: berth status -o json
@@ -76,4 +76,6 @@
   changed_when: false
   retries: 60
   delay: 2
-  until: berth_status.rc == 0 and (berth_status.stdout | from_json)['items'][0].lease.held
+  vars:
+    berth_lease: "{{ (berth_status.stdout | from_json)['items'][0].lease }}"
+  until: berth_status.rc == 0 and berth_lease.held and berth_lease.voters_heard >= berth_lease.voters_needed

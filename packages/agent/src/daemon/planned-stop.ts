@@ -1,0 +1,41 @@
+import { existsSync, rmSync } from "node:fs";
+import { join } from "node:path";
+import { setTimeout as delay } from "node:timers/promises";
+import { settledWithin } from "@berth/runtime/process/settled-within";
+import type { Services } from "./services.ts";
+
+/** The wait for the voters is one lease, within these bounds. Renewals go on meanwhile. */
+const waitMs = { min: 3_000, max: 8_000 };
+const pollMs = 20;
+
+/** Created by whoever stops the agent together with its guests, as at host shutdown. A long lease would only delay their failover. */
+function finalStopPath(runDir: string): string {
+  return join(runDir, "final-stop");
+}
+
+export function forgetFinalStop(runDir: string): void {
+  rmSync(finalStopPath(runDir), { force: true });
+}
+
+/** Takes the long lease that keeps guests running until the next agent starts. Returns within a bounded time, granted or not. */
+export async function prepareRestart(services: Services): Promise<void> {
+  const { agent, protocol, ownership, store } = services;
+  if (agent.restartGraceSeconds === 0 || existsSync(finalStopPath(agent.runDir)) || !votersGrantHolds(services)) return;
+  const forMs = Math.round(agent.restartGraceSeconds * 1_000);
+  protocol.handle({ kind: "operator", command: { kind: "restarting", forMs, stamp: Date.now() } });
+  const untilMs = performance.now() + Math.min(waitMs.max, Math.max(waitMs.min, protocol.config.profile.fenceMs));
+  while (ownership.standing().preparesRestart && !protocol.ended && performance.now() < untilMs) await delay(pollMs);
+  // The dead-man's new deadline and the last replies wait for the writes before them.
+  await settledWithin(waitMs.min, store.put([]));
+  await delay(0);
+}
+
+/** Release 0.1.0 has no long leases, and would be asked for ever. */
+function votersGrantHolds({ protocol, network }: Services): boolean {
+  const { voters } = protocol.config;
+  const unable = network
+    .members()
+    .filter(({ state, features }) => state === "up" && !features.includes("holds"))
+    .filter(({ member }) => voters.some(({ host }) => host === member.hostId));
+  return unable.length * 2 < voters.length;
+}

@@ -1,0 +1,128 @@
+/**
+ * A planned stop of the agent costs no pause: the host takes a long lease first, and its next agent returns it. This affects timing
+ * only, since safety rests on `long-lease.ts` as for any hold.
+ *
+ * The stop is announced among the holds, under a subject of its own. So the next agent finds it in the store, an operator's hold is
+ * never touched, and of two voters that stop together at least one learns of the other. A voter that would take the quorum with
+ * it asks all hosts for a long lease, and stays until they have one.
+ */
+import type { Holder } from "../holder/holder.ts";
+import type { Membership } from "../membership.ts";
+import { majority } from "../quorum.ts";
+import type { DeadManFeed } from "../ready.ts";
+import type { Rules } from "../rules.ts";
+import type { Now } from "../time.ts";
+import type { Voter } from "../voter/voter.ts";
+import type { HostId, Voter as VoterEntry } from "../words.ts";
+import { restartSubject } from "./hold-messages.ts";
+import type { HoldOrders } from "./hold-orders.ts";
+import type { LongLease } from "./long-lease.ts";
+
+/** Every change of the orders makes each host ask again. The last voter of a quorum stays this long to answer. */
+const lingerMs = 250;
+
+interface Parts {
+  readonly self: HostId;
+  readonly hypervisor: boolean;
+  readonly rules: Rules;
+  readonly membership: Membership;
+  readonly holder: Holder;
+  readonly holds: HoldOrders;
+  readonly longLease: LongLease;
+  readonly voter: Voter | undefined;
+}
+
+/** Moments are boot-time. */
+interface Stop {
+  readonly sinceMs: number;
+  readonly untilMs: number;
+  readonly stamp: number;
+  coversAll: boolean;
+  /** The version of the orders, and since when it has stood with all hosts covered. */
+  quiet?: { readonly version: number; readonly sinceMs: number } | undefined;
+}
+
+export class RestartGrace {
+  readonly #parts: Parts;
+  #stop: Stop | undefined;
+  #isReturning: boolean;
+  nextMs = Number.POSITIVE_INFINITY;
+
+  constructor(parts: Parts, earlierFeed: DeadManFeed | undefined) {
+    this.#parts = parts;
+    const announced = parts.holds.restartOf(parts.self);
+    this.#isReturning = announced !== undefined;
+    parts.longLease.ownUntilMs = Math.min(announced?.untilMs ?? 0, earlierFeed?.deadline.bootMs ?? 0);
+  }
+
+  /** A host without guests takes no long lease: it would only delay its own reboot, and voter changes. */
+  begin({ forMs, stamp }: { readonly forMs: number; readonly stamp: number }, hasGuests: boolean, now: Now): void {
+    const { hypervisor, holder, longLease } = this.#parts;
+    if (hypervisor && !holder.isLeased(now)) return;
+    this.#isReturning = false;
+    this.#stop = { sinceMs: now.bootMs, untilMs: now.bootMs + forMs, stamp, coversAll: false };
+    longLease.ownUntilMs = hasGuests ? this.#stop.untilMs : 0;
+    this.#announce(this.#stop, now);
+  }
+
+  /** Whether the agent gains nothing by staying. */
+  mayStop(now: Now): boolean {
+    const stop = this.#stop;
+    if (stop === undefined) return true;
+    if (!this.#parts.longLease.isSettled) return false;
+    if (stop.coversAll) return stop.quiet !== undefined && now.bootMs >= stop.quiet.sinceMs + lingerMs;
+    return this.#quorumRemains(({ voter }) => this.#parts.longLease.hasAgreed(voter));
+  }
+
+  tick(now: Now): void {
+    this.nextMs = Number.POSITIVE_INFINITY;
+    if (this.#isReturning) this.#return(now);
+    const stop = this.#stop;
+    if (stop === undefined || now.bootMs >= stop.untilMs) return;
+    const { holds, membership, longLease } = this.#parts;
+    if (stop.coversAll) {
+      if (!this.#areAllCovered(now)) stop.quiet = undefined;
+      else if (stop.quiet?.version !== holds.version) stop.quiet = { version: holds.version, sinceMs: now.bootMs };
+      return;
+    }
+    const answeredMs = stop.sinceMs + membership.config.profile.renewMs;
+    if (now.bootMs < answeredMs) this.nextMs = answeredMs;
+    if (this.#quorumRemains(({ voter }) => now.bootMs < answeredMs || longLease.hasAgreed(voter))) return;
+    stop.coversAll = true;
+    this.#announce(stop, now);
+  }
+
+  #announce({ untilMs, stamp, coversAll }: Stop, now: Now): void {
+    const { self, holds } = this.#parts;
+    const order = { subject: restartSubject(self), serial: stamp, remainingMs: untilMs - now.bootMs };
+    holds.order({ ...order, ...(coversAll && { owner: self }) }, now);
+  }
+
+  #quorumRemains(answers: (voter: VoterEntry) => boolean): boolean {
+    const { self, holds, membership, voter, rules } = this.#parts;
+    if (!rules.coversLostQuorum(voter?.active === true)) return true;
+    const { voters } = membership.config;
+    const staying = voters.filter(({ host }) => host !== self && holds.restartOf(host) === undefined);
+    return staying.filter(answers).length >= majority(voters.length);
+  }
+
+  #areAllCovered(now: Now): boolean {
+    const { self, voter, membership } = this.#parts;
+    const sinceMs = now.bootMs - membership.config.profile.fenceMs;
+    return [...(voter?.state.heard ?? [])].every(
+      ([host, heard]) => host === self || heard.bootMs < sinceMs || voter?.state.long.remainingMs(host, now) !== 0,
+    );
+  }
+
+  /** Returns the long lease once a majority answers, and ends the other hosts' once they have reached this voter. */
+  #return(now: Now): void {
+    const { self, rules, holder, holds, longLease, voter } = this.#parts;
+    if (!rules.returnsGrace(longLease.isSettled || holder.isGrantedByPresent(now))) return;
+    longLease.ownUntilMs = 0;
+    const announced = holds.restartOf(self);
+    const isAwaited = (host: HostId) => voter?.state.heard.has(host) === false && holds.restartOf(host) === undefined;
+    if (announced?.owner !== undefined && voter?.state.long.holders(now).some(isAwaited) === true) return;
+    this.#isReturning = false;
+    if (announced !== undefined) holds.order({ subject: announced.subject, serial: 0, remainingMs: 0 }, now);
+  }
+}
