@@ -126,7 +126,7 @@ export const maintenanceMutants: readonly Mutant[] = [
     "grace-returned-at-once",
     "a restarted agent returns its long lease before the voters answer",
     { returnsGrace: () => true },
-    "restart-of-all-voters",
+    "restart-finds-no-voters",
   ),
   inStories(
     "restart-takes-the-quorum",
