@@ -8,6 +8,7 @@
 import type { HostEvent } from "./events.ts";
 import type { HoldOrder } from "./hold/hold-messages.ts";
 import type { GossipEntry } from "./messages.ts";
+import type { DrainTerms } from "./move/move-state.ts";
 import type { Books } from "./placement/books.ts";
 import type { Ready } from "./ready.ts";
 import type { StateVersion } from "./state-version.ts";
@@ -109,6 +110,8 @@ export interface HostView {
   readonly holds?: { readonly orders: readonly HoldOrder[]; readonly isSettled: boolean };
   /** After `restarting`, until the long leases that the restart needs are granted. */
   readonly preparesRestart?: true;
+  /** While this host is being drained. */
+  readonly drainTerms?: DrainTerms;
   readonly votersHeard: number;
   readonly votersNeeded: number;
   readonly guests: readonly GuestView[];

@@ -66,7 +66,15 @@ export type DurableRecord =
   /** Names of guests that policy promised here until now, the last promised last: one that is not among them is new to Berth. */
   | { readonly kind: "promised"; readonly value: readonly GuestId[] }
   /** Drain state survives a restart: a drained host must not take guests because its agent was restarted. Releases up to 0.2.0 ignore `terms`. */
-  | { readonly kind: "draining"; readonly value: true | null; readonly terms?: DrainTerms }
+  | {
+      readonly kind: "draining";
+      readonly value: true | null;
+      readonly terms?: DrainTerms;
+      /** Until when (boot-time) the host would take back each guest that it has handed over. */
+      readonly handedOver?: readonly (readonly [GuestId, number])[];
+      /** The boot whose clock those moments are of. */
+      readonly bootId?: string;
+    }
   | { readonly kind: "holds"; readonly value: readonly HoldOrder[] }
   | { readonly kind: "voter-holds"; readonly value: readonly StoredLease[] }
   /** Written once by the command that founds the voter (`berth init`), never by the machine: see `voter.ts`. */

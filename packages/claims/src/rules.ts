@@ -234,6 +234,8 @@ export const productionRules = Object.freeze({
   leavesHeldAlone: (isHeld: boolean): boolean => isHeld,
   /** The guests of a held host wait for it also when it has begun anew. */
   awaitsHeldHost: (isHeld: boolean): boolean => isHeld,
+  /** A drained host takes back a guest that it has just handed over, if no other host can run it. */
+  takesBack: (isRecent: boolean): boolean => isRecent,
   /** A restarted agent keeps its long lease until a majority answers: the voters may be restarting too. */
   returnsGrace: (isAnswered: boolean): boolean => isAnswered,
   /** A voter whose restart costs the quorum has every host take a long lease first. */

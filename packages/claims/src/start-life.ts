@@ -7,7 +7,7 @@ import { defaultRetentionMs } from "./collection/retention.ts";
 import type { StartEvent } from "./events.ts";
 import { Gossip } from "./gossip/gossip.ts";
 import { ClaimPace } from "./guests/claim-pace.ts";
-import { defaultTerms } from "./guests/drain-terms.ts";
+import { storedDrain } from "./guests/drain-terms.ts";
 import { Guests } from "./guests/guests.ts";
 import type { Circumstances } from "./guests/parts.ts";
 import { HoldOrders } from "./hold/hold-orders.ts";
@@ -118,7 +118,6 @@ function firstLife(nonce: string): number {
 
 function circumstances(init: HostInit, event: StartEvent, now: Now): Circumstances {
   const { hypervisor, balances = false, retentionMs = defaultRetentionMs } = init;
-  const drain = event.durable.find((r) => r.kind === "draining");
   return {
     hypervisor,
     hypervisorUp: hypervisor,
@@ -126,8 +125,8 @@ function circumstances(init: HostInit, event: StartEvent, now: Now): Circumstanc
     weight: 1,
     memoryFreeKib: hypervisor ? Number.MAX_SAFE_INTEGER : 0,
     memoryForGuestsKib: Number.MAX_SAFE_INTEGER,
-    draining: drain !== undefined,
-    drainTerms: drain?.terms ?? defaultTerms,
+    bootId: event.bootId,
+    ...storedDrain(event),
     offeredTerms: undefined,
     deadManSeenMs: Number.NEGATIVE_INFINITY,
     frozen: new Set(),

@@ -69,6 +69,7 @@ export function hostStanding(life: Life, now: Now): HostStanding {
       },
     }),
     ...(!life.grace.mayStop(now) && { preparesRestart: true }),
+    ...(life.here.draining && { drainTerms: life.here.drainTerms }),
     votersHeard: holder.votersHeard(now),
     votersNeeded: majority(config.voters.length),
   };

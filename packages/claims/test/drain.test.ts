@@ -151,3 +151,67 @@ test("terms whose drain never came do not apply to a later one", () => {
   command({ kind: "drain" });
   expect(machine.store.get("draining")).toEqual({ kind: "draining", value: true, terms: boot });
 });
+
+function handedOver(terms: DrainTerms, change: Partial<PromisedGuest> = {}) {
+  const scene = settled(change);
+  scene.drain(terms);
+  scene.fleet.passUntil(() => scene.fleet.running("g")[0] === scene.other, 10_000);
+  return scene;
+}
+
+test.each(["quorum", "gossip"] as const)(
+  "a guest in %s mode whose destination dies after the handover returns, also to a restarted agent, and leaves again",
+  (mode) => {
+    const { fleet, owner, other, restartAgent } = handedOver(boot, { mode });
+    restartAgent();
+    fleet.pass(3_000);
+    fleet.powerOff(other);
+    fleet.passUntil(() => fleet.running("g")[0] === owner, 20_000);
+    fleet.pass(10_000);
+    fleet.powerOn(other);
+    fleet.passUntil(() => fleet.running("g").join() === other, 30_000);
+  },
+);
+
+test("a guest whose destination dies before it has claimed it returns", () => {
+  const { fleet, owner, other, drain } = settled();
+  fleet.drop = (from, _, { kind }) => from === other && kind === "prepare";
+  drain(boot);
+  fleet.passUntil(() => fleet.view(owner)?.guests[0]?.owned === false, 10_000);
+  fleet.powerOff(other);
+  fleet.passUntil(() => fleet.running("g")[0] === owner, 30_000);
+});
+
+test.each([
+  ["was allowed to be down", anyway, 0],
+  ["left minutes ago", boot, 130_000],
+])("a drained host does not take back a guest that %s", (_, terms, laterMs) => {
+  const { fleet, other } = handedOver(terms);
+  fleet.pass(laterMs);
+  fleet.powerOff(other);
+  fleet.pass(20_000);
+  expect(fleet.running("g")).toEqual([]);
+});
+
+test("a drained host takes nothing back that a third host can run", () => {
+  const hosts = ["h1", "h2", "h3"];
+  const fleet = new SmallFleet({ hosts, guests: [promised("g")] });
+  fleet.pass(12_000);
+  const [drained = ""] = fleet.running("g");
+  fleet.give(drained, { kind: "operator", command: { kind: "drain" } });
+  fleet.passUntil(() => fleet.running("g").some((host) => host !== drained), 10_000);
+  const [heir = ""] = fleet.running("g");
+  fleet.powerOff(heir);
+  fleet.passUntil(() => fleet.running("g").length === 1, 10_000);
+  expect(fleet.running("g")).toEqual(hosts.filter((host) => host !== drained && host !== heir));
+});
+
+test("the deadline of a drain outlasts the agent, but not the boot whose clock it is of", () => {
+  const { fleet, owner, drain, restartAgent } = settled({ movable: true });
+  drain({ ...live, bootAtMs: 300_000 });
+  restartAgent();
+  expect(fleet.view(owner)?.drainTerms).toEqual({ ...live, bootAtMs: 300_000 });
+  fleet.powerOff(owner);
+  fleet.powerOn(owner);
+  expect(fleet.view(owner)?.drainTerms).toEqual(live);
+});

@@ -94,6 +94,10 @@ export class Moves implements Service {
     if (code === "MOVE_FAILED" && guest !== undefined) this.departures.requests.failed(guest, text);
   }
 
+  start(): void {
+    this.departures.requests.resumeDrain();
+  }
+
   tick(): void {
     this.arrivals.tick();
     this.departures.requests.tick();

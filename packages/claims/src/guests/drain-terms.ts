@@ -1,14 +1,29 @@
 /** The most that a drain may do to each guest. The terms are stored with the drain, so no failure or restart widens them. */
+import type { StartEvent } from "../events.ts";
 import type { DrainLimit, DrainTerms } from "../move/move-state.ts";
 import type { Now } from "../time.ts";
 import type { GuestId } from "../words.ts";
-import type { GuestParts } from "./parts.ts";
+import type { Circumstances, GuestParts } from "./parts.ts";
 
 /** Of a drain that an older release stored. */
-export const defaultTerms: DrainTerms = { live: [], down: [] };
+const defaultTerms: DrainTerms = { live: [], down: [] };
 
 /** The drain follows its terms within seconds. Older ones are those of an interrupted command. */
 const offerMs = 60_000;
+
+/** For so long after a handover, plus the time to fence its destination, a guest may return. After that the operator may be at work on this host. */
+const takeBackMs = 120_000;
+
+export function storedDrain({ durable, bootId }: StartEvent): Pick<Circumstances, "draining" | "drainTerms" | "handedOver"> {
+  const drain = durable.find((r) => r.kind === "draining");
+  const { terms = defaultTerms, handedOver = [] } = drain ?? {};
+  const isSameBoot = drain?.bootId === bootId;
+  return {
+    draining: drain !== undefined,
+    drainTerms: isSameBoot ? terms : { live: terms.live, down: terms.down },
+    handedOver: new Map(isSameBoot ? handedOver : []),
+  };
+}
 
 export function drainLimit({ here, rules }: GuestParts, guest: GuestId): DrainLimit {
   const { live, down } = here.drainTerms;
@@ -36,17 +51,35 @@ export function beginDrain(parts: GuestParts, stranded: () => readonly GuestId[]
 export function endDrain({ here, outbox }: GuestParts): void {
   here.draining = false;
   here.drainTerms = defaultTerms;
+  here.handedOver = new Map();
   here.offeredTerms = undefined;
   outbox.persist({ kind: "draining", value: null });
 }
 
 /** The time that the operator gave the guest's live migration is over. */
 export function allowBoot(parts: GuestParts, guest: GuestId): void {
-  const { live, down } = parts.here.drainTerms;
-  if (live.includes(guest)) storeTerms(parts, { live: live.filter((other) => other !== guest), down });
+  const { live, ...rest } = parts.here.drainTerms;
+  if (live.includes(guest)) storeTerms(parts, { ...rest, live: live.filter((other) => other !== guest) });
+}
+
+export function noteHandedOver(parts: GuestParts, guest: GuestId, now: Now): void {
+  const { here, rules, membership } = parts;
+  if (!here.draining || drainLimit(parts, guest) === "down") return;
+  const recent = [...here.handedOver].filter(([, untilMs]) => untilMs > now.bootMs);
+  here.handedOver = new Map(recent).set(guest, now.bootMs + takeBackMs + rules.grantMs(membership.config.profile));
+  storeTerms(parts, here.drainTerms);
+}
+
+/** Whether the drain keeps this host from claiming the guest. It does not for one that it has just handed over and that may not stay down. */
+export function isDrainedOf(parts: GuestParts, guest: GuestId, now: Now): boolean {
+  const { here, rules } = parts;
+  if (!here.draining) return false;
+  return !rules.takesBack(now.bootMs < (here.handedOver.get(guest) ?? 0) && drainLimit(parts, guest) !== "down");
 }
 
 function storeTerms({ here, outbox }: GuestParts, terms: DrainTerms): void {
   here.drainTerms = terms;
-  outbox.persist({ kind: "draining", value: true, terms });
+  const { bootId, handedOver } = here;
+  const hasMoments = terms.bootAtMs !== undefined || handedOver.size > 0;
+  outbox.persist({ kind: "draining", value: true, terms, ...(hasMoments && { bootId, handedOver: [...handedOver] }) });
 }

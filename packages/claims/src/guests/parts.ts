@@ -63,6 +63,9 @@ export interface Circumstances {
   memoryForGuestsKib: number;
   draining: boolean;
   drainTerms: DrainTerms;
+  /** Until when (boot-time) the drain would take back each guest that it has handed over. */
+  handedOver: ReadonlyMap<GuestId, number>;
+  readonly bootId: string;
   /** For a drain that has not begun yet. */
   offeredTerms: { readonly terms: DrainTerms; readonly untilMs: number } | undefined;
   /** The host goes down in a hold: its guests are shut down, and stay its own. */

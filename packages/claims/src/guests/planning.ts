@@ -84,7 +84,9 @@ export function isOwnTurn(
 ): boolean {
   const { self, here, rules } = parts;
   const { planned } = vacancy;
-  if (planned?.host === self && rules.fitsOwnBooks(memoryLeftKib(here), promise.memoryKib)) return true;
+  // No plan gives a guest to a drained host, which comes this far only for one that it would take back.
+  const isOwn = planned?.host === self || (here.draining && planned?.host === null);
+  if (isOwn && rules.fitsOwnBooks(memoryLeftKib(here), promise.memoryKib)) return true;
   const untilMs = standsUntilMs(here.plans, vacancy);
   if (planned !== undefined && (now.bootMs < untilMs || !rules.plansAgain())) {
     if (planned.host === self) makeRoom(parts, g, planned);

@@ -47,4 +47,6 @@ export type DrainLimit = "live" | "boot" | "down";
 export interface DrainTerms {
   readonly live: readonly GuestId[];
   readonly down: readonly GuestId[] | "all";
+  /** When guests that have not migrated are to restart elsewhere; boot-time. The agent acts on it. */
+  readonly bootAtMs?: number;
 }

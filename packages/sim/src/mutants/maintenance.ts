@@ -123,6 +123,12 @@ export const maintenanceMutants: readonly Mutant[] = [
     "hold-voters-changed",
   ),
   inStories(
+    "drain-takes-nothing-back",
+    "a drained host leaves a guest down whose destination died just after the handover",
+    { takesBack: () => false },
+    "drain-takes-a-guest-back",
+  ),
+  inStories(
     "grace-returned-at-once",
     "a restarted agent returns its long lease before the voters answer",
     { returnsGrace: () => true },

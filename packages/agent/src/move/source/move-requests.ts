@@ -8,13 +8,16 @@ import { whyHeld } from "./held.ts";
 /** The operator's options for one guest's migration. */
 export interface MoveRequest {
   readonly tuning: Partial<MoveTuning>;
-  readonly boots: boolean;
+  readonly boots?: boolean;
   readonly drain: boolean;
   /** The operator accepts that the guest is shut down although no other host can start it. */
   readonly anyway: boolean;
-  /** By `performance.now()`. */
+  /** Boot-time. */
   readonly bootAtMs: number;
 }
+
+/** A restarted agent needs this long to learn which hosts could start its guests. */
+const listenMs = 5_000;
 
 /** Accepted migration requests: passed to the protocol, and kept until the guest has left. */
 export class MoveRequests {
@@ -30,20 +33,36 @@ export class MoveRequests {
   }
 
   start({ moves, tuning = {}, drain = false, anyway = false, bootAfter }: Question<"start">): void {
-    const { board } = this.#parts;
+    const { board, clock } = this.#parts;
+    const nowMs = clock.now().bootMs;
     if (drain) {
       const live = moves.filter(({ boots }) => !boots).map(({ guest }) => guest);
-      this.#submit({ kind: "drain-terms", terms: anyway ? { live: [], down: "all" } : { live, down: [] } });
+      const limits = anyway ? { live: [], down: "all" as const } : { live, down: [] };
+      const deadline = bootAfter !== undefined && { bootAtMs: nowMs + 1000 * bootAfter };
+      this.#submit({ kind: "drain-terms", terms: { ...limits, ...deadline } });
     }
     for (const { guest, to, boots } of moves) {
       const isStranded = anyway && boots && to === undefined;
       const seconds = isStranded ? 0 : (bootAfter ?? Number.POSITIVE_INFINITY);
-      this.#requests.set(guest, { tuning, boots, drain, anyway, bootAtMs: performance.now() + 1000 * seconds });
+      this.#requests.set(guest, { tuning, boots, drain, anyway, bootAtMs: nowMs + 1000 * seconds });
       if (board.underWay(guest) !== undefined) continue;
       board.begin(guest, to, boots ? "boot" : "waiting");
       if (seconds !== 0) this.#submit({ kind: "move", guest, boots, ...(to !== undefined && { to }) });
     }
     this.tick();
+  }
+
+  /** Continues the stored deadline of a drain that an earlier agent began. */
+  resumeDrain(): void {
+    const { ownership, board, clock } = this.#parts;
+    const { drainTerms, guests } = ownership.view();
+    if (drainTerms?.bootAtMs === undefined) return;
+    const bootAtMs = Math.max(drainTerms.bootAtMs, clock.now().bootMs + listenMs);
+    for (const { guest, owned } of guests) {
+      if (!owned || this.#requests.has(guest)) continue;
+      this.#requests.set(guest, { tuning: {}, drain: true, anyway: drainTerms.down === "all", bootAtMs });
+      if (board.get(guest) === undefined) board.begin(guest, undefined, "waiting");
+    }
   }
 
   cancel(guest: GuestId): void {
@@ -72,7 +91,7 @@ export class MoveRequests {
   }
 
   tick(): void {
-    const { ownership, board, eventLog } = this.#parts;
+    const { ownership, board, eventLog, clock } = this.#parts;
     for (const [guest, { bootAtMs, drain, anyway }] of this.#requests) {
       const held = whyHeld(this.#parts, guest);
       if (ownership.guest(guest)?.owned !== true) {
@@ -81,7 +100,7 @@ export class MoveRequests {
           board.change(guest, { phase: "boot", reason: "it left before its turn" });
       } else if (held !== undefined) {
         if (!drain) this.failed(guest, held);
-      } else if (performance.now() >= bootAtMs) {
+      } else if (clock.now().bootMs >= bootAtMs) {
         this.#requests.delete(guest);
         const [reason, to] = ["the time for a live move is up", board.get(guest)?.to ?? undefined];
         eventLog.write({ level: "info", code: "MOVE_BOOTS", guest, text: `${guest} boots anew: ${reason}` });
