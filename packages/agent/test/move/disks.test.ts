@@ -1,4 +1,4 @@
-import { existsSync, mkdtempSync, readFileSync, renameSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
+import { existsSync, mkdtempSync, readFileSync, renameSync, rmSync, symlinkSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { describe, expect, it, onTestFinished } from "vitest";
@@ -70,11 +70,20 @@ describe("the ledger of copied disks", () => {
 
   it("finishes after a crash what the first rename has decided", async () => {
     const { folder, entry } = await noted();
-    expect(isDecided(entry)).toBe(false);
+    expect(await isDecided(entry)).toBe(false);
     renameSync(join(folder, "a"), asidePath(entry, join(folder, "a")));
-    expect(new DiskLedger(folder).open.map(isDecided)).toEqual([true]);
+    expect(await Promise.all(new DiskLedger(folder).open.map(isDecided))).toEqual([true]);
     expect((await setAside(entry)).map((path) => readFileSync(path, "utf8"))).toEqual(entry.paths);
     expect(entry.paths.filter(existsSync)).toEqual([]);
+  });
+
+  it("decides and renames nothing while the storage cannot say whether a disk was renamed", async () => {
+    const { folder, entry } = await noted();
+    const aside = asidePath(entry, join(folder, "a"));
+    symlinkSync(aside, aside);
+    await expect(isDecided(entry)).rejects.toThrow(/cannot be inspected/);
+    await expect(setAside(entry)).rejects.toThrow(/cannot be inspected/);
+    expect(entry.paths.filter(existsSync)).toEqual(entry.paths);
   });
 
   it("is refused when it is damaged: read as empty, a guest could boot from half a disk", async () => {

@@ -3,7 +3,7 @@ import { access, constants, stat, statfs } from "node:fs/promises";
 import { dirname } from "node:path";
 import type { Obstacle, RunningDisk } from "@berth/drivers/guest-mover";
 import { AgentError } from "@berth/runtime/agent-error";
-import { classifyProbed, diskHost, type PresentPath, statPaths } from "@berth/storage";
+import { classifyProbed, diskHost, type PathStatus, type PresentPath, statPaths } from "@berth/storage";
 import type { Image, OfferedDisk } from "../move-calls.ts";
 
 /** Undefined where nothing is there. @throws AgentError OPERATION_FAILED if that is not known, as on a mount that hangs */
@@ -19,7 +19,16 @@ export async function imageAt(path: string): Promise<Image | undefined> {
 }
 
 async function probe(path: string, followLinks: boolean): Promise<PresentPath | undefined> {
-  const status = (await statPaths([path], diskHost(), { followLinks })).get(path);
+  return known(path, (await statPaths([path], diskHost(), { followLinks })).get(path));
+}
+
+/** @throws AgentError OPERATION_FAILED if it is not known of all whether they exist */
+export async function existing(paths: readonly string[]): Promise<ReadonlySet<string>> {
+  const statuses = await statPaths(paths, diskHost());
+  return new Set(paths.filter((path) => known(path, statuses.get(path)) !== undefined));
+}
+
+function known(path: string, status: PathStatus | undefined): PresentPath | undefined {
   if (status?.is === "present") return status;
   if (status?.is === "missing") return undefined;
   const why = status?.is === "unknown" ? status.why : "permission denied";

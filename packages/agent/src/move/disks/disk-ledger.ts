@@ -7,6 +7,7 @@ import { mkdir, open, rename, rm, writeFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { AgentError, reasonOf } from "@berth/runtime/agent-error";
 import { z } from "zod";
+import { existing } from "./disk-images.ts";
 
 const entrySchema = z.object({
   ...{ id: z.string(), guest: z.string(), peer: z.string(), at: z.iso.datetime() },
@@ -28,19 +29,22 @@ export function asidePath({ side, at, id }: DiskEntry, path: string): string {
   return `${path}.${side === "arriving" ? "unfinished" : "stale"}-${at.slice(0, 10)}-${id.slice(0, 6)}`;
 }
 
-/** Whether the destination's copy is the guest's disk. */
-export function isDecided(entry: DiskEntry): boolean {
-  return entry.side === "left" || entry.paths.some((path) => existsSync(asidePath(entry, path)));
+/** Whether the destination's copy is the guest's disk. @throws AgentError OPERATION_FAILED while the storage cannot tell */
+export async function isDecided(entry: DiskEntry): Promise<boolean> {
+  return entry.side === "left" || (await existing(entry.paths.map((path) => asidePath(entry, path)))).size > 0;
 }
 
 /** Renames what is not renamed yet. @returns the new names */
-export async function setAside(entry: DiskEntry): Promise<string[]> {
-  for (const path of entry.paths) {
-    if (!existsSync(path) || existsSync(asidePath(entry, path))) continue;
+export async function setAside(entry: DiskEntry, onRenamed = () => {}): Promise<string[]> {
+  const present = await existing(entry.paths.flatMap((path) => [path, asidePath(entry, path)]));
+  const paths = entry.paths.filter((path) => present.has(path) || present.has(asidePath(entry, path)));
+  for (const path of paths) {
+    if (present.has(asidePath(entry, path))) continue;
     await rename(path, asidePath(entry, path));
+    onRenamed();
     await syncFolderOf(path);
   }
-  return entry.paths.map((path) => asidePath(entry, path)).filter((path) => existsSync(path));
+  return paths.map((path) => asidePath(entry, path));
 }
 
 /** Only for copies that this life of the agent made, and that never were whole. */

@@ -1,9 +1,9 @@
 /** Ends what the ledger has open, after a move as after a crash. */
 
-import { existsSync } from "node:fs";
 import { AgentError } from "@berth/runtime/agent-error";
 import { unfinishedMarkPath, unmarkUnfinished } from "@berth/storage";
 import { type MoveParts, withMover } from "../move-parts.ts";
+import { existing } from "./disk-images.ts";
 import { type DiskEntry, isDecided, setAside } from "./disk-ledger.ts";
 
 /** Throws while it cannot be settled. The move itself must be over on this host. */
@@ -13,7 +13,7 @@ export function settleDisks(parts: MoveParts, entry: DiskEntry): Promise<void> {
 
 async function settleOriginals(parts: MoveParts, entry: DiskEntry): Promise<void> {
   const { guest, peer, id } = entry;
-  if (!isDecided(entry)) return parts.ledger.remove(id);
+  if (!(await isDecided(entry))) return parts.ledger.remove(id);
   await withMover(parts, guest, (mover) => mover.destroy());
   const stale = await setAside(entry);
   await parts.ledger.put({ ...entry, side: "left" });
@@ -28,11 +28,12 @@ async function settleCopies(
   const { guest, peer, id, ticket } = entry;
   // The marks go first: only the ledger's entry brings a crashed agent back to them.
   const close = async () => {
-    for (const path of entry.paths) if (existsSync(unfinishedMarkPath(path))) await unmarkUnfinished(path);
+    const marks = await existing(entry.paths.map(unfinishedMarkPath));
+    for (const path of entry.paths) if (marks.has(unfinishedMarkPath(path))) await unmarkUnfinished(path);
     await ledger.remove(id);
   };
   const isVouched = ticket !== undefined && ownership.guest(guest)?.claim?.runId.startsWith(ticket);
-  if (isVouched || !entry.paths.some((path) => existsSync(path))) return close();
+  if (isVouched || (await existing(entry.paths)).size === 0) return close();
   const outcome = await exchange.ask(peer, "outcome", { id });
   if (outcome.guest === "moving") throw new AgentError("OPERATION_INVALID", `${peer} is still sending them`);
   const unfinished = outcome.guest === "stayed" ? await setAside(entry) : [];

@@ -80,8 +80,12 @@ export class Departure {
   async handOver(ticket: string): Promise<void> {
     const disks = this.#disks;
     if (disks !== undefined) {
-      await setAside(disks).catch((error: unknown) => {
-        if (!isDecided(disks)) throw error;
+      let isRenamed = false;
+      await setAside(disks, () => {
+        isRenamed = true;
+      }).catch(async (error: unknown) => {
+        // A rename that reports an error may have happened all the same.
+        if (!isRenamed && !(await isDecided(disks))) throw error;
       });
       this.show({ stale_disks: disks.paths.map((path) => asidePath(disks, path)) });
     }

@@ -77,11 +77,11 @@ export class Departures {
   }
 
   /** `left` is known of a move with disks only; of others the protocol tells. */
-  outcome(id: string): Answer<"outcome"> {
+  async outcome(id: string): Promise<Answer<"outcome">> {
     const entry = this.#parts.ledger.get(id);
     if ([...this.#underWay.values(), ...this.#byHand.values()].some((each) => each.id === id))
       return { guest: "moving" };
-    return { guest: entry !== undefined && isDecided(entry) ? "left" : "stayed" };
+    return { guest: entry !== undefined && (await isDecided(entry)) ? "left" : "stayed" };
   }
 
   async stop(): Promise<void> {
