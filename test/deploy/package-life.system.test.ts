@@ -90,6 +90,20 @@ async function undisturbed(act: () => void): Promise<void> {
   expect([processes(), pauses()]).toEqual([before, paused]);
 }
 
+const leaseOfProfile = 30;
+const leaseSeconds = (): number => JSON.parse(host.run("berth status -o json").output).items[0].lease.remaining_seconds;
+
+async function withSlowStart(work: () => Promise<void>): Promise<void> {
+  const dropIn = "/run/systemd/system/berth-agent.service.d";
+  const slowly = `[Service]\\nExecStartPre=/bin/sleep ${leaseOfProfile + 2}\\n`;
+  host.must(`mkdir -p ${dropIn}; printf '${slowly}' > ${dropIn}/slow.conf; systemctl daemon-reload`);
+  try {
+    await work();
+  } finally {
+    host.must(`rm -r ${dropIn}; systemctl daemon-reload`);
+  }
+}
+
 describe("the Debian package on a host with systemd and running guests", () => {
   it("installs, and leaves a guest alone that runs already", async () => {
     host.must("virsh define /share/stray.xml && virsh start stray");
@@ -107,6 +121,27 @@ describe("the Debian package on a host with systemd and running guests", () => {
     expect(release()).not.toBe(before);
     expect(host.must("readlink /usr/lib/berth/previous")).toBe(before);
   }, 300_000);
+
+  it("pauses no guest over a restart or an upgrade whose agent takes longer than a lease to start", async () => {
+    await withSlowStart(async () => {
+      await undisturbed(() => host.must("systemctl restart berth-agent berth-dead-man"));
+      await undisturbed(() => host.must("dpkg -i --force-downgrade /share/first.deb"));
+    });
+    await expect.poll(leaseSeconds, patient).toBeLessThanOrEqual(leaseOfProfile);
+  }, 400_000);
+
+  it("holds the host during an upgrade from an agent that takes no long lease, and ends only that hold", async () => {
+    const asReleased = `sed -i /final-stop/d /usr/lib/berth/current/deploy/host-shutdown.sh
+      echo 'restart_grace: 0' > /etc/berth/conf.d/grace.yaml; systemctl restart berth-agent; rm /etc/berth/conf.d/grace.yaml`;
+    host.must(asReleased);
+    host.must("berth hold guest/web1 --for 1h");
+    await withSlowStart(() =>
+      undisturbed(() => expect(host.must("dpkg -i /share/second.deb")).toContain("holds fleet during the restart")),
+    );
+    expect(host.must("berth hold -o name")).toBe("guest/web1\n");
+    expect(leaseSeconds()).toBeLessThanOrEqual(leaseOfProfile);
+    host.must("berth hold guest/web1 --end");
+  }, 400_000);
 
   it.each(["broken", "faulty"])(
     "keeps the release in use where the new one is %s, and says so",

@@ -1,4 +1,6 @@
 /** Planned restarts on the default profile, with agents that take far longer than a lease to come back. */
+import { readFileSync } from "node:fs";
+import { uptime } from "node:os";
 import { afterAll, beforeAll, expect, it, vi } from "vitest";
 import { Fleet } from "../support/fleet/fleet.ts";
 import type { FleetHost } from "../support/fleet/fleet-host.ts";
@@ -39,6 +41,32 @@ it("pauses no guest when all hosts restart agent and dead-man at once", async ()
   const incident = await Incident.begin(fleet, "all hosts restarted at once");
   await Promise.all(fleet.hosts.map((host, index) => restartSlowly(host, index * 10_000)));
   await longLeasesReturned();
+  incident.fault();
+  await incident.finish({ undisturbed: guests });
+});
+
+it("renews the lease while the start waits for a mount that policy reads", async () => {
+  const host = fleet.host("h1");
+  const sh = (line: string) => host.libvirtd.run("sh", "-ec", line);
+  const policy = readFileSync(host.disk("/etc/berth/policy/promises.cf"), "utf8");
+  const incident = await Incident.begin(fleet, "h1 restarted while a mount hangs");
+  host.daemon("agent").signal("SIGTERM");
+  await host.daemon("agent").ended;
+  host.writePolicy(policy.replace("classes:\n", '$&  "has_nas" expression => fileexists("/run/nas/there");\n'));
+  // A FUSE mount that no server answers, until the pipe is written to.
+  await sh("mkdir /run/nas; mkfifo /run/nas-ends");
+  const hanging = sh(`exec 7<>/dev/fuse; mount -i -n -c -t fuse -o fd=7,rootmode=40000,user_id=0,group_id=0 nas /run/nas
+    read line < /run/nas-ends; exec 7>&-; umount -i -n -c -l /run/nas`);
+  await expect.poll(async () => (await sh("cat /proc/mounts")).stdout).toContain("/run/nas");
+  await host.start("agent");
+  const deadlineMs = () => JSON.parse(readFileSync(feed, "utf8")).deadline.bootMs - uptime() * 1_000;
+  const feed = host.libvirtd.outsidePath("/run/berth/dead-man-feed");
+  await expect.poll(deadlineMs, { timeout: 30_000 }).toBeLessThanOrEqual(fleet.profile.fenceMs);
+  expect(host.daemon("agent").log()).not.toContain("AGENT_STARTED");
+  await expect.poll(() => host.daemon("agent").log(), { timeout: 30_000 }).toContain("does not respond");
+  host.writePolicy(policy);
+  await sh("echo > /run/nas-ends");
+  await hanging;
   incident.fault();
   await incident.finish({ undisturbed: guests });
 });

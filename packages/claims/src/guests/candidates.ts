@@ -25,7 +25,8 @@ export function avoidsUntilMs(g: GuestState): number {
 /** Whether this host may claim anything now: hypervisor, dead-man, enough lease, and not sent away. */
 export function mayClaim(parts: GuestParts, g: GuestState, promise: PromisedGuest, now: Now): boolean {
   const { here } = parts;
-  if (promise.wanted === "down" || !promise.eligible || isDrainedOf(parts, g.guest, now) || !here.hypervisor) return false;
+  if (promise.wanted === "down" || !promise.eligible || isDrainedOf(parts, g.guest, now) || !here.hypervisor)
+    return false;
   if (!parts.rules.claimsDespite(ownObstacle(parts, g))) return false;
   return avoidsUntilMs(g) <= now.bootMs && mayAdopt(parts, now);
 }

@@ -14,7 +14,10 @@ const offerMs = 60_000;
 /** For so long after a handover, plus the time to fence its destination, a guest may return. After that the operator may be at work on this host. */
 const takeBackMs = 120_000;
 
-export function storedDrain({ durable, bootId }: StartEvent): Pick<Circumstances, "draining" | "drainTerms" | "handedOver"> {
+export function storedDrain({
+  durable,
+  bootId,
+}: StartEvent): Pick<Circumstances, "draining" | "drainTerms" | "handedOver"> {
   const drain = durable.find((r) => r.kind === "draining");
   const { terms = defaultTerms, handedOver = [] } = drain ?? {};
   const isSameBoot = drain?.bootId === bootId;

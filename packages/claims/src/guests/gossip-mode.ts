@@ -14,8 +14,8 @@ import { avoidsUntilMs } from "./candidates.ts";
 import { free, ownedClaim } from "./claim.ts";
 import { become } from "./claim-change.ts";
 import { freshMs, isFresh } from "./copies.ts";
-import { evaluateOwned } from "./owned.ts";
 import { isDrainedOf } from "./drain-terms.ts";
+import { evaluateOwned } from "./owned.ts";
 import { deadManAlive, type GuestParts, memoryLeftKib } from "./parts.ts";
 import { isOwnTurn, noteOccupied, noteVacant } from "./planning.ts";
 import { ownObstacle } from "./readiness.ts";
@@ -74,7 +74,13 @@ function evaluateAbsence(
   const best = survivor(g.guest, promise.keep, others);
   const away = best === undefined ? (heldAway(parts, g) ?? ownObstacle(parts, g)) : `runs on ${best.host}`;
   parts.wakeGuest(g, now.bootMs + lookMs);
-  if (away !== undefined || promise.wanted === "down" || !promise.eligible || isDrainedOf(parts, g.guest, now) || !here.hypervisor) {
+  if (
+    away !== undefined ||
+    promise.wanted === "down" ||
+    !promise.eligible ||
+    isDrainedOf(parts, g.guest, now) ||
+    !here.hypervisor
+  ) {
     g.knownSinceMs = now.bootMs;
     noteOccupied(parts, g, now);
     say(g, "idle", away ?? "not for this host");
