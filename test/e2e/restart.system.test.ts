@@ -1,6 +1,8 @@
 /** Planned restarts on the default profile, with agents that take far longer than a lease to come back. */
 import { readFileSync } from "node:fs";
 import { uptime } from "node:os";
+import { readTmpfsFile } from "@berth/agent/dead-man/tmpfs-file";
+import type { DeadManFeed } from "@berth/claims";
 import { afterAll, beforeAll, expect, it, vi } from "vitest";
 import { Fleet } from "../support/fleet/fleet.ts";
 import type { FleetHost } from "../support/fleet/fleet-host.ts";
@@ -59,8 +61,8 @@ it("renews the lease while the start waits for a mount that policy reads", async
     read line < /run/nas-ends; exec 7>&-; umount -i -n -c -l /run/nas`);
   await expect.poll(async () => (await sh("cat /proc/mounts")).stdout).toContain("/run/nas");
   await host.start("agent");
-  const deadlineMs = () => JSON.parse(readFileSync(feed, "utf8")).deadline.bootMs - uptime() * 1_000;
   const feed = host.libvirtd.outsidePath("/run/berth/dead-man-feed");
+  const deadlineMs = () => (readTmpfsFile(feed) as DeadManFeed).deadline.bootMs - uptime() * 1_000;
   await expect.poll(deadlineMs, { timeout: 30_000 }).toBeLessThanOrEqual(fleet.profile.fenceMs);
   expect(host.daemon("agent").log()).not.toContain("AGENT_STARTED");
   await expect.poll(() => host.daemon("agent").log(), { timeout: 30_000 }).toContain("does not respond");

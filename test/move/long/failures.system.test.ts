@@ -155,6 +155,18 @@ describe("a moving guest with a shared disk", () => {
     expect(await endsOn(...fleet.hosts)).toBe(1);
   });
 
+  it("boots elsewhere after a drain's --boot-after, also when the drained host's agent was restarted", async () => {
+    const [from] = await route(fleet, "shared");
+    await using _slow = await slowLink(from);
+    expect(await berth(from, "drain --yes --bandwidth 1 --boot-after 10s")).toMatchObject({ code: 0 });
+    await from.restart("agent");
+    const sinceRestart = () => from.daemon("agent").log().split("LIFE_BEGINS").at(-1);
+    await expect.poll(sinceRestart, patient).toContain("the time for a live move is up");
+    const on = fleet.hosts.flatMap((host) => (host === from ? [] : host.name));
+    await fleet.settled(["shared"], { on, withinMs: 60_000 });
+    await berth(from, "undrain");
+  });
+
   it("is told beforehand of a firewall, and boots only where that is allowed", async () => {
     const [from, to] = await route(fleet, "shared");
     await using _wall = await firewall(to, "drop");
