@@ -8,16 +8,16 @@ groups:
         for: 30s
         labels: { severity: critical }
         annotations:
-          summary: "Guests that run twice (fleet {{ $labels.fleet }})"
-          description: "Pause the copy on the host that does not own it, `virsh suspend NAME`: both write to the same disks. `berth status` has the details."
+          summary: "Split brain (fleet {{ $labels.fleet }})"
+          description: "Both copies write to the same disks. Run `virsh suspend NAME` on the host that does not own the guest. `berth status` has the details."
           runbook: "docs/troubleshooting.md#guest_twice"
       - alert: BerthUuidTwice
         expr: 'max by (fleet) (berth_finding{code="UUID_TWICE",level!="itself"}) > 0'
         for: 5m
         labels: { severity: critical }
         annotations:
-          summary: "Guests with the same UUID (fleet {{ $labels.fleet }})"
-          description: "A copied definition: see whether both use the same disks (`virsh domblklist NAME`), and define the copy anew without its <uuid>. `berth status` has the details."
+          summary: "Duplicate guest UUID (fleet {{ $labels.fleet }})"
+          description: "A definition was probably copied. Compare the disks with `virsh domblklist NAME`, and redefine the copy without its <uuid>. `berth status` has the details."
           runbook: "docs/troubleshooting.md#uuid_twice"
       - alert: BerthNoLease
         expr: 'berth_finding{code="NO_LEASE",level!="itself"} > 0'
@@ -25,31 +25,31 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: "No lease ({{ $labels.instance }})"
-          description: "Look at the network between this host and the voters; guests go on by themselves once a majority answers. `berth status` has the details."
+          description: "Check the network between this host and the voters. Guests resume automatically when quorum returns. `berth status` has the details."
           runbook: "docs/troubleshooting.md#no_lease"
       - alert: BerthGuestNowhere
         expr: 'max by (fleet) (berth_finding{code="GUEST_NOWHERE",level!="itself"}) > 0'
         for: 2m
         labels: { severity: critical }
         annotations:
-          summary: "Promised to run, and running nowhere (fleet {{ $labels.fleet }})"
-          description: "`berth explain guest/NAME` says for each host what is in the way. `berth status` has the details."
+          summary: "Guests not running on any host (fleet {{ $labels.fleet }})"
+          description: "Run `berth explain guest/NAME` to see why each host does not start the guest. `berth status` has the details."
           runbook: "docs/troubleshooting.md#guest_nowhere"
       - alert: BerthGuestUnseen
         expr: 'max by (fleet) (berth_finding{code="GUEST_UNSEEN",level!="itself"}) > 0'
         for: 2m
         labels: { severity: critical }
         annotations:
-          summary: "Promised to run, and not seen running (fleet {{ $labels.fleet }})"
-          description: "Bring the silent host back, or see on it whether they run: `berth explain guest/NAME` says what is waited for. `berth status` has the details."
+          summary: "Guests in an unknown state (fleet {{ $labels.fleet }})"
+          description: "Bring the unreachable host back, or check the guests on it. `berth explain guest/NAME` shows what failover is waiting for. `berth status` has the details."
           runbook: "docs/troubleshooting.md#guest_unseen"
       - alert: BerthGuestCrashing
         expr: 'max by (fleet) (berth_finding{code="GUEST_CRASHING",level!="itself"}) > 0'
         for: 2m
         labels: { severity: critical }
         annotations:
-          summary: "Guests that do not stay up (fleet {{ $labels.fleet }})"
-          description: "Look at its console and its log. Once it is mended, `berth retry GUEST` starts it without the pause. `berth status` has the details."
+          summary: "Guests in a crash loop (fleet {{ $labels.fleet }})"
+          description: "Check the guest's console and log. After the fix, `berth retry GUEST` starts it without the back-off delay. `berth status` has the details."
           runbook: "docs/troubleshooting.md#guest_crashing"
       - alert: BerthGuestIoError
         expr: 'max by (fleet) (berth_finding{code="GUEST_IO_ERROR",level!="itself"}) > 0'
@@ -57,54 +57,54 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: "Paused by an I/O error (fleet {{ $labels.fleet }})"
-          description: "Make room on its storage, or bring that back: the guest keeps its memory and goes on by itself. `berth status` has the details."
+          description: "Free space on the guest's storage, or restore access to it. The guest keeps its memory and resumes automatically. `berth status` has the details."
           runbook: "docs/troubleshooting.md#guest_io_error"
       - alert: BerthHoldEndsUnheard
         expr: 'max by (fleet) (berth_finding{code="HOLD_ENDS_UNHEARD",level!="itself"}) > 0'
         for: 30s
         labels: { severity: critical }
         annotations:
-          summary: "A hold ends while hosts are not heard (fleet {{ $labels.fleet }})"
-          description: "Bring the network back before then: only a host that hears a majority can be held for longer. `berth status` has the details."
+          summary: "Hold expiring while hosts are unreachable (fleet {{ $labels.fleet }})"
+          description: "Restore the network before the hold expires: extending a hold requires quorum. `berth status` has the details."
           runbook: "docs/troubleshooting.md#hold_ends_unheard"
       - alert: BerthHeldHostAway
         expr: 'max by (fleet) (berth_finding{code="HELD_HOST_AWAY",level!="itself"}) > 0'
         for: 15m
         labels: { severity: critical }
         annotations:
-          summary: "Guests of a held host that is away (fleet {{ $labels.fleet }})"
-          description: "Nothing if it is only cut off, or reboots in order. If it has crashed, make sure of that: then `berth confirm-dead HOST` frees its guests. `berth status` has the details."
+          summary: "Held host unavailable (fleet {{ $labels.fleet }})"
+          description: "Wait if the host is only partitioned or rebooting. If you have verified that it crashed, `berth confirm-dead HOST` lets its guests fail over. `berth status` has the details."
           runbook: "docs/troubleshooting.md#held_host_away"
       - alert: BerthHypervisorSilent
         expr: 'max by (fleet) (berth_finding{code="HYPERVISOR_SILENT",level!="itself"}) > 0'
         for: 2m
         labels: { severity: critical }
         annotations:
-          summary: "The hypervisor does not answer (fleet {{ $labels.fleet }})"
-          description: "Start libvirt again on that host: guests run on meanwhile, and none is started or stopped there. `berth status` has the details."
+          summary: "Hypervisor not responding (fleet {{ $labels.fleet }})"
+          description: "Restart libvirt on that host (libvirtd, or virtqemud with modular daemons). Its guests keep running, but none can be started or stopped. `berth status` has the details."
           runbook: "docs/troubleshooting.md#hypervisor_silent"
       - alert: BerthDeadMan
         expr: 'berth_finding{code="DEAD_MAN",level!="itself"} > 0'
         for: 1m
         labels: { severity: critical }
         annotations:
-          summary: "The dead-man ({{ $labels.instance }})"
-          description: "Guests run on, and none is started here until it answers: `systemctl restart berth-dead-man`. `berth status` has the details."
+          summary: "Dead-man not ready ({{ $labels.instance }})"
+          description: "Run `systemctl restart berth-dead-man`. Guests keep running, but none is started on this host until the dead-man responds. `berth status` has the details."
           runbook: "docs/troubleshooting.md#dead_man"
       - alert: BerthNoSpareVoter
         expr: 'max by (fleet) (berth_finding{code="NO_SPARE_VOTER",level!="itself"}) > 0'
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: "One more failure would stop the fleet (fleet {{ $labels.fleet }})"
-          description: "Bring the silent voter back. Where it is gone for good, `berth fleet remove HOST` gives its vote to another host. `berth status` has the details."
+          summary: "Quorum at risk (fleet {{ $labels.fleet }})"
+          description: "Bring the unreachable voter back. If it is permanently lost, `berth fleet remove HOST` gives its vote to another host. `berth status` has the details."
           runbook: "docs/troubleshooting.md#no_spare_voter"
       - alert: BerthNoFailover
         expr: 'max by (fleet) (berth_finding{code="NO_FAILOVER",level!="itself"}) > 0'
         for: 15m
         labels: { severity: warning }
         annotations:
-          summary: "Guests that no other host can start (fleet {{ $labels.fleet }})"
+          summary: "Guests without a failover host (fleet {{ $labels.fleet }})"
           description: "Provide what each line names, and put local disks on shared storage. Or restrict the guest to its host with `environment_host`, or allow a fresh image with meta `data=disposable`. `berth status` has the details."
           runbook: "docs/troubleshooting.md#no_failover"
       - alert: BerthNoSpareRoom
@@ -112,16 +112,16 @@ groups:
         for: 1h
         labels: { severity: warning }
         annotations:
-          summary: "One more failure cannot be borne (fleet {{ $labels.fleet }})"
-          description: "Add memory or a host, or give guests that may be stopped for others `priority=0`. `berth status` has the details."
+          summary: "Not enough memory for failover (fleet {{ $labels.fleet }})"
+          description: "Add memory or a host, or give expendable guests `priority=0`. `berth status` has the details."
           runbook: "docs/troubleshooting.md#no_spare_room"
       - alert: BerthMemoryPromisedTwice
         expr: 'max by (fleet) (berth_finding{code="MEMORY_PROMISED_TWICE",level!="itself"}) > 0'
         for: 15m
         labels: { severity: warning }
         annotations:
-          summary: "Memory is promised twice (fleet {{ $labels.fleet }})"
-          description: "Move guests away before they use it. Where it is meant, say so with `memory_overcommit`. `berth status` has the details."
+          summary: "Memory overcommitted (fleet {{ $labels.fleet }})"
+          description: "Migrate guests away before they use the memory, or set `memory_overcommit` if this is intended. `berth status` has the details."
           runbook: "docs/troubleshooting.md#memory_promised_twice"
       - alert: BerthPromiseNotKept
         expr: 'max by (fleet) (berth_finding{code="PROMISE_NOT_KEPT",level!="itself"}) > 0'
@@ -129,47 +129,47 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "Promises not kept (fleet {{ $labels.fleet }})"
-          description: "`berth plan` shows what is to be changed and what fails. `berth status` has the details."
+          description: "Run `berth plan` to see the pending changes and their errors. `berth status` has the details."
           runbook: "docs/troubleshooting.md#promise_not_kept"
       - alert: BerthGuestMisplaced
         expr: 'max by (fleet) (berth_finding{code="GUEST_MISPLACED",level!="itself"}) > 0'
         for: 15m
         labels: { severity: warning }
         annotations:
-          summary: "Runs only because no other host could take it (fleet {{ $labels.fleet }})"
-          description: "Make room on a host of its class, or bring one back: if this host fails, the guest runs nowhere. `berth status` has the details."
+          summary: "Guests outside their host class (fleet {{ $labels.fleet }})"
+          description: "Free memory on a host of the guest's class, or bring one back. Until then the guest has no failover. `berth status` has the details."
           runbook: "docs/troubleshooting.md#guest_misplaced"
       - alert: BerthHostTrouble
         expr: 'max by (fleet) (berth_finding{code="HOST_TROUBLE",level!="itself"}) > 0'
         for: 15m
         labels: { severity: warning }
         annotations:
-          summary: "Hosts in trouble (fleet {{ $labels.fleet }})"
-          description: "Each line says what helps. `berth status` has the details."
+          summary: "Host problems (fleet {{ $labels.fleet }})"
+          description: "Apply the remedy given in each line. `berth status` has the details."
           runbook: "docs/troubleshooting.md#host_trouble"
       - alert: BerthFleetKeyAlone
         expr: 'max by (fleet) (berth_finding{code="FLEET_KEY_ALONE",level!="itself"}) > 0'
         for: 1d
         labels: { severity: warning }
         annotations:
-          summary: "The fleet key is on one disk only (fleet {{ $labels.fleet }})"
-          description: "`berth fleet key export FILE` on that host makes a copy: without the key no host joins or leaves any more. `berth status` has the details."
+          summary: "Fleet key not backed up (fleet {{ $labels.fleet }})"
+          description: "Run `berth fleet key export FILE` on that host. Without the key, no host can join or leave. `berth status` has the details."
           runbook: "docs/troubleshooting.md#fleet_key_alone"
       - alert: BerthHostSilent
         expr: 'max by (fleet) (berth_finding{code="HOST_SILENT",level!="itself"}) > 0'
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: "Hosts that are not heard (fleet {{ $labels.fleet }})"
-          description: "Power, network, or the agent alone (`systemctl status berth-agent`)? A host that is back joins by itself. `berth status` has the details."
+          summary: "Unreachable hosts (fleet {{ $labels.fleet }})"
+          description: "Check the host's power, network, firewall and agent (`systemctl status berth-agent`). It rejoins automatically. `berth status` has the details."
           runbook: "docs/troubleshooting.md#host_silent"
       - alert: BerthLinkCut
         expr: 'max by (fleet) (berth_finding{code="LINK_CUT",level!="itself"}) > 0'
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: "Hosts that do not hear each other (fleet {{ $labels.fleet }})"
-          description: "Others can hear both, so no guest moves. Look at the network between the two. `berth status` has the details."
+          summary: "Broken links between hosts (fleet {{ $labels.fleet }})"
+          description: "Check the network and firewalls between the two hosts. Other hosts reach both, so no guest fails over. `berth status` has the details."
           runbook: "docs/troubleshooting.md#link_cut"
       - alert: BerthNoPolicy
         expr: 'berth_finding{code="NO_POLICY",level!="itself"} > 0'
@@ -177,7 +177,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "No policy is in force ({{ $labels.instance }})"
-          description: "Write or mend one (`berth import --all` begins with what runs now), then `berth policy push FILE`. `berth status` has the details."
+          description: "Write or fix a policy (`berth import --all` generates one from existing guests), then run `berth policy push FILE`. `berth status` has the details."
           runbook: "docs/troubleshooting.md#no_policy"
       - alert: BerthPoliciesDiffer
         expr: 'max by (fleet) (berth_finding{code="POLICIES_DIFFER",level!="itself"}) > 0'
@@ -185,13 +185,13 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "Policies differ (fleet {{ $labels.fleet }})"
-          description: "Bring the newest policy to all hosts: each decides by its own. `berth status` has the details."
+          description: "Distribute the newest policy to all hosts: each host follows its own copy. `berth status` has the details."
           runbook: "docs/troubleshooting.md#policies_differ"
       - alert: BerthAgentGone
         expr: 'up{job="berth"} == 0'
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: "The agent does not answer ({{ $labels.instance }})"
-          description: "If its host is gone, others run its guests. `systemctl status berth-agent` on the host says more."
+          summary: "Agent not responding ({{ $labels.instance }})"
+          description: "Run `systemctl status berth-agent` on the host. If the host is down, its guests fail over."
           runbook: "docs/troubleshooting.md#host_silent"

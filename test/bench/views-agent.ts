@@ -21,7 +21,7 @@ const moment = fleetMoment({
 
 const note = (index: number) => {
   const code = index % 2 === 0 ? "CLAIMED" : "GUEST_RESUMED";
-  return { level: "info", code, guest: names[index % names.length] ?? "", text: "claim and lease hold" } as const;
+  return { level: "info", code, guest: names[index % names.length] ?? "", text: "claim and lease are valid" } as const;
 };
 const log = { debug() {}, info() {}, warn() {}, error() {}, child: () => log };
 const path = join(folder, "events.jsonl");

@@ -112,7 +112,7 @@ it("a guest stays on exactly one host when its dead-man is stopped, which the st
   const incident = await Incident.begin(fleet, `dead-man of ${owner.name} SIGSTOP`, ["wired"]);
   owner.daemon("dead-man").signal("SIGSTOP");
   incident.fault();
-  const isSaid = async () => /dead-man.*(silent|no sign|not heard)/.test((await owner.snapshot()).degraded.join());
+  const isSaid = async () => /dead-man.*(silent|no sign|not responding)/.test((await owner.snapshot()).degraded.join());
   await fleet.until("the status says so", isSaid, { withinMs: 20_000 });
   await fleet.pass(grantMs(fleet.profile) + 2_000);
   owner.daemon("dead-man").signal("SIGCONT");

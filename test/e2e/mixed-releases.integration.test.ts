@@ -88,8 +88,10 @@ function overlapMs(): number {
 /** With one host upgraded no majority knows holds; with two the third has to be named, and is sent nothing of it. */
 async function holdBesideReleased(host: string): Promise<void> {
   const hold = (...words: string[]) => berth(host, "hold", ...words);
-  if (host === "h1") return expect(() => hold("--for", "1h")).toThrow(/ended with 6\n.*no majority.*h2 has no holds/);
-  if (host === "h2") expect(() => hold("--for", "1h")).toThrow(/ended with 6\n.*the release on h3 has no holds/);
+  if (host === "h1")
+    return expect(() => hold("--for", "1h")).toThrow(/ended with 6\n.*no quorum.*h2 does not support holds/);
+  if (host === "h2")
+    expect(() => hold("--for", "1h")).toThrow(/ended with 6\n.*the release on h3 does not support holds/);
   hold("--for", "1h", ...(host === "h2" ? ["--without", "h3"] : []));
   hold("--end");
   const { counters } = await agentClient({ socketPath: join(stateDir("h3"), "run/agent.sock") }).snapshot();

@@ -108,7 +108,7 @@ it("every host reports a guest as unknown, with a growing age, while its libvirt
     for (const host of fleet.hosts) {
       await expect.poll(() => copyOf("bystander", host), within).toMatchObject({ host: "h2", state: "unknown" });
       await expect.poll(async () => (await copyOf("bystander", host))?.age_seconds, within).toBeGreaterThan(1);
-      expect((await berth(host, "get guests")).stdout).toMatch(/bystander.*unknown.*does not answer, for \d+s/);
+      expect((await berth(host, "get guests")).stdout).toMatch(/bystander.*unknown.*has not responded for \d+s/);
     }
   } finally {
     await h2.libvirtd.stopDaemon("SIGCONT");

@@ -53,7 +53,7 @@ describe("a guest that moves live", () => {
     await expect.poll(() => moveOf(from, "local")).toMatchObject({ phase: "disks" });
     expect(localFiles(to)).toEqual(["local.img", "local.img.berth-unfinished"]);
     expect(await berth(to, "move local --cancel")).toMatchObject({ code: 0 });
-    expect(await moving).toMatchObject({ code: 1, stderr: expect.stringContaining("no longer wanted") });
+    expect(await moving).toMatchObject({ code: 1, stderr: expect.stringContaining("no longer needed") });
     await expect.poll(() => localFiles(to)).toEqual([]);
     expect(await fleet.ownerOf("local")).toBe(from);
   });

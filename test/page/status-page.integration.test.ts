@@ -59,7 +59,7 @@ describe("the status page", () => {
     await fleet.allRun();
     // The page was never loaded anew: its script keeps it up to date.
     await expect.poll(() => text("#map .key"), { timeout: 60_000 }).toMatch(/^4 run$/);
-    await expect.poll(() => text("#story"), { timeout: 60_000 }).toMatch(new RegExp(`${victim} fell silent`));
+    await expect.poll(() => text("#story"), { timeout: 60_000 }).toMatch(new RegExp(`${victim} became unreachable`));
     const other = three.find((host) => host !== "h1" && host !== victim);
     await expect.poll(() => text("#story"), { timeout: 60_000 }).toMatch(new RegExp(`run?s? on (h1|${other})`));
     expect(browser.complaints).toEqual([]);
@@ -68,10 +68,10 @@ describe("the status page", () => {
   it("shows a guest that runs twice at both hosts, and the command for the right one", async () => {
     const stray = guestWord("h2", "web1", { epoch: 0 });
     await show({ hosts: three, guests: { web1: "h1", web2: "h2" }, gossip: [stray] });
-    expect(await text(".verdict h1")).toBe("web1 runs twice: on h1 and h2");
+    expect(await text(".verdict h1")).toBe("web1 runs on more than one host: on h1 and h2");
     expect(await count(".quay .twice")).toBe(2);
     expect(await text(".verdict .do")).toMatch(/^on h2\s+virsh suspend web1/);
-    expect(await browser.value("document.title")).toBe("✕ web1 runs twice: on h1 and h2, shop");
+    expect(await browser.value("document.title")).toBe("✕ web1 runs on more than one host: on h1 and h2, shop");
   });
 
   it("is whole without scripts, a guest's reasons included", async () => {

@@ -50,11 +50,11 @@ it("a fleet leaves a halted guest as it is in a hold, then starts it anew and sa
 
   await berth("hold guest/app --for 1h");
   await halt(libvirtd, "app");
-  await expect.poll(() => berth("explain guest/app"), patient).toContain("halted by an error of KVM");
+  await expect.poll(() => berth("explain guest/app"), patient).toContain("halted by a KVM error");
   expect(await libvirtd.virsh("domid", "app")).toBe(run);
 
   await berth("hold guest/app --end");
-  await expect.poll(() => berth("events app"), patient).toContain("app was halted by an error of KVM");
+  await expect.poll(() => berth("events app"), patient).toContain("app was halted by a KVM error");
   await fleet.calm(fleet.guests);
   expect(await libvirtd.virsh("domid", "app")).not.toBe(run);
 });

@@ -64,7 +64,7 @@ it("boots a guest for the sake of balance only when told to", async () => {
   const { fleet, berth, items, calm } = await typingFleet({ hosts: 2, guests: guests("h1") });
   await calm();
   fleet.writePolicy(fleetPolicy(guests("any")));
-  await expect.poll(() => berth("h1", "balance")).toMatch(/Not moved: .*--boot allows a boot/);
+  await expect.poll(() => berth("h1", "balance")).toMatch(/Not moved: .*--boot allows a restart/);
   expect([...(await calm()).values()]).toEqual(["h1", "h1"]);
   expect(await items("h1", "balance --boot")).toMatchObject([{ to: "h2", how: "boot", outcome: "done" }]);
 });
@@ -114,7 +114,7 @@ it("leaves a held guest alone, refuses what would move one in a held fleet, and 
   expect(await items("h1", "hold --for 1h --without h3")).toMatchObject([{ hosts: ["h1", "h2"], left_out: ["h3"] }]);
   await fleet.stopAgent("h2");
   await fleet.until(() => fleet.snapshot("h1").claims.votersHeard, 1);
-  expect(await berth("h1", "hold --for 2h --without h2,h3", 6)).toContain("no majority");
+  expect(await berth("h1", "hold --for 2h --without h2,h3", 6)).toContain("no quorum");
   expect(await berth("h1", "confirm-dead h2 --i-have-fenced h2", 6)).toContain("fencing needs 2");
   const reset = "reset-quorum --dead h2 --dead h3 --i-have-fenced h2 --i-have-fenced h3 --reason fire";
   expect(await berth("h1", reset, 6)).toContain("berth hold --end");

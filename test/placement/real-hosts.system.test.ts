@@ -130,13 +130,13 @@ describe("real hosts", { timeout: 400_000 }, () => {
     await fleet.calm(fleet.guests);
     await expect
       .poll(() => berth("h1", "status"), patient)
-      .toMatch(/if h3 fails, big\d \(.*iB\) and 1 more have no room/);
-    expect(await berth("h1", "plan --without h3")).toContain("2 guests no other host could run");
+      .toMatch(/if h3 fails, big\d \(.*iB\) and 1 more fit on no other host/);
+    expect(await berth("h1", "plan --without h3")).toContain("2 guests that no other host could run");
     await fleet.host("h3").powerCut();
-    await expect.poll(() => berth("h1", "status"), patient).toContain("too little memory");
+    await expect.poll(() => berth("h1", "status"), patient).toContain("enough memory");
     const record = await fleet.recorder.look(0);
     expect(fleet.guests.flatMap((guest) => executingOn(record, guest)).sort()).toEqual(["h1", "h1", "h2", "h2"]);
     await fleet.host("h2").createByHand(tinyGuestXml({ name: "stray", memoryMib }));
-    await expect.poll(() => berth("h1", "status"), patient).toContain("h2: guests are promised");
+    await expect.poll(() => berth("h1", "status"), patient).toContain("h2: guests are assigned");
   });
 });

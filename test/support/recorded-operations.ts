@@ -9,7 +9,7 @@ export function recordedOperations(snapshot: () => AgentSnapshot, stateDir: stri
   const operated: OperatorCommand[] = [];
   const ordered: Parameters<Operations["orders"]["ask"]>[] = [];
   const noMigration = () => {
-    throw new AgentError("NOT_FOUND", "this agent has no live migration");
+    throw new AgentError("NOT_FOUND", "this agent does not support live migration");
   };
   const operations = new Operations(
     {

@@ -55,7 +55,7 @@ describe("a Debian host", { timeout: minutes(60) }, () => {
     await executing();
     const status = await host.must("berth status");
     expect(status).toContain("watchdog fed");
-    expect(status).toContain(`the watchdog device waits ${watchdogSeconds}000 ms`);
+    expect(status).toContain(`the watchdog device's timeout is ${watchdogSeconds}000 ms`);
   });
 
   it("has its hook asked under libvirt's AppArmor profile: a promised guest is refused in Berth's words, any other starts", async () => {

@@ -81,8 +81,8 @@ test("what breaks the promise of a member is an error", async () => {
   );
   expect(of("name")).toEqual([expect.stringMatching(/^error: .*"localhost.localdomain"/)]);
   expect(of("clock")).toEqual([expect.stringMatching(/^error: .*refined-jiffies/)]);
-  expect(of("watchdog")).toEqual([expect.stringMatching(/^error: \/dev\/watchdog1/)]);
-  expect(of("hook")).toEqual([expect.stringMatching(/^error: libvirt does not ask/)]);
+  expect(of("watchdog")).toEqual([expect.stringMatching(/^error: .*\/dev\/watchdog1 does not exist/)]);
+  expect(of("hook")).toEqual([expect.stringMatching(/^error: libvirt's hook is not installed/)]);
   expect(of("units")).toEqual([expect.stringMatching(/^error: berth-agent.service and berth-dead-man.service/)]);
   expect(of("agent")).toEqual([expect.stringMatching(/^error: /)]);
 });
@@ -93,7 +93,7 @@ test("a port that another program has is an error before the agent meets it", as
   onTestFinished(() => new Promise((resolve) => other.close(() => resolve())));
   const { port } = other.address() as { port: number };
   const of = await findings({}, { listen: `/ip4/127.0.0.1/tcp/${port}` });
-  expect(of("port")).toEqual([`error: /ip4/127.0.0.1/tcp/${port} cannot be used: another program has it`]);
+  expect(of("port")).toEqual([`error: /ip4/127.0.0.1/tcp/${port} cannot be used: another program is using it`]);
 });
 
 test("a policy with errors is told with its place", async () => {
@@ -110,16 +110,16 @@ test("each guest is named with what protects it", async () => {
   const of = await findings({ "/promises.cf": policy }, { isMember: true, watchdog: "/dev/watchdog" });
   expect(of("protection")).toEqual([
     "ok: db1: on one host, by a majority's lease, the dead-man, the watchdog device",
-    "ok: dns1: mode=gossip, so on both sides of a cut network",
+    "ok: dns1: mode=gossip, so it can run on both sides of a partition",
   ]);
 });
 
 test.each([
   ["nfs4 nas:/guests rw,local_lock=none", "ok", "is shared, and its locks keep"],
   ["nfs nas:/guests rw", "ok", "its locks may not keep"],
-  ["wekafs x rw", "warning", "is unknown, so it counts as shared"],
-  ["nfs nas:/guests rw,nolock", "warning", "do not see QEMU's locks"],
-  ["ext4 /dev/sdb rw", "warning", "/srv/berth-none/db1.img is not there"],
+  ["wekafs x rw", "warning", "is unknown, so it is treated as shared"],
+  ["nfs nas:/guests rw,nolock", "warning", "do not see QEMU's disk locks"],
+  ["ext4 /dev/sdb rw", "warning", "/srv/berth-none/db1.img does not exist"],
 ])("a disk on %s is %s: %s", (mounted, health, text) => {
   const xml = "<domain><devices><disk type='file'><source file='/srv/berth-none/db1.img'/></disk></devices></domain>";
   const plain = guestPromise("db1");

@@ -74,7 +74,7 @@ test("what another live process is at is left to it for expireafter minutes; a d
     nowSeconds += 59;
     expect((await locks.take([web])).get(web)).toMatchObject({
       held: true,
-      reason: `process ${other.pid} is at it since 59 s`,
+      reason: `process ${other.pid} has been working on it for 59 s`,
     });
     nowSeconds += 1;
     expect(await isFree()).toBe(true);

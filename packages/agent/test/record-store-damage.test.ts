@@ -104,7 +104,7 @@ describe("a store whose entries were changed", () => {
   it("counts the records that are gone, and does not take a record for another one", async () => {
     const { path } = await closedStore();
     await editEntries(path, (level) => level.del("r/owned/web2"));
-    await expect(openRecordStore(path)).rejects.toThrow("2 records were written, 1 are left");
+    await expect(openRecordStore(path)).rejects.toThrow("2 records were written, but only 1 remain");
     await editEntries(path, async (level) => level.put("r/owned/web2", (await level.get("r/owned/web1")) ?? ""));
     await expect(openRecordStore(path)).rejects.toThrow('"r/owned/web2" is damaged');
   });

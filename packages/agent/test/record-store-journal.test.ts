@@ -97,7 +97,9 @@ describe("the journal", () => {
     for (let epoch = 3; epoch < 3 * halfPages; epoch += 1) await muchLater.put([owned("web1", epoch)]);
     await muchLater.close();
     putBack();
-    await expect(openRecordStore(path)).rejects.toThrow(/commits 2 to \d+ are missing: what is left is an older state/);
+    await expect(openRecordStore(path)).rejects.toThrow(
+      /commits 2 to \d+ are missing: the remaining state is outdated/,
+    );
   });
 
   it("is allowed to be one commit behind level, which a crash leaves behind, and not two", async () => {
@@ -108,7 +110,7 @@ describe("the journal", () => {
     for (const file of journals(path)) forgetLast(file, 1);
     expect(await recordsOf(path)).toEqual(sorted([owned("web1", 10)]));
     for (const file of journals(path)) forgetLast(file, 1);
-    await expect(openRecordStore(path)).rejects.toThrow("the store is at commit 10, its journal only at 8");
+    await expect(openRecordStore(path)).rejects.toThrow("the store is at commit 10, but its write-ahead log only at 8");
   });
 
   it("takes an entry of which a write was torn for none: it was not acknowledged", async () => {

@@ -104,7 +104,7 @@ test("example3.cf without the class of its hosts takes running guests down, and 
   const name = "bishwa-kvm2";
   const report = await pass("example3.cf");
   const running = report.promises.find((promise) => promise.name === name);
-  expect(running?.here).toContain("down, for class ubuntu does not hold here");
+  expect(running?.here).toContain("down, because class ubuntu is not defined here");
   expect(await libvirtd.virsh("domstate", name)).toBe("shut off");
 });
 

@@ -230,7 +230,7 @@ export class HostMachine implements Host {
     life.collection.tick(now);
     let rounds = 0;
     do {
-      if (++rounds > roundsMost) throw new TypeError("the looks at guests do not come to rest");
+      if (++rounds > roundsMost) throw new TypeError("guest evaluation does not converge");
       // First what the registers said: a look that did not know it would ask for the same again, and a claim on one's own claim looks like a loss.
       guests.onOutcomes(claimant.takeOutcomes(), now);
       guests.run(now, clearing !== "none");

@@ -63,7 +63,7 @@ export class Membership {
     this.#outbox.note({
       level: config.reset === undefined ? "info" : "alarm",
       code: config.reset === undefined ? "CONFIG_ADOPTED" : "CONFIG_RESET",
-      text: `configuration ${config.number} with ${config.voters.length} voters holds`,
+      text: `voter configuration ${config.number} with ${config.voters.length} voters is in force`,
     });
     return true;
   }

@@ -126,7 +126,7 @@ test("at the deadline every protected guest is suspended, and then lets go of it
   const w = new World(feed(5_000, [guest("a"), guest("b")]), 1_000);
   w.poll(5_000);
   expect(w.log).toEqual(["5000 suspend a", "5000 let-go a", "5000 suspend b", "5000 let-go b"]);
-  expect(w.notes).toContain("DISK_LET_GO a: paused, and its disks are free for another host");
+  expect(w.notes).toContain("DISK_LET_GO a: paused, and its disks are released for failover");
 });
 
 test("the deadline has passed when the monotonic clock alone says so, and when boot-time alone does", () => {
@@ -199,7 +199,7 @@ test("a guest that cannot let go of its disks is killed at +K1: it could else st
   w.locksFast = true;
   w.pass(5_000, 5_500);
   expect(w.log.at(-1)).toBe("5500 kill a");
-  expect(w.notes).toContain("KILLED a: paused, and it did not let go of its disks: killed");
+  expect(w.notes).toContain("KILLED a: paused, but it did not release its disks: killed");
 });
 
 test("with on_isolated hold it stays in memory, keeps its disks, and says so once", () => {

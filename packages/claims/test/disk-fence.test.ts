@@ -63,7 +63,7 @@ test("a host whose command fails keeps the guest off, says why, and leaves it to
   fleet.passUntil(() => notes(fleet, "DISK_FENCE_FAILED").length > 0, 15_000);
   expect(notes(fleet, "DISK_FENCE_FAILED")[0]).toMatchObject({
     level: "alarm",
-    text: `g stays off: ${owner} could not be kept from its disks: no such image`,
+    text: `g stays off: ${owner} could not be fenced from its disks: no such image`,
   });
   const first = ownerOf(fleet) ?? "";
   expect(fleet.machine(first).agent?.guest("g")?.reason).toContain("no such image");

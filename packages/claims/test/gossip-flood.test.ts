@@ -24,7 +24,7 @@ test("of guests that one member makes up no more are kept than a fleet can have,
   expect(peer.gossip.heard(start)).toHaveLength(liveMost + 1);
   expect(peer.gossip.store.guest("z").size).toBe(1);
   expect(peer.outbox.take(undefined).notes).toEqual([
-    { level: "warning", code: "GOSSIP_FLOODED", host: "mad", text: expect.stringContaining("mad speaks of more than") },
+    { level: "warning", code: "GOSSIP_FLOODED", host: "mad", text: expect.stringContaining("mad reports more than") },
   ]);
 });
 

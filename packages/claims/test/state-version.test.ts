@@ -75,7 +75,7 @@ test("a guest that was started on other data stays paused until a majority has t
   fleet.pass(5_000);
   expect(fleet.state(owner, "g")).toBe("paused");
   expect(view()).toMatchObject({
-    reason: "paused until a majority has recorded its disks",
+    reason: "paused until a quorum has recorded its disks",
     record: { isPending: true },
   });
   fleet.drop = () => false;

@@ -41,7 +41,7 @@ test("a guest that an operator suspended stays so, also after its agent was away
   fleet.pass(60_000);
   turn(fleet, owner, "paused");
   fleet.pass(20_000);
-  expect(seen()).toMatchObject({ phase: "suspended", reason: expect.stringContaining("by hand") });
+  expect(seen()).toMatchObject({ phase: "suspended", reason: expect.stringContaining("manually") });
   expect(notes("GUEST_PAUSED")).toHaveLength(1);
   fleet.stopAgent(owner);
   fleet.pass(12_000);
@@ -115,7 +115,7 @@ test("a guest that KVM has halted starts anew like one that crashed: at once the
   fleet.pass(8_000);
   expect(fleet.running("g")).toEqual([]);
   fleet.passUntil(() => fleet.running("g").length === 1, 5_000);
-  const halted = { text: expect.stringContaining("g was halted by an error of KVM") };
+  const halted = { text: expect.stringContaining("g was halted by a KVM error") };
   expect(notes("GUEST_CRASHED")).toMatchObject([halted, halted]);
 });
 
@@ -228,7 +228,7 @@ test("a disk that the old owner still holds is no failed start: the claim is kep
   fleet.machine(owner).cut = true;
   fleet.pass(40_000);
   const [next = ""] = hosts.filter((host) => fleet.view(host)?.guests[0]?.owned === true && host !== owner);
-  expect(fleet.view(next)?.guests[0]?.reason).toContain(`still held by ${owner}`);
+  expect(fleet.view(next)?.guests[0]?.reason).toContain(`still locked by ${owner}`);
   expect(fleet.machine(next).notes.filter(({ code }) => code === "DISK_HELD")).toHaveLength(1);
   for (const host of hosts) fleet.machine(host).awaits = undefined;
   fleet.passUntil(() => fleet.running("g").length === 1, 2_000);

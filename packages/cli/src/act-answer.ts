@@ -31,7 +31,7 @@ const actView: ListView<Act> = {
 
 export function addActOption(command: Command): Command {
   return command.addOption(
-    choiceOption("-o, --output <format>", "json, yaml, name: print what was done", outputFormats).default("table"),
+    choiceOption("-o, --output <format>", "json, yaml, name: print the result", outputFormats).default("table"),
   );
 }
 

@@ -15,12 +15,12 @@ export interface AgentOptions {
 }
 
 export function addAgentOptions(command: Command): Command {
-  return addSocketOption(command).option("--config <file>", "configuration file (otherwise /etc/berth/config.yaml)");
+  return addSocketOption(command).option("--config <file>", "configuration file (default: /etc/berth/config.yaml)");
 }
 
 /** `--socket` alone, for commands that have `--config` already. */
 export function addSocketOption(command: Command): Command {
-  return command.option("--socket <path>", "the agent's socket (otherwise as configured, /run/berth/agent.sock)");
+  return command.option("--socket <path>", "the agent's socket (default: as configured, or /run/berth/agent.sock)");
 }
 
 /**
@@ -34,9 +34,9 @@ export async function connect(options: AgentOptions, session: Session): Promise<
   if (named !== undefined) return agentClient({ socketPath: named });
   const { socketPath, isInFleet: known } = await look(options, session);
   if (known) return agentClient({ socketPath: [socketPath, observerSocket(socketPath)].find(mayUse) ?? socketPath });
-  throw new CliError("NO_FLEET", `no agent runs on this host (${socketPath}), and it belongs to no fleet`, {
+  throw new CliError("NO_FLEET", `no agent is running on this host (${socketPath}), and it is not in a fleet`, {
     exitCode: exitCodes.agentUnreachable,
-    remedy: "`berth fleet init` makes one of it, `berth sim up` shows one on this machine.",
+    remedy: "`berth fleet init` creates a fleet; `berth sim up` simulates one on this machine.",
   });
 }
 

@@ -8,7 +8,7 @@ export interface ConfirmOptions {
 }
 
 export function addConfirmOption(command: Command): Command {
-  return command.option("-y, --yes", "do not ask");
+  return command.option("-y, --yes", "do not ask for confirmation");
 }
 
 /** @param sentences what will happen. @throws CliError REFUSED where a person says no, or nothing */
@@ -36,9 +36,9 @@ export function requireFenced(host: string, fenced: readonly (string | undefined
   if (fenced.includes(host)) return;
   throw new CliError(
     "USAGE",
-    `--i-have-fenced ${host} is needed: it says that you have made sure that ${host} is off`,
+    `--i-have-fenced ${host} is required: it confirms that you have verified that ${host} is off`,
     {
-      remedy: `Cut its power, or verify that it has none. If ${host} still runs its guests, they will run twice.`,
+      remedy: `Cut its power, or verify that it has none. If ${host} still runs its guests, the result is split brain.`,
     },
   );
 }

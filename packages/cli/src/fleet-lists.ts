@@ -44,8 +44,8 @@ export async function lookAtFleet<Kind extends Kinds>(
   const chosen = names.length === 0 ? items : items.filter((item) => names.includes(nameOf(item)));
   const text = await session.render(view, chosen, outputChoice(choice), { asSeenBy, unreachable });
   const noun = kind.replace(/s$/, "");
-  refuseMissing(noun, `in the fleet, as far as ${asSeenBy} hears`, names, new Set(items.map(nameOf)));
-  const empty = items.length === 0 ? [`No ${noun}s, as far as ${asSeenBy} hears.`] : [];
+  refuseMissing(noun, `in the fleet, as seen by ${asSeenBy}`, names, new Set(items.map(nameOf)));
+  const empty = items.length === 0 ? [`No ${noun}s, as seen by ${asSeenBy}.`] : [];
   return { text, notes: [...empty, ...missingNotes(kind, asSeenBy, unreachable), ...duplicateNotes(kind, items)] };
 }
 
@@ -58,8 +58,10 @@ function missingNotes(
   if (unreachable.length === 0) return [];
   const hosts = unreachable.map(({ host }) => host).join(", ");
   if (kind === "networks")
-    return [`These are the networks of ${asSeenBy}; ${hosts}: ask there, networks are not gossiped.`];
-  return [`As seen by ${asSeenBy}, which does not hear all: ${unreachable.map(({ reason }) => reason).join("; ")}.`];
+    return [`These are the networks of ${asSeenBy}. For those of ${hosts}, run the command there.`];
+  return [
+    `As seen by ${asSeenBy}, which cannot reach every host: ${unreachable.map(({ reason }) => reason).join("; ")}.`,
+  ];
 }
 
 function duplicateNotes(kind: Kinds, items: readonly object[]): string[] {

@@ -50,7 +50,7 @@ async function sendToOldAgent(client: AgentClient, request: OperationRequest): P
 }
 
 export function addOperatorOption(command: Command): Command {
-  return command.option("--operator <name>", "who asks, for the journals (otherwise the user who is signed in)");
+  return command.option("--operator <name>", "operator name for the audit trail (default: the current user)");
 }
 
 function loginName({ terminal }: Session): string | undefined {

@@ -36,8 +36,8 @@ function knownChoice(where: string, text: string, choices: readonly string[]): s
 
 export function addOutputOptions(command: Command): Command {
   return command
-    .addOption(choiceOption("-o, --output <format>", "how to print", outputFormats).default("table"))
-    .option("--no-headers", "leave out the line of column titles");
+    .addOption(choiceOption("-o, --output <format>", "output format", outputFormats).default("table"))
+    .option("--no-headers", "omit the column headers");
 }
 
 export function outputChoice({ output, headers }: OutputChoice): OutputChoice {
@@ -46,11 +46,9 @@ export function outputChoice({ output, headers }: OutputChoice): OutputChoice {
 
 export function addClassOptions(command: Command): Command {
   return command
-    .option("--config <file>", "configuration file (otherwise /etc/berth/config.yaml)")
+    .option("--config <file>", "configuration file (default: /etc/berth/config.yaml)")
     .addOption(
-      new Option("-D, --define <class>", "set a class; commas separate several, may be repeated").argParser(
-        collectClasses,
-      ),
+      new Option("-D, --define <class>", "define classes (comma-separated); may be repeated").argParser(collectClasses),
     );
 }
 
@@ -58,12 +56,13 @@ export function addClassOptions(command: Command): Command {
 export function addHostOptions(command: Command): Command {
   return addClassOptions(command)
     .addOption(
-      new Option("--uri <type=URI>", "connection for a type, such as kvm=qemu:///session; may be repeated").argParser(
-        repeated,
-      ),
+      new Option(
+        "--uri <type=URI>",
+        "connection URI for a guest type, such as kvm=qemu:///session; may be repeated",
+      ).argParser(repeated),
     )
-    .option("--embedded", "serve every type by the hypervisor in this process, for trying things out")
-    .option("--state-dir <dir>", "folder for locks and for the embedded hypervisor's state");
+    .option("--embedded", "use the built-in simulated hypervisor for every guest type, for testing")
+    .option("--state-dir <dir>", "directory for locks and the embedded hypervisor's state");
 }
 
 export interface PassOptions extends HostOptions {
@@ -76,15 +75,17 @@ export interface PassOptions extends HostOptions {
 export function addPassOptions(command: Command): Command {
   command
     .addOption(
-      new Option("-N, --negate <class>", "unset a class, whatever sets it; may be repeated").argParser(collectClasses),
+      new Option("-N, --negate <class>", "undefine a class, whatever defines it; may be repeated").argParser(
+        collectClasses,
+      ),
     )
     .addOption(
       new Option(
         "-b, --bundlesequence <bundles>",
-        "evaluate these bundles, in place of the policy's own list",
+        "evaluate these bundles instead of the policy's bundlesequence",
       ).argParser((text: string) => text.split(",")),
     )
-    .option("--detailed-exitcode", "exit 2 when changes wait or promises are not kept");
+    .option("--detailed-exitcode", "exit 2 when changes are pending or promises are not kept");
   return addHostOptions(command);
 }
 

@@ -13,7 +13,7 @@ const units: readonly (readonly [words: RegExp, seconds: number])[] = [
 export function parsePeriod(option: string, text: string): number {
   const seconds = secondsIn(text);
   if (seconds !== undefined) return seconds;
-  throw new CliError("USAGE", `${option}: "${text}" is not a length of time such as 30s, 10m, 1h, 2d or 1w`);
+  throw new CliError("USAGE", `${option}: "${text}" is not a duration such as 30s, 10m, 1h, 2d or 1w`);
 }
 
 /** Undefined where a part of the text is no number with its unit. */
@@ -44,7 +44,7 @@ export function parseMoment(option: string, text: string, nowMs: number): number
   if (moment !== undefined) return moment;
   throw new CliError(
     "USAGE",
-    `${option}: "${text}" is no time such as 10m, 2d, yesterday, 14:30, 2026-12-01 or "2026-12-01 14:30"`,
+    `${option}: "${text}" is not a time such as 10m, 2d, yesterday, 14:30, 2026-12-01 or "2026-12-01 14:30"`,
   );
 }
 
@@ -54,7 +54,7 @@ export function parseEnd(option: string, text: string, nowMs: number): number {
   tomorrow.setDate(tomorrow.getDate() + 1);
   const moment = [nowMs, tomorrow.getTime()].map((day) => dateAndTime(text.trim(), day) ?? 0).find((ms) => ms > nowMs);
   if (moment !== undefined) return moment;
-  throw new CliError("USAGE", `${option}: "${text}" is no time ahead, such as 04:00 or "2026-12-01 04:00"`);
+  throw new CliError("USAGE", `${option}: "${text}" is not a future time such as 04:00 or "2026-12-01 04:00"`);
 }
 
 function namedMoment(words: string, nowMs: number): number | undefined {

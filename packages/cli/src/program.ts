@@ -11,11 +11,11 @@ import { version } from "./version.ts";
  */
 export async function buildProgram(session: Session, wanted: (entry: CommandEntry) => boolean): Promise<Command> {
   const program = new Command("berth")
-    .description("Keeps libvirt guests and networks in the state that a policy promises.")
+    .description("High availability for libvirt guests: keeps guests and networks in the state that policy promises.")
     .version(version, "--version", "print the version")
     .helpOption("-h, --help", "show this help")
     .helpCommand("help [command]", "show the help of a command")
-    .addOption(choiceOption("--color <when>", "colour the output", colourModes).default("auto"))
+    .addOption(choiceOption("--color <when>", "when to color the output", colourModes).default("auto"))
     .configureHelp({ styleTitle: (title) => title, showGlobalOptions: true })
     .configureOutput({
       writeOut: (text) => session.terminal.stdout.write(text),
@@ -40,22 +40,22 @@ function sentence(summary: string): string {
 }
 
 const overview = `
-Begin here:
-  berth demo                        see a fleet at work, without libvirt
-  berth check site.cf               is this policy right?
+Getting started:
+  berth demo                        see a demo fleet, without libvirt
+  berth check site.cf               is this policy valid?
   berth plan site.cf                what would change on this host?
-  berth converge -n -f site.cf      the same, as cf-agent users type it
-  berth converge site.cf            do it
+  berth converge -n -f site.cf      the same, with cf-agent's options
+  berth converge site.cf            apply the policy
 
 With an agent on this host:
-  berth status                      is the fleet well?
+  berth status                      is the fleet healthy?
   berth get guests                  what runs where, in the whole fleet
   berth explain guest/web1          why is it (not) here?
 
 Exit codes:
-  0  fine, nothing to do included       4  not found
-  1  an error, or a promise failed      5  not authorised
-  2  changes pending, promises not kept, or something to look at; with --detailed-exitcode only
+  0  success, or nothing to do          4  not found
+  1  an error, or a promise failed      5  not authorized
+  2  changes pending, promises not kept, or a finding needs attention; with --detailed-exitcode only
   3  no agent answers                   6  refused for safety
-  64 the command line is wrong
+  64 invalid command line
 `;

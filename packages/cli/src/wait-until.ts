@@ -25,11 +25,11 @@ export async function waitUntil({ look, timeoutSeconds, what, quiet }: Wait, ses
     if (progress.done) return;
     if (progress.left !== told && quiet !== true) session.note(progress.left);
     told = progress.left;
-    if (signal.aborted) throw new CliError("NOT_DONE_YET", `not waited for any longer; ${what} goes on`);
+    if (signal.aborted) throw new CliError("NOT_DONE_YET", `stopped waiting; ${what} continues`);
     if (performance.now() >= endMs) {
       throw new CliError(
         "NOT_DONE_YET",
-        `not done within ${formatDuration(timeoutSeconds)}: ${progress.left}; ${what} goes on`,
+        `not done within ${formatDuration(timeoutSeconds)}: ${progress.left}; ${what} continues`,
       );
     }
     await new Promise((resolve) => setTimeout(resolve, periodMs));

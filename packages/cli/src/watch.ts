@@ -18,7 +18,7 @@ const periodMs = 2_000;
 const clear = "\u001b[H\u001b[J";
 
 export function addWatchOption(command: Command): Command {
-  return command.option("-w, --watch", "show it again every two seconds, until interrupted");
+  return command.option("-w, --watch", "refresh every two seconds until interrupted");
 }
 
 /**
@@ -51,7 +51,7 @@ async function lookOrSay(look: () => Promise<Screen>): Promise<Screen> {
     return await look();
   } catch (error) {
     if (!(error instanceof Error) || !("code" in error) || error.code !== "AGENT_UNREACHABLE") throw error;
-    return { text: "", notes: [`${error.message}; trying again`] };
+    return { text: "", notes: [`${error.message}; retrying`] };
   }
 }
 

@@ -37,7 +37,14 @@ function start(
 }
 
 it.each<[string, string, Readonly<Record<string, number>> | undefined, RegExp, string, AgentUnit]>([
-  ["is started where systemd has it", "/var/lib/berth", { cat: 0, start: 0 }, /The agent runs/, "start", "started"],
+  [
+    "is started where systemd has it",
+    "/var/lib/berth",
+    { cat: 0, start: 0 },
+    /The agent is running/,
+    "start",
+    "started",
+  ],
   ["that does not start is named", "/var/lib/berth", { cat: 0, start: 1 }, /systemctl status/, "start", "failed"],
   ["that is not installed is not started", "/var/lib/berth", { cat: 1 }, /Now start the agent/, "cat", "absent"],
   ["is not started for another folder", "/srv/berth", { cat: 0, start: 0 }, /--state-dir \/srv\/berth/, "", "absent"],
@@ -49,5 +56,5 @@ it.each<[string, string, Readonly<Record<string, number>> | undefined, RegExp, s
 });
 
 it("without systemd the way to start an agent is said", () => {
-  expect(start("/var/lib/berth", { cat: 127 }).said).toMatch(/Now start the agent here/);
+  expect(start("/var/lib/berth", { cat: 127 }).said).toMatch(/Now start the agent with/);
 });

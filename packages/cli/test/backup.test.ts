@@ -34,7 +34,7 @@ describe("berth fleet backup and restore", () => {
     const before = { home: openFleetHome(join(folder, "h1")), key: (await loadHostKey(join(folder, "h1"))).peerId };
     const { disk } = await storeOf("h1");
     expect((await berth(`fleet backup ${copy}`)).exitCode).toBe(0);
-    expect((await berth(`fleet restore ${copy}`)).stderr).toContain("belongs to fleet shop already");
+    expect((await berth(`fleet restore ${copy}`)).stderr).toContain("already a member of fleet shop");
     rmSync(join(folder, "h1"), { recursive: true });
     expect(await berth(`fleet restore ${copy}`)).toMatchObject({ exitCode: 0 });
     expect(openFleetHome(join(folder, "h1"))).toEqual(before.home);
@@ -62,9 +62,9 @@ describe("berth fleet backup and restore", () => {
     const copy = join(folder, "copy");
     await berth(`fleet backup ${copy}`);
     mkdirSync(join(folder, "h9", "store"), { recursive: true });
-    expect((await berth(`fleet restore ${copy}`, "h9")).stderr).toContain("move the state folder away");
+    expect((await berth(`fleet restore ${copy}`, "h9")).stderr).toContain("move the state directory away");
     chmodSync(copy, 0o644);
-    expect((await berth(`fleet restore ${copy}`, "h8")).stderr).toContain("may be read by other users");
+    expect((await berth(`fleet restore ${copy}`, "h8")).stderr).toContain("is readable by other users");
     writeFileSync(join(folder, "other"), "{}", { mode: 0o600 });
     expect((await berth(`fleet restore ${join(folder, "other")}`, "h8")).exitCode).toBe(1);
     expect((await berth(`fleet restore ${join(folder, "none")}`, "h8")).exitCode).toBe(4);

@@ -15,7 +15,7 @@ describe("the command line", () => {
       const { exitCode, stdout, stderr } = await run([word]);
       expect({ exitCode, stderr }).toEqual({ exitCode: 0, stderr: "" });
       expect(stdout).toContain("berth converge -n -f site.cf");
-      expect(stdout).toContain("64 the command line is wrong");
+      expect(stdout).toContain("64 invalid command line");
     },
   );
 
@@ -50,11 +50,11 @@ describe("the command line", () => {
     [
       ["fleet", "join"],
       "berth fleet join: a token is needed: in BERTH_TOKEN, on stdin with `-`, or as the argument\n" +
-        "  `berth token create` makes one, on the host with the fleet key.\n  See `berth fleet join --help`.\n",
+        "  Create one with `berth token create` on the host with the fleet key.\n  See `berth fleet join --help`.\n",
     ],
     [
       ["token", "create", "--ttl", "0s"],
-      "berth token create: --ttl: a token that is good for 0s opens nothing\n  See `berth token create --help`.\n",
+      "berth token create: --ttl: a token that is valid for 0s cannot be used\n  See `berth token create --help`.\n",
     ],
     [["check"], "berth check: missing required argument 'file'\n  See `berth check --help`.\n"],
     [

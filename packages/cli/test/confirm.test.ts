@@ -18,10 +18,13 @@ const berth = (line: string, answers?: readonly string[]) =>
 
 describe("a command that stops guests", () => {
   it.each([
-    ["release web1", /^web1 is shut down on h1, and boots anew on the best other host\.\nGo on\?/],
-    ["drain --anyway", /web1 +h1 .* boot .*\nh1, this host, gives up every guest and takes none\./],
-    ["confirm-dead h3 --i-have-fenced h3", /^h3 is fenced\. Other hosts may start at once: web3\./],
-    ["takeover web3 --from h3 --i-have-fenced h3", /^web3 of h3 starts on h1\. If h3 still runs, it runs twice\./],
+    ["release web1", /^web1 will be shut down on h1 and restarted on the best other host\.\nGo on\?/],
+    ["drain --anyway", /web1 +h1 .* boot .*\nh1, this host, will move all its guests away and accept none\./],
+    ["confirm-dead h3 --i-have-fenced h3", /^h3 is fenced\. Other hosts may immediately start: web3\./],
+    [
+      "takeover web3 --from h3 --i-have-fenced h3",
+      /^web3 of h3 starts on h1\. If h3 is still running, it runs on two hosts\./,
+    ],
   ])("%s says what follows, and does nothing unless a person says yes", async (line, told) => {
     const refused = await berth(line, ["n"]);
     expect(refused.exitCode).toBe(6);

@@ -58,5 +58,5 @@ function emacs(...args: readonly string[]) {
 test("Emacs shows findings and explanations with the set-up of the manual", { timeout: 240_000 }, () => {
   const { stderr } = emacs("-l", "visit.el");
   expect(stderr).toMatch(/^line 6: .*no attribute environment_typ/m);
-  expect(stderr).toContain("Class that holds on the host that is to run the guest");
+  expect(stderr).toContain("Class that is defined on the host that should run the guest");
 });

@@ -52,10 +52,10 @@ describe("a fleet with a silent host", () => {
     const { items, partial, unreachable, asSeenBy } = JSON.parse(stdout);
     expect(asSeenBy).toBe("h1");
     expect(partial).toBe(true);
-    expect(unreachable).toEqual([{ host: "h3", reason: "h3 unheard 42s", age_seconds: 42 }]);
+    expect(unreachable).toEqual([{ host: "h3", reason: "h3 unreachable 42s", age_seconds: 42 }]);
     expect(items.map((item: { state: string; state_reason: string }) => [item.state, item.state_reason])).toEqual([
-      ["unknown", "h3 unheard 42s"],
-      ["unknown", "h3 unheard 42s"],
+      ["unknown", "h3 unreachable 42s"],
+      ["unknown", "h3 unreachable 42s"],
     ]);
   });
 
@@ -101,7 +101,7 @@ describe("a fleet with a silent host", () => {
     });
     agent.show(fleetSnapshot({ upMs: 5_000, peers: never, gossip: gossip.map((word) => ({ ...word, ageMs: 10 })) }));
     expect((await berth("get guests web3 --no-headers")).stdout).toMatch(
-      /^web3 +h3 +unknown \(h3 never heard\) +running +h3 +5s\n$/,
+      /^web3 +h3 +unknown \(h3 never reached\) +running +h3 +5s\n$/,
     );
   });
 
@@ -110,7 +110,7 @@ describe("a fleet with a silent host", () => {
     agent.show(
       fleetSnapshot({ peers: peers.map((peer) => ({ ...peer, heardBy: peer.state === "down" ? ["h2"] : [] })) }),
     );
-    expect((await berth("status")).stdout).toContain("h3 unheard 42s, h2 can hear it");
+    expect((await berth("status")).stdout).toContain("h3 unreachable 42s, reachable from h2");
     expect(await berth("confirm-dead h3 --i-have-fenced h3 --operator ann")).toMatchObject({
       exitCode: 6,
       stderr: expect.stringContaining("h3 is reachable from h2, though not from h1"),
@@ -169,7 +169,7 @@ describe("names", () => {
   it("that are not known are exit code 4, with what was probably meant", async () => {
     expect(await berth("get guests web9")).toMatchObject({
       exitCode: 4,
-      stderr: 'berth get: no guest "web9" in the fleet, as far as h1 hears\n  Did you mean web1?\n',
+      stderr: 'berth get: no guest "web9" in the fleet, as seen by h1\n  Did you mean web1?\n',
     });
     expect((await berth("describe guest/web9")).exitCode).toBe(4);
     expect((await berth("explain web1 --on h9")).exitCode).toBe(4);
@@ -225,9 +225,9 @@ describe("a host that hears no other", () => {
     const { peers } = fleetSnapshot();
     agent.show(fleetSnapshot({ peers: peers.map((peer) => ({ ...peer, state: "down" as const })) }));
     const { stdout } = await berth("status");
-    expect(stdout).toContain("no other host is heard: h1 is cut off, or the hosts have new addresses");
-    expect(stdout).toContain("`peer_addresses` in the configuration of each host");
+    expect(stdout).toContain("no other host is reachable: h1 is partitioned, the hosts have new addresses");
+    expect(stdout).toContain("set `peer_addresses` on each host");
     agent.show(fleetSnapshot({ peers: peers.map((peer) => ({ ...peer, state: "down" as const })), upMs: 3_000 }));
-    expect((await berth("status")).stdout).not.toContain("no other host is heard");
+    expect((await berth("status")).stdout).not.toContain("no other host is reachable");
   });
 });

@@ -53,7 +53,7 @@ describe("the fleet's plan", () => {
     const { exitCode, stdout, stderr } = await plan("--without h2 -o json");
     expect({ exitCode, items: rows(stdout) }).toMatchObject({ exitCode: 0, items: { web2: "h1", batch1: null } });
     expect(Object.keys(rows(stdout))).not.toContain("web1");
-    expect(stderr).toContain("1 guest no other host could run: batch1.");
+    expect(stderr).toContain("1 guest that no other host could run: batch1.");
   });
 
   it("warns where the loss would cost the majority of the voters", async () => {

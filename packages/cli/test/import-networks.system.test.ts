@@ -89,5 +89,5 @@ it("says that a network without autostart is left out, and how to include it", a
   await first.virsh("net-autostart", "--disable", "office");
   const { stdout, stderr } = await berth(first, "import", "web", "--host", "any");
   expect(stdout).not.toContain("kvm_net");
-  expect(stderr).toMatch(/Network office is left out.*`virsh net-autostart office`/s);
+  expect(stderr).toMatch(/Network office was skipped.*`virsh net-autostart office`/s);
 });

@@ -48,8 +48,8 @@ it("writes policy after which a pass changes nothing, and the guests never notic
   expect(written).toMatchObject({ exitCode: 0 });
   const notes = written.stderr.trim().split("\n");
   expect(notes).toEqual([
-    "The policy holds passwords of web 1, web.1: let only root read it.",
-    "Left out, for they are off: spare. Berth leaves them alone.",
+    "The policy contains passwords of web 1, web.1: make it readable by root only.",
+    "Skipped because they are off: spare. Berth will not manage them.",
   ]);
   const file = join(folder, "guests.cf");
   writeFileSync(file, written.stdout);
@@ -83,7 +83,7 @@ it("says what there is where no guest is named, or one that is not there", async
   expect(await run(["import", ...there])).toMatchObject({
     exitCode: 64,
     stdout: "",
-    stderr: expect.stringMatching(/no guest is named[\s\S]*spare[\s\S]*--all/),
+    stderr: expect.stringMatching(/no guest was specified[\s\S]*spare[\s\S]*--all/),
   });
   expect(await run(["import", "web2", ...there])).toMatchObject({ exitCode: 4, stdout: "" });
 });

@@ -34,7 +34,7 @@ describe("berth fleet key", () => {
     expect((await berth("fleet role h3 member", "h2")).exitCode).toBe(5);
     expect(await berth(`fleet key import ${copy}`, "h2")).toMatchObject({
       exitCode: 0,
-      stderr: "h2 signs for fleet shop from now on.\n",
+      stderr: "h2 can now sign for fleet shop.\n",
     });
     expect((await berth("fleet remove h1 --force --reason lost", "h2")).exitCode).toBe(0);
     expect(openFleetHome(join(folder, "h2")).members.members.map(({ hostId }) => hostId)).not.toContain("h1");
@@ -73,11 +73,11 @@ describe("berth fleet key", () => {
     expect(await berth(`fleet key export ${copy}`)).toMatchObject({ exitCode: 1 });
     chmodSync(copy, 0o644);
     expect((await berth(`fleet key import ${copy}`, "h2")).stderr).toMatch(
-      /may be read by other users.*\n.*chmod 0600/,
+      /is readable by other users.*\n.*chmod 0600/,
     );
     chmodSync(copy, 0o600);
     await berth("keys rotate");
-    expect((await berth(`fleet key import ${copy}`)).stderr).toContain("signs nothing any more");
+    expect((await berth(`fleet key import ${copy}`)).stderr).toContain("is obsolete");
     writeFileSync(copy, "{}", { mode: 0o600 });
     expect(await berth(`fleet key import ${copy}`)).toMatchObject({ exitCode: 1 });
     expect(await berth(`fleet key import ${join(folder, "none")}`)).toMatchObject({ exitCode: 4 });

@@ -112,7 +112,7 @@ test("what may stand at a place is offered", async () => {
 
 test("a word is explained", async () => {
   const hover: Hover = await client.sendRequest("textDocument/hover", at("environment_|host"));
-  expect(hover.contents).toMatchObject({ value: expect.stringContaining("the host that is to run the guest") });
+  expect(hover.contents).toMatchObject({ value: expect.stringContaining("the host that should run the guest") });
   const value: Hover = await client.sendRequest("textDocument/hover", at("$(si|ze)"));
   expect(value.contents).toMatchObject({ value: expect.stringContaining("262144") });
 });

@@ -46,7 +46,7 @@ describe("berth fleet members", () => {
     );
     expect(stdout).toMatch(/^h1 +voter +yes/m);
     expect(stdout).toMatch(/^h4 +voter +no/m);
-    expect(stderr).toContain("No agent runs here");
+    expect(stderr).toContain("No agent is running here");
   });
 });
 
@@ -55,7 +55,7 @@ describe("berth fleet remove", () => {
     ["h2", /it owns guest web2 and it is one of the voters/],
     ["h3", /it owns guest web3/],
     ["w", /it is one of the voters/],
-    ["h1", /this very host, which signs/],
+    ["h1", /is this host, which signs/],
   ])("refuses %s with exit code 6, with the reason and the way out", async (host, why) => {
     const { exitCode, stderr } = await berth(`fleet remove ${host}`);
     expect(exitCode).toBe(6);
@@ -74,7 +74,7 @@ describe("berth fleet remove", () => {
     expect(await berth("forget h3")).toMatchObject({ exitCode: 6, stderr: expect.stringContaining("owns guest web3") });
     expect(await berth("forget h4")).toMatchObject({
       exitCode: 0,
-      stderr: expect.stringContaining("whose guests pause"),
+      stderr: expect.stringContaining("its guests pause"),
     });
     expect(namesOn("h1")).toEqual(["h1", "h2", "w", "h3"]);
   });
@@ -82,7 +82,7 @@ describe("berth fleet remove", () => {
   it("removes the host on which the operator insists, and writes down who and why", async () => {
     const { exitCode, stderr } = await berth("fleet remove h2 --force");
     expect(exitCode).toBe(64);
-    expect(stderr).toContain("--reason TEXT is needed");
+    expect(stderr).toContain("--force requires --reason TEXT");
     expect((await berth("fleet remove h2 --force --reason burnt")).exitCode).toBe(0);
     expect(namesOn("h1")).not.toContain("h2");
     const line = JSON.parse(readFileSync(join(folder, "h1", "fleet-audit.jsonl"), "utf8"));
@@ -126,8 +126,8 @@ describe("berth fleet address", () => {
 
 describe("berth fleet role and voters", () => {
   it("change what a host may be, once", async () => {
-    expect((await berth("fleet role h3 member")).stderr).toBe("h3 is member now.\n");
-    expect((await berth("fleet role h3 member")).stderr).toBe("h3 is member already.\n");
+    expect((await berth("fleet role h3 member")).stderr).toBe("h3 is now member.\n");
+    expect((await berth("fleet role h3 member")).stderr).toBe("h3 is already member.\n");
     expect(openFleetHome(join(folder, "h1")).members).toMatchObject({ number: 2 });
   });
 
@@ -158,12 +158,12 @@ describe("berth token", () => {
   it("makes tokens that are shown once, lists them without their secrets, and revokes them", async () => {
     const { stdout: token, stderr } = await berth("token create --ttl 2h --role member");
     expect(token).toMatch(/^berth1-\S+\n$/);
-    expect(stderr).toMatch(/good for 2h. Not shown again/);
+    expect(stderr).toMatch(/valid for 2h. Not shown again/);
     const { stdout } = await berth("token list -o json");
     const [item] = JSON.parse(stdout).items;
     expect(item).toMatchObject({ state: "open", role: "member", for: null, expires: "1970-01-01T02:00:00.000Z" });
     expect(stdout).not.toContain(token.trim());
-    expect((await berth(`token revoke ${item.id}`)).stderr).toBe("1 token is worthless now.\n");
+    expect((await berth(`token revoke ${item.id}`)).stderr).toBe("1 token was revoked.\n");
     expect((await berth("token list")).stdout).toMatch(/revoked/);
   });
 
@@ -221,15 +221,15 @@ describe("berth fleet init, join and leave", () => {
     ]);
     expect(exitCode).toBe(0);
     expect(stdout).toMatch(/^(berth1-\S+\n){2}$/);
-    expect(stderr).toMatch(/n1 has its key and its vote/);
+    expect(stderr).toMatch(/n1 has its key and is its first voter/);
     expect(existsSync(join(folder, "new", "network.key"))).toBe(true);
-    expect((await run(["fleet", "init", ...at])).stderr).toMatch(/belongs to fleet berth-[0-9a-f]{8} already, as n1/);
+    expect((await run(["fleet", "init", ...at])).stderr).toMatch(/already a member of fleet berth-[0-9a-f]{8}, as n1/);
   });
 
   it.each([
-    ["fleet join berth1-nonsense", /not whole/],
-    ["fleet join hello", /no join token/],
-    ["fleet init --host h9", /belongs to fleet shop already, as h1/],
+    ["fleet join berth1-nonsense", /truncated or corrupted/],
+    ["fleet join hello", /not a join token/],
+    ["fleet init --host h9", /already a member of fleet shop, as h1/],
   ])("%s is refused with a clear sentence", async (line, why) => {
     expect(await berth(line)).toMatchObject({ exitCode: 1, stderr: expect.stringMatching(why) });
   });
@@ -237,7 +237,7 @@ describe("berth fleet init, join and leave", () => {
   it("leave is refused while the host is on the list, and moves everything aside when the operator insists", async () => {
     expect(await berth("fleet leave", "h3")).toMatchObject({
       exitCode: 6,
-      stderr: expect.stringMatching(/still on the list/),
+      stderr: expect.stringMatching(/still on the member list/),
     });
     expect((await berth("fleet leave --force --reason moved", "h3")).exitCode).toBe(0);
     expect(() => openFleetHome(join(folder, "h3"))).toThrow(expect.objectContaining({ code: "FLEET_ABSENT" }));

@@ -82,7 +82,7 @@ describe("what is asked for in order", () => {
     });
     expect(exitCode).toBe(0);
     expect(stderr).toContain("h2 still owns 1 guest: web2\n");
-    expect(stderr).toContain("h2 owns no guest any more.\n");
+    expect(stderr).toContain("h2 no longer owns any guest.\n");
   });
 
   it("takes the user who is signed in as the operator who vouches", async () => {
@@ -126,13 +126,13 @@ describe("what is asked for in order", () => {
     });
     expect(exitCode).toBe(0);
     expect(stderr).toContain("h1 still owns 2 guests: db1, web1\n");
-    expect(stderr).toContain("h1 owns no guest any more.\n");
+    expect(stderr).toContain("h1 no longer owns any guest.\n");
   });
 
   it("drain --wait gives up waiting after its time, and says that the drain goes on", async () => {
     const { exitCode, stderr } = await berth("drain --wait --timeout 0s");
     expect(exitCode).toBe(1);
-    expect(stderr).toContain("not done within 0s: h1 still owns 2 guests: db1, web1; the drain goes on");
+    expect(stderr).toContain("not done within 0s: h1 still owns 2 guests: db1, web1; the drain continues");
   });
 });
 
@@ -160,7 +160,7 @@ describe("what is refused for safety, with exit code 6", () => {
       /it would stay off: the policy of h1 does not promise web1/,
     ],
     ["release web1", () => majorityLost(), /no other host would take web1, so it would stay off: h2: /],
-    ["release web1 --to h3", () => {}, /h3 would not take web1: it is unreachable \(h3 unheard 42s\)/],
+    ["release web1 --to h3", () => {}, /h3 would not take web1: it is unreachable \(h3 unreachable 42s\)/],
     ["release web1 --to w", () => {}, /w would not take web1/],
     [
       "reset-quorum --dead h3 --i-have-fenced h3 --operator ann --reason fire --confirm shop",
@@ -264,15 +264,17 @@ describe("reload", () => {
     const { exitCode, stderr } = await berth("reload");
     expect(exitCode).toBe(1);
     expect(stderr).toContain("site.cf:3:5: error: a semicolon is missing [SYNTAX]\n");
-    expect(stderr).toContain("the one before stays in force");
-    expect((await berth("status")).stdout).toContain("The newest policy has errors; the one before is in force");
+    expect(stderr).toContain("the previous policy stays in force");
+    expect((await berth("status")).stdout).toContain(
+      "The newest policy has errors; the previous policy stays in force",
+    );
   });
 });
 
 describe("what another host does not do", () => {
   type Outcome = Parameters<ShownAgent["answerOrders"]>[0];
   it.each<[Outcome, number, RegExp]>([
-    [{ kind: "refused", reason: "it does not own web2" }, 1, /h2 refuses: it does not own web2/],
+    [{ kind: "refused", reason: "it does not own web2" }, 1, /h2 refused: it does not own web2/],
     [{ kind: "unknown-host" }, 4, /the fleet of h1 has no member "h2"[\s\S]*the members are h1, h2, h3, w/],
     [{ kind: "not-entitled", who: "h1" }, 5, /h1 is an observer or no longer a member/],
     [

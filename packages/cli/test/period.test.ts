@@ -4,7 +4,7 @@ import { parseEnd, parseMoment, parsePeriod } from "../src/period.ts";
 test("an end is the next time that the clock shows it, and never a date gone by", () => {
   const at = (day: number, hour: number) => new Date(2026, 4, day, hour).getTime();
   expect(["23:00", "04:00"].map((text) => parseEnd("--until", text, at(31, 22)))).toEqual([at(31, 23), at(32, 4)]);
-  expect(() => parseEnd("--until", "2026-05-31 04:00", at(31, 22))).toThrow("no time ahead");
+  expect(() => parseEnd("--until", "2026-05-31 04:00", at(31, 22))).toThrow("not a future time");
 });
 
 test.each([

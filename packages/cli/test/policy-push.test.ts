@@ -176,7 +176,9 @@ describe("a rollback", () => {
     const first = await berth("rollback", []);
     expect(first).toMatchObject({ exitCode: 0, stderr: expect.not.stringContaining("withdrawn") });
     const second = await berth("rollback", ["n"]);
-    expect(second.stderr).toMatch(/^Back to policy 2\.\nThat policy was withdrawn by ada at .*, with policy 3\./);
+    expect(second.stderr).toMatch(
+      /^Rolling back to policy 2\.\nThat policy was withdrawn by ada at .*, with policy 3\./,
+    );
     expect((await berth("rollback --dry-run")).stderr).toContain("withdrawn");
     expect([second.exitCode, signed()]).toEqual([6, [3, 2, 1]]);
     expect(await berth("rollback")).toMatchObject({ exitCode: 0, stderr: expect.stringContaining("withdrawn") });

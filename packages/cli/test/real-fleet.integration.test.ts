@@ -64,7 +64,7 @@ describe("a real fleet", () => {
 
   it("is told alike by every host", async () => {
     await allAgree();
-    expect((await berth("h1", "doctor")).stdout).toMatch(/^agent +ok +fleet simulation, 2 of 2 other hosts heard/m);
+    expect((await berth("h1", "doctor")).stdout).toMatch(/^agent +ok +fleet simulation, 2 of 2 other hosts reachable/m);
     const status = await statusOn("h2");
     expect(status).toMatchObject({
       fleet: "simulation",
@@ -98,10 +98,10 @@ describe("a real fleet", () => {
     const { name, host: from } = (await guestsOn("h1"))[0] ?? {};
     expect((await berth("h2", `move ${name} --bandwidth fast`)).exitCode).toBe(64);
     expect((await berth("h2", `move ${name} --to ${from}`)).exitCode).toBe(6);
-    expect((await berth("h2", `move ${name} --cancel`)).stderr).toContain("is not moving");
+    expect((await berth("h2", `move ${name} --cancel`)).stderr).toContain("is not migrating");
     const [act] = JSON.parse((await berth("h2", `move ${name} -o json`)).stdout).items;
     expect(act).toMatchObject({ act: "move", outcome: "done", how: "live", from });
-    expect((await berth(act.to, `events ${name}`)).stdout).toContain(`has come live from ${from}`);
+    expect((await berth(act.to, `events ${name}`)).stdout).toContain(`migrated live from ${from}`);
   });
 
   it("keeps a guest whose drain is taken back, and boots one whose time for a live move is up", async () => {
@@ -112,11 +112,11 @@ describe("a real fleet", () => {
     await berth("h1", `drain ${from} --bandwidth 1`);
     await expect.poll(moves).toMatch(/memory +memory \d+% of/);
     await berth("h1", `undrain ${from}`);
-    await expect.poll(moves).toMatch(/failed +the move is no longer wanted/);
+    await expect.poll(moves).toMatch(/failed +the migration is no longer needed/);
     await allAgree();
     expect((await guestsOn("h1"))[0]).toMatchObject({ host: from, epoch: guest?.epoch });
     const late = await berth(from, "drain --anyway --bandwidth 1 --boot-after 2s --wait --timeout 30s");
-    expect(late).toMatchObject({ exitCode: 0, stderr: expect.stringContaining(`${guest?.name} is shut down`) });
+    expect(late).toMatchObject({ exitCode: 0, stderr: expect.stringContaining(`${guest?.name} was shut down`) });
     await berth(from, "undrain");
     await allAgree();
   });
@@ -151,7 +151,7 @@ describe("a real fleet", () => {
     sim("kill", "h2");
     await vi.waitFor(async () => {
       const hosts = await berth("h1", "get hosts h2");
-      expect(hosts.stdout).toMatch(/unknown \(h2 unheard \d+s\)/);
+      expect(hosts.stdout).toMatch(/unknown \(h2 unreachable \d+s\)/);
     }, patience);
     await vi.waitFor(async () => {
       expect(Object.values(await placesOn("h1")).filter((place) => !/^running h[13]$/.test(place))).toEqual([]);

@@ -85,7 +85,7 @@ it("three commands make a fleet of two hosts and a witness; all three vote, also
   });
   ground.startAgent("h2");
   const witness = await ground.berth("w", "fleet", "join", second, "--witness", "--host", "w", ...listen());
-  expect(witness).toMatchObject({ exitCode: 0, stderr: expect.stringContaining("as witness, beside h1, h2") });
+  expect(witness).toMatchObject({ exitCode: 0, stderr: expect.stringContaining("as witness, with h1, h2") });
   ground.startAgent("w");
   const votersSeenBy = async (host: string) => {
     const { claims } = await ground.client(host).snapshot();
@@ -105,6 +105,6 @@ it("three commands make a fleet of two hosts and a witness; all three vote, also
   const replay = await ground.berth("h4", "fleet", "join", first, "--host", "h4", "--wait", "5s", ...listen());
   expect(replay).toMatchObject({
     exitCode: 1,
-    stderr: expect.stringMatching(/used already, by h2|cannot reach the inviting host/),
+    stderr: expect.stringMatching(/already used by h2|cannot reach the inviting host/),
   });
 }, 180_000);

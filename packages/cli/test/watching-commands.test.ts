@@ -53,7 +53,7 @@ describe("watching", () => {
       signal: interrupt.signal,
       onOutput: (text) => {
         if (text.startsWith("NAME")) void agent.close();
-        if (text.includes("trying again")) interrupt.abort();
+        if (text.includes("retrying")) interrupt.abort();
       },
     });
     expect({ exitCode, told: stderr.includes("no agent answers") }).toEqual({ exitCode: 0, told: true });

@@ -31,7 +31,7 @@ describe("without an agent", () => {
     ]) {
       const { exitCode, stdout, stderr } = await run([...line.split(" "), "--socket", socket]);
       expect({ line, exitCode, stdout }).toEqual({ line, exitCode: 3, stdout: "" });
-      expect(stderr).toContain(`no agent answers at ${socket}: there is no socket (AGENT_UNREACHABLE)`);
+      expect(stderr).toContain(`no agent answers at ${socket}: the socket does not exist (AGENT_UNREACHABLE)`);
       expect(stderr).toContain("systemctl start berth-agent");
     }
   });
@@ -52,10 +52,10 @@ describe("without an agent", () => {
     });
     const { exitCode, stderr } = await run(["get", "hosts", "--config", config]);
     expect(exitCode).toBe(1);
-    expect(stderr).toContain("this host belongs to no fleet");
+    expect(stderr).toContain("this host is not in a fleet");
     const status = await run(["status", "--config", config]);
     expect(status.exitCode).toBe(3);
-    expect(status.stderr).toContain("and it belongs to no fleet\n  `berth fleet init` makes one of it");
+    expect(status.stderr).toContain("and it is not in a fleet\n  `berth fleet init` creates a fleet");
     writeFileSync(join(folder, "fleet.json"), "{}");
     expect((await run(["get", "guests", "--config", config])).exitCode).toBe(3);
     expect((await run(["get", "guests", "--local", "--config", config])).exitCode).toBe(0);

@@ -45,7 +45,7 @@ describe("a connection to vSphere", () => {
     chmodSync(file, 0o600);
     writeFileSync(file, "user: berth\nsecret word\n");
     const refused = openOnce(uri);
-    await expect(refused).rejects.toMatchObject({ message: expect.stringContaining("does not hold a user") });
+    await expect(refused).rejects.toMatchObject({ message: expect.stringContaining("does not contain a user") });
     await expect(refused).rejects.not.toMatchObject({ message: expect.stringContaining("secret word") });
     writeFileSync(file, "user: berth\npassword: wrong\n");
     await expect(openOnce(uri)).rejects.toMatchObject({ message: expect.stringContaining("InvalidLogin") });

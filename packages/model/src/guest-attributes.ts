@@ -46,7 +46,7 @@ const rows = [
     place: "promise",
     type: "class",
     default: "required",
-    doc: "Class that holds on the host that is to run the guest; elsewhere the guest is down or suspended.",
+    doc: "Class that is defined on the host that should run the guest; elsewhere the guest is down or suspended.",
   },
   {
     name: "environment_state",
@@ -89,7 +89,7 @@ const rows = [
     type: "int",
     range: [1, cpusMax],
     default: "1 for a new guest",
-    doc: "Virtual processors.",
+    doc: "Virtual CPUs.",
   },
   {
     name: "env_memory",
@@ -98,7 +98,7 @@ const rows = [
     type: "int",
     range: [1, memoryKibMax],
     default: "1 GiB for a new guest",
-    doc: "Memory in KiB. A suffix multiplies once more: 512M is 512 GiB, and is warned of.",
+    doc: "Memory in KiB. A suffix multiplies the value again: 512M is 512 GiB, and causes a warning.",
   },
   {
     name: "env_disk",
@@ -107,7 +107,7 @@ const rows = [
     type: "int",
     range: [1, diskMbMax],
     default: "no disk",
-    doc: "Size of the guest's disk in MB; a qcow2 volume of that many MiB is made where there is none.",
+    doc: "Size of the guest's disk in MB; a qcow2 volume of that many MiB is created if none exists.",
   },
   {
     name: "env_baseline",
@@ -122,7 +122,7 @@ const rows = [
     field: "spec",
     place: "environment_resources",
     type: "spec",
-    default: "a definition made for the type and size",
+    default: "a definition generated from the type and size",
     doc: "libvirt XML, or for ec2 the JSON of a RunInstances request; or the absolute path of a file that holds it.",
   },
   {
@@ -164,7 +164,7 @@ const rows = [
     type: "option",
     options: ["fix", "warn", "nop"],
     default: "fix",
-    doc: "warn and nop change nothing and say what would change.",
+    doc: "warn and nop change nothing and report what would change.",
   },
   {
     name: "ifelapsed",
@@ -173,7 +173,7 @@ const rows = [
     type: "int",
     range: [0, minutesMax],
     default: "0, or what body agent control says",
-    doc: "Minutes that pass between two evaluations.",
+    doc: "Minimum number of minutes between two evaluations.",
   },
   {
     name: "expireafter",

@@ -267,7 +267,7 @@ export class Libp2pNetwork implements PeerNetwork, NoticeChannel {
     const list = new MemberList({ host: this.self, peerId: this.peerId }, members);
     for (const [host, fault] of list.faults) {
       if (before?.faults.get(host) === fault) continue;
-      this.#tally.warn("malformed", `an address of ${host} on the member list is left out: ${fault}`, host);
+      this.#tally.warn("malformed", `an address of ${host} on the member list is ignored: ${fault}`, host);
     }
     return list;
   }
@@ -340,7 +340,7 @@ export class Libp2pNetwork implements PeerNetwork, NoticeChannel {
 /** libp2p's own message names its settings, which mean nothing to an operator. */
 function listenFailure(error: unknown): string {
   const reason = reasonOf(error);
-  if (reason.includes("EADDRINUSE")) return "another program has this port";
+  if (reason.includes("EADDRINUSE")) return "another program is using this port";
   if (reason.includes("EADDRNOTAVAIL")) return "this host has no such address";
-  return reason.includes("EACCES") ? "ports below 1024 are for root" : reason;
+  return reason.includes("EACCES") ? "ports below 1024 require root" : reason;
 }

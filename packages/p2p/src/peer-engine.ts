@@ -160,8 +160,8 @@ export class PeerEngine {
       this.#records.delete(host);
       this.#peerIds.delete(record.member.peerId);
       this.#silence.tellDown(record, "removed");
-      this.links.get(host)?.end(new AgentError("ABORTED", "no member any more"));
-      cut(this.#connections(record.member), "no member any more");
+      this.links.get(host)?.end(new AgentError("ABORTED", "no longer a member"));
+      cut(this.#connections(record.member), "no longer a member");
     }
   }
 
@@ -309,7 +309,11 @@ export class PeerEngine {
       const { protocols } = await this.node.services.identify.identify(connection, { signal });
       if (names.majors.some((major) => protocols.includes(names.messages(major)))) return undefined;
       this.#record(member).incompatible(clock.nowMs);
-      tally.warn("incompatible", `${member.hostId} speaks none of the versions ${names.majors}`, member.hostId);
+      tally.warn(
+        "incompatible",
+        `${member.hostId} supports none of the protocol versions ${names.majors}`,
+        member.hostId,
+      );
       return "incompatible";
     } catch (error) {
       if (!(error instanceof Error) || error.name !== "UnsupportedProtocolError") return undefined;

@@ -60,7 +60,7 @@ export function describeStep(step: Step): string {
     case "remove-managed-save":
       return `drop the saved memory of ${step.domain}`;
     case "set-vcpus":
-      return `set ${step.domain} to ${step.count} processors${scopeOf(step)}`;
+      return `set ${step.domain} to ${step.count} CPUs${scopeOf(step)}`;
     case "set-memory":
       return `set ${step.domain} to ${step.kib} KiB of memory${scopeOf(step)}`;
     case "change-device":
@@ -70,11 +70,11 @@ export function describeStep(step: Step): string {
     case "set-iothreads":
       return `change the I/O threads of ${step.domain} now`;
     case "pin-thread":
-      return `pin a thread of ${step.domain} to ${step.processors === undefined ? "all processors" : `processors ${step.processors}`} now`;
+      return `pin a thread of ${step.domain} to ${step.processors === undefined ? "all CPUs" : `CPUs ${step.processors}`} now`;
     case "limit-disk":
       return `limit disk ${step.disk} of ${step.domain} now`;
     case "limit-guest":
-      return `limit what ${step.domain} uses of the host's ${step.of === "cpu" ? "processors" : "memory"} now`;
+      return `limit what ${step.domain} uses of the host's ${step.of === "cpu" ? "CPUs" : "memory"} now`;
     case "set-domain-autostart":
       return `turn autostart of ${step.domain} ${step.autostart ? "on" : "off"}`;
     case "create-volume":

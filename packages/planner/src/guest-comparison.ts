@@ -78,11 +78,11 @@ export function compareGuest(
 
 /** It is there, and the hypervisor would not say what it is. */
 export function notTold(name: string, reason: string): PlanFailure {
-  return { code: "XML_NOT_FETCHED", message: `The definition of ${name} is not told: ${reason}` };
+  return { code: "XML_NOT_FETCHED", message: `The definition of ${name} is not available: ${reason}` };
 }
 
 function vanished(name: string): GuestComparison {
-  const message = `The definition of ${name} could not be fetched: it changed while it was looked at. The next pass sees what became of it.`;
+  const message = `The definition of ${name} could not be fetched: it changed during the read. The next pass tries again.`;
   return { ok: false, failure: { code: "XML_NOT_FETCHED", message } };
 }
 
@@ -122,7 +122,7 @@ function compare(
 
 /** The hypervisor does not take the definition that policy states. */
 export function notTaken(name: string, reason: string): PlanFailure {
-  return { code: "SPEC_INVALID", message: `The definition of ${name} is not taken: ${reason}` };
+  return { code: "SPEC_INVALID", message: `The definition of ${name} was rejected: ${reason}` };
 }
 
 function observedRoot(xml: string): XmlElement | string {
@@ -147,7 +147,7 @@ export function specRoot(promise: {
 export function uuidFailure(wanted: XmlElement, name: string, observedUuid: string): PlanFailure | undefined {
   const stated = conflictingUuid(wanted, observedUuid);
   if (stated === undefined) return undefined;
-  const message = `Policy states UUID ${stated} for ${name}, but the hypervisor has ${name} with UUID ${observedUuid}. Take <uuid> out of the policy, or remove the other definition by hand.`;
+  const message = `Policy states UUID ${stated} for ${name}, but the hypervisor has ${name} with UUID ${observedUuid}. Remove <uuid> from the policy, or undefine the existing guest.`;
   return { code: "UUID_MISMATCH", message };
 }
 

@@ -70,7 +70,7 @@ export function definitionWork(
 }
 
 const unaskedWarning =
-  "the policy was not applied here yet, and a dry run does not ask the hypervisor how it reads it: some of these differences may be none";
+  "the policy has not been applied here yet, and a dry run does not ask the hypervisor to normalize it: some of these differences may not be real";
 
 /** In a dry run policy's words stand beside the hypervisor's, which leaves out what is the default, or unknown to it. */
 function isUnasked({ promise }: GuestIntent, { applied, reading }: GuestTexts, { mergedXml }: Compared): boolean {
@@ -88,7 +88,7 @@ function diskSize(intent: GuestIntent, { xml, settings, staysActive }: Definitio
   }
   const what = `env_disk: ${resources.diskMb} MiB wanted, ${now / mebibyte} MiB now`;
   if (capacityBytes < now) {
-    const warning = `${what}: ${path} is not made smaller, for the data behind its new end would be lost`;
+    const warning = `${what}: ${path} is not shrunk, because data beyond the new size would be lost`;
     return { steps: [], warnings: [warning] };
   }
   const step: Step = {
@@ -148,7 +148,7 @@ function keepTransient(intent: GuestIntent, texts: GuestTexts): DefinitionWork {
   const { name } = intent.promise;
   if (intent.goal === "deleted") return nothing;
   if (texts.inactive === undefined) {
-    const message = `The definition of ${name} could not be fetched: it changed while it was looked at.`;
+    const message = `The definition of ${name} could not be fetched: it changed during the read.`;
     return { ...nothing, failure: { code: "XML_NOT_FETCHED", message } };
   }
   return { steps: [defineTransient(name, texts.inactive)], pending: [] };
@@ -180,7 +180,7 @@ export function missingVolume(
   const { diskMb, baseline } = intent.promise.resources;
   if (intent.mayHaveRun) {
     const { name } = intent.promise;
-    const message = `${path} is not here, and ${name} may have run with it before: it gets no empty disk. Mount the storage that the hosts share, or give it a new disk with \`berth accept-data ${name}\` or meta data=disposable.`;
+    const message = `${path} is missing, and ${name} may have used it before, so no empty disk is created. Mount the shared storage, or give the guest a new disk with \`berth accept-data ${name}\` or meta data=disposable.`;
     return { code: "DISK_MISSING", message };
   }
   const format = baseline === undefined ? undefined : imageFormats[baseline.slice(baseline.lastIndexOf("."))];
@@ -210,7 +210,7 @@ function savedPending(start: StartState, compared: Compared): PendingChange[] {
   if (!start.managedSave) return [];
   return compared.differences.map((difference) => ({
     what: describeDifference(difference),
-    why: "its memory was saved with the hardware of then",
+    why: "its memory was saved with its previous hardware",
     tag: "next boot",
   }));
 }

@@ -25,7 +25,7 @@ export interface GuestIntent {
 }
 
 /** Ownership of a guest of which nothing was said. */
-const unknownOwnership: Ownership = { kind: "elsewhere", reason: "nothing is known of its ownership" };
+const unknownOwnership: Ownership = { kind: "elsewhere", reason: "its owner is unknown" };
 
 /** What the promise comes to here, by class and ownership alone. */
 export function guestIntent(promise: GuestPromise, ownership: OwnershipMap, settings: PlannerSettings): GuestIntent {
@@ -34,7 +34,7 @@ export function guestIntent(promise: GuestPromise, ownership: OwnershipMap, sett
   const mayHaveRun = owned.kind === "holds" && (owned.mayHaveData ?? owned.epoch > 1);
   const facts = { promise, mayRun, hasPeers: owned.kind !== "sole", mayHaveRun };
   if (!mayRun && isManagedType(promise.type)) {
-    return { ...facts, goal: "unchanged", here: `as it is, for ${whyNotHere(promise, owned)}` };
+    return { ...facts, goal: "unchanged", here: `unchanged, because ${whyNotHere(promise, owned)}` };
   }
   switch (promise.state) {
     case "delete":
@@ -47,10 +47,10 @@ export function guestIntent(promise: GuestPromise, ownership: OwnershipMap, sett
     case "running": {
       if (mayRun) return { ...facts, goal: "running", here: "running" };
       if (promise.hostHolds && isUndecided(owned)) {
-        return { ...facts, goal: "unchanged", here: `as it is, for ${whyNotHere(promise, owned)}` };
+        return { ...facts, goal: "unchanged", here: `unchanged, because ${whyNotHere(promise, owned)}` };
       }
       const goal = settings.notOwnedState;
-      return { ...facts, goal, here: `${goal}, for ${whyNotHere(promise, owned)}` };
+      return { ...facts, goal, here: `${goal}, because ${whyNotHere(promise, owned)}` };
     }
   }
 }
@@ -60,11 +60,11 @@ function isUndecided(owned: Ownership): boolean {
 }
 
 function suspendedHere(promise: GuestPromise, owned: Ownership, mayRun: boolean): string {
-  return mayRun ? "suspended" : `suspended if it is there, for ${whyNotHere(promise, owned)}`;
+  return mayRun ? "suspended" : `suspended if it exists, because ${whyNotHere(promise, owned)}`;
 }
 
 function whyNotHere(promise: GuestPromise, owned: Ownership): string {
-  if (!promise.hostHolds) return `class ${promise.hostClass} does not hold here`;
+  if (!promise.hostHolds) return `class ${promise.hostClass} is not defined here`;
   if (owned.kind !== "elsewhere") return "it is owned here";
   return owned.owner === undefined ? owned.reason : `${owned.owner} owns it (${owned.reason})`;
 }

@@ -51,7 +51,7 @@ function whatStays(inactive: string | undefined, { managedSave }: StartState): s
   const parse = inactive === undefined ? undefined : parseXml(inactive);
   const files = parse?.ok === true ? filesOf(parse.root) : [];
   const stays = files.length === 0 ? "its disks stay" : `${files.join(", ")} stay`;
-  return managedSave ? `${stays}, its saved memory goes` : stays;
+  return managedSave ? `${stays}, its saved memory is deleted` : stays;
 }
 
 /** Steps towards a definition, for a guest that is there or not. */
@@ -121,7 +121,7 @@ function orderedSteps(
             domain,
             autostart: false,
             tag: "live",
-            reason: "libvirt must not start it by itself",
+            reason: "libvirt must not autostart it",
           },
         ]
       : [];
@@ -156,7 +156,7 @@ function prepare(
 /** libvirt refuses these, and a path made of such a name could lead anywhere. */
 function nameFailure(name: string): PlanFailure | undefined {
   if (name.trim() === name && name !== "" && name !== "." && name !== ".." && !/[/\n]/.test(name)) return undefined;
-  return { code: "NAME_UNUSABLE", message: `${JSON.stringify(name)} cannot be the name of a guest.` };
+  return { code: "NAME_UNUSABLE", message: `${JSON.stringify(name)} is not a valid guest name.` };
 }
 
 /** A guest of that name with another UUID than policy's is another guest; whatever is promised, it is not touched. */
@@ -178,8 +178,8 @@ function newGuest(intent: GuestIntent, context: GuestContext): Preparation {
   if (canBeBuilt(promise)) return builtGuest(intent, context);
   const message =
     promise.state === "create"
-      ? `${promise.name} is not there, and its promise does not say what it is. State env_spec, or resources.`
-      : `${promise.name} is not there, and its promise has no definition. State env_spec, or env_memory with the other resources, or environment_state "create".`;
+      ? `${promise.name} does not exist, and its promise does not define it. Set env_spec, or resources.`
+      : `${promise.name} does not exist, and its promise has no definition. Set env_spec, or env_memory with the other resources, or environment_state "create".`;
   return { steps: [], pending: [], warnings: [], failure: { code: "NO_DEFINITION", message } };
 }
 
@@ -190,7 +190,7 @@ function specifiedGuest(intent: GuestIntent, context: GuestContext): Preparation
   const wanted = withPatientDisks(withGuestIdentity(spec, promise.name, context.settings.identitySeed));
   const taken = context.namesByUuid.get(normalUuid(textOf(childNamed(wanted, "uuid") ?? wanted)) ?? "");
   if (taken !== undefined) {
-    const message = `The UUID of ${promise.name} is already that of ${taken}. Two guests cannot share one: if ${taken} is its old name, let it stop and type \`virsh domrename ${taken} ${promise.name}\`.`;
+    const message = `The UUID of ${promise.name} is already used by ${taken}. Two guests cannot share one: if ${taken} is its old name, stop it and run \`virsh domrename ${taken} ${promise.name}\`.`;
     return { steps: [], pending: [], warnings: [], failure: { code: "UUID_MISMATCH", message } };
   }
   const inForce = statedText(promise);
@@ -261,5 +261,5 @@ function networkWarnings(domain: XmlElement, context: GuestContext): string[] {
 }
 
 function defineStep(domain: string, wanted: XmlElement): Step {
-  return { kind: "define-domain", domain, xml: writeXml(wanted), tag: "live", reason: "it is not there" };
+  return { kind: "define-domain", domain, xml: writeXml(wanted), tag: "live", reason: "it does not exist" };
 }

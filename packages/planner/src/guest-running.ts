@@ -50,7 +50,7 @@ type GuestCall = DomainStep extends infer Step
     : never
   : never;
 
-const nextBoot = "only a start changes it";
+const nextBoot = "it takes effect only at a start";
 
 /** Compares and decides. Texts that cannot be read come to nothing. */
 export function runningWork({ domain, from, last, to, active, tried }: RunningRequest): RunningWork {
@@ -169,7 +169,7 @@ function memoryCall(path: string, wanted: DomainSize, now: DomainSize): GuestCal
 function moreMemory({ memoryKib }: DomainSize, now: DomainSize): GuestCall | string {
   const more = memoryKib - now.memoryKib;
   if (memoryKib > now.memoryMaximumKib) return `the running guest takes at most ${now.memoryMaximumKib} KiB`;
-  if (more % dimmKib !== 0) return `the running guest takes memory in pieces of ${dimmKib / 1024} MiB`;
+  if (more % dimmKib !== 0) return `the running guest takes memory in steps of ${dimmKib / 1024} MiB`;
   const target = newElement("target", {}, [
     newElement("size", { unit: "KiB" }, [String(more)]),
     newElement("node", {}, ["0"]),

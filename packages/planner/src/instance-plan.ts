@@ -48,11 +48,11 @@ export function instanceWork(
   if (!startsGuest(power)) return nothing;
   const read = requests?.get(name);
   if (read === undefined) {
-    const message = `${name} is not there, and its promise does not say what it is. State env_baseline with the id of an image, or env_spec.`;
+    const message = `${name} does not exist, and its promise does not define it. Set env_baseline to the id of an image, or set env_spec.`;
     return fail({ code: "NO_DEFINITION", message });
   }
   if ("refused" in read) return fail({ code: "SPEC_INVALID", message: read.refused });
-  const reason = `it is not there: ${instanceText(requestIn(read.xml))}`;
+  const reason = `it does not exist: ${instanceText(requestIn(read.xml))}`;
   return { ...nothing, steps: [{ kind: "define-domain", domain: name, xml: read.xml, tag: "live", reason }] };
 }
 
@@ -74,7 +74,7 @@ function instanceText(request: InstanceRequest): string {
 
 /** `2 processors and 2048 MiB`. */
 function sizeText({ cpus, memoryKib }: AskedSize): string {
-  return `${cpus} ${cpus === 1 ? "processor" : "processors"} and ${Math.ceil(memoryKib / 1024)} MiB`;
+  return `${cpus} ${cpus === 1 ? "CPU" : "CPUs"} and ${Math.ceil(memoryKib / 1024)} MiB`;
 }
 
 /** What an instance has for life, by the parameter that says so. */
@@ -100,7 +100,7 @@ function changes(
     ) {
       return [];
     }
-    const why = "an instance has it for life: delete the guest and create it anew";
+    const why = "it is fixed for the lifetime of an instance: delete the guest and create it again";
     return [{ what: `${key}: ${want} wanted, ${have} now`, why, tag: "restart" }];
   });
   const resize = typeChange(wanted, now);

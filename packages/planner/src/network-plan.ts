@@ -54,7 +54,7 @@ export function networkIntent(promise: NetworkPromise): NetworkIntent {
     case "create":
     case "running":
       if (promise.hostHolds) return { promise, goal: "active", here: "active" };
-      return { promise, goal: "inactive", here: `inactive, for class ${promise.hostClass} does not hold here` };
+      return { promise, goal: "inactive", here: `inactive, because class ${promise.hostClass} is not defined here` };
   }
 }
 
@@ -140,13 +140,13 @@ function identityFailure(intent: NetworkIntent, network: ObservedNetwork): PlanF
 function newNetwork(intent: NetworkIntent): NetworkWork {
   const { name, resources } = intent.promise;
   if (resources.spec === undefined) {
-    const message = `Network ${name} is not there, and its promise has no definition. State env_spec.`;
+    const message = `Network ${name} does not exist, and its promise has no definition. Set env_spec.`;
     return failed({ code: "NO_DEFINITION", message });
   }
   const wanted = specRoot(intent.promise);
   if ("code" in wanted) return failed(wanted);
   return {
-    steps: [define(name, writeXml(wanted), "it is not there"), autostart(name, true), start(name)],
+    steps: [define(name, writeXml(wanted), "it does not exist"), autostart(name, true), start(name)],
     pending: [],
     inForce: statedText(intent.promise),
   };
@@ -200,7 +200,7 @@ function inactiveNetwork(intent: NetworkIntent, network: ObservedNetwork, contex
 /** Where the class does not hold it is another host's, and stays without a word. */
 const cannotStop: PendingChange = {
   what: "inactive wanted, active now",
-  why: 'a switch of vSphere is active for as long as it is there; promise "delete" to remove it',
+  why: 'a vSphere switch is active as long as it exists; promise "delete" to remove it',
   tag: "network cut",
 };
 
@@ -289,7 +289,7 @@ function compareTexts(promise: NetworkPromise, uuid: string, texts: NetworkTexts
 function notFetched(name: string, context: NetworkContext): PlanFailure {
   const refused = context.xml.networks.refused?.get(name);
   if (refused !== undefined) return notTold(`network ${name}`, refused);
-  const message = `The definition of network ${name} could not be fetched: it changed while it was looked at.`;
+  const message = `The definition of network ${name} could not be fetched: it changed during the read.`;
   return { code: "XML_NOT_FETCHED", message };
 }
 
@@ -305,7 +305,7 @@ function define(network: string, xml: string, reason: string, tag: NetworkStep["
 }
 
 function autostart(network: string, on: boolean): NetworkStep {
-  const reason = on ? "it is promised to run, also after the host starts" : "it is not to run after the host starts";
+  const reason = on ? "it is promised to run, also after the host starts" : "it must not start with the host";
   return { kind: "set-network-autostart", network, autostart: on, tag: "live", reason };
 }
 

@@ -195,7 +195,7 @@ class PlanCheck {
       case "create-volume":
       case "grow-volume":
         if (!/^(?:\/|\[[^\]]+\] [^/])/.test(step.path) || step.path.split("/").includes("..")) {
-          this.add("VOLUME_PATH", name, `${step.path} is no plain absolute path`);
+          this.add("VOLUME_PATH", name, `${step.path} is not a plain absolute path`);
         }
         return;
       default:
@@ -247,7 +247,7 @@ class PlanCheck {
   #checkDefinition(name: string, xml: string, element: string, observedUuid: string | undefined): void {
     const parse = parseXml(xml);
     if (!parse.ok || parse.root.name !== element) {
-      this.add("DEFINES_ANOTHER", name, `the XML to define is no ${element}`);
+      this.add("DEFINES_ANOTHER", name, `the XML to define is not a ${element}`);
       return;
     }
     const defined = descend(parse.root, "name");
@@ -257,7 +257,7 @@ class PlanCheck {
     }
     const stated = uuid === undefined ? undefined : normalUuid(textOf(uuid));
     if (observedUuid !== undefined && stated !== normalUuid(observedUuid)) {
-      this.add("DEFINES_ANOTHER", name, "the XML to define has another UUID than the one that is there");
+      this.add("DEFINES_ANOTHER", name, "the XML to define has a different UUID than the existing one");
     }
   }
 }

@@ -189,7 +189,7 @@ function meaning(promise: EnvironmentPromise): string {
 }
 
 function conflict(promise: EnvironmentPromise, other: EnvironmentPromise): PlanFailure {
-  const message = `Another promise about ${promise.name} says something else, at ${formatPosition(other.position)}. Neither is acted on.`;
+  const message = `Another promise about ${promise.name} conflicts with this one, at ${formatPosition(other.position)}. Neither is applied.`;
   return { code: "CONFLICTING_PROMISES", message };
 }
 

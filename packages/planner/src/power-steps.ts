@@ -57,7 +57,7 @@ class PowerMoves {
       case "crashed":
         return [this.#clear(), ...this.#boot("it crashed and is promised to run", "restart")];
       case "shutting-down":
-        return [this.#shutdown("it is on its way down"), ...this.#boot("it is promised to run", "restart")];
+        return [this.#shutdown("it is shutting down"), ...this.#boot("it is promised to run", "restart")];
     }
   }
 
@@ -74,7 +74,7 @@ class PowerMoves {
       case "crashed":
         return [this.#clear(), this.#startPaused("it crashed and is promised to be suspended")];
       case "shutting-down":
-        return [this.#shutdown("it is on its way down"), this.#startPaused("it is promised to be suspended")];
+        return [this.#shutdown("it is shutting down"), this.#startPaused("it is promised to be suspended")];
     }
   }
 
@@ -92,7 +92,7 @@ class PowerMoves {
       case "asleep":
         return [this.#destroy("it sleeps, could wake by itself, and may not run here")];
       case "shutting-down":
-        return [this.#shutdown("it is on its way down")];
+        return [this.#shutdown("it is shutting down")];
     }
   }
 
@@ -104,17 +104,17 @@ class PowerMoves {
       case "running":
         return [this.#shutdown(this.#whyOff())];
       case "shutting-down":
-        return [this.#shutdown("it is on its way down")];
+        return [this.#shutdown("it is shutting down")];
       case "crashed":
         return [this.#clear()];
       case "asleep":
-        return [this.#destroy(`${this.#whyOff()}; asleep, it cannot hear a request to power off`)];
+        return [this.#destroy(`${this.#whyOff()}; it is asleep and cannot respond to a shutdown request`)];
       case "paused":
         if (isCloudType(this.#intent.promise.type)) return [this.#destroy(`${this.#whyOff()}; it is stopped already`)];
         if (!this.#intent.mayRun) {
           return [this.#destroy(`${this.#whyOff()}; paused, and not to run here, it cannot power off`)];
         }
-        return [this.#resume("paused, it cannot hear a request to power off"), this.#shutdown(this.#whyOff())];
+        return [this.#resume("it is paused and cannot respond to a shutdown request"), this.#shutdown(this.#whyOff())];
     }
   }
 
@@ -129,15 +129,15 @@ class PowerMoves {
       return [this.#step({ kind: "start-domain", paused: false, discardSave: false }, restored, tag)];
     }
     return [
-      this.#startPaused(`${reason}; paused until its claim is seen to hold`, tag),
-      this.#resume("its claim holds and it is promised to run"),
+      this.#startPaused(`${reason}; paused until its claim is confirmed`, tag),
+      this.#resume("its claim is confirmed and it is promised to run"),
     ];
   }
 
   #startPaused(reason: string, tag: "live" | "restart" = "live"): DomainStep {
     // Memory that was saved here may be older than a disk that another host wrote to since.
     const discardSave = this.#intent.hasPeers && this.#start.managedSave;
-    const discarded = discardSave ? `${reason}; its saved memory may be older than its disk and is dropped` : reason;
+    const discarded = discardSave ? `${reason}; its saved memory may be older than its disk and is discarded` : reason;
     return this.#step({ kind: "start-domain", paused: true, discardSave }, discarded, tag);
   }
 
@@ -163,7 +163,7 @@ class PowerMoves {
 
   /** A guest that crashed may have left its process. */
   #clear(): DomainStep {
-    return this.#destroy("it crashed, and what is left of it goes");
+    return this.#destroy("it crashed, and its remaining process is destroyed");
   }
 
   #step<Kind extends StepBody>(body: Kind, reason: string, tag: "live" | "restart" = "live"): DomainStep {

@@ -51,7 +51,7 @@ function keyMistake(key: string): Mistake | undefined {
   }
   if ((requestKeys as readonly string[]).includes(key)) return undefined;
   const hint = requestKeys.find((known) => known.toLowerCase() === key.toLowerCase());
-  const message = `${JSON.stringify(key)} is no parameter of RunInstances that a promise can state.`;
+  const message = `${JSON.stringify(key)} is not a RunInstances parameter that a promise can set.`;
   return { code: "SPEC_KEY_UNKNOWN", message, ...(hint === undefined ? {} : { hint }) };
 }
 
@@ -72,7 +72,7 @@ function valueMistake(key: string, value: unknown): Mistake | undefined {
           : "a text";
   if (kindOf(value) !== wanted) return { code: "SPEC_VALUE_INVALID", message: `${key} must be ${wanted}.` };
   if (key !== "InstanceInitiatedShutdownBehavior" || value !== "terminate") return undefined;
-  const message = "An instance that is terminated when it powers off is made anew by the next pass, with another disk.";
+  const message = "An instance that is terminated when it powers off is recreated by the next pass, with a new disk.";
   return { severity: "warning", code: "SPEC_TERMINATES", message, hint: "stop" };
 }
 

@@ -54,7 +54,7 @@ describe("a spec that changed while the guest runs", () => {
     const model = runningHost(guestXml("g", { vcpu: "<vcpu current='1'>4</vcpu>" }));
     for (const count of [3, 1, 3]) {
       const [first] = converge(model, sized(count));
-      expect(first.steps.map(describeStep)).toEqual(["define g", `set g to ${count} processors now`]);
+      expect(first.steps.map(describeStep)).toEqual(["define g", `set g to ${count} CPUs now`]);
     }
   });
 
@@ -64,13 +64,13 @@ describe("a spec that changed while the guest runs", () => {
       runningHost(small),
       guest("g", { resources: spec(guestXml("g", { vcpu: "<vcpu current='3'>4</vcpu>" })) }),
     );
-    expect(live[0].steps.map(describeStep)).toEqual(["define g", "set g to 3 processors now"]);
+    expect(live[0].steps.map(describeStep)).toEqual(["define g", "set g to 3 CPUs now"]);
     expect(live[1].pending).toEqual([]);
     const late = converge(
       runningHost(small),
       guest("g", { resources: spec(guestXml("g", { vcpu: "<vcpu>6</vcpu>" })) }),
     );
-    expect(late[0].steps.map(describeStep)).toEqual(["define g", "set g to 4 processors now"]);
+    expect(late[0].steps.map(describeStep)).toEqual(["define g", "set g to 4 CPUs now"]);
     expect(late[1].pending.map((change) => change.what)).toEqual(["vcpu: 6 wanted, 4 now"]);
   });
 
@@ -96,7 +96,7 @@ describe("a spec that changed while the guest runs", () => {
     const domain = model.domains.get("g");
     if (domain !== undefined) domain.cooperative = false;
     const [first, second] = converge(model, guest("g", { resources: { cpus: 2 } }));
-    expect(first.steps.map(describeStep)).toEqual(["define g", "set g to 2 processors now"]);
+    expect(first.steps.map(describeStep)).toEqual(["define g", "set g to 2 CPUs now"]);
     expect(second.pending).toEqual([
       { what: "vcpu@current: 2 wanted, missing now", why: "the guest keeps its processors", tag: "next boot" },
     ]);
@@ -211,7 +211,7 @@ describe("a guest that is built from resources", () => {
     const [larger] = converge(model, disk(16));
     expect(larger.steps).toMatchObject([{ kind: "grow-volume", path, capacityBytes: 16 * 1024 ** 2, live: true }]);
     const [smaller] = converge(model, disk(4));
-    expect(smaller).toMatchObject({ steps: [], warnings: [expect.stringContaining("is not made smaller")] });
+    expect(smaller).toMatchObject({ steps: [], warnings: [expect.stringContaining("is not shrunk")] });
   });
 
   test("has the size of its backing image where env_disk is not stated", () => {

@@ -72,9 +72,9 @@ describe("identity", () => {
     ];
     const made = planPass(model, { promises, ownership, refused });
     expect(Object.fromEntries(made.items.map(({ promise, failure }) => [promise.name, failure?.message]))).toEqual({
-      g: "The definition of g is not told: no access",
+      g: "The definition of g is not available: no access",
       h: undefined,
-      n: "The definition of network n is not told: no access either",
+      n: "The definition of network n is not available: no access either",
     });
   });
 

@@ -147,7 +147,7 @@ describe("a guest that may not run here, on a fleet that keeps such guests suspe
     expect(checkPlan(made, { ...pass, observation: model.observe() })).toEqual([]);
     performPlan(model, made);
     expect(endOf(model)).toBe(end);
-    expect(made.items[0]?.here).toBe("suspended, for h2 owns it (claimed in epoch 4)");
+    expect(made.items[0]?.here).toBe("suspended, because h2 owns it (claimed in epoch 4)");
   });
 });
 

@@ -105,7 +105,7 @@ describe("a plan", () => {
     const model = new LibvirtModel();
     model.define("g", guestXml("g")).managedSave = true;
     const [first] = converge(model, guest("g", { resources: spec(guestXml("g", { memoryMib: 1024 })) }));
-    expect(first.pending.map((change) => change.why)).toEqual(["its memory was saved with the hardware of then"]);
+    expect(first.pending.map((change) => change.why)).toEqual(["its memory was saved with its previous hardware"]);
   });
 
   test("explains each promise from start state to end state", () => {
@@ -120,7 +120,7 @@ describe("a plan", () => {
       "  suspend g: it is promised to be suspended [live]",
       "  then suspended",
       "  pending: memory: 1048576 KiB wanted, 524288 KiB now; the running guest takes at most 524288 KiB [next boot]",
-      "guest h: running promised; here as it is, for nothing is known of its ownership; now absent",
+      "guest h: running promised; here unchanged, because its owner is unknown; now absent",
       "  nothing to do",
     ]);
   });

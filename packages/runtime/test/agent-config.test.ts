@@ -101,7 +101,7 @@ test("a flag wins over the environment, that over a fragment, that over the file
 
 test.each([
   ["guests: { web1: { on_isolated: later } }", "one of pause, hold, down, pause_then_down:SECONDS, run is needed"],
-  ["listen: [192.0.2.7:7946]", "an address is like /ip4/192.0.2.7/tcp/7946"],
+  ["listen: [192.0.2.7:7946]", "an address such as /ip4/192.0.2.7/tcp/7946 is needed"],
   ["run_dir: run", "an absolute path is needed"],
   ["pass_period: 0", "pass_period"],
   ["sockets: /run/x", 'unknown key "sockets"'],

@@ -164,7 +164,7 @@ test("anchors are shared by as many guests as there are, and merged", async () =
 
 test("an unknown anchor, and anchors that grow without end, are findings", async () => {
   expect(await findingsOf("guests:\n  web1: *usual\n")).toBe(
-    "CONFIG_INVALID /config.yaml:2:9: no anchor &usual stands before *usual",
+    "CONFIG_INVALID /config.yaml:2:9: alias *usual has no preceding anchor &usual",
   );
   const levels = Array.from({ length: 12 }, (_, at) => `a${at + 1}: &a${at + 1} [${`*a${at},`.repeat(9)}]\n`).join("");
   expect(await findingsOf(`a0: &a0 [1]\n${levels}`)).toMatch(/config\.yaml:1:1: anchors are used within each other/);

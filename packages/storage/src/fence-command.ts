@@ -38,9 +38,9 @@ export function runDiskFence(
 }
 
 function describeExit(error: ExecFileException, timeoutMs: number): string {
-  if (error.killed === true) return `did not end within ${timeoutMs / 1_000} s`;
-  if (typeof error.code === "number") return `ended with exit code ${error.code}`;
-  return error.signal ? `was ended by ${error.signal}` : `cannot be run (${error.code ?? error.message})`;
+  if (error.killed === true) return `did not finish within ${timeoutMs / 1_000} s`;
+  if (typeof error.code === "number") return `failed with exit code ${error.code}`;
+  return error.signal ? `was terminated by ${error.signal}` : `cannot be run (${error.code ?? error.message})`;
 }
 
 function outputTail(...texts: readonly string[]): string {

@@ -28,15 +28,15 @@ describe("the command that keeps a host from a guest's disks", () => {
   test("fails with its own words, what it complained of before what it said", async () => {
     const file = command("refused", "echo asking the switch\necho 'outlet 4:' >&2\necho 'no such outlet' >&2\nexit 3");
     await expect(runDiskFence(file, "h1", "web1")).rejects.toThrow(
-      `${file} ended with exit code 3: outlet 4: no such outlet`,
+      `${file} failed with exit code 3: outlet 4: no such outlet`,
     );
     const quiet = command("quiet", "echo the switch is busy\nexit 1");
-    await expect(runDiskFence(quiet, "h1", "web1")).rejects.toThrow("ended with exit code 1: the switch is busy");
+    await expect(runDiskFence(quiet, "h1", "web1")).rejects.toThrow("failed with exit code 1: the switch is busy");
   });
 
   test("is ended when its time is over", async () => {
     const file = command("slow", "echo asking >&2\nexec sleep 600");
-    await expect(runDiskFence(file, "h1", "web1", 1_000)).rejects.toThrow(/did not end within 1 s/);
+    await expect(runDiskFence(file, "h1", "web1", 1_000)).rejects.toThrow(/did not finish within 1 s/);
   });
 
   test("that is not there is told as that", async () => {
@@ -73,8 +73,8 @@ describe("the setting disk_fence", () => {
     writeFileSync(file, "");
     expect(diskFenceFault("none")).toBeUndefined();
     expect(diskFenceFault(`${command("good", "")} --pdu 3`)).toBeUndefined();
-    expect(diskFenceFault(join(folder, "none"))).toMatch(/is not there/);
-    expect(diskFenceFault(folder)).toMatch(/is no file/);
-    expect(diskFenceFault(file)).toMatch(/may not be executed/);
+    expect(diskFenceFault(join(folder, "none"))).toMatch(/does not exist/);
+    expect(diskFenceFault(folder)).toMatch(/is not a file/);
+    expect(diskFenceFault(file)).toMatch(/is not executable/);
   });
 });

@@ -71,7 +71,7 @@ const agentGone: AlertRule = {
   expr: 'up{job="berth"} == 0',
   for: "5m",
   severity: "warning",
-  summary: "The agent does not answer ({{ $labels.instance }})",
-  description: "If its host is gone, others run its guests. `systemctl status berth-agent` on the host says more.",
+  summary: "Agent not responding ({{ $labels.instance }})",
+  description: "Run `systemctl status berth-agent` on the host. If the host is down, its guests fail over.",
   runbook: manualSection("HOST_SILENT"),
 };

@@ -48,8 +48,9 @@ const alert = (time: string, fleets: readonly string[]) => ({
   exp_alerts: fleets.map((fleet) => ({
     exp_labels: { severity: "critical", fleet },
     exp_annotations: {
-      summary: `Promised to run, and running nowhere (fleet ${fleet})`,
-      description: "`berth explain guest/NAME` says for each host what is in the way. `berth status` has the details.",
+      summary: `Guests not running on any host (fleet ${fleet})`,
+      description:
+        "Run `berth explain guest/NAME` to see why each host does not start the guest. `berth status` has the details.",
       runbook: "docs/troubleshooting.md#guest_nowhere",
     },
   })),

@@ -41,7 +41,7 @@ async function movesLive(guest: string): Promise<void> {
   await planOf(guest).toMatchObject({ how: "live", reason: null });
   expect(await berth(h1, `move ${guest}`)).toMatchObject({
     code: 0,
-    stderr: expect.stringContaining("has moved live"),
+    stderr: expect.stringContaining("migrated live"),
   });
   await expect.poll(() => h2.libvirtd.virsh("domstate", guest)).toBe("running");
 }
@@ -56,7 +56,7 @@ it("an overlay arrives with all that lay below it, stays thin, and never replace
     devices: `<disk type='file'><driver type='qcow2'/><source file='${top}'/><target dev='vda'/></disk>`,
   });
   writeFileSync(h2.disk(top), "another guest's");
-  await planOf("thin").toMatchObject(because("stay", /on h2: .*thin.qcow2 is another disk/));
+  await planOf("thin").toMatchObject(because("stay", /on h2: .*thin.qcow2 is not the guest's disk/));
   expect(await berth(h1, "move thin")).toMatchObject({ code: 6 });
   rmSync(h2.disk(top));
   await movesLive("thin");

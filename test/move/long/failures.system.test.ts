@@ -171,7 +171,7 @@ describe("a moving guest with a shared disk", () => {
     const [from, to] = await route(fleet, "shared");
     await using _wall = await firewall(to, "drop");
     const move = (more: string) => berth(from, `move shared --to ${to.name}${more}`);
-    await expect.poll(async () => (await move(" -n")).stdout, patient).toMatch(/boot .* let TCP port 7949 pass/);
+    await expect.poll(async () => (await move(" -n")).stdout, patient).toMatch(/boot .* allow TCP port 7949/);
     expect(await move("")).toMatchObject({ code: 6 });
     expect(await move(" --boot")).toMatchObject({ code: 0 });
     expect(await fleet.ownerOf("shared")).toBe(to);

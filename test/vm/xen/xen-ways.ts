@@ -99,7 +99,7 @@ export function describeXenWays(booted: () => { readonly shells: Shells; readonl
       await inside(`xl create -e /dev/null 'name="stray"' 'kernel="${guestKernel}"' 'extra="deaf"' memory=32`);
       expect(await stateOf("stray")).toBe("running transient");
       const line = { ...promised("stray", xenGuestXml("stray")), state: "suspended" };
-      await expect(converge(line)).rejects.toThrow("it was made with xl");
+      await expect(converge(line)).rejects.toThrow("it was created with xl");
       await ground.arrange("stray", "off");
       await converge(line);
       expect((await inside("xl list")).match(/^stray .*/gm)).toEqual([expect.stringContaining("p---")]);

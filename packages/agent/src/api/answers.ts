@@ -19,7 +19,7 @@ export interface GuestItem {
   readonly host: string | null;
   /** `running`, `paused`, `off`, another word of libvirt's on the answering host, or `unknown`. */
   readonly state: ShownState;
-  /** Why it is unknown, such as `h3 unheard 42s`. */
+  /** Why it is unknown, such as `h3 unreachable 42s`. */
   readonly state_reason?: string;
   /** What its host says is wrong with it, whatever its state at this moment. */
   readonly condition?: "crashing" | "crashed" | "io-error";

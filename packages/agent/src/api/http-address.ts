@@ -19,7 +19,7 @@ export function parseHttpAddress(text: string): HttpAddress {
   const port = Number(match?.[3]);
   if (match === null || port > 65_535) {
     throw new AgentError("CONFIG_INVALID", `http_listen: "${text}" is not host:port, such as 127.0.0.1:7948`, {
-      remedy: "for all addresses of this host write 0.0.0.0:7948, or [::]:7948",
+      remedy: "to listen on all addresses, use 0.0.0.0:7948 or [::]:7948",
     });
   }
   return { host: match[1] ?? match[2] ?? "", port };

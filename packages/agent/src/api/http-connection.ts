@@ -37,7 +37,7 @@ export async function readBody(request: IncomingMessage): Promise<string> {
 }
 
 function tooLarge(): RefusedRequest {
-  return new RefusedRequest(413, "OPERATION_INVALID", `a request may have ${bodyBytesMost} bytes`);
+  return new RefusedRequest(413, "OPERATION_INVALID", `the request body exceeds ${bodyBytesMost} bytes`);
 }
 
 /** JSON of a body; an empty one is an empty object. @throws RefusedRequest 400 */
@@ -78,7 +78,7 @@ export function parseTarget(target: string): { readonly path: readonly string[];
       query: new URLSearchParams(split === -1 ? "" : target.slice(split + 1)),
     };
   } catch {
-    throw new RefusedRequest(400, "OPERATION_INVALID", "the path is not well-formed");
+    throw new RefusedRequest(400, "OPERATION_INVALID", "the path is malformed");
   }
 }
 

@@ -172,7 +172,7 @@ function describe(kind: DescribedKind, listKind: string): View {
   return (snapshot, { agent, name }) => {
     const item = describeThing(kind, nameOf(kind, name, snapshot), snapshot, agent.events());
     if (item === undefined)
-      throw new RefusedRequest(404, "NOT_FOUND", `${snapshot.self} knows of no ${kind} "${name}"`);
+      throw new RefusedRequest(404, "NOT_FOUND", `${snapshot.self} has no ${kind} named "${name}"`);
     return list(listKind, snapshot, [item]);
   };
 }
@@ -219,7 +219,8 @@ function moveRoute(call: keyof typeof operatorCalls, summary: string, handle: Ro
 function moveQuery(call: "plan" | "list", summary: string): Route {
   return moveRoute(call, summary, ({ agent, name: host }, body) => {
     authoriseCallTo(host, agent.snapshot());
-    if (agent.moves === undefined) throw new RefusedRequest(404, "NOT_FOUND", "this agent has no live migration");
+    if (agent.moves === undefined)
+      throw new RefusedRequest(404, "NOT_FOUND", "this agent does not support live migration");
     return agent.moves.ask(host, call, body as never);
   });
 }

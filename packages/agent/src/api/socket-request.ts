@@ -92,7 +92,7 @@ async function read(response: IncomingMessage): Promise<string> {
   let size = 0;
   for await (const chunk of response as AsyncIterable<Buffer>) {
     size += chunk.length;
-    if (size > answerBytesMost) throw new AgentError("OPERATION_FAILED", "the agent's answer does not end");
+    if (size > answerBytesMost) throw new AgentError("OPERATION_FAILED", "the agent's response is too large");
     chunks.push(chunk);
   }
   return Buffer.concat(chunks).toString("utf8");
@@ -101,19 +101,19 @@ async function read(response: IncomingMessage): Promise<string> {
 function tooSlow({ socketPath, deadlineMs = defaultDeadlineMs }: SocketTarget): AgentError {
   return new AgentError(
     "AGENT_UNREACHABLE",
-    `the agent at ${socketPath} did not answer within ${deadlineMs / 1000} s`,
+    `the agent at ${socketPath} did not respond within ${deadlineMs / 1000} s`,
     {
-      remedy: "see what it is doing: journalctl -u berth-agent",
+      remedy: "check its log: journalctl -u berth-agent",
     },
   );
 }
 
 const unreachable: Readonly<Record<string, string>> = {
-  ENOENT: "there is no socket",
-  ENOTDIR: "there is no socket",
-  ECONNREFUSED: "no agent listens there; an agent that died has left the file",
-  ECONNRESET: "the connection was cut; the agent is going down",
-  EPIPE: "the connection was cut; the agent is going down",
+  ENOENT: "the socket does not exist",
+  ENOTDIR: "the socket does not exist",
+  ECONNREFUSED: "the socket is stale, left by an agent that died",
+  ECONNRESET: "the connection was closed; the agent is stopping",
+  EPIPE: "the connection was closed; the agent is stopping",
 };
 
 /** What a system error means: no agent there, or no right to ask. */
@@ -121,7 +121,7 @@ function failure(error: unknown, { socketPath }: SocketTarget): Error {
   if (error instanceof AgentError) return error;
   const { code = "" } = error as NodeJS.ErrnoException;
   if (code === "EACCES" || code === "EPERM") {
-    return new AgentError("NOT_AUTHORISED", `this user may not use the agent's socket ${socketPath}`, {
+    return new AgentError("NOT_AUTHORISED", `permission denied for the agent's socket ${socketPath}`, {
       cause: error,
       remedy: "run it as root, or join the group that owns the socket",
     });
@@ -129,7 +129,7 @@ function failure(error: unknown, { socketPath }: SocketTarget): Error {
   const why = unreachable[code] ?? (error as Error).message;
   return new AgentError("AGENT_UNREACHABLE", `no agent answers at ${socketPath}: ${why}`, {
     cause: error,
-    remedy: "start it with `systemctl start berth-agent` (or `berth agent`), or name its socket with --socket",
+    remedy: "start it with `systemctl start berth-agent` (or `berth agent`), or specify its socket with --socket",
   });
 }
 
@@ -156,7 +156,7 @@ const carried: readonly AgentErrorCode[] = [
 function refusal(status: number, text: string, { socketPath }: SocketTarget): AgentError {
   const said = refusalText(text);
   const code = carried.find((one) => one === said?.code) ?? codes[status] ?? "OPERATION_FAILED";
-  const message = said?.message ?? `the agent at ${socketPath} answered with status ${status}`;
+  const message = said?.message ?? `the agent at ${socketPath} responded with status ${status}`;
   return new AgentError(code, message, said?.remedy === undefined ? {} : { remedy: said.remedy });
 }
 

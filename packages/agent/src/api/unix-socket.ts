@@ -21,12 +21,12 @@ const socketMode = 0o660;
  */
 export async function listenOnSocket(server: Server, path: string): Promise<void> {
   if (Buffer.byteLength(path) > pathBytesMost) {
-    throw new AgentError("CONFIG_INVALID", `${path}: a socket's path has at most ${pathBytesMost} bytes`);
+    throw new AgentError("CONFIG_INVALID", `${path}: a socket path can have at most ${pathBytesMost} bytes`);
   }
   await clearPath(path);
   await new Promise<void>((resolve, reject) => {
     const fail = (cause: NodeJS.ErrnoException) =>
-      reject(new AgentError("STATE_FILE_UNAVAILABLE", `${path}: cannot be listened on (${cause.code})`, { cause }));
+      reject(new AgentError("STATE_FILE_UNAVAILABLE", `${path}: cannot listen (${cause.code})`, { cause }));
     server.once("error", fail);
     server.listen(path, () => {
       server.off("error", fail);
@@ -45,7 +45,7 @@ export function openToGroup(path: string, group: string): string | undefined {
   if (group !== "") {
     try {
       const gid = groupId(group);
-      if (gid === undefined) problem = `there is no group ${group}`;
+      if (gid === undefined) problem = `group ${group} does not exist`;
       else chownSync(path, -1, gid);
     } catch (error) {
       problem = `the group cannot be set (${(error as NodeJS.ErrnoException).code})`;
@@ -68,9 +68,10 @@ function groupId(group: string): number | undefined {
 async function clearPath(path: string): Promise<void> {
   const found = lstatSync(path, { throwIfNoEntry: false });
   if (found === undefined) return;
-  if (!found.isSocket()) throw new AgentError("CONFIG_INVALID", `${path} is there and is no socket; it is left alone`);
+  if (!found.isSocket())
+    throw new AgentError("CONFIG_INVALID", `${path} exists and is not a socket; it was not changed`);
   if (await answers(path)) {
-    throw new AgentError("STATE_FILE_LOCKED", `another agent answers at ${path}`, {
+    throw new AgentError("STATE_FILE_LOCKED", `another agent is listening at ${path}`, {
       remedy: "stop it first: systemctl stop berth-agent",
     });
   }
@@ -87,7 +88,14 @@ function answers(path: string): Promise<boolean> {
     });
     socket.once("error", (cause: NodeJS.ErrnoException) => {
       if (cause.code === "ECONNREFUSED" || cause.code === "ENOENT") resolve(false);
-      else reject(new AgentError("STATE_FILE_UNAVAILABLE", `${path}: cannot be asked (${cause.code})`, { cause }));
+      else
+        reject(
+          new AgentError(
+            "STATE_FILE_UNAVAILABLE",
+            `${path}: cannot check whether the socket is in use (${cause.code})`,
+            { cause },
+          ),
+        );
     });
   });
 }

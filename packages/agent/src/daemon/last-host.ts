@@ -17,10 +17,10 @@ export interface LastHost {
 /** Undefined when it may leave. */
 export function whyNotLeave({ self, members, config, busy }: LastHost): string | undefined {
   const others = members.members.map(({ hostId }) => hostId).filter((host) => host !== self);
-  if (others.length > 0) return `${others.join(", ")} belong to the fleet too, and may start its guests`;
+  if (others.length > 0) return `${others.join(", ")} are also members of the fleet, and may start its guests`;
   const voters = config.voters.map(({ host }) => host).filter((host) => host !== self);
-  if (voters.length > 0) return `${voters.join(", ")} still vote in the fleet: wait some seconds`;
-  return busy.length > 0 ? `${busy.join(", ")} are being started or changed: wait until that is done` : undefined;
+  if (voters.length > 0) return `${voters.join(", ")} are still voters: try again in a few seconds`;
+  return busy.length > 0 ? `${busy.join(", ")} are being started or changed: try again when that is done` : undefined;
 }
 
 /** From its next poll on the dead-man pauses no guest. @throws AgentError DEAD_MAN_FEED_FAILED */

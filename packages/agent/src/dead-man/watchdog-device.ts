@@ -59,7 +59,7 @@ export class WatchdogDevice {
     closeSync(this.#file);
     this.#file = undefined;
     this.#state = "failed";
-    this.#reason = "it was disarmed at the end";
+    this.#reason = "it was disarmed on exit";
   }
 }
 

@@ -14,33 +14,33 @@ const volatile: ReadonlySet<string> = new Set(["tmpfs", "ramfs"]);
 
 async function state({ config, root }: CheckedHost): Promise<readonly CheckResult[]> {
   const folder = join(root, config.stateDir);
-  if (!existsSync(folder)) return ok(`${config.stateDir} is made with the fleet`);
+  if (!existsSync(folder)) return ok(`${config.stateDir} will be created when the host joins or creates a fleet`);
   const mount = locatePath(folder, diskHost())?.mount;
   if (mount !== undefined && volatile.has(mount.type))
     return failure(
-      `${config.stateDir} lies in memory (${mount.type}): this host's key and its vote are lost with the power`,
-      "move it to a disk: `state_dir` in the configuration",
+      `${config.stateDir} is in memory (${mount.type}): a power failure loses this host's key and voter state`,
+      "set `state_dir` in the configuration to a directory on disk",
     );
   if (mount !== undefined && isRemoteMount(mount))
     return failure(
-      `${config.stateDir} lies on storage that other hosts reach (${mount.source}): what stops this host may stop its vote`,
-      "move it to a disk of this host: `state_dir` in the configuration",
+      `${config.stateDir} is on shared storage (${mount.source}): a storage outage would also stop this host's voter`,
+      "set `state_dir` in the configuration to a directory on a local disk",
     );
   const problem = spaceProblem(config.stateDir, await readDiskSpace(folder));
-  return problem === undefined ? ok(config.stateDir) : warning(problem, "make room there");
+  return problem === undefined ? ok(config.stateDir) : warning(problem, "free space on that disk");
 }
 
 /** Only where no agent holds the port itself. */
 async function port(host: CheckedHost): Promise<readonly CheckResult[]> {
   const { agent } = host;
-  if (host.isMember && existsSync(agent.socketPath)) return ok("the agent listens");
+  if (host.isMember && existsSync(agent.socketPath)) return ok("the agent is listening");
   const addresses = agent.listen.length > 0 ? agent.listen : defaultListen;
   const taken = await Promise.all(addresses.map(whyNotFree));
   const found = taken.flatMap((reason) => reason ?? []);
-  if (found.length === 0) return ok(`${addresses.join(", ")} can be used`);
+  if (found.length === 0) return ok(`${addresses.join(", ")} available`);
   return failure(
     found.join("; "),
-    "end the program that has it, or choose another one with `listen` in the configuration",
+    "stop the program that uses the port, or choose another port with `listen` in the configuration",
   );
 }
 
@@ -50,7 +50,9 @@ async function whyNotFree(address: string): Promise<string | undefined> {
   const server = createServer();
   const { promise, resolve } = Promise.withResolvers<string | undefined>();
   server.once("error", (error: NodeJS.ErrnoException) => {
-    resolve(`${address} cannot be used: ${error.code === "EADDRINUSE" ? "another program has it" : error.message}`);
+    resolve(
+      `${address} cannot be used: ${error.code === "EADDRINUSE" ? "another program is using it" : error.message}`,
+    );
   });
   server.listen({ host: where, port: Number(number), exclusive: true }, () => server.close(() => resolve(undefined)));
   return promise;
@@ -59,43 +61,43 @@ async function whyNotFree(address: string): Promise<string | undefined> {
 async function hook({ root, isMember }: CheckedHost): Promise<readonly CheckResult[]> {
   const found = qemuHooks.find((path) => readTextOrUndefined(join(root, path))?.includes("berth") === true);
   if (found !== undefined) return ok(found);
-  if (!isMember) return ok("none is there, and without a fleet none is needed");
+  if (!isMember) return ok("not installed, and not needed without a fleet");
   return failure(
-    "libvirt does not ask Berth before it starts a guest: one that another host runs can be started here by hand",
-    "set Berth up again (docs/installation.md), then restart libvirtd, which looks for hooks when it starts",
+    "libvirt's hook is not installed: `virsh start` can start a guest that another host runs",
+    "run the set-up again (docs/installation.md), then restart libvirtd, which loads hooks only at start",
   );
 }
 
 async function units({ root, isMember }: CheckedHost): Promise<readonly CheckResult[]> {
-  if (!existsSync(join(root, "/run/systemd/system"))) return ok("systemd does not run here");
+  if (!existsSync(join(root, "/run/systemd/system"))) return ok("systemd is not running");
   const missing = ["berth-agent.service", "berth-dead-man.service"].filter((unit) => {
     return !existsSync(join(root, "/etc/systemd/system/multi-user.target.wants", unit));
   });
-  if (missing.length === 0) return ok("agent and dead-man start with the host");
-  const text = `${missing.join(" and ")} will not start with the host`;
+  if (missing.length === 0) return ok("the agent and the dead-man start at boot");
+  const text = `${missing.join(" and ")} will not start at boot`;
   const remedy = `\`systemctl enable --now ${missing.join(" ")}\``;
   return isMember ? failure(text, remedy) : warning(text, `${remedy}, or set Berth up (docs/installation.md)`);
 }
 
 async function agent({ agent: { socketPath }, isMember }: CheckedHost): Promise<readonly CheckResult[]> {
-  if (!isMember) return ok("no fleet yet: `berth fleet init` founds one, `berth fleet join TOKEN` joins one");
+  if (!isMember) return ok("no fleet yet: `berth fleet init` creates one, `berth fleet join TOKEN` joins one");
   try {
     const { items } = await agentClient({ socketPath, deadlineMs: 5_000 }).status();
     const [status] = items;
-    if (status === undefined) return failure("it answers with nothing", "`journalctl -u berth-agent` says why");
+    if (status === undefined) return failure("the agent returned no status", "see `journalctl -u berth-agent`");
     const { peers, fleet, release, hosts } = status;
     const others = hosts.filter((host) => host.release !== null && host.release !== release);
     const versions = others.map(({ name: host, release: other }) => `${host} ${other}`);
-    const heard = `fleet ${fleet}, ${peers.up} of ${peers.total} other hosts heard, release ${release}`;
-    if (peers.up < peers.total) return warning(heard, "`berth status` names those that are not");
+    const heard = `fleet ${fleet}, ${peers.up} of ${peers.total} other hosts reachable, release ${release}`;
+    if (peers.up < peers.total) return warning(heard, "`berth status` lists the unreachable hosts");
     if (versions.length === 0) return ok(heard);
     return warning(
       `${heard}; other releases: ${versions.join(", ")}`,
-      "upgrade them too when it suits: mixed fleets work",
+      "upgrade them when convenient: mixed releases are supported",
     );
   } catch (error) {
     if (!(error instanceof AgentError)) throw error;
-    return failure(error.message, "`systemctl status berth-agent` and `journalctl -u berth-agent` say why");
+    return failure(error.message, "see `systemctl status berth-agent` and `journalctl -u berth-agent`");
   }
 }
 

@@ -18,9 +18,9 @@ async function hypervisors({ config }: CheckedHost): Promise<readonly CheckResul
     const { type, uri = "" } = answer;
     if ("observation" in answer) {
       const { domains } = answer.observation;
-      return { health: "ok", text: `${type}: ${uri} answers, guests: ${domains.length}` };
+      return { health: "ok", text: `${type}: ${uri} responds, guests: ${domains.length}` };
     }
-    const remedy = answer.error.remedy ?? `\`virsh -c ${uri} list\` shows whether it answers others`;
+    const remedy = answer.error.remedy ?? `check the connection with \`virsh -c ${uri} list\``;
     return { health: "error", text: `${type}: ${answer.error.message}`, remedy };
   });
 }
@@ -31,8 +31,8 @@ async function policy(host: CheckedHost): Promise<readonly CheckResult[]> {
   const { policyPath } = config;
   if (!existsSync(policyPath))
     return warning(
-      `${policyPath} is not there: nothing is promised`,
-      "`berth import --all` writes one from the guests of this host",
+      `${policyPath} does not exist: no guests are managed`,
+      "`berth import --all` generates a policy from this host's guests",
     );
   const load = await loadPolicy({ files: [policyPath], config, classes: [] });
   const { promises, sources } = load;
@@ -58,7 +58,7 @@ function resultOf({ severity, position, message, hint }: Diagnostic, policyPath:
   return {
     health: severity === "error" ? "error" : "warning",
     text: `${position.file}:${position.line}: ${message}`,
-    remedy: hint ?? `\`berth check ${policyPath}\` shows the place`,
+    remedy: hint ?? `\`berth check ${policyPath}\` shows the location`,
   };
 }
 

@@ -20,8 +20,8 @@ async function name({ hostname, memberName = hostname }: CheckedHost): Promise<r
     return ok(`${hostname}, and ${memberName} in its fleet`);
   if (hostname !== "" && !hostname.startsWith("localhost")) return ok(hostname);
   return failure(
-    `this host is called "${hostname}", as any other may be`,
-    "`hostnamectl hostname NAME` gives it a name of its own; a fleet knows its hosts by name",
+    `the host name "${hostname}" is not unique`,
+    "set a unique name with `hostnamectl hostname NAME`; a fleet identifies hosts by name",
   );
 }
 
@@ -30,33 +30,36 @@ async function clock({ root }: CheckedHost): Promise<readonly CheckResult[]> {
   const source = readTextOrUndefined(file)?.trim() ?? "unknown";
   if (source.includes("jiffies"))
     return failure(
-      `the kernel counts time by ${source}, which loses some under load: a lease could outlast its end`,
+      `the kernel's clock source is ${source}, which loses time under load: a lease could expire late`,
       "boot with another clocksource=, such as tsc or hpet",
     );
   if (clockKeepers.some((keeper) => existsSync(join(root, keeper))))
-    return ok(`kept right; time is counted by ${source}`);
+    return ok(`synchronized; the clock source is ${source}`);
   return warning(
-    "no program is seen that keeps the wall clock right: tokens end and the journal counts by it, leases do not",
-    "install chrony, or turn on systemd-timesyncd",
+    "no time synchronization detected: token expiry and event times depend on the wall clock, leases do not",
+    "install chrony, or enable systemd-timesyncd",
   );
 }
 
 async function virtualization({ config, root }: CheckedHost): Promise<readonly CheckResult[]> {
   const uri = uriOf("kvm", config) ?? "";
   if (!uri.startsWith("qemu")) return ok(`not needed for ${uri}`);
-  if (existsSync(join(root, "/dev/kvm"))) return ok("/dev/kvm is there");
+  if (existsSync(join(root, "/dev/kvm"))) return ok("/dev/kvm is available");
   return warning(
-    "no /dev/kvm: guests of `<domain type='kvm'>` cannot start, those of type qemu are many times slower",
-    "turn on virtualization in the firmware (nested virtualization where this is a virtual machine), then `modprobe kvm_intel` or `kvm_amd`",
+    "no /dev/kvm: guests of `<domain type='kvm'>` cannot start, and those of type qemu are much slower",
+    "enable virtualization in the firmware (nested virtualization if this is a virtual machine), then `modprobe kvm_intel` or `kvm_amd`",
   );
 }
 
 async function watchdog({ agent, root }: CheckedHost): Promise<readonly CheckResult[]> {
-  const how = 'docs/installation.md, "Watchdog device", has the three lines that set one up';
+  const how = 'set one up as described in docs/installation.md, "Watchdog device"';
   if (agent.watchdog === "")
-    return warning("none is used: a guest can run twice if agent and dead-man are stopped at once", how);
+    return warning(
+      "none is configured: split brain is possible if the agent and the dead-man stop at the same time",
+      how,
+    );
   if (existsSync(join(root, agent.watchdog))) return ok(agent.watchdog);
-  return failure(`${agent.watchdog} of the configuration is not there`, how);
+  return failure(`the configured device ${agent.watchdog} does not exist`, how);
 }
 
 /** In the order in which a host is set up. */

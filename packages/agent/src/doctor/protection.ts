@@ -18,9 +18,9 @@ export function protectionOf(
   const alike = Map.groupBy(guests, (guest) => {
     if (isManagedType(guest.type)) return "on no host; one host at a time manages it";
     const { mode, onIsolated } = guestRule(guest, agent).rule;
-    if (mode === "gossip") return "mode=gossip, so on both sides of a cut network";
+    if (mode === "gossip") return "mode=gossip, so it can run on both sides of a partition";
     return onIsolated.kind === "run"
-      ? "on_isolated=run, so not stopped when its host is cut off"
+      ? "on_isolated=run, so it keeps running when its host is partitioned"
       : `on one host, by ${means.join(", ")}`;
   });
   return [...alike].flatMap(([how, group]) => ok(`${namesOf(group)}: ${isMember ? "" : "in a fleet "}${how}`));
@@ -42,12 +42,12 @@ export function storageOf(guests: readonly GuestPromise[], host: DiskHost): read
       const where = mount === undefined ? `${backend.name} storage` : `${mount.point} (${mount.type})`;
       const what = `${namesOf(group)}: ${where}`;
       if (mount?.localLocks !== undefined) {
-        const text = `${what} is mounted with ${mount.localLocks}: other hosts do not see QEMU's locks of disks`;
+        const text = `${what} is mounted with ${mount.localLocks}: other hosts do not see QEMU's disk locks`;
         return warning(text, `mount ${mount.point} without ${mount.localLocks}`);
       }
       if (backend.name === "unknown")
         return warning(
-          `${namesOf(group)}: the storage of ${disk.place} is unknown, so it counts as shared`,
+          `${namesOf(group)}: the storage type of ${disk.place} is unknown, so it is treated as shared`,
           "if it is missing or unreadable, start its pool, attach it or correct the path",
         );
       if (backend.shared)
@@ -56,12 +56,12 @@ export function storageOf(guests: readonly GuestPromise[], host: DiskHost): read
         );
       const missing = group.find(({ location: { file } }) => file !== undefined && !existsSync(file.local));
       if (missing !== undefined)
-        return warning(`${missing.name}: ${missing.disk.place} is not there`, "mount its storage");
+        return warning(`${missing.name}: ${missing.disk.place} does not exist`, "mount its storage");
       const roaming = group.filter(({ guest }) => guest.hostClass === "any" || guest.hostClass.includes("|"));
-      if (roaming.length === 0) return ok(`${what} is this host's own`);
+      if (roaming.length === 0) return ok(`${what} is local to this host`);
       return warning(
-        `${namesOf(roaming)}: ${where} is this host's own, so no other host has their disks`,
-        "put them on storage that the hosts share, or name this host in `environment_host`",
+        `${namesOf(roaming)}: ${where} is local to this host, so no other host has their disks`,
+        "move them to shared storage, or name this host in `environment_host`",
       );
     },
   );

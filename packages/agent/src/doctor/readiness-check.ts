@@ -26,7 +26,7 @@ export function readinessResults(items: readonly GuestItem[], self: string): rea
     const own = failover?.obstacles.find(({ host }) => host === self);
     return own === undefined ? [] : `this host could not start ${name}: ${own.why}`;
   });
-  if (problems.length === 0) return ok("no obstacle to a failover to or from this host is known");
+  if (problems.length === 0) return ok("no known obstacle to failover to or from this host");
   const remedy = "provide what is missing, or restrict the guest to hosts that have it (`environment_host`)";
   return atMost([...new Set(problems)]).flatMap((text) => warning(text, remedy));
 }

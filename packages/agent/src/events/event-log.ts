@@ -41,17 +41,14 @@ export class EventLog {
     this.#init = init;
     const { log, path } = init;
     const onProblem = (error: unknown, dropped: number) =>
-      log.warn(
-        "EVENTS_NOT_KEPT",
-        `the journal cannot be kept on the disk, ${dropped} entries so far: ${reasonOf(error)}`,
-      );
+      log.warn("EVENTS_NOT_KEPT", `the event log cannot be written, ${dropped} entries so far: ${reasonOf(error)}`);
     this.#file = new EventFile({ path, onProblem });
     const { lastId, lastLife, isTorn } = this.#file.end();
     this.#run = lastLife + 1;
     this.#lastId = lastId === 0 ? 0 : Math.ceil((lastId + 1) / idStep) * idStep;
     this.#firstId = this.#lastId + 1;
     if (isTorn) {
-      const text = "the last entry of the life before was half written when the machine went down; it is left out";
+      const text = "the last entry of the previous agent run was incomplete after a crash, and was skipped";
       this.write({ level: "warning", code: "JOURNAL_TORN", text });
     }
   }
@@ -109,8 +106,8 @@ export class EventLog {
     const { events, damaged } = this.#file.read();
     this.#earlier = events.filter(({ id }) => id < this.#firstId).map((event) => this.#entryOf(event));
     if (damaged > 0) {
-      const lines = damaged === 1 ? "1 entry of the journal is" : `${damaged} entries of the journal are`;
-      const text = `${lines} damaged on the disk and left out: ${this.#init.path}`;
+      const lines = damaged === 1 ? "1 entry of the event log is" : `${damaged} entries of the event log are`;
+      const text = `${lines} damaged on disk and skipped: ${this.#init.path}`;
       this.write({ level: "info", code: "JOURNAL_DAMAGED", text });
     }
     return this.#earlier;

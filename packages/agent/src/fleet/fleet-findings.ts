@@ -34,7 +34,7 @@ function dependencyFindings(promises: readonly EnvironmentPromise[]): readonly D
   return dependenciesOf(promises).flatMap(({ promise: { kind, name, position }, on }) => {
     const idle = on.find((other) => other.kind === "guest" && other.state !== "create" && other.state !== "running");
     if (kind !== "guest" || idle === undefined) return [];
-    const message = `${name} depends on ${idle.name}, which is promised ${idle.state}: a fleet does not wait for that; let it run, or take it out of depends_on`;
+    const message = `${name} depends on ${idle.name}, which is promised ${idle.state}: a fleet ignores this dependency; promise it running, or remove it from depends_on`;
     return [{ severity: "warning", code: "FLEET_DEPENDS_ON", message, position }];
   });
 }
@@ -48,7 +48,7 @@ function nameFindings(promises: readonly EnvironmentPromise[]): readonly Diagnos
     const earlier = first.get(name) ?? promise;
     first.set(name, earlier);
     if (hypervisorOf(earlier.type) === hypervisorOf(type)) return [];
-    const message = `${name} is promised as ${earlier.type} and as ${type}: in a fleet a name is one guest, and only the last of them is kept; give one of them another name`;
+    const message = `${name} is promised as both ${earlier.type} and ${type}: guest names are unique in a fleet, so only the last promise is kept; rename one of them`;
     const related = [{ position: earlier.position, message: "the other promise" }];
     return [{ severity: "warning", code: "FLEET_NAME_TWICE", message, position, related }];
   });
@@ -60,8 +60,8 @@ function classesFinding(promises: readonly EnvironmentPromise[]): readonly Diagn
   const position = [...classes.values()][matchesMost];
   if (position === undefined) return [];
   const message =
-    `guests have ${classes.size} different values of environment_host, and a host that matches more than ${matchesMost} of them tells the others of ` +
-    "so many only: guests of the rest are handed over to it late or not at all; give guests that may run on the same hosts the same class";
+    `guests have ${classes.size} different values of environment_host, but a host advertises at most ${matchesMost} matching values: ` +
+    "guests with the other values move to it late or not at all; use one class for guests that may run on the same hosts";
   return [{ severity: "warning", code: "FLEET_CLASSES_MANY", message, position }];
 }
 
@@ -85,7 +85,7 @@ function notOwnedFinding(
       code: "FLEET_NOT_OWNED_STATE",
       message:
         "not_owned_state is suspended, which has no effect in a fleet: a guest is down on every host that does not own it, " +
-        "for a suspended second copy could be resumed by hand; set it to down, or leave it out",
+        "because a suspended second copy could be resumed manually; set it to down, or remove it",
       position: first.position,
     },
   ];
@@ -100,8 +100,8 @@ function outcomeFinding({ kind, name, classes, position }: EnvironmentPromise): 
       severity: "warning",
       code: "FLEET_OUTCOME_CLASSES",
       message:
-        `${kind} ${name} defines ${names} by its outcome, which the agent of a fleet does not: what becomes of a guest is ` +
-        "known only when the protocol is through with it. Promises that wait for such a class are not made; `berth converge` on a host without a fleet makes them",
+        `${kind} ${name} defines ${names} by its outcome, which a fleet does not support: a guest's outcome is ` +
+        "known only after the ownership protocol has run. Promises that depend on such a class are skipped; they work with `berth converge` on a standalone host",
       position,
     },
   ];

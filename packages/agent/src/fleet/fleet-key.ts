@@ -21,7 +21,7 @@ export const fleetKeyFile = "fleet.key";
 const kind: KeyFileKind = {
   header: "berth-fleet-key-1",
   noun: "fleet key",
-  remedy: "`berth fleet key import FILE` puts a copy in its place; without it no host can join or be removed",
+  remedy: "restore it with `berth fleet key import FILE`; without it no host can join or be removed",
 };
 
 /** The fleet key of this host, or undefined where it has none. @throws AgentError STATE_FILE_CORRUPT */
@@ -34,8 +34,8 @@ export function loadFleetKey(stateDir: string): FleetKey | undefined {
 export function createFleetKey(stateDir: string): FleetKey {
   const path = join(stateDir, fleetKeyFile);
   if (readKeyFile(path, kind) !== undefined) {
-    throw new AgentError("FLEET_EXISTS", `${path} is there already: this host signs for a fleet`, {
-      remedy: "move it away if no fleet knows it: a founding that was interrupted leaves one behind",
+    throw new AgentError("FLEET_EXISTS", `${path} already exists: this host has the key of a fleet`, {
+      remedy: "move it away if no fleet uses it: an interrupted `berth fleet init` leaves one behind",
     });
   }
   const raw = createRawKey();

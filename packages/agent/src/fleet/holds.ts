@@ -57,6 +57,6 @@ export function heldText({ subject, remainingMs }: Pick<HoldOrder, "subject" | "
 export function refuseHeld(hold: Pick<HoldOrder, "subject" | "remainingMs"> | undefined): void {
   if (hold === undefined) return;
   throw new AgentError("REFUSED", heldText(hold), {
-    remedy: `wait for its end, or end it: ${endCommand(hold.subject)}`,
+    remedy: `wait until the hold expires, or end it: ${endCommand(hold.subject)}`,
   });
 }

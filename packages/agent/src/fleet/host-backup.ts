@@ -60,7 +60,7 @@ export async function backUpHost(stateDir: string, { file, nowMs, passphrase }: 
     if (error instanceof AgentError) throw error;
     throw new AgentError("OPERATION_FAILED", `${file} cannot be written: ${reasonOf(error)}`, {
       cause: error,
-      remedy: "name a file that is not there yet, in a folder that is",
+      remedy: "specify a new file in an existing directory",
     });
   } finally {
     lock.release();
@@ -80,8 +80,8 @@ export async function restoreHost(
   const { fleet, host, at, files } = await readBackup(file, passphrase);
   const paths = fleetPaths(stateDir);
   if (existsSync(paths.store)) {
-    throw new AgentError("FLEET_EXISTS", `${paths.store} is there already: this host has a state of its own`, {
-      remedy: "move the state folder away, and restore into an empty one",
+    throw new AgentError("FLEET_EXISTS", `${paths.store} already exists: this host has its own state`, {
+      remedy: "move the state directory away, and restore into an empty one",
     });
   }
   mkdirSync(stateDir, { recursive: true, mode: 0o700 });
@@ -110,18 +110,19 @@ function partsOf(stateDir: string): readonly string[] {
 
 async function readBackup(file: string, passphrase: () => Promise<string>) {
   const found = readJson(file, backupSchema);
-  if (found === undefined) throw new AgentError("NOT_FOUND", `there is no file ${file}`);
+  if (found === undefined) throw new AgentError("NOT_FOUND", `${file} does not exist`);
   const { fleet, host, at, sealed } = found;
   if (sealed === undefined && (statSync(file).mode & 0o077) !== 0) {
-    throw new AgentError("FLEET_INVALID", `${file} may be read by other users, and has the keys of ${host} in it`, {
-      remedy: `chmod 0600 ${file} if no other user has read it; give the host a new key if one may have (\`berth keys rotate --host-key\`)`,
+    throw new AgentError("FLEET_INVALID", `${file} is readable by other users, and contains the keys of ${host}`, {
+      remedy: `run chmod 0600 ${file} if no other user has read it; otherwise replace the host's key (\`berth keys rotate --host-key\`)`,
     });
   }
   const text =
     sealed === undefined ? found.files : unsealed(await openSealed(sealed, [fleet, host, at], await passphrase()));
   const files = text ?? {};
   const wrong = Object.keys(files).find((name) => name.startsWith("/") || name.split("/").includes(".."));
-  if (wrong !== undefined) throw new AgentError("FLEET_INVALID", `${file} would write ${wrong}: it is no backup`);
+  if (wrong !== undefined)
+    throw new AgentError("FLEET_INVALID", `${file} is not a valid backup: it would write ${wrong}`);
   return { fleet, host, at, files };
 }
 

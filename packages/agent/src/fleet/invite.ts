@@ -32,9 +32,13 @@ export async function invite(
   const { fleet, members, join } = openFleetHome(stateDir);
   fleetKeyOf(stateDir, members);
   if (join.advertise.length === 0) {
-    throw new AgentError("OPERATION_INVALID", "this host's join listener has no address that others could dial", {
-      remedy: "found the fleet with --listen or --advertise and a fixed port",
-    });
+    throw new AgentError(
+      "OPERATION_INVALID",
+      "this host's join listener has no address that other hosts can connect to",
+      {
+        remedy: "create the fleet with --listen or --advertise and a fixed port",
+      },
+    );
   }
   const { peerId } = await loadHostKey(stateDir);
   const { secret, record } = await createToken(stateDir, { ttlMs, role, forHost, nowMs });

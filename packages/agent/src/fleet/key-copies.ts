@@ -53,8 +53,8 @@ export function fleetKeyTrouble({ members, isHere, copies }: KeySituation): stri
   if (!isHere || members.members.length < 2) return undefined;
   if (copies.some(({ fleetKey }) => fleetKey === members.fleetKey)) return undefined;
   return (
-    "the fleet key is on this disk only, and without it no host can join or be removed any more: " +
-    "make a copy here with `berth fleet key export FILE`, and keep it elsewhere"
+    "the fleet key is on this disk only, and without it no host can join or be removed: " +
+    "back it up here with `berth fleet key export FILE`, and store the file elsewhere"
   );
 }
 

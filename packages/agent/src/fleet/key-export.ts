@@ -66,7 +66,7 @@ export async function exportFleetKey(stateDir: string, { file, nowMs, passphrase
       flush: true,
     });
   } catch (error) {
-    const remedy = "name a file that is not there yet, in a folder that is";
+    const remedy = "specify a new file in an existing directory";
     throw new AgentError("OPERATION_FAILED", `${file} cannot be written: ${reasonOf(error)}`, { cause: error, remedy });
   }
   recordKeyCopy(stateDir, { fleetKey: members.fleetKey, at: new Date(nowMs).toISOString(), where: file });
@@ -102,30 +102,32 @@ function wrongKey(
   { fleet, rotations }: { readonly fleet: string; readonly rotations: readonly { readonly from: string }[] },
 ): AgentError {
   return rotations.some(({ from }) => from === publicKey)
-    ? new AgentError("FLEET_INVALID", `this key of fleet ${fleet} signs nothing any more: another one has followed`, {
-        remedy: "take a copy that was made after the last `berth keys rotate`",
+    ? new AgentError("FLEET_INVALID", `this key of fleet ${fleet} is obsolete: it was replaced by a rotation`, {
+        remedy: "use a copy that was exported after the last `berth keys rotate`",
       })
     : new AgentError("FLEET_INVALID", `this is not the key of fleet ${fleet}, to which this host belongs`, {
-        remedy: "`berth keys show` has the fingerprint of the right one",
+        remedy: "`berth keys show` shows the fingerprint of the correct key",
       });
 }
 
 async function readCopy(file: string, passphrase: () => Promise<string>): Promise<Uint8Array> {
-  if (!existsSync(file)) throw new AgentError("NOT_FOUND", `there is no file ${file}`);
+  if (!existsSync(file)) throw new AgentError("NOT_FOUND", `${file} does not exist`);
   if (!isJson(file)) return readCopiedKeyFile(file) as Uint8Array;
   const found = readJson(file, exportSchema) as KeyExport;
   if (found.sealed !== undefined) {
     return await openSealed(found.sealed, [found.fleet, found.fingerprint], await passphrase());
   }
   if ((statSync(file).mode & 0o077) !== 0) {
-    const message = `${file} may be read by other users: they may have the fleet key by now`;
+    const message = `${file} is readable by other users: the fleet key may be compromised`;
     throw new AgentError("FLEET_INVALID", message, {
-      remedy: `chmod 0600 ${file} if no other user has read it; \`berth keys rotate\` where the key is, if one may have`,
+      remedy: `run chmod 0600 ${file} if no other user has read it; otherwise run \`berth keys rotate\` on the host with the key`,
     });
   }
   const raw = Buffer.from(found.key ?? "", "base64");
   if (raw.length === 64) return raw;
-  throw new AgentError("FLEET_INVALID", `${file} holds no whole key`, { remedy: "make a new copy where the key is" });
+  throw new AgentError("FLEET_INVALID", `${file} does not contain a complete key`, {
+    remedy: "export it again on the host with the key",
+  });
 }
 
 /** A plain `fleet.key` begins with a word. */

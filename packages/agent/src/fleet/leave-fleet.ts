@@ -47,7 +47,7 @@ export async function leaveFleet(stateDir: string, nowMs: number): Promise<strin
     const { fleet } = openFleetHome(stateDir);
     await readDiskView(stateDir);
     const folder = join(stateDir, `left-${fleet}-${new Date(nowMs).toISOString().replaceAll(":", "")}`);
-    if (existsSync(folder)) throw new AgentError("FLEET_EXISTS", `${folder} is there already`);
+    if (existsSync(folder)) throw new AgentError("FLEET_EXISTS", `${folder} already exists`);
     mkdirSync(folder, { mode: 0o700 });
     const paths = fleetPaths(stateDir);
     // First the file that makes it a member: after a crash in between the host is out, and the rest lies where it lay.

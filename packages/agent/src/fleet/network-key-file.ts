@@ -15,7 +15,7 @@ function readNetworkKeyText(stateDir: string): string | undefined {
 export function createNetworkKeyFile(stateDir: string): void {
   const path = fleetPaths(stateDir).networkKey;
   if (existsSync(path)) {
-    throw new AgentError("FLEET_EXISTS", `${path} is there already`, {
+    throw new AgentError("FLEET_EXISTS", `${path} already exists`, {
       remedy: "move it away: it belongs to another fleet",
     });
   }

@@ -39,7 +39,7 @@ export async function openSealed(
     decipher.setAAD(Buffer.from(JSON.stringify(bound))).setAuthTag(bytes(tag));
     return Buffer.concat([decipher.update(bytes(text)), decipher.final()]);
   } catch (error) {
-    const message = "the passphrase does not open this file, or the file is damaged";
+    const message = "the passphrase is wrong, or the file is damaged";
     throw new AgentError("NOT_AUTHORISED", message, { cause: error });
   }
 }

@@ -38,7 +38,7 @@ export class VoterKeeper {
     }
     if (voters === undefined || nowMs - this.#sinceMs < settleMs || nowMs < this.#notBeforeMs) return;
     this.#notBeforeMs = nowMs + pauseMs;
-    onWish(`the voters shall be ${names(voters)} instead of ${names(config().voters)}`);
+    onWish(`changing the voters from ${names(config().voters)} to ${names(voters)}`);
     operate({ kind: "change-voters", voters });
   }
 }

@@ -2,15 +2,15 @@ import type { Act, Note } from "@berth/claims";
 import type { ActEnd } from "./act-performer.ts";
 
 const actCodes: Readonly<Record<Act["kind"], readonly [code: string, done: string]>> = {
-  "start-paused": ["GUEST_STARTED", "started, paused until its claim is seen to hold"],
+  "start-paused": ["GUEST_STARTED", "started, paused until its claim is confirmed"],
   resume: ["GUEST_RESUMED", "resumed"],
   suspend: ["GUEST_SUSPENDED", "suspended"],
   shutdown: ["GUEST_STOPPED", "shut down"],
   destroy: ["GUEST_DESTROYED", "destroyed"],
   "fence-disk": ["DISK_FENCED", "safe from its old host's writes"],
-  move: ["GUEST_MOVED", "sent to another host with its memory"],
+  move: ["GUEST_MOVED", "migrated live to another host"],
   "cancel-move": ["MOVE_CANCELLED", "to stay here"],
-  "clear-autostart": ["AUTOSTART_CLEARED", "no longer started by libvirt itself"],
+  "clear-autostart": ["AUTOSTART_CLEARED", "no longer autostarted by libvirt"],
 };
 
 /** The event for a completed action. The protocol reports failed ones itself. */
@@ -21,7 +21,7 @@ export function actNote({ kind, guest, why }: Act, { outcome, reason }: ActEnd):
       level: "info",
       code: "GUEST_ASKED",
       guest,
-      text: `${guest} was asked to shut down, and has not yet: ${why}`,
+      text: `${guest} was asked to shut down, but is still running: ${why}`,
     };
   const [code, done] = actCodes[kind];
   return {

@@ -19,8 +19,8 @@ export function readKnownTypes(stateDir: string): readonly GuestType[] {
   const text = readKnown(stateDir);
   const types = text === undefined ? [] : typesIn(text);
   if (types !== undefined) return types;
-  throw new AgentError("STATE_FILE_CORRUPT", `${knownTypesPath(stateDir)} names something that is no type of guest`, {
-    remedy: "leave one type per line, such as kvm",
+  throw new AgentError("STATE_FILE_CORRUPT", `${knownTypesPath(stateDir)} contains an unknown guest type`, {
+    remedy: "write one type per line, such as kvm",
   });
 }
 
@@ -34,7 +34,7 @@ export function mendKnownTypes(stateDir: string): string | undefined {
   if (text === undefined || text.endsWith("\n")) return undefined;
   const path = knownTypesPath(stateDir);
   if (text === "") {
-    return `${path} is empty: only hypervisors that the policy or the configuration names are looked at; add a line for each other type that has guests here`;
+    return `${path} is empty: only hypervisors that the policy or the configuration names are monitored; add a line for each other type that has guests here`;
   }
   const types = typesIn(text);
   // A last line without its end is how an editor may leave it.
@@ -44,7 +44,7 @@ export function mendKnownTypes(stateDir: string): string | undefined {
   } catch {
     // It is read the same way at the next start.
   }
-  return `${path} was cut off after "${lastLine(text)}", and is taken as ${types.join(", ")}`;
+  return `${path} is truncated after "${lastLine(text)}", and is read as ${types.join(", ")}`;
 }
 
 function readKnown(stateDir: string): string | undefined {

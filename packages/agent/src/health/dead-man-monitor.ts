@@ -55,20 +55,22 @@ export class DeadManMonitor {
   degraded(watchdogMs: number): readonly string[] {
     const heartbeat = this.#heartbeat;
     const reasons: string[] = [];
-    if (this.#sign === "absent") reasons.push("no dead-man runs here: no guest is started or resumed");
-    if (this.#sign === "silent") reasons.push("the dead-man is silent: no guest is started or resumed");
-    if (this.#sign === "other-clocks") reasons.push("the dead-man runs with other clocks than the agent");
+    if (this.#sign === "absent") reasons.push("the dead-man is not running: no guest is started or resumed");
+    if (this.#sign === "silent") reasons.push("the dead-man is not responding: no guest is started or resumed");
+    if (this.#sign === "other-clocks") reasons.push("the dead-man and the agent use different clocks");
     if (heartbeat === undefined) return reasons;
     reasons.push(...heartbeat.degraded);
     if (this.#sign === "alive" && !heartbeat.libvirtUp)
-      reasons.push("the dead-man has no connection to the hypervisor: it can kill a guest, not suspend it");
+      reasons.push("the dead-man has no hypervisor connection: it can kill guests but not pause them");
     const { watchdog, watchdogTimeoutMs } = heartbeat;
     if (watchdog === "absent")
-      reasons.push("no watchdog device: a hypervisor process that cannot be killed outlives its lease");
+      reasons.push(
+        "no watchdog device: a hypervisor process that cannot be killed keeps running after the lease expires",
+      );
     if (watchdog === "failed") reasons.push("the watchdog device cannot be fed");
     if (watchdogTimeoutMs !== undefined && watchdogTimeoutMs > watchdogMs)
       reasons.push(
-        `the watchdog device waits ${watchdogTimeoutMs} ms, longer than the ${watchdogMs} ms of the fleet's profile`,
+        `the watchdog device's timeout is ${watchdogTimeoutMs} ms, longer than the ${watchdogMs} ms that the fleet's profile allows`,
       );
     return reasons;
   }

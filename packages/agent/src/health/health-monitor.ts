@@ -16,7 +16,11 @@ interface Dependencies
   readonly lag: Pick<LagMonitor, "degraded">;
 }
 
-const deadManStates = { silent: "silent", absent: "absent", "other-clocks": "on other clocks than the agent" };
+const deadManStates = {
+  silent: "not responding",
+  absent: "not running",
+  "other-clocks": "using different clocks than the agent",
+};
 
 /** Passes the dead-man's heartbeat to the protocol, and logs each change of this host's lease, dead-man, hypervisor and membership. */
 export class HealthMonitor implements Service {
@@ -37,7 +41,7 @@ export class HealthMonitor implements Service {
   get degraded(): readonly string[] {
     const { home, protocol, membership, hypervisors, deadMan, lag } = this.#deps;
     const unwatched = (uri: string) =>
-      `the dead-man does not watch ${uri}: without the agent, guests there outlive the lease`;
+      `the dead-man does not monitor ${uri}: if the agent fails, guests there keep running after the lease expires`;
     return [
       ...(membership.isRemoved ? [this.#removedText()] : []),
       ...(home.hypervisor ? deadMan.degraded(protocol.config.profile.watchdogMs) : []),
@@ -74,25 +78,26 @@ export class HealthMonitor implements Service {
   #removedText(): string {
     const { fleet, number } = this.#deps.membership.members;
     return (
-      `${this.#deps.home.self} was removed from fleet ${fleet} (member list ${number}): its guests pause when its lease ends, and others take them over; ` +
-      "`berth fleet leave` here, and `berth fleet join TOKEN` to come back"
+      `${this.#deps.home.self} was removed from fleet ${fleet} (member list ${number}): its guests pause when its lease expires, and then fail over; ` +
+      "to rejoin, run `berth fleet leave` here, then `berth fleet join TOKEN`"
     );
   }
 }
 
 function leaseNote(isLeased: boolean): Note {
-  if (isLeased) return { level: "info", code: "LEASE_HELD", text: "a majority of the voters grants the lease" };
-  const text = "the lease has expired: no majority of the voters is reachable, and guests here pause";
+  if (isLeased) return { level: "info", code: "LEASE_HELD", text: "lease granted by a quorum of voters" };
+  const text = "lease expired: no quorum is reachable, so guests on this host are paused";
   return { level: "warning", code: "LEASE_LOST", text };
 }
 
 function deadManNote(sign: DeadManMonitor["sign"]): Note {
-  if (sign === "alive") return { level: "info", code: "DEAD_MAN_ALIVE", text: "the dead-man watches" };
+  if (sign === "alive") return { level: "info", code: "DEAD_MAN_ALIVE", text: "the dead-man is active" };
   const text = `the dead-man is ${deadManStates[sign]}: no guest is started or resumed here`;
   return { level: "warning", code: "DEAD_MAN_SILENT", text };
 }
 
 function hypervisorNote(problem: string | undefined): Note {
-  if (problem === undefined) return { level: "info", code: "HYPERVISOR_BACK", text: "the hypervisor answers again" };
-  return { level: "warning", code: "HYPERVISOR_LOST", text: `the hypervisor does not answer: ${problem}` };
+  if (problem === undefined)
+    return { level: "info", code: "HYPERVISOR_BACK", text: "the hypervisor is responding again" };
+  return { level: "warning", code: "HYPERVISOR_LOST", text: `the hypervisor is not responding: ${problem}` };
 }

@@ -11,8 +11,8 @@ export function lostNameProblem(self: HostId, { classes, promises }: PolicyInFor
   const stranded = promises.find(({ hostHolds, hostClass }) => !hostHolds && requiresIt.test(hostClass));
   if (stranded === undefined) return undefined;
   return (
-    `${stranded.name} is promised to ${name}, but this machine has another host name now: ` +
-    `put \`classes: [${name}]\` into its configuration and restart its agent, or use the new name in the policy`
+    `${stranded.name} is promised to ${name}, but this machine's host name has changed: ` +
+    `add \`classes: [${name}]\` to its configuration and restart its agent, or use the new name in the policy`
   );
 }
 
@@ -20,10 +20,10 @@ export function clonedHosts(peers: readonly MemberStatus[]): readonly { host: Ho
   return peers.flatMap(({ member: { hostId: host }, twins }) => {
     if (twins === undefined) return [];
     const [kept, refused] = twins;
-    const later = kept === refused ? "" : `; ${refused} came later and is refused while the other one is reachable`;
+    const later = kept === refused ? "" : `; ${refused} connected later and is refused while the other is reachable`;
     const text =
       `two machines have the key of ${host}: ${kept} and ${refused}${later}. One was restored from the other's image or ` +
-      "backup: on the wrong one stop the agent, move its state directory away, and run `berth fleet join TOKEN`";
+      "backup: on the copy, stop the agent, move its state directory away, and run `berth fleet join TOKEN`";
     return [{ host, text }];
   });
 }

@@ -25,7 +25,7 @@ export class LagMonitor implements Service {
 
   get degraded(): readonly string[] {
     if (this.#worstMs === 0) return [];
-    return [`${stallText(this.#worstMs)}: it may lose its lease for that alone`];
+    return [`${stallText(this.#worstMs)}: such a stall can cost the host its lease`];
   }
 
   tick(): void {
@@ -46,5 +46,5 @@ export class LagMonitor implements Service {
 }
 
 function stallText(ms: number): string {
-  return `this agent stood still for ${Math.round(ms)} ms`;
+  return `this agent stalled for ${Math.round(ms)} ms`;
 }

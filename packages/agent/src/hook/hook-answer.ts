@@ -55,7 +55,7 @@ export async function hookAnswer({
 }
 
 function byFiles(guest: string, why: string, stateDir: string): HookVerdict {
-  const silent = `the agent of this host does not answer (${why})`;
+  const silent = `this host's agent is not responding (${why})`;
   const owned = readOwnedGuests(ownedGuestsPath(stateDir));
   const promised = readPromisedGuests(stateDir);
   for (const [list, what] of [

@@ -63,11 +63,11 @@ function conflictByGossip({ guest, self, uuid, gossip }: IdentityQuestion): stri
   for (const { guest: other, owner } of newest.values()) {
     if (owner === null || owner === self) continue;
     if (other !== guest) return sentence(guest, "UUID", other, owner);
-    return `${guest} is owned by ${owner}, not by ${self}: start it there, or move it here with \`berth release ${guest} --to ${self}\``;
+    return `${guest} is owned by ${owner}, not by ${self}: start it there, or move it here with \`berth move ${guest} --to ${self}\``;
   }
   return undefined;
 }
 
 function sentence(guest: GuestId, what: string, other: GuestId, owner: HostId): string {
-  return `${guest} has the ${what} of ${other}, which ${owner} owns: give it another one, or stop ${other} first`;
+  return `${guest} has the ${what} of ${other}, which ${owner} owns: change it, or stop ${other} first`;
 }

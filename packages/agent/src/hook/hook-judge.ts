@@ -82,7 +82,7 @@ function judgeStart(knowledge: HookKnowledge, guest: GuestId, xml: string): Hook
   if (moves.doubtsDisks(guest))
     return {
       kind: "refused",
-      sentence: `a move of ${guest} is not settled: its disks here may be incomplete or stale`,
+      sentence: `a migration of ${guest} is unresolved: its disks here may be incomplete or stale`,
     };
   const sentence = identityConflict({
     ...{ guest, self: home.self, ...startIdentity(xml, diskHost(policy.resolveVolume)) },

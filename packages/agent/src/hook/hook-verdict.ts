@@ -37,18 +37,18 @@ export function hookVerdict(question: HookQuestion): HookVerdict {
 function protectedVerdict({ guest, self, promise, isGuarded, view, leased, policyKnown }: HookQuestion): HookVerdict {
   const owner = view?.claim?.owner ?? undefined;
   if (owner !== undefined && owner !== self) {
-    const move = `berth release ${guest} --to ${self}`;
+    const move = `berth move ${guest} --to ${self}`;
     return refused(`${guest} is owned by ${owner}, not by ${self}: start it there, or move it here with \`${move}\``);
   }
   if (view?.owned !== true && isGuarded) {
-    const remedy = `let its class guard or condition hold on ${self}, or take its promise out of the policy`;
+    const remedy = `make its class guard or condition true on ${self}, or remove its promise from the policy`;
     return refused(`${guest} is promised on other hosts only, and none is known to own it: ${remedy}`);
   }
   if (view?.owned !== true) {
     const until = policyKnown ? "Berth starts it where policy wants it" : "no policy is in force here";
     return refused(`${guest} is promised and no host is known to own it: ${until}`);
   }
-  if (!leased) return refused(`${self} owns ${guest} but has lost its lease: another host may take it over now`);
+  if (!leased) return refused(`${self} owns ${guest} but has lost its lease: the guest may fail over at any time`);
   if (promise !== undefined && (promise.state === "down" || promise.state === "delete"))
     return refused(`policy wants ${guest} ${promise.state === "down" ? "down" : "deleted"}`);
   return allowed;

@@ -63,7 +63,7 @@ export class MoveExchange {
   }
 
   async #answer(from: HostId, call: string, body: unknown): Promise<unknown> {
-    if (!Object.hasOwn(moveCalls, call)) throw new AgentError("NOT_FOUND", `its release does not know "${call}"`);
+    if (!Object.hasOwn(moveCalls, call)) throw new AgentError("NOT_FOUND", `its release does not support "${call}"`);
     return this.#answerers[call as Call](from, checked(moveCalls[call as Call][0], body) as never);
   }
 
@@ -72,15 +72,16 @@ export class MoveExchange {
     const options = { timeoutMs: timeoutsMs[call] ?? defaultTimeoutMs, signal, endOnPeerDown };
     const outcome = await this.#requests.send(host, (id) => ({ kind: "move-call", id, call, body }), options);
     if (outcome.kind === "unanswered")
-      throw signal?.reason ?? new AgentError("AGENT_UNREACHABLE", `${host} does not answer`);
+      throw signal?.reason ?? new AgentError("AGENT_UNREACHABLE", `${host} is not responding`);
     if (outcome.kind === "dropped") {
       const { reason } = outcome;
-      if (reason === "unsupported") throw new AgentError("NOT_FOUND", `the release on ${host} has no live moves`);
+      if (reason === "unsupported")
+        throw new AgentError("NOT_FOUND", `the release on ${host} does not support live migration`);
       const code = reason === "not-entitled" ? "NOT_AUTHORISED" : "AGENT_UNREACHABLE";
-      throw new AgentError(code, `${host} cannot be asked (${reason})`);
+      throw new AgentError(code, `the request to ${host} failed (${reason})`);
     }
     const { refusal, body: answer } = outcome.response;
-    if (refusal !== undefined) throw new AgentError("OPERATION_INVALID", `${host} says: ${refusal}`);
+    if (refusal !== undefined) throw new AgentError("OPERATION_INVALID", `${host} refused: ${refusal}`);
     return answer;
   }
 }

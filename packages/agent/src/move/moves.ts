@@ -123,8 +123,8 @@ export class Moves implements Service {
     if (this.departures.of(guest)?.id === id || this.arrivals.of(guest)?.id === id) return undefined;
     const marks = entry.side === "arriving" ? entry.paths.map(unfinishedMarkPath) : [];
     const doubt = (error: unknown) =>
-      `a move was cut off, and its disks here may be incomplete or older than those on ${peer} (${reasonOf(error)}); ` +
-      `to use them all the same, remove ${[this.#parts.ledger.fileOf(id), ...marks].join(" ")}`;
+      `a migration was interrupted, and its disks here may be incomplete or older than those on ${peer} (${reasonOf(error)}); ` +
+      `to use them anyway, remove ${[this.#parts.ledger.fileOf(id), ...marks].join(" ")}`;
     const settling =
       this.#settling.get(id) ??
       settleDisks(this.#parts, entry)

@@ -33,7 +33,7 @@ export function requireGuest(guest: GuestId, snapshot: AgentSnapshot): KnownGues
 
 export function requireOwner({ guest }: { readonly guest: GuestId }, snapshot: AgentSnapshot): HostId {
   const owner = ownerOf(requireGuest(guest, snapshot), snapshot.self);
-  if (owner === undefined) throw refusal(`no host owns ${guest}`, `\`berth explain guest/${guest}\` says why.`);
+  if (owner === undefined) throw refusal(`no host owns ${guest}`, `\`berth explain guest/${guest}\` shows why.`);
   return owner;
 }
 
@@ -42,7 +42,7 @@ export function requireOwnedHere(guest: GuestId, to: HostId | undefined, snapsho
   const { self } = snapshot;
   if (knownGuests(snapshot).get(guest)?.view?.owned !== true)
     throw new AgentError("OPERATION_INVALID", `${self} does not own ${guest}`);
-  if (to === self) throw new AgentError("OPERATION_INVALID", `${self} has ${guest} already`);
+  if (to === self) throw new AgentError("OPERATION_INVALID", `${self} already has ${guest}`);
 }
 
 /** The checks of `berth explain` that keep a host from ever starting a guest. */
@@ -80,7 +80,7 @@ export function requireDestination(
   snapshot: AgentSnapshot,
   demand: Demand,
 ): void {
-  if (to === owner) throw refusal(`${to} owns ${guest} already: there is nothing to move`);
+  if (to === owner) throw refusal(`${to} already owns ${guest}: there is nothing to move`);
   const obstacle = obstacleOn(to, guest, snapshot, demand);
   if (obstacle === undefined) return;
   throw refusal(`${to} would not take ${guest}: ${obstacle}`, `\`berth explain ${guest} --on ${to}\` has the details.`);

@@ -80,7 +80,7 @@ export function requireQuorum(snapshot: AgentSnapshot): void {
   const reset = `berth reset-quorum ${deadOptions(unreachableHosts(snapshot))} --reason TEXT`;
   throw refusal(
     `${self} reaches ${reachable.length} of the voters, and fencing needs ${claims.votersNeeded}: no guest would move`,
-    `Bring a voter back. If they are lost for good, run on ${where}: ${reset}`,
+    `Bring a voter back. If they are permanently lost, run on ${where}: ${reset}`,
   );
 }
 

@@ -125,7 +125,7 @@ export class Operations implements Service {
     } catch (error) {
       const { operator, act } = auditEntry(request, from);
       const reason = reasonOf(error);
-      this.#recordInBackground({ operator, act: `refused: ${act}`, reason: `asked for on ${from}: ${reason}` });
+      this.#recordInBackground({ operator, act: `refused: ${act}`, reason: `requested on ${from}: ${reason}` });
       eventLog.write({
         level: "warning",
         code: "OPERATOR",
@@ -141,7 +141,7 @@ export class Operations implements Service {
     const { migration } = operationOf(request.command);
     if (migration !== undefined) {
       const { operator, act } = auditEntry(request, from);
-      eventLog.write({ level: "info", code: "OPERATOR", host: from, text: `${operator} on ${from} asks to ${act}` });
+      eventLog.write({ level: "info", code: "OPERATOR", host: from, text: `${operator} on ${from} requested: ${act}` });
       migration.execute(request.command, moves.departures.requests);
     }
     for (const step of steps) this.execute(step);
@@ -175,7 +175,7 @@ export class Operations implements Service {
 
 function auditEntry({ command, operator }: OperationRequest, from: HostId): Entry {
   const { describe, detail } = operationOf(command);
-  const reason = [`asked for on ${from}`, detail?.(command)].filter((part) => part !== undefined).join(", ");
+  const reason = [`requested on ${from}`, detail?.(command)].filter((part) => part !== undefined).join(", ");
   return {
     operator: ("operator" in command ? command.operator : operator) ?? "a user of the local socket",
     act: describe(command),

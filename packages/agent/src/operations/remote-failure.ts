@@ -12,7 +12,7 @@ export function remoteFailure(
   const there = `or run the command on ${host} itself`;
   switch (outcome.kind) {
     case "refused":
-      return new AgentError("OPERATION_INVALID", `${host} refuses: ${outcome.reason}`);
+      return new AgentError("OPERATION_INVALID", `${host} refused: ${outcome.reason}`);
     case "unknown-host":
       return new AgentError("NOT_FOUND", `the fleet of ${self} has no member "${host}"`, {
         remedy: `the members are ${members.members.map(({ hostId }) => hostId).join(", ")}; see \`berth fleet members\``,

@@ -6,35 +6,35 @@ export function stepEvent(command: OperatorCommand): Note {
   switch (command.kind) {
     case "restarting":
     case "drain-terms":
-      return { ...note, text: "told what the drain may do" };
+      return { ...note, text: "set the terms of the drain" };
     case "drain":
-      return { ...note, text: "asked to drain this host" };
+      return { ...note, text: "requested a drain of this host" };
     case "undrain":
-      return { ...note, text: "asked to take guests here again" };
+      return { ...note, text: "requested the end of this host's drain" };
     case "release": {
       const to = command.to === undefined ? "" : ` for ${command.to}`;
-      return { ...note, guest: command.guest, text: `asked to release ${command.guest}${to}` };
+      return { ...note, guest: command.guest, text: `requested the release of ${command.guest}${to}` };
     }
     case "move":
       return {
         ...note,
         guest: command.guest,
-        text: `asked to move ${command.guest} to ${command.to ?? "another host"}`,
+        text: `requested a move of ${command.guest} to ${command.to ?? "another host"}`,
       };
     case "stay":
-      return { ...note, guest: command.guest, text: `asked to call off the move of ${command.guest}` };
+      return { ...note, guest: command.guest, text: `requested cancellation of the move of ${command.guest}` };
     case "retry":
-      return { ...note, guest: command.guest, text: `asked to try ${command.guest} again` };
+      return { ...note, guest: command.guest, text: `requested a retry of ${command.guest}` };
     case "hold":
       return { ...note, text: `asked to ${command.forMs === 0 ? "end the hold of" : "hold"} ${command.subject}` };
     case "switching-off":
-      return { ...note, text: "told that this host is being switched off" };
+      return { ...note, text: "reported that this host is shutting down" };
     case "claim":
-      return { ...note, guest: command.guest, text: `asked to take ${command.guest} over here` };
+      return { ...note, guest: command.guest, text: `requested a takeover of ${command.guest} by this host` };
     case "confirm-dead":
-      return { ...note, host: command.host, text: `${command.operator} vouches that ${command.host} is off` };
+      return { ...note, host: command.host, text: `${command.operator} confirms that ${command.host} is powered off` };
     case "change-voters":
-      return { ...note, text: `asked for the voters ${command.voters.map(({ host }) => host).join(", ")}` };
+      return { ...note, text: `requested the voters ${command.voters.map(({ host }) => host).join(", ")}` };
     case "reset-quorum": {
       const { operator, reason, voters } = command;
       return {

@@ -41,7 +41,9 @@ export async function importGuests(host: BerthHost, request: ImportRequest): Pro
   const secret = existing.filter(({ xml }) => withoutSecrets(xml) !== xml).map(({ name }) => name);
   const notes = [
     ...found.flatMap((one) => one.notes),
-    ...(secret.length === 0 ? [] : [`The policy holds passwords of ${secret.join(", ")}: let only root read it.`]),
+    ...(secret.length === 0
+      ? []
+      : [`The policy contains passwords of ${secret.join(", ")}: make it readable by root only.`]),
     ...(await changesOf(host, policy, environmentHost)),
   ];
   return { existing, policy, notes };
@@ -79,10 +81,10 @@ async function readPlace(
       }),
     ],
     notes: [
-      ...refused.map(([name, reason]) => `${name} is left out: ${reason}`),
+      ...refused.map(([name, reason]) => `${name} was skipped: ${reason}`),
       ...needed.filter((network) => !kept.includes(network)).map(leftOutNote),
       ...[...(guests.redacted ?? [])].map(
-        (name) => `${name}: the passwords of its displays and disks cannot be read; write them into the policy.`,
+        (name) => `${name}: the passwords of its displays and disks cannot be read; add them to the policy.`,
       ),
     ],
   };
@@ -99,8 +101,8 @@ function leftOutNote({ name, active, persistent }: ObservedNetwork): string {
     ...(active ? [] : [`virsh net-start ${name}`]),
     `virsh net-autostart ${name}`,
   ];
-  const why = active ? "does not start with the host" : "is inactive";
-  return `Network ${name} is left out because it ${why}. Its guests cannot start on a host where it is inactive. To include it, run \`${commands.join("; ")}\` and import again.`;
+  const why = active ? "is not set to autostart" : "is inactive";
+  return `Network ${name} was skipped because it ${why}. Its guests cannot start on a host where it is inactive. To include it, run \`${commands.join("; ")}\` and import again.`;
 }
 
 function namesOf(all: readonly { readonly name: string }[]): readonly string[] {

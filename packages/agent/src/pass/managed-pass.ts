@@ -135,7 +135,7 @@ export class ManagedPass {
       const uuid = managedGuestUuid(guest, config);
       const other = reports.get(guest)?.find((report) => report.uuid !== uuid);
       if (other === undefined) return { here: true };
-      const reason = `${other.origin} looks for it in another cloud or region than this host: give both the same uris, clouds and identity_seed`;
+      const reason = `${other.origin} expects it in a different cloud or region than this host: give both the same uris, clouds and identity_seed`;
       return { here: false, fault: true, reason };
     };
   }
@@ -143,8 +143,7 @@ export class ManagedPass {
   /** Whatever came before the call may have taken longer than the lease. */
   #requireManagement(guest: GuestId): void {
     const management = this.#management()(guest);
-    if (!management.here)
-      throw new AgentError("ABORTED", `${guest} is not managed here any more: ${management.reason}`);
+    if (!management.here) throw new AgentError("ABORTED", `${guest} is no longer managed here: ${management.reason}`);
   }
 
   #report(promise: EnvironmentPromise, management: Management): PromiseReport {
@@ -153,7 +152,7 @@ export class ManagedPass {
     if (this.#running === undefined && last !== undefined) {
       return last.reason === "" ? { ...last, reason: promise.kind === "guest" ? "this host manages it" : "" } : last;
     }
-    return plain(promise, last?.outcome ?? "skipped", "its cloud was asked, and has not answered yet");
+    return plain(promise, last?.outcome ?? "skipped", "waiting for the cloud's response");
   }
 }
 

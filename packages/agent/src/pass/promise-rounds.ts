@@ -81,8 +81,9 @@ export class PromiseRounds {
       for (const handle of this.#awaited(promise)) {
         const done = reports.get(handle)?.map(({ report }) => report) ?? [];
         const bad = done.find((report) => !isMet(report));
-        if (waitingHandles.has(handle)) obstacles.set(promise, `"${handle}", which waits too`);
-        else if (done.length === 0) obstacles.set(promise, `"${handle}", which is no guest or network of this policy`);
+        if (waitingHandles.has(handle)) obstacles.set(promise, `"${handle}", which is also waiting`);
+        else if (done.length === 0)
+          obstacles.set(promise, `"${handle}", which is not a guest or network of this policy`);
         else if (bad !== undefined) obstacles.set(promise, `"${handle}", which was ${bad.outcome}`);
       }
     }

@@ -66,7 +66,7 @@ export class RollbackDetector implements Service {
 
 function rollbackText(host: HostId): string {
   return (
-    `${host} has an older copy of its disk than it had, from a backup, a snapshot or another machine's image. It has lost ` +
+    `${host} was rolled back by a backup, a snapshot or another machine's image. It has lost ` +
     "votes and must not vote again: stop its agent, move `store` out of its state directory, and start it again"
   );
 }

@@ -55,8 +55,8 @@ function twice(uses: readonly Use[], code: string, sources: ReadonlyMap<string, 
     if (earlier === undefined) first.set(use.key, use);
     if (earlier === undefined || earlier.promise.name === use.promise.name || !meet(earlier, use)) return [];
     const [here, there] = placesOf(use, earlier, sources);
-    const related = [{ position: there, message: `${earlier.promise.name} has it here` }];
-    const message = `${use.promise.name} and ${earlier.promise.name} are promised with one ${use.what}; give one of them another`;
+    const related = [{ position: there, message: `${earlier.promise.name} uses it here` }];
+    const message = `${use.promise.name} and ${earlier.promise.name} are promised with the same ${use.what}; change one of them`;
     return [{ severity: "error", code, message, position: here, related }];
   });
 }
@@ -102,6 +102,6 @@ function diskUses(promise: GuestPromise, host: DiskHost): readonly Use[] {
 function diskUse(disk: GuestDisk, host: DiskHost): Pick<Use, "what" | "key" | "isLocal"> {
   const { identity, backend } = classifyDisk(disk, host);
   const written = [disk.type, disk.protocol, disk.servers[0], disk.place].join(" ");
-  const what = `disk that both write on, ${disk.place}`;
+  const what = `writable disk, ${disk.place}`;
   return { what, key: identity ?? written, isLocal: !backend.shared };
 }

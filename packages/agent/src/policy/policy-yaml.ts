@@ -65,10 +65,10 @@ class Walk {
     const { isAlias, isMap, isScalar, isSeq } = this.#library;
     const anchored = isAlias(node) ? this.#anchors.get(node.source) : undefined;
     if (isAlias(node) && anchored === undefined)
-      throw new RangeError(`no anchor &${node.source} stands before *${node.source}`);
+      throw new RangeError(`alias *${node.source} has no preceding anchor &${node.source}`);
     const before = this.#nodes;
     this.#nodes += anchored?.nodes ?? 1;
-    if (this.#nodes > nodesMax) throw new RangeError(`its aliases stand for more than ${nodesMax} values`);
+    if (this.#nodes > nodesMax) throw new RangeError(`its aliases expand to more than ${nodesMax} values`);
     if (depth > jsonDepthMax) throw new RangeError(`it is nested deeper than ${jsonDepthMax} levels`);
     if (anchored !== undefined) return anchored.value;
     const value = this.#content(node, depth);

@@ -68,7 +68,7 @@ function unsafeCache({ name }: GuestPromise, disks: Disks): Fault | undefined {
   const found = disks[index];
   if (found === undefined) return undefined;
   const message =
-    `${name} has cache='unsafe' on ${describe(found)}, which other hosts reach too: what it wrote before a failover can be written after it; ` +
+    `${name} has cache='unsafe' on ${describe(found)}, which is shared: writes from before a failover can reach the disk after it; ` +
     "use cache='none', or mode=gossip if its data does not matter";
   return { index, finding: { severity: "error", code: "DISK_UNSAFE_CACHE", message } };
 }
@@ -78,13 +78,13 @@ function noFence({ name }: GuestPromise, disks: Disks): Fault | undefined {
   const found = disks[index];
   if (found === undefined) return undefined;
   const { cache } = found.disk;
-  const cached = cache === undefined || cache === "writeback" ? ", all the more as its cache is writeback" : "";
-  const message = `${name} writes on ${describe(found)}: if its host loses peers and storage at once, its last writes can land after a failover${cached}; set up a watchdog device or \`disk_fence\``;
+  const cached = cache === undefined || cache === "writeback" ? ", especially with cache='writeback'" : "";
+  const message = `${name} writes to ${describe(found)}: if its host loses peers and storage at once, its last writes can land after a failover${cached}; set up a watchdog device or \`disk_fence\``;
   return { index, finding: { severity: "warning", code: "DISK_NO_FENCE", message } };
 }
 
 /** Otherwise this would show only when a host is lost, and keep the guest off. */
 function unusableFence({ name }: GuestPromise, fault: string): Fault {
-  const message = `${name} cannot start here after a failover: disk_fence: ${fault}; put the command there, or change the setting`;
+  const message = `${name} cannot start here after a failover: disk_fence: ${fault}; install the command, or change the setting`;
   return { index: 0, finding: { severity: "error", code: "DISK_FENCE_UNUSABLE", message } };
 }

@@ -234,8 +234,8 @@ export class PolicyService implements Service {
     const { bad, generation, digest } = loaded;
     const problem = policyProblem(loaded) ?? "";
     if (bad && problem !== this.#problem) {
-      const rest = generation === 0 ? "nothing is promised here" : "the last good policy stays in force";
-      eventLog.write({ level: "warning", code: "POLICY_BAD", text: `the policy is bad, ${rest}: ${problem}` });
+      const rest = generation === 0 ? "no policy is in force" : "the last valid policy stays in force";
+      eventLog.write({ level: "warning", code: "POLICY_BAD", text: `the policy has errors, ${rest}: ${problem}` });
     } else if (!bad && digest !== before.digest) {
       eventLog.write({ level: "info", code: "POLICY_IN_FORCE", text: `policy ${digest.slice(0, 12)} is in force` });
     }

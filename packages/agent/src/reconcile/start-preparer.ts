@@ -73,7 +73,7 @@ export class StartPreparer {
       overlays.length > 0 && startCheck.acceptanceOf(guest)?.usesOverlay === true ? parseXml(xml) : undefined;
     if (parse?.ok !== true) return startCheck.enforce(guest, verdict);
     if (new Set(overlays.map(({ target }) => target)).size < overlays.length)
-      throw new AgentError("REFUSED", `${verdict.obstacle}; name the right one with \`virsh edit ${guest}\``);
+      throw new AgentError("REFUSED", `${verdict.obstacle}; set the correct one with \`virsh edit ${guest}\``);
     const root = overlays.reduce((domain, { target, path }) => withOverlay(domain, target, path), parse.root);
     await this.#perform(guest, writeXml(root), "an operator accepted its unrecorded overlay");
     // The overlay may have one of its own.

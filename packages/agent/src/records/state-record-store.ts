@@ -103,7 +103,7 @@ export class StateRecordStore {
         if (!name.endsWith(".definition")) continue;
         const file = join(this.#directory, name);
         const text = readChecksummedLine(readFileSync(file, "utf8").replace(/\n$/, ""));
-        if (text === undefined) damaged.push({ file, why: "its checksum does not fit" });
+        if (text === undefined) damaged.push({ file, why: "its checksum does not match" });
         else this.#take(JSON.parse(text) as StoredRecord);
       }
     } catch (cause) {

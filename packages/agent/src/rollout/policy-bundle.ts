@@ -34,7 +34,7 @@ export function packPolicy(entry: string, paths: readonly string[]): PolicyConte
   const text = JSON.stringify(Object.fromEntries(texts));
   const bundle = gzipSync(text, { level: 9 }).toString("base64");
   if (bundle.length > bundleCharsMax) {
-    const size = `${Math.ceil(bundle.length / 1_000)} kB packed, and ${bundleCharsMax / 1_000} kB is the most`;
+    const size = `${Math.ceil(bundle.length / 1_000)} kB compressed, and at most ${bundleCharsMax / 1_000} kB are allowed`;
     throw tooBig(folder, files, size);
   }
   return { entry: relative(folder, entry), bundle, digest: digestOf(`${relative(folder, entry)}\0${text}`) };
@@ -55,7 +55,7 @@ function readFiles(folder: string, names: readonly string[]) {
     const total = sizes.reduce((sum, size) => sum + size, 0);
     if (total <= unpackedMax) return;
     const mib = (bytes: number) => `${Math.ceil(bytes / 1024 ** 2)} MiB`;
-    throw tooBig(folder, found, `${mib(total)} before compression, and ${mib(unpackedMax)} is the most`);
+    throw tooBig(folder, found, `${mib(total)} before compression, and at most ${mib(unpackedMax)} are allowed`);
   };
   requireFit(found.map(({ size }) => size));
   const files = found.map((file) => ({
@@ -79,7 +79,7 @@ function encodedSize(bytes: Buffer): number {
 function tooBig(folder: string, files: readonly SizedFile[], size: string): AgentError {
   const largest = files.reduce((a, b) => (b.size > a.size ? b : a)).name;
   return new AgentError("OPERATION_FAILED", `the ${files.length} files of ${folder} are too big: ${size}`, {
-    remedy: `push the policy's own folder, without images and other data; the largest file is ${largest}`,
+    remedy: `push a directory that contains only the policy, without images or other data; the largest file is ${largest}`,
   });
 }
 
@@ -137,7 +137,8 @@ async function readBundle(bundle: string): Promise<Map<string, Buffer>> {
   if (typeof value !== "object" || value === null) throw invalid("it has no files");
   return new Map(
     Object.entries(value).map(([name, text]) => {
-      if (!isInside(name) || typeof text !== "string") throw invalid(`${JSON.stringify(name)} is no file of a folder`);
+      if (!isInside(name) || typeof text !== "string")
+        throw invalid(`${JSON.stringify(name)} is not a valid relative file name`);
       return [name, Buffer.from(text, "latin1")];
     }),
   );

@@ -80,10 +80,11 @@ export function earlierPolicy(stateDir: string, to?: number): PolicyContent & { 
   }
   const found = to === 0 ? { ...ownFiles, number: 0 } : readDocument(stateDir, to);
   if (found !== undefined) return found;
-  const known = kept.length === 0 ? "none is kept here" : `those that are kept here: ${[...kept].reverse().join(", ")}`;
+  const known =
+    kept.length === 0 ? "no earlier policy is stored here" : `stored here: ${[...kept].reverse().join(", ")}`;
   throw new AgentError(
     "NOT_FOUND",
-    `there is no policy ${to} to go back to; ${known}, and 0 for each host's own files`,
+    `there is no policy ${to} to roll back to; ${known}, and 0 for each host's own files`,
   );
 }
 

@@ -150,7 +150,7 @@ export class RolloutKeeper implements Service {
       return;
     }
     void this.#keep(document).catch((error: unknown) => {
-      const text = `policy ${document.number} cannot be kept in ${documentsPath(config.stateDir)}: ${reasonOf(error)}`;
+      const text = `policy ${document.number} cannot be stored in ${documentsPath(config.stateDir)}: ${reasonOf(error)}`;
       this.#log("warning", "POLICY_PUSH", text);
     });
   }
@@ -181,7 +181,7 @@ export class RolloutKeeper implements Service {
     if (newest === undefined || newest.signature === this.#newest?.signature) return;
     const isNews = this.#newest !== undefined || newest.number !== this.#followed?.number;
     this.#newest = newest;
-    if (isNews) this.#log("info", "POLICY_PUSH", `${pushText(newest)} has arrived`);
+    if (isNews) this.#log("info", "POLICY_PUSH", `${pushText(newest)} was received`);
     this.#broadcast();
   }
 
@@ -234,12 +234,12 @@ export class RolloutKeeper implements Service {
         ? undefined
         : { mark: document.signature, why: why.slice(0, 1_000), untilMs: performance.now() + againMs };
     if (why === undefined) {
-      this.#log("info", "POLICY_PUSH", `${pushText(document)} is followed from now on`);
+      this.#log("info", "POLICY_PUSH", `${pushText(document)} is now in force`);
       await policyService.tryReload();
       await tidyTrees(config.stateDir).catch((error: unknown) =>
         this.#log("warning", "POLICY_PUSH", `the files of earlier policies cannot be removed: ${reasonOf(error)}`),
       );
-    } else if (!isKnown) this.#log("warning", "POLICY_REFUSED", `${pushText(document)} is not followed here: ${why}`);
+    } else if (!isKnown) this.#log("warning", "POLICY_REFUSED", `${pushText(document)} was not applied here: ${why}`);
     if (!isKnown) this.#broadcast();
   }
 

@@ -34,18 +34,23 @@ function stateOf(
 ): HostRollout {
   const said = hosts.get(host);
   const number = said === undefined || said.inForce === 0 ? null : said.inForce;
-  if (role === "observer") return { host, state: "keeps", number, reason: "an observer gets no policy" };
+  if (role === "observer") return { host, state: "keeps", number, reason: "observers receive no policy" };
   const peer = peers.find(({ member }) => member.hostId === host);
   if (host !== self && peer?.state !== "up") {
-    return { host, state: "unheard", number, reason: "not heard; it gets the newest policy when it is back" };
+    return { host, state: "unheard", number, reason: "unreachable; it receives the newest policy when it returns" };
   }
   if (host !== self && peer?.features.includes("policy") !== true) {
-    return { host, state: "too-old", number, reason: "its release knows no pushed policy: it reads its own files" };
+    return {
+      host,
+      state: "too-old",
+      number,
+      reason: "its release does not support pushed policy: it reads its own files",
+    };
   }
-  if (!hypervisor) return { host, state: "keeps", number, reason: "a witness needs no policy, and passes it on" };
+  if (!hypervisor) return { host, state: "keeps", number, reason: "a witness needs no policy, and only relays it" };
   if (newest === undefined) return { host, state: "own", number };
   if (newest.first !== undefined && newest.first !== host) {
-    return { host, state: "waits", number, reason: `policy ${newest.number} is tried on ${newest.first} first` };
+    return { host, state: "waits", number, reason: `policy ${newest.number} is applied on ${newest.first} first` };
   }
   if (said?.refusal !== undefined && said.newest === newest.number) {
     return { host, state: "refused", number, reason: said.refusal };

@@ -47,9 +47,13 @@ export function requireSameUnpacked(
     const why =
       missing.length > 0 ? `it reads ${missing.join(", ")}, which would not be sent` : difference(original.load, load);
     if (why === undefined) return;
-    throw new AgentError("OPERATION_FAILED", `the hosts would get another policy than the one checked here: ${why}`, {
-      remedy: `put all that the policy reads or runs below ${folder}, and push that directory`,
-    });
+    throw new AgentError(
+      "OPERATION_FAILED",
+      `the hosts would get a different policy than the one checked here: ${why}`,
+      {
+        remedy: `put everything that the policy reads or runs under ${folder}, and push that directory`,
+      },
+    );
   };
   return withUnpacked(content, config, compare, dirname(folder));
 }

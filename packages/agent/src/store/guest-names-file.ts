@@ -23,7 +23,7 @@ export function readGuestNames(path: string): GuestNamesReading {
     return { kind: "damaged", why: reasonOf(error) };
   }
   const text = readChecksummedLine(line);
-  if (text === undefined) return { kind: "damaged", why: "its checksum does not fit" };
+  if (text === undefined) return { kind: "damaged", why: "its checksum does not match" };
   return { kind: "known", guests: JSON.parse(text) as readonly GuestId[] };
 }
 

@@ -136,8 +136,8 @@ export class LevelRecordStore implements RecordStore {
 
   #fail(group: readonly Waiting[], cause: unknown): void {
     const { path } = this.#parts;
-    const message = `${path}: a batch did not reach the disk for certain: ${reasonOf(cause)}`;
-    const remedy = "mend the disk or make room on it, then start again: every acknowledged record is still there";
+    const message = `${path}: a write may not have reached the disk: ${reasonOf(cause)}`;
+    const remedy = "repair the disk or free space on it, then restart the agent: no acknowledged record is lost";
     const failure = this.#refusal ?? new AgentError("STORE_WRITE_FAILED", message, { cause, remedy });
     this.#refusal = failure;
     for (const { reject } of [...group, ...this.#waiting]) reject(failure);

@@ -58,9 +58,13 @@ function refuseNewFiles(path: string): void {
   const known = readOrUndefined(file);
   if (known === undefined) ifPossible(() => writeFileAtomically(file, born));
   else if (known !== born) {
-    throw new AgentError("STORE_SET_BACK", `the store ${path} is a copy of one that was in use, and is not used`, {
-      remedy: `from a backup: ${beginAnew(path)}. Moved here after a crash, and no agent ran since: remove ${file}`,
-    });
+    throw new AgentError(
+      "STORE_SET_BACK",
+      `the store ${path} is a copy of a store that was in use, and was not opened`,
+      {
+        remedy: `if it is from a backup: ${beginAnew(path)}. If it was moved here after a crash and no agent has run since: remove ${file}`,
+      },
+    );
   }
 }
 
@@ -71,13 +75,13 @@ function birthOf(file: string): string | undefined {
 }
 
 function setBack(path: string, why: string): AgentError {
-  return new AgentError("STORE_SET_BACK", `the store ${path} is an old copy and is not used: ${why}`, {
+  return new AgentError("STORE_SET_BACK", `the store ${path} was rolled back and was not opened: ${why}`, {
     remedy: beginAnew(path),
   });
 }
 
 function beginAnew(path: string): string {
-  return `move ${path} away; this host then begins with an empty one, and the fleet gives it a new vote`;
+  return `move ${path} away; this host then starts with an empty store, and the fleet gives it a new vote`;
 }
 
 /** A full disk costs one of three signs, and must not cost the agent. */

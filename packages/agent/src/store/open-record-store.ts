@@ -75,10 +75,10 @@ async function lockStore(path: string, waitMs: number): Promise<FileLock> {
 async function markerOf(path: string): Promise<StoreMarker> {
   const file = storePaths(path).marker;
   const reading = await readMarker(file).catch((error: NodeJS.ErrnoException) => {
-    if (error.code === "ENOENT") throw corrupt(path, `${file} is missing, so this is no store, or no longer one`);
+    if (error.code === "ENOENT") throw corrupt(path, `${file} is missing, so this is not a valid store`);
     throw error;
   });
-  if (reading.kind === "damaged") throw corrupt(path, `${file} is damaged: its checksum does not fit`);
+  if (reading.kind === "damaged") throw corrupt(path, `${file} is damaged: its checksum does not match`);
   const { marker } = reading;
   if (marker.schema === storeSchema) return marker;
   throw new AgentError("STORE_SCHEMA", `${path} has layout ${marker.schema}, this release reads ${storeSchema}`, {
@@ -103,11 +103,12 @@ function replayOf(contents: StoreContents, reading: JournalReading): Replay {
   const changes = new Map<string, EntryChange>();
   const from = contents.commit;
   // By one a crash leaves level ahead: of a commit that was not acknowledged.
-  if (from > last + 1) return { kind: "damaged", why: `the store is at commit ${from}, its journal only at ${last}` };
+  if (from > last + 1)
+    return { kind: "damaged", why: `the store is at commit ${from}, but its write-ahead log only at ${last}` };
   for (let commit = from + 1; commit <= last; commit += 1) {
     const missing = entries.get(commit)?.changes;
     if (missing === undefined) {
-      return { kind: "damaged", why: `commits ${commit} to ${last} are missing: what is left is an older state` };
+      return { kind: "damaged", why: `commits ${commit} to ${last} are missing: the remaining state is outdated` };
     }
     const fault = contents.replay(commit, missing);
     if (fault !== undefined) return { kind: "damaged", why: fault };

@@ -61,6 +61,9 @@ function writeList(path: string, owned: ReadonlySet<GuestId>, code: "STORE_UNAVA
     writeGuestNames(path, [...owned].sort());
   } catch (cause) {
     const message = `the list of owned guests ${path} cannot be written: ${reasonOf(cause)}`;
-    throw new AgentError(code, message, { cause, remedy: "mend the disk or make room on it, then start again" });
+    throw new AgentError(code, message, {
+      cause,
+      remedy: "repair the disk or free space on it, then restart the agent",
+    });
   }
 }

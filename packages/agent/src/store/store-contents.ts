@@ -104,7 +104,7 @@ export class StoreContents {
   /** Takes an entry that was read from the disk. Returns what is wrong with it, or undefined. */
   restore(key: string, value: string): string | undefined {
     const text = readChecksummedLine(value, key);
-    if (text === undefined) return `the record ${JSON.stringify(key)} is damaged: its checksum does not fit`;
+    if (text === undefined) return `the record ${JSON.stringify(key)} is damaged: its checksum does not match`;
     const space = text.indexOf(" ");
     const record = JSON.parse(text.slice(space + 1)) as DurableRecord;
     this.#hold(key, value, { record, commit: Number(text.slice(0, space)) });

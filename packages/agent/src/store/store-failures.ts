@@ -9,14 +9,14 @@ export function levelFailure(path: string, error: unknown): AgentError {
   const code = (cause as { code?: unknown }).code;
   if (code === "LEVEL_LOCKED") return locked(path, error);
   const text = reasonOf(cause);
-  return unusableWords.test(text) ? unavailable(path, cause) : corrupt(path, `level says: ${text}`, error);
+  return unusableWords.test(text) ? unavailable(path, cause) : corrupt(path, `LevelDB: ${text}`, error);
 }
 
 export function corrupt(path: string, why: string, cause?: unknown): AgentError {
-  const message = `the store ${path} is damaged and not used: ${why}`;
+  const message = `the store ${path} is damaged and was not opened: ${why}`;
   const remedy =
-    `look after the disk; then move ${path} away, so that this host starts as one whose disk was wiped: its guests stop, ` +
-    "it joins under a new incarnation, and a voter that lived here is replaced by a change of voters";
+    `check the disk, then move ${path} away so that this host starts with an empty store: its guests stop, ` +
+    "it joins with a new incarnation, and its voter is replaced by a voter change";
   return new AgentError("STORE_CORRUPT", message, cause === undefined ? { remedy } : { cause, remedy });
 }
 
@@ -24,7 +24,7 @@ export function locked(path: string, cause: unknown): AgentError {
   const message = `the store ${path} is open in another process: ${reasonOf(cause)}`;
   return new AgentError("STORE_LOCKED", message, {
     cause,
-    remedy: "end the other agent, or give this one its own folder",
+    remedy: "stop the other agent, or give this one its own state directory",
   });
 }
 
@@ -32,6 +32,6 @@ export function unavailable(path: string, cause: unknown): AgentError {
   const message = `the store ${path} cannot be opened: ${reasonOf(cause)}`;
   return new AgentError("STORE_UNAVAILABLE", message, {
     cause,
-    remedy: "check that the disk has room, is writable, and that this user owns the folder",
+    remedy: "check that the disk has free space and is writable, and that this user owns the directory",
   });
 }

@@ -83,10 +83,10 @@ async function readContents(path: string, level: Level<string, string>, marker: 
       throw levelFailure(path, error);
     });
   const headText = entries.find(([key]) => key === headKey)?.[1];
-  if (headText === undefined) throw corrupt(path, "its head is missing");
+  if (headText === undefined) throw corrupt(path, "its header is missing");
   const head = decodeHead(headText);
-  if (head === undefined) throw corrupt(path, "its head is damaged: the checksum does not fit");
-  if (head.diskId !== marker.diskId) throw corrupt(path, "marker and records belong to different stores");
+  if (head === undefined) throw corrupt(path, "its header is damaged: the checksum does not match");
+  if (head.diskId !== marker.diskId) throw corrupt(path, "its marker and its records belong to different stores");
   const contents = new StoreContents({ diskId: marker.diskId, commit: head.commit });
   for (const [key, value] of entries) {
     const fault = key === headKey ? undefined : contents.restore(key, value);
@@ -98,7 +98,7 @@ async function readContents(path: string, level: Level<string, string>, marker: 
 }
 
 function differenceOf(said: StoreHead, found: StoreHead): string | undefined {
-  if (said.records !== found.records) return `${said.records} records were written, ${found.records} are left`;
+  if (said.records !== found.records) return `${said.records} records were written, but only ${found.records} remain`;
   if (said.digest !== found.digest) return "a record is older than the last one written under its key";
   return undefined;
 }

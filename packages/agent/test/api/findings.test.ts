@@ -43,7 +43,7 @@ describe("health", () => {
 
   it("says that one more failure would stop the fleet, while a majority is just there", () => {
     const spare = findings({ silent: { h3: 300 } }).find(({ code }) => code === "NO_SPARE_VOTER");
-    expect(spare?.lines).toEqual(["h3 is silent: 2 of 3 voters are left, and 2 are needed"]);
+    expect(spare?.lines).toEqual(["h3 is unreachable: 2 of 3 voters are left, and 2 are needed"]);
     const five = ["h1", "h2", "h3", "h4", "h5"];
     expect(told({ hosts: five, voters: five, silent: { h5: 300 } })).not.toContain("NO_SPARE_VOTER today");
   });
@@ -92,7 +92,7 @@ describe("health", () => {
   it("tells a guest that runs twice from two guests that have one UUID", () => {
     const twice = findings({ gossip: [guestWord("h2", "web1", { epoch: 0 })] });
     expect(twice[0]).toMatchObject({ code: "GUEST_TWICE", on: "h2", command: "virsh suspend web1" });
-    expect(twice[0]?.headline).toBe("web1 runs twice: on h1 and h2");
+    expect(twice[0]?.headline).toBe("web1 runs on more than one host: on h1 and h2");
     const copied = findings({ gossip: [guestWord("h2", "web9", { uuid: "uuid-web1", promised: false })] });
     expect(copied[0]).toMatchObject({ code: "UUID_TWICE", lines: ["uuid-web1: web1 on h1 and web9 on h2"] });
   });

@@ -35,7 +35,7 @@ it("refuses one hold more than travel in a message, for that would push another 
     (_, serial): HoldOrder => ({ subject: `guest/web${serial}`, serial, remainingMs: 1_000 }),
   );
   const snapshot = heldFleet(orders);
-  expect(() => checkHold(snapshot, { subject: "fleet", seconds: 60, operator: "ops" })).toThrow("no more can be");
+  expect(() => checkHold(snapshot, { subject: "fleet", seconds: 60, operator: "ops" })).toThrow("which is the limit");
   expect(checkHold(snapshot, { subject: "guest/web1", seconds: 60, operator: "ops" }).hosts).toHaveLength(3);
 });
 

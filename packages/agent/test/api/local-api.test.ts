@@ -93,7 +93,10 @@ describe("the client", () => {
 
   it("tells apart an agent that is not there, one that died, and something else behind the socket", async () => {
     const client = agentClient({ socketPath: ground.socketPath });
-    await expect(client.status()).rejects.toMatchObject({ code: "AGENT_UNREACHABLE", message: /there is no socket/ });
+    await expect(client.status()).rejects.toMatchObject({
+      code: "AGENT_UNREACHABLE",
+      message: /the socket does not exist/,
+    });
     await ground.foreign((socket) => socket.end("SSH-2.0-OpenSSH\r\n"));
     await expect(client.status()).rejects.toMatchObject({ code: "AGENT_UNREACHABLE" });
   });

@@ -63,7 +63,7 @@ it.each<[Command, string]>([
 it.each<[Command, string]>([
   [confirm("h3"), "cannot be sent to another host"],
   [{ kind: "release", guest: "web3" }, "h1 does not own web3"],
-  [{ kind: "release", guest: "web1", to: "h1" }, "h1 has web1 already"],
+  [{ kind: "release", guest: "web1", to: "h1" }, "h1 already has web1"],
   [{ kind: "move", moves: [{ guest: "web3", boots: false }], operator }, "h1 does not own web3"],
 ])("refuses %j from another host", (command, why) => {
   expect(() => checkRequest({ command }, fleet({ h3: 60 }), fromH2)).toThrow(why);

@@ -94,12 +94,12 @@ describe("a guest that can start nowhere", () => {
     expect(whyNot("db1", "h2")?.decided_by).toBe("start");
     expect(whyNot("db1")?.nowhere).toEqual([
       { hosts: ["h1", "h2"], why: `its last start on this host failed: ${noImage}` },
-      { hosts: ["h3"], why: "nothing is known to be in its way" },
+      { hosts: ["h3"], why: "no obstacle is known" },
     ]);
     expect(whyNot("huge1")?.nowhere).toEqual([
       {
         hosts: ["h1", "h2", "h3"],
-        why: "it needs 4096000 MiB of memory, and this host has 8192 MiB that is neither used nor promised (`memory_overcommit`)",
+        why: "it needs 4096000 MiB of memory, and this host has 8192 MiB that is neither used nor assigned (`memory_overcommit`)",
       },
     ]);
     expect(whyNot("far1")?.nowhere?.map(({ hosts }) => hosts)).toEqual([["h1"], ["h2", "h3"]]);

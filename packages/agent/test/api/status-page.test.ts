@@ -32,24 +32,27 @@ describe("journals of several hosts", () => {
     const [one, ...rest] = outages(takeover);
     expect(rest).toEqual([]);
     expect(one?.beats.map(({ text }) => text)).toEqual([
-      "h3 fell silent",
-      "h2 took web3",
-      "h1 took web6",
+      "h3 became unreachable",
+      "h2 took over web3",
+      "h1 took over web6",
       "web3 runs on h2",
     ]);
-    expect(one).toMatchObject({ main: "h3 fell silent", moved: 2, startMs: 1000, endMs: 6500 });
+    expect(one).toMatchObject({ main: "h3 became unreachable", moved: 2, startMs: 1000, endMs: 6500 });
   });
 
   it("keep an outage apart from the ordinary start before it", () => {
     const start = [entry("h1", -9, "LIFE_BEGINS"), entry("h1", -5, "CLAIMED", { guest: "web1" })];
     expect(outages([...start, ...takeover]).map(({ main, moved }) => `${main} ${moved}`)).toEqual([
-      "h3 fell silent 2",
+      "h3 became unreachable 2",
       "The agent of h1 started 1",
     ]);
   });
 
   it("are two stories where a quiet minute lies between, the newest first", () => {
     const back = entry("h1", 90, "PEER_UP", { host: "h3" });
-    expect(outages([...takeover, back]).map(({ main }) => main)).toEqual(["h3 is heard again", "h3 fell silent"]);
+    expect(outages([...takeover, back]).map(({ main }) => main)).toEqual([
+      "h3 is reachable again",
+      "h3 became unreachable",
+    ]);
   });
 });

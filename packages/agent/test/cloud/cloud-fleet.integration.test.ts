@@ -75,6 +75,6 @@ test("a host that would look for the instance in another region makes no second 
   const second = otherThan(first);
   await fleet.cutPower(first);
   const reason = () => fleet.snapshot(second).lastPass?.promises.find(({ outcome }) => outcome === "failed")?.reason;
-  await fleet.until(() => reason()?.startsWith(`${first} looks for it in another cloud or region`), true, patienceMs);
+  await fleet.until(() => reason()?.startsWith(`${first} expects it in a different cloud or region`), true, patienceMs);
   expect(changes()).toEqual(["RunInstances"]);
 });

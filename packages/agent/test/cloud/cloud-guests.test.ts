@@ -60,9 +60,7 @@ async function slowCloud(timing: Partial<AccountTiming>): Promise<void> {
 describe("a guest in a cloud", () => {
   test("is shown in a dry run with its type and that it costs money, and nothing is changed by that", async () => {
     const said = reasons(await pass(web1("create"), true));
-    expect(said).toMatch(
-      /an instance of type t3\.small for 2 processors and 2048 MiB from ami-01234560 in subnet-0000000a/,
-    );
+    expect(said).toMatch(/an instance of type t3\.small for 2 CPUs and 2048 MiB from ami-01234560 in subnet-0000000a/);
     expect(said).toMatch(/costs money while it runs, and its volumes until they are deleted/);
     expect(changes()).toBe(0);
   });
@@ -86,7 +84,7 @@ describe("a guest in a cloud", () => {
     await slowCloud({ lateMs: 300 });
     await Promise.all([pass(web1("create")), pass(web1("create"))]);
     const bigger = await pass(web1("create", { ...sized, env_cpus: "4" }));
-    expect(bigger.promises[0]?.pending).toMatchObject([{ what: expect.stringContaining("4 processors") }]);
+    expect(bigger.promises[0]?.pending).toMatchObject([{ what: expect.stringContaining("4 CPUs") }]);
     expect(cloud.account.instances.size).toBe(1);
   });
 
@@ -174,7 +172,7 @@ describe("what a promise cannot say", () => {
   test.each([
     [{ env_baseline: "ami-0123456f", env_cpus: "1" }, "there is no image"],
     [{ env_baseline: image, env_cpus: "1000" }, "names no type"],
-    [{ env_cpus: "1" }, "does not say what it is"],
+    [{ env_cpus: "1" }, "does not define it"],
   ])("is told where only the cloud knows it: %j", async (resources, message) => {
     const report = await pass(web1("create", resources));
     expect(report.promises).toMatchObject([{ outcome: "failed", reason: expect.stringContaining(message) }]);

@@ -55,7 +55,7 @@ describe("the room under Berth's state", () => {
       "info STATE_DISK_ROOM",
     ]);
     expect(notes[0]?.text).toBe(
-      "the disk is nearly full where Berth keeps its state (/var/lib/berth): 100 MiB of 10000 MiB are free; make room there",
+      "the disk is nearly full where Berth keeps its state (/var/lib/berth): 100 MiB of 10000 MiB are free; free space there",
     );
     expect(fills).toBe(4);
     expect(watch.space).toEqual(room(6_000));

@@ -23,7 +23,9 @@ function failingDisk(of: string) {
     const store = await openRecordStore(path);
     const put = store.put.bind(store);
     store.put = (batch) =>
-      disk.fails ? Promise.reject(new AgentError("STORE_WRITE_FAILED", "a batch did not reach the disk")) : put(batch);
+      disk.fails
+        ? Promise.reject(new AgentError("STORE_WRITE_FAILED", "a write may not have reached the disk"))
+        : put(batch);
     return store;
   };
   return { disk, start: (host: string): Partial<AgentInit> => (host === of ? { openStore } : {}) };
@@ -124,7 +126,7 @@ describe("a silent dead-man", () => {
     const { deadMan } = fleet.host("h1");
     deadMan.stop();
     await fleet.until(() => fleet.snapshot("h1").deadMan.sign, "silent");
-    expect(fleet.snapshot("h1").degraded).toContain("the dead-man is silent: no guest is started or resumed");
+    expect(fleet.snapshot("h1").degraded).toContain("the dead-man is not responding: no guest is started or resumed");
     await fleet.perform("h1", { kind: "destroy-domain", domain: "web1" });
     await fleet.until(
       () =>

@@ -103,7 +103,7 @@ describe("a journal", () => {
       { life: 1, text: "a" },
       { life: 2, code: "JOURNAL_TORN", level: "warning" },
       { life: 2, text: "c" },
-      { life: 2, code: "JOURNAL_DAMAGED", text: expect.stringContaining("1 entry of the journal is damaged") },
+      { life: 2, code: "JOURNAL_DAMAGED", text: expect.stringContaining("1 entry of the event log is damaged") },
     ]);
   });
 

@@ -115,7 +115,7 @@ describe("a start by hand", () => {
       () => fleet.snapshot(other).claims.guests.find(({ guest }) => guest === "web1")?.claim?.owner,
       owner,
     );
-    const sentence = `web1 is owned by ${owner}, not by ${other}: start it there, or move it here with \`berth release web1 --to ${other}\``;
+    const sentence = `web1 is owned by ${owner}, not by ${other}: start it there, or move it here with \`berth move web1 --to ${other}\``;
     expect(await fleet.agent(other).hook("web1", "prepare")).toEqual({ kind: "refused", sentence });
     expect(await fleet.agent(owner).hook("web1", "prepare")).toEqual({ kind: "allowed" });
     expect(await fleet.agent(other).hook("unpromised", "prepare")).toEqual({ kind: "allowed" });

@@ -42,7 +42,7 @@ describe("a start that libvirt asks about", () => {
 
   test("names the owner and the way where the guest is another host's", () => {
     expect(verdict({ view: view({ claim: claim("h2") }) })).toBe(
-      "web1 is owned by h2, not by h1: start it there, or move it here with `berth release web1 --to h1`",
+      "web1 is owned by h2, not by h1: start it there, or move it here with `berth move web1 --to h1`",
     );
   });
 

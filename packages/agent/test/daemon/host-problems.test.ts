@@ -22,7 +22,9 @@ it("two machines with one key raise one alarm with their addresses and a remedy,
   });
   expect(alarms).toEqual([1, 1, 1, 2]);
   expect(context.logged[0]).toMatchObject({ code: "HOST_CLONED", host: "h2" });
-  expect(context.logged[0]?.text).toMatch(/192\.0\.2\.2 and 192\.0\.2\.3; 192\.0\.2\.3 came later.*fleet join TOKEN/);
+  expect(context.logged[0]?.text).toMatch(
+    /192\.0\.2\.2 and 192\.0\.2\.3; 192\.0\.2\.3 connected later.*fleet join TOKEN/,
+  );
 });
 
 it("a host that was renamed says what to type, where a guest asks for its old name", () => {

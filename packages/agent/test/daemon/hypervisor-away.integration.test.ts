@@ -61,7 +61,7 @@ test("a guest is unknown on every host, but neither stopped nor moved, while the
   await fleet.until(() => seen.add(phase()) && fleet.snapshot(owner).upMs - since > 3_000, true);
   const reported = () => [...daemons.keys()].flatMap((host) => guestItems(fleet.snapshot(host)));
   await fleet.until(() => reported().every(({ age_seconds: age }) => age >= 2), true);
-  const unknown = { host: owner, state: "unknown", state_reason: expect.stringMatching(/does not answer, for \d+s/) };
+  const unknown = { host: owner, state: "unknown", state_reason: expect.stringMatching(/has not responded for \d+s/) };
   expect(reported()).toMatchObject([unknown, unknown, unknown]);
   daemon.away = false;
   await fleet.until(

@@ -22,7 +22,7 @@ describe("a host that leaves its fleet with its guests running", () => {
   test("is refused while another host could start them too", async () => {
     await using fleet = await DaemonFleet.start({ guests: [builtGuest("web1")] });
     await fleet.settled(["web1"]);
-    expect(() => fleet.agent("h1").leave("anna")).toThrow(/h2, h3 belong to the fleet too/);
+    expect(() => fleet.agent("h1").leave("anna")).toThrow(/h2, h3 are also members of the fleet/);
     expect(fleet.agent("h1").leaves).toBe(false);
   });
 });

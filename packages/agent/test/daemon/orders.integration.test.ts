@@ -37,10 +37,10 @@ describe("an operator on another host", () => {
       expect.objectContaining({ operator: "ann", act: `ask ${owner} to give its guests up (drain)` }),
     );
     expect(audit(fleet, owner)).toContainEqual(
-      expect.objectContaining({ operator: "ann", act: "give its guests up (drain)", reason: "asked for on h3" }),
+      expect.objectContaining({ operator: "ann", act: "give its guests up (drain)", reason: "requested on h3" }),
     );
     const told = fleet.agent(owner).events();
-    expect(told.some(({ text }) => text === "ann on h3 asked this host to give its guests up (drain): it does")).toBe(
+    expect(told.some(({ text }) => text === "ann on h3 asked this host to give its guests up (drain): accepted")).toBe(
       true,
     );
   });

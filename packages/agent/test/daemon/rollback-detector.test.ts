@@ -20,7 +20,7 @@ describe("a peer whose commit index goes down", () => {
     report("h2", "a", 40, 41, 200);
     expect(logged.map(({ code }) => code)).toEqual(["DISK_SET_BACK"]);
     expect(sent[0]).toEqual({ to: "h2", notice: { kind: "set-back", disk: { id: "a", commit: 90 } } });
-    expect(rollbacks.problems).toEqual([expect.stringMatching(/^h2 has an older copy/)]);
+    expect(rollbacks.problems).toEqual([expect.stringMatching(/^h2 was rolled back/)]);
   });
 
   it("is no problem if a clone reported the lower index", () => {

@@ -81,7 +81,7 @@ describe("joining", () => {
     const token = await ground.token(first.stateDir);
     const { stateDir } = await ground.join(token, "h2");
     for (const name of ["fleet.json", "members.json"]) rmSync(join(stateDir, name));
-    await expect(ground.join(token, "h3")).rejects.toMatchObject(refused(/used already, by h2/));
+    await expect(ground.join(token, "h3")).rejects.toMatchObject(refused(/already used by h2/));
     const listen = first.home.listen;
     const again = await joinFleet(stateDir, { token, host: "h2", release: "0", listen });
     expect(again.members.members.map(({ hostId }) => hostId)).toEqual(["h1", "h2"]);
@@ -93,7 +93,7 @@ describe("joining", () => {
     if (first === undefined) throw new RangeError("two hosts were started");
     const before = first.keeper.members.members[1];
     await expect(ground.join(await ground.token(first.stateDir), "h2")).rejects.toMatchObject(
-      refused(/h2 in the fleet already: choose another name/),
+      refused(/already has a host h2: choose another name/),
     );
     const home = await ground.join(await ground.token(first.stateDir, { forHost: "h2" }), "h2");
     const after = home.members.members[1];
@@ -137,7 +137,7 @@ describe("a host's own key", () => {
     await second.stop();
     const token = await ground.token(first.stateDir);
     await expect(rekeyHost(second.stateDir, { token, release: "0" })).rejects.toMatchObject(
-      refused(/h2 in the fleet already/),
+      refused(/already has a host h2/),
     );
     const again = await ground.start(second.stateDir);
     await expect.poll(() => upOf(again), soon).toBe(1);
@@ -161,8 +161,8 @@ describe("a token", () => {
     const outcomes = await Promise.allSettled([ground.join(token, "n1"), ground.join(token, "n2")]);
     expect(outcomes.map(({ status }) => status).sort()).toEqual(["fulfilled", "rejected"]);
     const loser = outcomes.find((outcome) => outcome.status === "rejected");
-    expect(loser?.reason).toMatchObject(refused(/used already, by n\d: it works once/));
-    await expect(ground.join(token, "n3")).rejects.toMatchObject(refused(/used already/));
+    expect(loser?.reason).toMatchObject(refused(/already used by n\d: a token works once/));
+    await expect(ground.join(token, "n3")).rejects.toMatchObject(refused(/already used/));
     expect(first.keeper.members.members).toHaveLength(2);
     expect(first.network.counters()["join-refused"]).toBe(2);
   });
@@ -191,7 +191,7 @@ describe("a token", () => {
     [
       "with another secret",
       async (g, { stateDir }) => formatToken({ ...parseToken(await g.token(stateDir)), secret: "x".repeat(43) }),
-      /does not know the token/,
+      /does not know this token/,
     ],
     [
       "of another fleet at this fleet's join listener",
@@ -201,13 +201,13 @@ describe("a token", () => {
     [
       "whose fleet key is another",
       async (g, { stateDir }) => formatToken({ ...parseToken(await g.token(stateDir)), fleetKeyHash: "ab".repeat(32) }),
-      /another key than the token says: the secret was not sent/,
+      /does not match the token: the secret was not sent/,
     ],
     [
       "whose inviter is another",
       async (g, { stateDir }) =>
         formatToken({ ...parseToken(await g.token(stateDir)), inviter: (await createHostKey()).peerId }),
-      /not the host that made the token/,
+      /not the one that created the token/,
     ],
     ["for less than the host wants to be", (g, { stateDir }) => g.token(stateDir, { role: "observer" }), /as observer/],
   ])("%s is refused with its reason, and nothing is spent", async (_title, make, why) => {

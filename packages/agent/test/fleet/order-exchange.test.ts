@@ -74,8 +74,8 @@ describe("an order for another host", () => {
     const outcome = exchange.ask("h2", { kind: "release", guest: "web1", to: "h3" }, "ann");
     exchange.take("h2", { kind: "order-answer", id: await idOf(told) });
     expect(await outcome).toEqual({ kind: "taken" });
-    expect(records).toEqual(["ann: ask h2 to release web1 for h3; asked for on h1"]);
-    expect(notes).toEqual(["ann asked h2 to release web1 for h3: it does"]);
+    expect(records).toEqual(["ann: ask h2 to release web1 for h3; requested on h1"]);
+    expect(notes).toEqual(["ann asked h2 to release web1 for h3: accepted"]);
   });
 
   it("is refused with the other host's reason", async () => {
@@ -120,8 +120,8 @@ describe("an order of another host", () => {
     exchange.take("h2", order({ kind: "drain" }));
     await expect.poll(() => told).toEqual([{ to: "h2", notice: { kind: "order-answer", id: "0".repeat(32) } }]);
     expect(done).toEqual([{ kind: "drain" }]);
-    expect(records).toEqual(["ann: give its guests up (drain); asked for on h2"]);
-    expect(notes).toEqual(["ann on h2 asked this host to give its guests up (drain): it does"]);
+    expect(records).toEqual(["ann: give its guests up (drain); requested on h2"]);
+    expect(notes).toEqual(["ann on h2 asked this host to give its guests up (drain): accepted"]);
   });
 
   it("that cannot be written down is not carried out", async () => {
@@ -129,14 +129,14 @@ describe("an order of another host", () => {
     exchange.take("h2", order({ kind: "drain" }));
     await expect
       .poll(() => told[0]?.notice)
-      .toMatchObject({ kind: "order-answer", refusal: "it cannot write down who asked: ENOSPC" });
+      .toMatchObject({ kind: "order-answer", refusal: "it cannot write the audit trail: ENOSPC" });
     expect(done).toEqual([]);
   });
 
   it("is not carried out when its sender was removed meanwhile", async () => {
     const { exchange, told, done } = h1({ peers: () => [] });
     exchange.take("h2", order({ kind: "drain" }));
-    await expect.poll(() => told[0]?.notice).toMatchObject({ refusal: "h2 is no member" });
+    await expect.poll(() => told[0]?.notice).toMatchObject({ refusal: "h2 is not a member" });
     expect(done).toEqual([]);
   });
 

@@ -63,8 +63,8 @@ describe("a token as text", () => {
         expect(() => parseToken(text.slice(0, at))).toThrow(expect.objectContaining({ code: "TOKEN_REFUSED" }));
       }),
     );
-    expect(() => parseToken("hello")).toThrow(/no join token/);
-    expect(() => parseToken(text.slice(0, -3))).toThrow(/not whole/);
+    expect(() => parseToken("hello")).toThrow(/not a join token/);
+    expect(() => parseToken(text.slice(0, -3))).toThrow(/truncated or corrupted/);
   });
 });
 

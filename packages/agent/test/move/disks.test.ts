@@ -24,17 +24,17 @@ it.each<[string, Partial<OfferedDisk>, Image[], string]>([
   ["that both hosts have", {}, [top], "^there"],
   ["that the source exports", {}, [{ ...top, name: "nfs", local: false }], "^there"],
   ["that the destination lacks", { below: [base] }, [], "^copy"],
-  ["of which a cloned host has a twin", {}, [{ ...top, name: "twin" }], "another disk"],
+  ["of which a cloned host has a twin", {}, [{ ...top, name: "twin" }], "not the guest's disk"],
   [
     "without a name on either host",
     { top: { ...top, name: undefined } },
     [{ ...top, name: undefined }],
-    "another disk",
+    "not the guest's disk",
   ],
   ["on storage that is not mounted there", { top: { ...top, local: false } }, [], "is missing$"],
   ["that is shared, over a missing image", { below: [base] }, [top], "base is missing"],
   ["that is only read, with a copy there", { access: "read" }, [{ ...top, name: "twin" }], "^there"],
-  ["that is only read, with another file there", { access: "read" }, [{ ...top, bytes: 8 }], "another size"],
+  ["that is only read, with another file there", { access: "read" }, [{ ...top, bytes: 8 }], "a different size"],
   ["that is a device", { top: { ...top, isFile: false } }, [], "a device"],
   ["of several guests", { access: "shared" }, [], "several guests"],
   ["that is encrypted", { encrypted: true }, [], "encrypted"],
@@ -45,9 +45,9 @@ it.each<[string, Partial<OfferedDisk>, Image[], string]>([
 
 it("a disk needs its folder, and room for what its copy takes", async () => {
   const huge = { ...disk, path: join(tmpdir(), "a"), capacityBytes: 2 ** 52 };
-  expect((await roomObstacle([huge]))?.why).toMatch(/lacks \d+ MiB/);
+  expect((await roomObstacle([huge]))?.why).toMatch(/needs \d+ MiB more/);
   expect(await roomObstacle([{ ...huge, format: "qcow2" }])).toBeUndefined();
-  expect((await folderObstacle([disk]))?.why).toBe("there is no folder /d");
+  expect((await folderObstacle([disk]))?.why).toBe("directory /d does not exist");
 });
 
 describe("the ledger of copied disks", () => {

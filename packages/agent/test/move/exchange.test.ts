@@ -19,6 +19,6 @@ test("an unanswered `prepare` ends when its peer goes down, not at its timeout",
   const call = exchange.ask("h2", "prepare", {} as Question<"prepare">);
   for (const listener of listeners)
     listener({ kind: "down", host: "h2", reason: "closed", heardAgeMs: 0, heardBy: [] });
-  await expect(call).rejects.toThrow("h2 does not answer");
+  await expect(call).rejects.toThrow("h2 is not responding");
   expect(listeners.size).toBe(0);
 });

@@ -45,9 +45,9 @@ describe("the link of a move", () => {
 
   it("is for the two hosts and the move that were agreed", async () => {
     const { dial } = await admitted();
-    await expect(dial({ own: other })).rejects.toThrow(/does not let this host in|ECONNRESET/);
-    await expect(dial({ id: "two" })).rejects.toThrow(/does not let this host in|ECONNRESET/);
-    await expect(dial({ expected: other })).rejects.toThrow("another key");
+    await expect(dial({ own: other })).rejects.toThrow(/refused the connection|ECONNRESET/);
+    await expect(dial({ id: "two" })).rejects.toThrow(/refused the connection|ECONNRESET/);
+    await expect(dial({ expected: other })).rejects.toThrow("does not match the member list");
   });
 
   it("ends its connections and closes its port with the move", async () => {

@@ -14,6 +14,6 @@ it("a move's speed is that of its last seconds", () => {
 it("a move is given up when nothing flows, or when it never catches up", () => {
   const pace = new Pace();
   expect([100_000, 159_000].map((atMs) => pace.read(having(5), atMs).hopeless)).toEqual([undefined, undefined]);
-  expect(pace.read(having(5), 160_000).hopeless).toContain("carried nothing");
+  expect(pace.read(having(5), 160_000).hopeless).toContain("no data was transferred");
   expect(pace.read(having(31_000), 161_000).hopeless).toContain("--post-copy-after");
 });

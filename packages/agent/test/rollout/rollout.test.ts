@@ -230,7 +230,7 @@ describe("a pushed policy", () => {
     await pushPolicy(stateDir("h1"), ada, () => packed("web2"));
     expect(earlierPolicy(stateDir("h1")).number).toBe(1);
     expect(earlierPolicy(stateDir("h1"), 0)).toEqual({ ...ownFiles, number: 0 });
-    expect(() => earlierPolicy(stateDir("h1"), 7)).toThrow(/those that are kept here: 1, 2/);
+    expect(() => earlierPolicy(stateDir("h1"), 7)).toThrow(/stored here: 1, 2/);
     await pushPolicy(stateDir("h1"), ada, () => ownFiles);
     await follows(3, 3, 3);
     const config = { ...defaultConfig, stateDir: stateDir("h2"), policyPath: ownPolicy() };
@@ -286,7 +286,7 @@ describe("the files of a policy", () => {
     truncateSync(join(site, "base.img"), mib * 1024 ** 2);
     expect(() => packPolicy(join(site, "promises.cf"), filesBelow(site))).toThrow(
       expect.objectContaining({
-        message: expect.stringContaining("64 MiB is the most"),
+        message: expect.stringContaining("at most 64 MiB"),
         remedy: expect.stringContaining("base.img"),
       }),
     );
@@ -314,7 +314,7 @@ describe("the files of a policy", () => {
   it("that would land outside of the policy's folder are refused", async () => {
     const bundle = gzipSync(JSON.stringify({ "../outside.cf": "x" })).toString("base64");
     await expect(unpackPolicy({ entry: "../outside.cf", bundle, digest: "" }, join(folder, "x"))).rejects.toThrow(
-      /no file of a folder/,
+      /not a valid relative file name/,
     );
   });
 });

@@ -214,7 +214,7 @@ export class Claimant implements Claiming {
   /** Told once for each holder. */
   #noteTaken({ guest }: Try, mark: MarkId, held: ClaimValue | undefined): void {
     const holder = markHolder(held);
-    const text = `${markText(mark)} is that of ${holder?.guest ?? "another guest"} on ${held?.owner ?? "another host"}`;
+    const text = `${markText(mark)} is in use by ${holder?.guest ?? "another guest"} on ${held?.owner ?? "another host"}`;
     if (this.#taken.get(guest) === text) return;
     this.#taken.set(guest, text);
     this.parts.outbox.note({ level: "warning", code: "IDENTITY_TAKEN", guest, text: `${guest} waits: ${text}` });
@@ -245,7 +245,7 @@ export class Claimant implements Claiming {
       if (forMs >= resendMs) this.#endRefreshed(attempt);
       if (forMs >= resendMs) this.#giveUpRejected(attempt, now);
       if (forMs < limitMs) attempt.resend(this.parts, forMs);
-      else for (const late of [...attempt.tries.values()]) this.fail(attempt, late, "too few voters answered", now);
+      else for (const late of [...attempt.tries.values()]) this.fail(attempt, late, "too few voters responded", now);
     }
     const isDone = this.attempts.size === 0 && !this.fences.isConfirming;
     this.#nextResendMs = isDone ? Number.POSITIVE_INFINITY : now.bootMs + resendMs;
@@ -264,7 +264,8 @@ export class Claimant implements Claiming {
   /** One voter has promised a higher ballot, and those that could outvote it are silent: only another ballot can win. */
   #giveUpRejected(attempt: Attempt, now: Now): void {
     for (const t of [...attempt.tries.values()])
-      if (t.rejections.length > 0 && t.phase !== "fencing") this.fail(attempt, t, "outbid, and others are silent", now);
+      if (t.rejections.length > 0 && t.phase !== "fencing")
+        this.fail(attempt, t, "outbid, and the other voters are unreachable", now);
   }
 
   /** Another voter set: everything under way starts again there. */

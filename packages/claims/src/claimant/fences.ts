@@ -104,7 +104,7 @@ export class Fences {
   }
 
   #noteUnheard({ host }: Round): void {
-    const text = `too few voters answered: ${host} is not confirmed dead`;
+    const text = `no quorum: ${host} is not confirmed dead`;
     this.#parts.outbox.note({ level: "alarm", code: "CONFIRM_DEAD_UNHEARD", host, text });
   }
 

@@ -40,5 +40,5 @@ export function markHolder(value: ClaimValue | undefined): MarkHolder | undefine
 
 /** What a mark is, for people. */
 export function markText(mark: MarkId): string {
-  return mark.startsWith("uuid/") ? `its UUID ${mark.slice("uuid/".length)}` : "a disk that it writes on";
+  return mark.startsWith("uuid/") ? `its UUID ${mark.slice("uuid/".length)}` : "one of its writable disks";
 }

@@ -28,7 +28,7 @@ export function decideHold(claimant: Claiming, attempt: Attempt, t: Try, leader:
   if (look?.kind === "look" && look.leader === leader) return;
   if (claimant.isTrying(holder.guest)) {
     // This host is at that register already, for whatever reason: it will know more in a moment.
-    claimant.fail(attempt, t, `${markText(t.guest)} is that of ${holder.guest}, which is being asked for`, now);
+    claimant.fail(attempt, t, `${markText(t.guest)} is in use by ${holder.guest}, which is being claimed`, now);
     return;
   }
   claimant.look(attempt, holder.guest, { kind: "look", leader });

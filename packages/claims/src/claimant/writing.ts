@@ -81,7 +81,7 @@ export function accept(claimant: Claiming, attempt: Attempt, t: Try, now: Now): 
   const [leader] = group;
   if (leader?.value === undefined || group.some(({ phase }) => phase !== "ready")) return;
   if (leader.intent.kind === "claim" && !rules.leaseSuffices(holder.remainingMs(now), membership.config)) {
-    claimant.fail(attempt, leader, "too little of the lease is left", now);
+    claimant.fail(attempt, leader, "the lease expires too soon", now);
     return;
   }
   const [, ...marks] = group;

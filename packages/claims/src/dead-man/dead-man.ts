@@ -128,7 +128,7 @@ export class DeadMan {
     this.#note(
       expired ? "warning" : "info",
       expired ? "DEADLINE_PASSED" : "DEADLINE_AHEAD",
-      expired ? `the lease is over: ${this.#listed().length} protected guests must stop` : "a lease holds",
+      expired ? `lease expired: stopping ${this.#listed().length} protected guests` : "the lease is valid",
     );
   }
 
@@ -290,9 +290,14 @@ export class DeadMan {
   #letGo(w: Watched, outcome: CallOutcome): void {
     const { guest, onIsolated } = w.guest;
     const holds = outcome === "failed";
-    if (!holds) this.#note("info", "DISK_LET_GO", `${guest}: paused, and its disks are free for another host`, guest);
+    if (!holds) this.#note("info", "DISK_LET_GO", `${guest}: paused, and its disks are released for failover`, guest);
     else if (!w.heldTold && onIsolated.kind === "hold")
-      this.#note("warning", "DISK_HELD", `${guest}: paused, and it holds its disks: it can start nowhere else`, guest);
+      this.#note(
+        "warning",
+        "DISK_HELD",
+        `${guest}: paused, but it still holds its disks: it cannot start on another host`,
+        guest,
+      );
     w.letGo = !holds;
     w.heldTold = holds;
   }

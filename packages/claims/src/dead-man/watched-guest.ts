@@ -112,7 +112,7 @@ export function mustGoDown({ onIsolated }: FeedGuest, lateMs: number): boolean {
 }
 
 function whyKilled(stopped: boolean, drained: boolean): string {
-  if (stopped) return "paused, and it did not let go of its disks";
-  if (drained) return "paused, and not confirmed to stay so";
-  return "not confirmed stopped in time, and its connections to storage cut";
+  if (stopped) return "paused, but it did not release its disks";
+  if (drained) return "paused, but not confirmed to stay paused";
+  return "not confirmed stopped in time, and its storage connections were cut";
 }

@@ -272,7 +272,7 @@ export class Gossip {
   #tellOverflow(host: HostId): void {
     if (this.#overfull.has(host)) return;
     this.#overfull.add(host);
-    const text = `${host} speaks of more than ${liveMost} guests, more than a fleet has: the rest is not kept`;
+    const text = `${host} reports more than ${liveMost} guests, the limit for a fleet: the rest are ignored`;
     this.#parts.outbox.note({ level: "warning", code: "GOSSIP_FLOODED", host, text });
   }
 

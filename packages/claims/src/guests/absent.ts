@@ -85,7 +85,7 @@ function hasMemory(parts: GuestParts, g: GuestState, { memoryKib }: PromisedGues
   // What ran here comes back, also where more was promised than there is: such fleets have lived with it.
   const leftKib = g.known?.owner === parts.self ? memoryUnusedKib(parts.here) : memoryLeftKib(parts.here);
   if (g.wished || parts.rules.fitsOwnBooks(leftKib, memoryKib)) return true;
-  say(g, "idle", "too little memory here");
+  say(g, "idle", "not enough memory here");
   parts.wakeGuest(g, now.bootMs + memoryLookMs);
   return false;
 }
@@ -93,17 +93,17 @@ function hasMemory(parts: GuestParts, g: GuestState, { memoryKib }: PromisedGues
 /** True when the voters are asked now. */
 function claim(parts: GuestParts, g: GuestState, now: Now): boolean {
   if (g.nextTryMs > now.bootMs) {
-    say(g, "idle", parts.claimant.takenBy(g.guest) ?? "no host runs it; the voters are asked again in a moment");
+    say(g, "idle", parts.claimant.takenBy(g.guest) ?? "no host runs it; the claim will be retried shortly");
     parts.wakeGuest(g, g.nextTryMs);
     return false;
   }
   if (roomLeft(parts.here, "claiming") === 0) {
-    say(g, "idle", "no host runs it; others that are being claimed here come first");
+    say(g, "idle", "no host runs it; queued behind other claims on this host");
     parts.awaitRoom(g, "claiming");
     return false;
   }
   parts.here.claimPace.begin(now);
-  say(g, "claiming", "no host runs it; the voters are being asked");
+  say(g, "claiming", "no host runs it; claim in progress");
   const evenIfReserved = now.bootMs >= g.knownSinceMs + reservedMs;
   parts.claimant.propose(
     g.guest,
@@ -157,25 +157,26 @@ function tellOrphan(parts: GuestParts, g: GuestState, now: Now): void {
 
 /** Another host's turn comes first. */
 function whyLater(parts: GuestParts, g: GuestState, now: Now): string {
-  if (g.known === undefined) return "nothing is known of it yet";
+  if (g.known === undefined) return "its state is not known yet";
   const leftS = Math.ceil((leftToOwnerMs(parts, g) - now.bootMs) / 1_000);
   const { owner } = g.known;
   if (leftS > 0)
-    return `left for ${leftS} s to ${owner}, which may still be booting; \`berth confirm-dead ${owner}\` ends the wait`;
-  if (owner !== null && parts.holds.holdsHost(owner)) return `its owner ${owner} is late, and held`;
-  if (g.known.owner !== null) return `its owner ${g.known.owner} is late`;
-  return `left to ${g.known.next ?? "others"} for a moment`;
+    return `reserved for another ${leftS} s for ${owner}, which may still be booting; \`berth confirm-dead ${owner}\` ends the wait`;
+  if (owner !== null && parts.holds.holdsHost(owner))
+    return `its owner ${owner} has not renewed its lease, but is held`;
+  if (g.known.owner !== null) return `its owner ${g.known.owner} has not renewed its lease`;
+  return `briefly reserved for ${g.known.next ?? "others"}`;
 }
 
 function whyNot(parts: GuestParts, g: GuestState, promise: PromisedGuest, nowMs: number): string {
   if (promise.wanted === "down") return "policy wants it down";
   if (promise.guarded === true) return "promised on other hosts only";
-  if (!promise.classMatch) return `${promise.placementKey} does not hold here`;
+  if (!promise.classMatch) return `class ${promise.placementKey} is not defined here`;
   if (!promise.eligible) return "hypervisor or image is missing here";
   const obstacle = ownObstacle(parts, g);
   if (obstacle !== undefined) return obstacle;
   if (parts.here.draining) return "this host is being drained";
-  if (!parts.here.hypervisorUp) return "the hypervisor does not answer";
-  if (avoidsUntilMs(g) > nowMs) return "given up here; left to others for a while";
-  return "this host has too little of a lease, or its dead-man is silent";
+  if (!parts.here.hypervisorUp) return "the hypervisor is not responding";
+  if (avoidsUntilMs(g) > nowMs) return "released by this host; temporarily left to other hosts";
+  return "this host's lease is missing or about to expire, or its dead-man is not responding";
 }

@@ -46,7 +46,7 @@ export function adopt(
   say(
     g,
     "adopting",
-    ours ? "runs here since gossip mode; being claimed" : "found running; claimed before it is touched",
+    ours ? "runs here since gossip mode; being claimed" : "found running; claiming it without interrupting it",
   );
   if (ours && g.observed?.state === "running" && parts.rules.mustSuspend(parts.holder.isLeased(now)))
     force(parts, g, "suspend", "this host has no lease", now);

@@ -35,7 +35,7 @@ export function balanceByItself(parts: GuestParts, now: Now): void {
     if (g?.claim.is !== "owned" || moves.find((move) => move.to === to)?.from !== self) continue;
     here.balanceMs = now.bootMs + stillMs;
     g.departure = { wish: { to, boots: false } };
-    outbox.note({ level: "info", code: "BALANCING", guest, text: `${guest} is to move to ${to}: ${why}` });
+    outbox.note({ level: "info", code: "BALANCING", guest, text: `${guest} will move to ${to}: ${why}` });
     parts.touch(g);
   }
 }

@@ -79,10 +79,10 @@ function bookedHost(parts: GuestParts, host: HostId, advert: HostAdvert, promise
 
 function whyClosed(parts: GuestParts, host: HostId, advert: HostAdvert): string | undefined {
   if (advert.draining) return "is being drained";
-  if (!advert.hypervisor) return "has no hypervisor that answers";
+  if (!advert.hypervisor) return "has no responding hypervisor";
   if (host === parts.self) return undefined;
   if (!advert.leased) return "has no lease";
-  return parts.rules.shunsLateHost(isLate(parts, host, advert)) ? "is not heard by the voters" : undefined;
+  return parts.rules.shunsLateHost(isLate(parts, host, advert)) ? "is unreachable from the voters" : undefined;
 }
 
 /** A majority has missed a renewal of it: it may be dying with the host whose guests are being placed. */

@@ -21,20 +21,20 @@ export function fenceDisks(parts: GuestParts, g: GuestState, promise: PromisedGu
   if (next === undefined || parts.rules.startsUnfenced(left.length)) return false;
   const { host } = next;
   if (promise.diskFence === "command") {
-    say(g, "starting", `${host} is being kept from its disks (disk_fence)`);
+    say(g, "starting", `fencing ${host} from its disks (disk_fence)`);
     begin(
       parts,
       g,
-      { kind: "fence-disk", host, why: `${host} had the guest and may still have writes under way` },
+      { kind: "fence-disk", host, why: `${host} ran the guest and may still have writes in flight` },
       now,
     );
     return true;
   }
-  const why = `${host} may still have writes under way; \`berth confirm-dead ${host}\` lets it start (disk_fence)`;
+  const why = `${host} may still have writes in flight; \`berth confirm-dead ${host}\` lets it start (disk_fence)`;
   if (g.startProblem !== why)
     parts.outbox.note({ level: "alarm", code: "DISK_FENCE_WAITS", guest: g.guest, host, text: `${g.guest}: ${why}` });
   g.startProblem = why;
-  say(g, "starting", "waits until its disks are safe");
+  say(g, "starting", "waiting until its disks are safe to use");
   return true;
 }
 
@@ -55,11 +55,11 @@ export function onDiskFenced(
       hosts.filter((other) => other.host !== host),
       now,
     );
-    const text = `${host} is kept from the disks of ${g.guest}`;
+    const text = `${host} fenced from the disks of ${g.guest}`;
     parts.outbox.note({ level: "info", code: "DISK_FENCED", guest: g.guest, host, text });
     return;
   }
-  const text = `${g.guest} stays off: ${host} could not be kept from its disks: ${reason}`;
+  const text = `${g.guest} stays off: ${host} could not be fenced from its disks: ${reason}`;
   parts.outbox.note({ level: "alarm", code: "DISK_FENCE_FAILED", guest: g.guest, host, text });
 }
 

@@ -25,7 +25,7 @@ export function leaveToLibvirt(parts: GuestParts, g: GuestState, now: Now): bool
   g.earlier = undefined;
   parts.forgetName(g);
   parts.claimant.abandon(g.guest);
-  const text = `no host's policy promises ${g.guest} any more: it runs on, and is left to libvirt`;
+  const text = `${g.guest} is no longer in any host's policy: it keeps running, unmanaged`;
   parts.outbox.note({ level: "info", code: "LEFT_TO_LIBVIRT", guest: g.guest, text });
   tell(parts, g, now);
   return true;

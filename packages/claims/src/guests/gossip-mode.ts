@@ -56,7 +56,7 @@ export function evaluateGossipMode(parts: GuestParts, g: GuestState, promise: Pr
   if (g.claim.is !== "owned") claim(parts, g, now);
   parts.wakeGuest(g, now.bootMs + lookMs);
   if (!isActive(g) && now.bootMs < g.nextTryMs) {
-    say(g, "claiming", "claimed by gossip; waits for a better bid");
+    say(g, "claiming", "claimed by gossip; waiting for competing claims");
     parts.wakeGuest(g, g.nextTryMs);
     return;
   }
@@ -98,7 +98,7 @@ function evaluateAbsence(
   if (!isHeir && !g.wished && !isOwnTurn(parts, g, promise, noteVacant(g, dueMs), now)) return;
   claim(parts, g, now);
   g.nextTryMs = now.bootMs + bidMs;
-  say(g, "claiming", "no host is heard to run it; claimed by gossip");
+  say(g, "claiming", "no reachable host runs it; claimed by gossip");
   parts.wakeGuest(g, g.nextTryMs);
 }
 

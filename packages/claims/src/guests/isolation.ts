@@ -30,5 +30,5 @@ export function isolate(parts: GuestParts, g: GuestState, promise: PromisedGuest
 
 function destroyIsolated(parts: GuestParts, g: GuestState, now: Now): void {
   force(parts, g, "destroy", "this host has no lease and the policy says down", now);
-  say(g, "isolated", "taken down: this host has no lease");
+  say(g, "isolated", "stopped: this host has no lease");
 }

@@ -35,13 +35,13 @@ export function leave(parts: GuestParts, g: GuestState, promise: PromisedGuest, 
   }
   const isDrained = parts.here.draining && leaving.live === true;
   if (leaving.next === undefined && leaving.live === true && awaitsHeir(parts, g, now)) {
-    if (isDrained) g.drainWaits = "the other hosts that may run it are held or do not answer";
+    if (isDrained) g.drainWaits = "the other hosts that may run it are held or unreachable";
     return false;
   }
   if (leaving.next !== undefined && goesLive(g, leaving)) return depart(parts, g, leaving.next, leaving.why, now);
   const wish = leaving.live === true ? g.departure?.wish : undefined;
   if (wish !== undefined && (leaving.next === undefined || (!wish.boots && isActive(g)))) {
-    refuseMove(parts, g, leaving.next === undefined ? "no other host can take it" : "it cannot move live");
+    refuseMove(parts, g, leaving.next === undefined ? "no other host can take it" : "it cannot migrate live");
     if (isDrained) parts.wakeGuest(g, now.bootMs + strandedLookMs);
     return false;
   }
@@ -69,8 +69,8 @@ function stopForDrain(parts: GuestParts, g: GuestState, leaving: Leaving, now: N
     why = "it cannot migrate live, and the drain may not restart it";
   // What is relayed of a dead host looks fresh until the voters have answered.
   else if (now.bootMs < parts.here.startedMs + settleMs && g.stoppingSinceMs === undefined && wish === undefined)
-    why = "the agent has just started, and listens to the other hosts first";
-  else if (awaitsResume(g)) why = "it is resumed first, so that it can shut down";
+    why = "the agent has just started and is waiting for the status of the other hosts";
+  else if (awaitsResume(g)) why = "resuming it first so that it can shut down";
   if (why === undefined) {
     stop(parts, g, { ...leaving, next: stranded === undefined ? next : undefined }, now);
     return true;
@@ -166,17 +166,17 @@ function isHeirAway(parts: GuestParts, g: GuestState, now: Now, orHeld: boolean)
 /** Why the guest should go, with the host it should go to; undefined when it stays. */
 function reasonToLeave(parts: GuestParts, g: GuestState, promise: PromisedGuest, now: Now): Leaving | undefined {
   const heir = () => nextHost(parts, g, now);
-  if (parts.here.switchingOff) return { why: "this host is being switched off", next: undefined };
+  if (parts.here.switchingOff) return { why: "this host is shutting down", next: undefined };
   if (isHeld(parts, g)) return undefined;
   if (promise.wanted === "down") return { why: "policy wants it down", next: undefined };
-  if (g.release !== undefined) return { why: "its release was asked for", ...g.release, next: g.release.to ?? heir() };
+  if (g.release !== undefined) return { why: "its release was requested", ...g.release, next: g.release.to ?? heir() };
   if (g.promise === undefined)
     return isActive(g) ? undefined : { why: "policy no longer promises it and it is off", next: undefined };
   if (promise.guarded === true && !isActive(g))
     return { why: "policy no longer promises it here and it is off", next: undefined };
   if (parts.holds.holdsHost(parts.self)) return undefined;
   const wish = g.departure?.wish;
-  if (wish !== undefined) return { why: "its move was asked for", next: wish.to ?? heir(), live: true };
+  if (wish !== undefined) return { why: "its move was requested", next: wish.to ?? heir(), live: true };
   if (parts.here.draining) return { why: "this host is being drained", next: heir(), live: true };
   return betterElsewhere(parts, g, promise, heir, now);
 }
@@ -196,12 +196,12 @@ function betterElsewhere(
   if (!failed && (promise.eligible || promise.guarded === true)) return undefined;
   const next = heir();
   if (next === undefined) return undefined;
-  if (!failed) return { why: "its class no longer holds here", next, live: true };
+  if (!failed) return { why: "its class is no longer defined here", next, live: true };
   // Given up for a while, and handed over whatever later looks at it say.
   g.avoidUntilMs = now.bootMs + avoidMs;
   g.startFailures = 0;
   g.runs.hasTriedElsewhere ||= crashes;
-  const reason = crashes ? { why: "it does not stay up here", word: crashWord } : { why: "it cannot be started here" };
+  const reason = crashes ? { why: "it keeps crashing here", word: crashWord } : { why: "it cannot be started here" };
   g.release = { to: next, ...reason };
   return { ...reason, next };
 }

@@ -85,6 +85,6 @@ export function noteActDone(parts: GuestParts, done: Extract<HostEvent, { kind: 
 
 /** No other host may have it while its process is there: only a person, or a reset of the host, can help. */
 function alarmStuck({ outbox }: GuestParts, { guest }: GuestState, { kind }: Act): void {
-  const text = `${guest} does not answer: ${kind} failed ${failuresBeforeAlarm} times; its process may be stuck in the kernel`;
+  const text = `${guest} is not responding: ${kind} failed ${failuresBeforeAlarm} times; its process may be stuck in the kernel`;
   outbox.note({ level: "alarm", code: "GUEST_STUCK", guest, text });
 }

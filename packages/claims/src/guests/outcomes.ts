@@ -87,7 +87,7 @@ function onChosen(
       level: "info",
       code: "MOVED",
       guest: g.guest,
-      text: `${g.guest} has come live from ${arrival.from}`,
+      text: `${g.guest} migrated live from ${arrival.from}`,
     });
   }
   g.wished = false;
@@ -96,7 +96,7 @@ function onChosen(
   g.awaits = undefined;
   g.takenFrom = known?.owner === parts.self ? undefined : (known?.owner ?? undefined);
   g.nextRefreshMs = refreshDueMs(now, refreshMs);
-  parts.outbox.note({ level: "info", code: "CLAIMED", guest: g.guest, text: `${g.guest} is claimed, epoch ${epoch}` });
+  parts.outbox.note({ level: "info", code: "CLAIMED", guest: g.guest, text: `${g.guest} claimed, epoch ${epoch}` });
 }
 
 function onElsewhere(

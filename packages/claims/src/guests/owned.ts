@@ -61,7 +61,7 @@ export function evaluateOwned(parts: GuestParts, g: GuestState, promise: Promise
   if (!parts.here.observedOnce || !isFree(parts, g, now)) return;
   if (dropStaleCopy(parts, g, now)) return;
   if (!isActive(g)) {
-    if (isHeld(parts, g)) say(g, "idle", "held: it stays off until it is started by hand, or the hold ends");
+    if (isHeld(parts, g)) say(g, "idle", "held: it stays off until it is started manually or the hold ends");
     else start(parts, g, promise, now);
     return;
   }
@@ -94,7 +94,7 @@ function dropStaleCopy(parts: GuestParts, g: GuestState, now: Now): boolean {
     become(parts, g, { is: "owned", claim: rest });
     return false;
   }
-  say(g, "starting", "an old copy was found; it goes first");
+  say(g, "starting", "removing a stale copy first");
   force(parts, g, "destroy", "another host may have run the guest since this copy was paused", now);
   return true;
 }
@@ -119,7 +119,7 @@ function start(parts: GuestParts, g: GuestState, promise: PromisedGuest, now: No
   const { here } = parts;
   if (!here.hypervisorUp || !deadManAlive(here, now)) {
     parts.wakeGuest(g, now.bootMs + 500);
-    say(g, "starting", here.hypervisorUp ? "waits for the dead-man" : "waits for the hypervisor");
+    say(g, "starting", here.hypervisorUp ? "waiting for the dead-man" : "waiting for the hypervisor");
     return;
   }
   if (g.startFailures > 0) {
@@ -139,14 +139,14 @@ function start(parts: GuestParts, g: GuestState, promise: PromisedGuest, now: No
   // One that goes on from its saved memory has booted already.
   if (ownedClaim(g)?.saved !== true && awaitsDependencies(parts, g, promise, now)) return;
   if (roomLeft(here, "starting") === 0) {
-    say(g, "starting", "claimed; others that are being started here come first");
+    say(g, "starting", "claimed; queued behind other starts on this host");
     parts.awaitRoom(g, "starting");
     return;
   }
   if (g.awaits === undefined) say(g, "starting", "claimed; starts paused");
   // Memory that was saved under an earlier claim may be older than the disks.
   const restores = parts.rules.restoresSaved(ownedClaim(g)?.saved === true);
-  const why = restores ? "claimed by this host; it goes on from its saved memory" : "claimed by this host";
+  const why = restores ? "claimed by this host; resuming from its saved memory" : "claimed by this host";
   if (!restores) forgetPause(parts, g);
   const requires = parts.rules.requiredVersion(claimedVersion(g));
   begin(parts, g, { kind: "start-paused", why, ...(restores && { restores }), ...(requires && { requires }) }, now);
@@ -163,7 +163,7 @@ function startWait(
   const untilMs = g.runs.endedMs + rules.crashPauseMs(g.runs.short);
   if (now.bootMs >= untilMs) return undefined;
   return {
-    why: `${runsText(g)}; started again in ${seconds(untilMs - now.bootMs)}`,
+    why: `${runsText(g)}; restarting in ${seconds(untilMs - now.bootMs)}`,
     untilMs: Math.min(untilMs, now.bootMs + 1_000),
   };
 }
@@ -182,27 +182,31 @@ function resume(parts: GuestParts, g: GuestState, promise: PromisedGuest, now: N
   const alive = deadManAlive(parts.here, now);
   if (!parts.rules.mayResume({ leased, owned, deadManAlive: alive })) {
     parts.wakeGuest(g, now.bootMs + 500);
-    say(g, "isolated", alive ? "paused: no lease" : "paused: the dead-man is silent");
+    say(g, "isolated", alive ? "paused: no lease" : "paused: the dead-man is not responding");
     return;
   }
   if (promise.mode === "quorum" && parts.rules.awaitsRecord(claim?.blocksResume === true)) {
-    say(g, "starting", "paused until a majority has recorded its disks");
+    say(g, "starting", "paused until a quorum has recorded its disks");
     return;
   }
   // All guests of a host are resumed at once, which is what costs it the next lease where time is short.
   if (promise.mode === "quorum" && parts.holder.isShaky(now)) {
     parts.wakeGuest(g, now.bootMs + parts.membership.config.profile.renewMs / 2);
-    say(g, "isolated", "paused: the lease comes and goes; its next renewal is waited for");
+    say(g, "isolated", "paused: the lease is unstable; waiting for its next renewal");
     return;
   }
   if (g.failures >= resumesMost) {
-    say(g, "starting", "its copy cannot be resumed; it goes, and the guest starts anew");
-    force(parts, g, "destroy", `it could not be resumed ${g.failures} times`, now);
+    say(g, "starting", "its copy cannot be resumed; destroying it and restarting the guest");
+    force(parts, g, "destroy", `resuming it failed ${g.failures} times`, now);
     return;
   }
   const stuck = g.failures >= failuresBeforeAlarm;
-  say(g, "starting", stuck ? "its process does not answer; resumed again" : "claim and lease are this host's; resumes");
-  begin(parts, g, { kind: "resume", why: "claim and lease hold" }, now);
+  say(
+    g,
+    "starting",
+    stuck ? "its process is not responding; retrying the resume" : "this host has the claim and a lease; resuming",
+  );
+  begin(parts, g, { kind: "resume", why: "claim and lease are valid" }, now);
 }
 
 function keepSuspended(parts: GuestParts, g: GuestState, now: Now): void {

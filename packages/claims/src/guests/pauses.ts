@@ -24,9 +24,9 @@ const earlierLifeMs = 55_000;
 
 /** Standing causes, in words. The hypervisor tells of the end of each by a change of state. */
 const kept: Readonly<Partial<Record<NonNullable<GuestObservation["cause"]>, string>>> = {
-  job: "paused by libvirt for a save, a snapshot or a migration; it goes on by itself",
-  crashed: "crashed, and kept as it is (on_crash=preserve); `berth retry` lets it start anew",
-  watchdog: "paused by its own watchdog, as its definition says; `virsh resume` lets it go on",
+  job: "paused by libvirt for a save, a snapshot or a migration; it resumes automatically",
+  crashed: "crashed and preserved (on_crash=preserve); `berth retry` restarts it",
+  watchdog: "paused by its own watchdog, as its definition specifies; `virsh resume` resumes it",
 };
 
 /** Whether it stays paused for now. Says why, and when it is looked at again. */
@@ -50,9 +50,9 @@ export function staysPaused(parts: GuestParts, g: GuestState, now: Now): boolean
 
 /** It can never go on, so it counts as a crash. In a hold it is left for the operator to look at. */
 function endHalted(parts: GuestParts, g: GuestState, now: Now): void {
-  const why = "halted by an error of KVM, which its log in /var/log/libvirt/qemu names";
+  const why = "halted by a KVM error; see its log in /var/log/libvirt/qemu";
   if (parts.holds.ofGuest(g.guest) !== undefined) {
-    say(g, "suspended", `${why}; it starts anew when the hold ends`);
+    say(g, "suspended", `${why}; it restarts when the hold ends`);
     parts.wakeGuest(g, now.bootMs + lookMs);
     return;
   }
@@ -66,15 +66,11 @@ function waitsForDisk(parts: GuestParts, g: GuestState, now: Now): boolean {
   const { runs } = g;
   if (runs.diskAgainMs === 0) {
     runs.diskAgainMs = now.bootMs + diskPauseMs;
-    note(parts, g, "GUEST_IO_ERROR", `${g.guest} is paused by an I/O error: no space, or its disk is out of reach`);
+    note(parts, g, "GUEST_IO_ERROR", `${g.guest} is paused by an I/O error: no space, or its disk is unreachable`);
   }
   if (now.bootMs < runs.diskAgainMs) {
     const leftMs = runs.diskAgainMs - now.bootMs;
-    say(
-      g,
-      "suspended",
-      `paused by an I/O error: no space, or its disk is out of reach; tried again in ${seconds(leftMs)}`,
-    );
+    say(g, "suspended", `paused by an I/O error: no space, or its disk is unreachable; retrying in ${seconds(leftMs)}`);
     parts.wakeGuest(g, Math.min(runs.diskAgainMs, now.bootMs + lookMs));
     return true;
   }
@@ -95,7 +91,7 @@ export function noteDiskWell(parts: GuestParts, g: GuestState, now: Now): void {
   runs.diskTries = 0;
 }
 
-const byHand = "suspended by hand; `virsh resume` lets it go on";
+const byHand = "suspended manually; `virsh resume` resumes it";
 
 /**
  * Only an operator is left: neither agent nor dead-man stopped it since it was last seen running. Written down with the claim, so that a later
@@ -113,7 +109,7 @@ function isPausedByHand(parts: GuestParts, g: GuestState, now: Now): boolean {
       return false;
     }
     if (deadManSeenMs < runs.pausedMs + heartbeatMs) {
-      say(g, "suspended", "paused, and not by its agent; the dead-man is being heard");
+      say(g, "suspended", "paused, but not by the agent; checking whether the dead-man paused it");
       parts.wakeGuest(g, now.bootMs + heartbeatMs / 2);
       return true;
     }
@@ -126,7 +122,7 @@ function isPausedByHand(parts: GuestParts, g: GuestState, now: Now): boolean {
 
 /** It may have been an operator after all, who should know what became of his pause. */
 function noteGoesOn(parts: GuestParts, g: GuestState): void {
-  const why = `${g.guest} was paused within a minute after the agent's start, which may be its earlier life's doing: it goes on`;
+  const why = `${g.guest} was paused within a minute of the agent's start, possibly by the previous agent run: resuming it`;
   if (g.reason !== why) note(parts, g, "GUEST_RESUMED", `${why}; \`virsh suspend\` keeps it paused after that minute`);
   say(g, "starting", why);
 }

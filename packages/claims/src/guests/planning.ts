@@ -98,7 +98,7 @@ export function isOwnTurn(
   if (typeof planned?.host === "string" && planned.host !== self && planned.progress?.takers.has(planned.host) !== true)
     vacancy.passed.set(planned.host, now.bootMs + passedMs);
   vacancy.planned = undefined;
-  say(g, "idle", "no host runs it; the other hosts are waited for a moment");
+  say(g, "idle", "no host runs it; waiting briefly for the other hosts");
   if (!vacancy.isFresh) here.plans.isUrgent = true;
   else if (!here.plans.fresh.has(promise.placementKey)) {
     here.plans.fresh.add(promise.placementKey);
@@ -108,9 +108,9 @@ export function isOwnTurn(
 }
 
 function waitText(self: HostId, { host, why, lacksMemory, stops }: Place): string {
-  if (lacksMemory === true || (host === self && stops === undefined)) return "too little memory here";
+  if (lacksMemory === true || (host === self && stops === undefined)) return "not enough memory here";
   if (host === null) return why;
-  return host === self ? `comes here ${why}` : `no host runs it; the plan gives it to ${host}: ${why}`;
+  return host === self ? `assigned to this host, ${why}` : `no host runs it; placement assigns it to ${host}: ${why}`;
 }
 
 function makeRoom({ all, outbox, touch }: GuestParts, { guest }: GuestState, { stops = [] }: Place): void {
@@ -122,7 +122,7 @@ function makeRoom({ all, outbox, touch }: GuestParts, { guest }: GuestState, { s
       level: "warning",
       code: "GUEST_DISPLACED",
       guest: other.guest,
-      text: `${other.guest} is shut down: ${why}`,
+      text: `shutting down ${other.guest}: ${why}`,
     });
     touch(other);
   }

@@ -20,8 +20,8 @@ export const crashWord = "crashing";
 
 const endings: Readonly<Record<string, string>> = {
   crashed: "crashed",
-  halted: "was halted by an error of KVM",
-  destroyed: "was destroyed by hand",
+  halted: "was halted by a KVM error",
+  destroyed: "was destroyed manually",
 };
 
 /** Takes note of a look at the guest, before anything else learns of it. */
@@ -54,7 +54,7 @@ export function noteRun(parts: GuestParts, g: GuestState, seen: GuestObservation
   runs.endedMs = now.bootMs;
   runs.isByHand = cause === "destroyed";
   runs.ended = endings[cause ?? ""] ?? "ended by itself";
-  const again = runs.short > 1 ? `; it is started again in ${seconds(parts.rules.crashPauseMs(runs.short))}` : "";
+  const again = runs.short > 1 ? `; restarting it in ${seconds(parts.rules.crashPauseMs(runs.short))}` : "";
   parts.outbox.note({
     level: runs.short > 1 || hasCrashed ? "warning" : "info",
     code: hasCrashed ? "GUEST_CRASHED" : "GUEST_ENDED",
@@ -106,7 +106,7 @@ export function retry(parts: GuestParts, g: GuestState, now: Now): void {
   g.runs.diskAgainMs = Math.min(g.runs.diskAgainMs, now.bootMs);
   const isKept =
     g.claim.is === "owned" && g.observed?.cause === "crashed" && parts.holds.ofGuest(g.guest) === undefined;
-  if (isKept) force(parts, g, "destroy", "it was kept as it crashed, and is tried again", now);
+  if (isKept) force(parts, g, "destroy", "it was preserved after a crash; retrying", now);
 }
 
 /** What its last runs say of it, for status; empty while all is well. */
@@ -122,8 +122,8 @@ export function seconds(ms: number): string {
 /** What a start waits for, for status. */
 export function awaitsText({ takenFrom }: GuestState, awaits: StartAwaits): string {
   if (awaits === "memory")
-    return "its memory was saved to a file by hand; `virsh restore` lets it go on from there, `virsh start` boots it";
-  return `its disk is still held by ${takenFrom ?? "another process"}; it starts as soon as that lets go`;
+    return "its memory was saved to a file manually; `virsh restore` resumes it from there, `virsh start` boots it";
+  return `its disk is still locked by ${takenFrom ?? "another process"}; it starts as soon as the lock is released`;
 }
 
 /** Told once for each wait, however often the start is tried. */

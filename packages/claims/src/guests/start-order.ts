@@ -26,11 +26,11 @@ export function awaitsDependencies(parts: GuestParts, g: GuestState, { after = [
   const names = stages.map(({ guest }) => guest).join(", ");
   wait.isOver = !parts.rules.startWaits(now.bootMs - wait.sinceMs);
   if (wait.isOver) {
-    const text = `${g.guest} starts without ${names}: not up in 2 min`;
+    const text = `${g.guest} starts without ${names}: still not up after 2 min`;
     parts.outbox.note({ level: "warning", code: "STARTED_WITHOUT", guest: g.guest, text });
     return false;
   }
-  say(g, "starting", `waits for ${names} to be up (depends_on)`);
+  say(g, "starting", `waiting for ${names} to be up (depends_on)`);
   parts.wakeGuest(g, now.bootMs + lookMs);
   return true;
 }

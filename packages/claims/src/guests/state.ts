@@ -153,7 +153,7 @@ export function newGuestState(guest: GuestId): GuestState {
     avoidUntilMs: 0,
     quietSinceMs: undefined,
     phase: "idle",
-    reason: "nothing is known yet",
+    reason: "its state is not known yet",
   };
 }
 

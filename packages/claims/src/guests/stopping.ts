@@ -86,7 +86,7 @@ export function giveUp(
     level: "info",
     code: "RELEASED",
     guest: g.guest,
-    text: next === undefined ? `${g.guest} is given up` : `${g.guest} is handed to ${next}`,
+    text: next === undefined ? `${g.guest} released` : `${g.guest} handed over to ${next}`,
   });
   tell(parts, g, now);
 }
@@ -95,7 +95,7 @@ export function giveUp(
 export function tell(parts: GuestParts, g: GuestState, now: Now): void {
   if (g.claim.is !== "released") return;
   const released = g.claim.claim;
-  say(g, "releasing", "off and forgotten here; the voters are being told");
+  say(g, "releasing", "off and no longer managed here; notifying the voters");
   if (ruling(g)?.mode === "gossip" && released.registered === undefined) {
     const known = { owner: null, inc: 0, epoch: released.epoch + 1, runId: "" };
     g.known = released.next === undefined ? known : { ...known, next: released.next };

@@ -21,17 +21,17 @@ export function evaluateUnowned(parts: GuestParts, g: GuestState, promise: Promi
   if (g.claim.is === "adopting" && adopt(parts, g, promise, g.claim, now)) return;
   if (g.observed?.state === "running") force(parts, g, "suspend", "this host does not own it", now);
   if (g.claim.is === "lost") {
-    const why = `its claim is with ${g.claim.to}`;
+    const why = `its claim was transferred to ${g.claim.to}`;
     say(g, "losing", why);
     if (g.observed?.state !== "running") force(parts, g, "destroy", why, now);
     return;
   }
   if (promise.wanted === "down") {
-    say(g, "stopping", "here without a claim, and policy wants it down");
+    say(g, "stopping", "present without a claim, and policy wants it down");
     if (g.observed?.state !== "running") force(parts, g, "destroy", "policy wants it down", now);
     return;
   }
-  say(g, "suspended", "here without a claim; the voters are being asked");
+  say(g, "suspended", "present without a claim; claim in progress");
   ask(parts, g, promise, now);
 }
 

@@ -141,7 +141,7 @@ export class HoldOrders {
       const text = `${what} is held for ${Math.ceil((untilMs - now.bootMs) / 60_000)} min`;
       this.#outbox.note({ level: "info", code: "HOLD_BEGINS", text });
     } else if (untilMs === 0 && (before?.untilMs ?? 0) > 0)
-      this.#outbox.note({ level: "info", code: "HOLD_ENDS", text: `${what} is held no more` });
+      this.#outbox.note({ level: "info", code: "HOLD_ENDS", text: `${what} is no longer held` });
   }
 
   #schedule(): void {

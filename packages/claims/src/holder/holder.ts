@@ -212,7 +212,7 @@ export class Holder {
       level: "warning",
       code: "INCARNATION_GIVEN_UP",
       host: this.#host,
-      text: `${this.#fencedBy.join(", ")} has fenced incarnation ${this.#identity.inc} and too few other voters answer`,
+      text: `${this.#fencedBy.join(", ")} fenced incarnation ${this.#identity.inc} of this host, and too few other voters are reachable`,
     });
   }
 
@@ -301,7 +301,7 @@ export class Holder {
       level: "alarm",
       code: "IDENTITY_CLONED",
       host: this.#host,
-      text: `voter ${voter} knows incarnation ${this.#identity.inc} of another machine`,
+      text: `voter ${voter} has registered incarnation ${this.#identity.inc} of another machine`,
     });
     if (!this.#fencedBy.includes(voter)) this.#fencedBy.push(voter);
   }
@@ -315,8 +315,8 @@ export class Holder {
       code: this.isFenced ? "FENCED" : "FENCED_BY_ONE",
       host: this.#host,
       text: this.isFenced
-        ? `a majority has fenced incarnation ${this.#identity.inc}`
-        : `voter ${voter} has fenced incarnation ${this.#identity.inc}`,
+        ? `a quorum has fenced incarnation ${this.#identity.inc} of this host`
+        : `voter ${voter} has fenced incarnation ${this.#identity.inc} of this host`,
     });
   }
 
@@ -335,7 +335,7 @@ export class Holder {
       level: "info",
       code: "REINCARNATED",
       host: this.#host,
-      text: `incarnation ${inc} begins`,
+      text: `incarnation ${inc} started`,
     });
     return this.#identity;
   }

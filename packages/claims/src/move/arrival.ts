@@ -25,12 +25,12 @@ export function refusesArrival(parts: GuestParts, guest: GuestId, from: HostId, 
   const promise = g?.promise;
   if (g === undefined || promise === undefined || promise.wanted === "down")
     return `the policy of ${self} does not want it to run`;
-  if (promise.mode !== "quorum") return "in gossip mode no voters hand its claim over";
-  if (!promise.classMatch) return `${promise.placementKey} does not hold on ${self}`;
+  if (promise.mode !== "quorum") return "in gossip mode there are no voters to transfer its claim";
+  if (!promise.classMatch) return `class ${promise.placementKey} is not defined on ${self}`;
   if (!promise.eligible || !here.observedOnce) return `hypervisor or definition is missing on ${self}`;
   if (here.draining) return `${self} is being drained`;
   if (parts.holds.holdsHost(self)) return `${self} is held`;
-  if (!mayAdopt(parts, now)) return `${self} has no lease, or its dead-man or hypervisor is silent`;
+  if (!mayAdopt(parts, now)) return `${self} has no lease, or its dead-man or hypervisor is not responding`;
   if (
     isActive(g) ||
     g.arrival !== undefined ||
@@ -39,10 +39,10 @@ export function refusesArrival(parts: GuestParts, guest: GuestId, from: HostId, 
     claimant.isTrying(guest)
   )
     return `${self} is still busy with an earlier copy or claim of it`;
-  if (g.known?.owner !== from) return `${self} has not heard yet that ${from} owns it`;
+  if (g.known?.owner !== from) return `${self} does not know yet that ${from} owns it`;
   return parts.rules.fitsOwnBooks(memoryLeftKib(here), promise.memoryKib)
     ? undefined
-    : `${self} has too little memory left`;
+    : `${self} does not have enough free memory`;
 }
 
 /** An offer, or the end of the journey. */
@@ -75,11 +75,11 @@ export function evaluateArrival(parts: GuestParts, g: GuestState, now: Now): boo
   const { arrival } = g;
   if (arrival === undefined) return false;
   // `virsh migrate` lets it run when it has arrived.
-  if (g.observed?.state === "running") force(parts, g, "suspend", "its claim has not followed it yet", now);
+  if (g.observed?.state === "running") force(parts, g, "suspend", "its claim has not been transferred yet", now);
   const why = reasonToDrop(parts, g, arrival, now);
   if (why !== undefined) drop(parts, g, arrival, why, now);
   if (arrival.dropped !== undefined) return clearAway(parts, g, arrival.dropped, now);
-  say(g, "arriving", `is moving here from ${arrival.from}`);
+  say(g, "arriving", `migrating here from ${arrival.from}`);
   // While this host cannot ask, it cannot miss the word either.
   if (arrival.overMs !== undefined && !parts.holder.isLeased(now)) arrival.overMs = now.bootMs;
   const askedMs = Math.min((arrival.overMs ?? Number.POSITIVE_INFINITY) + askMs, claimDueMs(parts, g));
@@ -106,15 +106,17 @@ function reasonToDrop(parts: GuestParts, g: GuestState, arrival: Arrival, now: N
   if (parts.here.clearing || arrival.inc !== parts.holder.identity.inc) return "this host was fenced";
   const taken = parts.claimant.takenBy(g.guest);
   if (hasWord(g, arrival)) return taken;
-  if (g.known?.owner !== arrival.from) return "its claim has gone another way";
+  if (g.known?.owner !== arrival.from) return "its claim went to another host";
   const isLate = arrival.overMs !== undefined && now.bootMs - arrival.overMs >= wordMs;
-  return isLate && parts.rules.dropsUnvouched() ? `${arrival.from} never said that the move was complete` : undefined;
+  return isLate && parts.rules.dropsUnvouched()
+    ? `${arrival.from} never confirmed that the migration completed`
+    : undefined;
 }
 
 function drop({ outbox }: GuestParts, { guest }: GuestState, arrival: Arrival, why: string, now: Now): void {
   if (arrival.dropped !== undefined) return;
   arrival.dropped = { why, sinceMs: now.bootMs };
-  const text = `${guest} does not come from ${arrival.from}: ${why}`;
+  const text = `migration of ${guest} from ${arrival.from} aborted: ${why}`;
   outbox.note({ level: "warning", code: "ARRIVAL_DROPPED", guest, text });
 }
 

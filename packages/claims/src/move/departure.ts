@@ -25,7 +25,7 @@ const failedPauseMostMs = 60_000;
 export function watchMove(parts: GuestParts, g: GuestState, isWanted: boolean, now: Now): boolean {
   const { act, departure } = g;
   if (act?.kind !== "move" || departure === undefined) return false;
-  say(g, "moving", `is moving to ${act.to}: ${act.why}`);
+  say(g, "moving", `migrating to ${act.to}: ${act.why}`);
   const spareMs = spareLeaseMs(parts, now);
   if (isWanted && ownedClaim(g)?.by === "quorum" && parts.rules.goesOnMoving(spareMs)) {
     if (spareMs > 0) parts.wakeGuest(g, now.bootMs + spareMs);
@@ -33,7 +33,7 @@ export function watchMove(parts: GuestParts, g: GuestState, isWanted: boolean, n
   }
   if (departure.cancelledMs === undefined || now.bootMs >= departure.cancelledMs + againMs) {
     departure.cancelledMs = now.bootMs;
-    const why = spareMs > 0 ? "the move is no longer wanted" : "this host's lease is running out";
+    const why = spareMs > 0 ? "the migration is no longer needed" : "this host's lease is about to expire";
     parts.outbox.act({ kind: "cancel-move", guest: g.guest, why });
   }
   parts.wakeGuest(g, departure.cancelledMs + againMs);
@@ -70,7 +70,7 @@ export function depart(parts: GuestParts, g: GuestState, to: HostId, why: string
     say(
       g,
       "moving",
-      `waits to move to ${to}: ${why}${failed === undefined ? "" : `; the last try failed: ${failed.why}`}`,
+      `waiting to migrate to ${to}: ${why}${failed === undefined ? "" : `; the last attempt failed: ${failed.why}`}`,
     );
     parts.wakeGuest(g, now.bootMs + againMs);
     return true;
@@ -118,7 +118,7 @@ export function onMoveDone(
   if (done.boots === true && mayBoot(parts, g)) {
     departure.boots = true;
     g.failedMs = Number.NEGATIVE_INFINITY;
-    const text = `${g.guest} boots anew on ${act.to}: ${reason}`;
+    const text = `${g.guest} restarts on ${act.to}: ${reason}`;
     parts.outbox.note({ level: "info", code: "MOVE_BOOTS", guest: g.guest, text });
     return;
   }
@@ -126,5 +126,5 @@ export function onMoveDone(
   const count = departure.failed?.count ?? 0;
   const pauseMs = Math.min(failedPauseMostMs, failedPauseMs * 2 ** count);
   departure.failed = { count: count + 1, why: reason, againMs: now.bootMs + pauseMs };
-  refuseMove(parts, g, `its move to ${act.to} failed: ${reason}`);
+  refuseMove(parts, g, `its migration to ${act.to} failed: ${reason}`);
 }

@@ -60,7 +60,7 @@ function measures(rooms: readonly Room[]): readonly Measure[] {
       level: (room, guest, by = 1) => room.fullness(by * (guest?.memoryKib ?? 0)),
       limit: mean + fullnessAbove,
       why: (room) =>
-        `${room.of.host} has ${percent(room.fullness())} of its memory promised, the mean is ${percent(mean)}`,
+        `${room.of.host} has ${percent(room.fullness())} of its memory assigned, the mean is ${percent(mean)}`,
     },
     {
       level: ({ guests, share }, guest, by = 1) => (guests.size + (guest === undefined ? 0 : by)) / share,

@@ -105,7 +105,7 @@ export const preferences: readonly Preference[] = [
       ({ memoryKib }) =>
       (room) =>
         Math.floor(room.fullness(memoryKib) / fullnessStep),
-    why: () => "the emptiest with it",
+    why: () => "it is the least loaded with this guest",
   },
   {
     // Small guests fill no step of a large host, and would all go where the draw sends them.
@@ -122,7 +122,7 @@ export const preferences: readonly Preference[] = [
       const name = hashText(guest);
       return ({ hash }) => -mix(Math.imul(hash, 0x9e3779b1) ^ name);
     },
-    why: () => "drawn among equals",
+    why: () => "chosen at random among equals",
   },
 ];
 

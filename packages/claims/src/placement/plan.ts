@@ -78,14 +78,14 @@ function place(all: readonly Room[], guest: BookedGuest, rules: PlacementRules):
 }
 
 function best(able: readonly Room[], guest: BookedGuest, rules: PlacementRules) {
-  if (able.length === 1) return { room: able[0], why: "no further host could" };
+  if (able.length === 1) return { room: able[0], why: "it is the only eligible host" };
   let rooms = able;
   for (const { cost, why } of rules.preferences) {
     const costOf = cost(guest);
     if (costOf !== undefined) rooms = cheapest(rooms, costOf);
     if (rooms.length === 1) return { room: rooms[0], why: why(guest) };
   }
-  return { room: rooms[0], why: "the first by name" };
+  return { room: rooms[0], why: "it is first by name" };
 }
 
 function cheapest<T>(items: readonly T[], costOf: (item: T) => number): readonly T[] {

@@ -84,12 +84,12 @@ function whyNotHere(
   parts: ChangeParts,
   { voters, deadHosts }: Extract<OperatorCommand, { readonly kind: "reset-quorum" }>,
 ): string | undefined {
-  if (!isVoterCountAllowed(voters.length)) return "a set has 1, 3, 5 or 7 voters";
+  if (!isVoterCountAllowed(voters.length)) return "a voter set has 1, 3, 5 or 7 voters";
   if (rememberingVoter(parts) !== undefined) return undefined;
   const left = parts.membership.config.voters.filter(({ host }) => host !== parts.self && !deadHosts.includes(host));
   if (left.length === 0) return undefined;
   const names = left.map(({ host }) => host).join(", ");
-  return `the claims are remembered by voters of the present set: found the new set on ${names}, or name what is lost as dead`;
+  return `voters of the current set still store the claims: reset the quorum on ${names}, or declare the lost hosts dead`;
 }
 
 /**

@@ -44,7 +44,7 @@ export class VoterSetChange {
     const { config } = membership;
     if (this.#change !== undefined) {
       // Asked again while the first wish is still being carried out: forgetting a sealed copy half-way would leave no voter to answer.
-      outbox.note({ level: "warning", code: "CHANGE_UNDER_WAY", text: "a change of the voters is under way already" });
+      outbox.note({ level: "warning", code: "CHANGE_UNDER_WAY", text: "a voter change is already in progress" });
       return;
     }
     if (!isVoterCountAllowed(voters.length) || new Set(voters.map((v) => v.voter)).size !== voters.length) {
@@ -113,7 +113,7 @@ export class VoterSetChange {
       this.#parts.outbox.note({
         level: "warning",
         code: "CHANGE_REFUSED",
-        text: "another change of voters came first",
+        text: "another voter change came first",
       });
       return "handled";
     }

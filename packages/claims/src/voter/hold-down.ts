@@ -26,7 +26,7 @@ export function noteHeard(
     components.outbox.note({
       level: "warning",
       code: "VOTER_HELD_DOWN",
-      text: "heard nothing from most hosts; no host is called dead for 5 s",
+      text: "most hosts were unreachable; no host is declared dead for 5 s",
     });
   }
   state.heard.set(from, now);

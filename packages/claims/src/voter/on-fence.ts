@@ -31,7 +31,7 @@ export function onFence(parts: VoterParts, from: HostId, fence: Fence, now: Now)
     level: fence.confirmedBy === undefined ? "info" : "alarm",
     code: fence.confirmedBy === undefined ? "HOST_FENCED" : "HOST_CONFIRMED_DEAD",
     host: fence.host,
-    text: `incarnation ${fence.inc} fenced for ${from}${fence.confirmedBy === undefined ? "" : `, vouched for by ${fence.confirmedBy}`}`,
+    text: `${fence.host} fenced (incarnation ${fence.inc}): requested by ${from}${fence.confirmedBy === undefined ? "" : `, confirmed by ${fence.confirmedBy}`}`,
   });
   return { kind: "ack" };
 }

@@ -49,7 +49,7 @@ export function onActivate(parts: VoterParts, request: Activate, now: Now): Acti
   outbox.note({
     level: "info",
     code: "VOTER_ACTIVATED",
-    text: `answers for configuration ${next.number} after quarantine`,
+    text: `voting in configuration ${next.number} after quarantine`,
   });
   return { ...head, active: true };
 }

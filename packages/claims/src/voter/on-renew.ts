@@ -23,7 +23,7 @@ export function onRenew(
   if (known !== undefined && rules.refusesRenewal(known, renew.inc))
     return { kind: "fenced", fenced: Math.max(known.fenced, known.inc - 1) };
   if (known !== undefined && rules.isClone(known, renew.inc, renew.nonce)) {
-    outbox.note({ level: "alarm", code: "HOST_CLONED", host: from, text: `two machines call themselves ${from}` });
+    outbox.note({ level: "alarm", code: "HOST_CLONED", host: from, text: `two machines identify as ${from}` });
     return { kind: "clone" };
   }
   if (known === undefined || renew.inc > known.inc) {

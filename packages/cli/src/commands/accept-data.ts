@@ -13,8 +13,8 @@ interface Options extends AgentOptions, ActOptions, ConfirmOptions {
 
 export function define(command: Command, session: Session): void {
   command
-    .argument("<guest>", "guest/NAME, or its bare name")
-    .option("--overlay", "start from the newer overlay that a refused start has named");
+    .argument("<guest>", "guest/NAME or NAME")
+    .option("--overlay", "start from the newer overlay that the refused start reported");
   addAgentOptions(addActOption(addConfirmOption(addOperatorOption(command))))
     .addHelpText("after", help)
     .action(async (text: string, options: Options) => {
@@ -24,7 +24,7 @@ export function define(command: Command, session: Session): void {
       const { plan, send } = await prepare(await connect(options, session), request);
       await confirmAct([`${guest} starts on ${plan.host} and may lack data that it has written.`], options, session);
       await send();
-      session.note(`${plan.host} may start ${guest} once, within ten minutes, from the data that it has.`);
+      session.note(`${plan.host} may start ${guest} once, within ten minutes, from the data on that host.`);
       const details = { host: plan.host, operator };
       const act = { act: "accept-data", target: `guest/${guest}`, outcome: "asked", details } as const;
       await tellActs([act], options, session, plan.asSeenBy);
@@ -33,6 +33,6 @@ export function define(command: Command, session: Session): void {
 
 const help = `
 A guest starts only from the disks, UEFI variables and TPM state that it last wrote. Run this on the host that
-is to start it from what is there instead: a restored backup, an older copy, or a new disk where policy builds one.
-What the guest wrote since is lost to it. The command is audited, and no disk is deleted.
+should start it from other data instead: a restored backup, an older copy, or a new disk that policy creates.
+The guest loses what it wrote since. The command is audited, and no disk is deleted.
 `;

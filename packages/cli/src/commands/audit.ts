@@ -10,7 +10,7 @@ type Options = FleetOptions & OutputChoice & { readonly since?: string };
 
 export function define(command: Command, session: Session): void {
   addFleetOptions(addOutputOptions(command))
-    .option("--since <period>", "only what is not older, such as 7d")
+    .option("--since <period>", "only entries within this period, such as 7d")
     .addHelpText("after", help)
     .action(async (options: Options) => {
       const { readActs } = await import("@berth/agent/fleet/audit-trail");
@@ -35,6 +35,6 @@ const auditView: ListView<AuditEntry> = {
 };
 
 const help = `
-Each host keeps what was typed on it, and what others asked of it, in fleet-audit.jsonl in the state folder. Lines are
-only ever added, so the file can be made append-only: chattr +a.
+Each host records local and remote operator commands in fleet-audit.jsonl in the state directory. Lines are only
+appended, so the file can be made append-only: chattr +a.
 `;

@@ -21,9 +21,9 @@ interface Options extends AgentOptions, ActOptions, ConfirmOptions, MoveOptions 
 
 export function define(command: Command, session: Session): void {
   command
-    .option("--boot", "also guests that cannot go live: they are shut down and boot there")
-    .option("--no-wait", "return once the moves are asked for")
-    .option("--timeout <period>", "how long to wait; the moves go on", "1d");
+    .option("--boot", "also move guests that cannot migrate live, by restarting them")
+    .option("--no-wait", "return once the moves are requested")
+    .option("--timeout <period>", "how long to wait; the moves continue afterwards", "1d");
   addAgentOptions(addActOption(addOperatorOption(addConfirmOption(addMoveOptions(command)))))
     .addHelpText("after", help)
     .action((options: Options) => evenOut(options, session));
@@ -38,11 +38,11 @@ async function evenOut(options: Options, session: Session): Promise<void> {
   for (const reason of reasons) session.note(`${reason}.`);
   for (const [why, same] of Map.groupBy(
     staying,
-    ({ how, reason }) => `${reason}${how === "boot" ? "; --boot allows a boot" : ""}`,
+    ({ how, reason }) => `${reason}${how === "boot" ? "; --boot allows a restart" : ""}`,
   ))
     session.note(`Not moved: ${someOf(same.map(({ guest }) => guest))} (${why}).`);
   if (plans.length + staying.length === 0)
-    session.note("Nothing to move: the fleet is as even as classes and wishes allow.");
+    session.note("Nothing to move: the fleet is as balanced as classes and affinity rules allow.");
   if (plans.length > 0 || wantsData(options)) await showPlans(plans, options, session);
   if (options.dryRun === true) return;
   if (plans.length > 0) {
@@ -85,7 +85,7 @@ async function choose(client: AgentClient, { boot }: Options) {
 }
 
 const help = `
-Nothing moves back by itself after maintenance. This lists the moves that even out promised memory and the number of
-guests, then makes them, live. No guest boots without --boot. Hosts and guests that are held are left out; while the
-fleet is held it is refused (exit code 6).
+Guests do not move back automatically after maintenance. This lists the moves that even out assigned memory and guest
+counts, then performs them by live migration. No guest is restarted without --boot. Held hosts and guests are skipped;
+while the fleet is held, the command is refused (exit code 6).
 `;

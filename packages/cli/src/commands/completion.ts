@@ -9,8 +9,8 @@ import type { Session } from "../session.ts";
 /** `berth completion SHELL`: the script that makes a shell complete commands, options, and names of guests and hosts. */
 export function define(command: Command, session: Session): void {
   command
-    .addArgument(choiceArgument("<shell>", "the shell that shall complete", shells))
-    .argument("[word...]", "for the script itself, after `--`: a line whose last word is to be completed")
+    .addArgument(choiceArgument("<shell>", "the shell to generate the script for", shells))
+    .argument("[word...]", "used by the script, after `--`: the command line to complete")
     .addHelpText("after", help)
     .action(async (shell: Shell, words: string[]) => {
       session.data(words.length === 0 ? completionScripts[shell] : await offerLines(words, session));
@@ -41,7 +41,7 @@ async function namesOf(kind: NamedKind, prefixed: boolean, session: Session): Pr
 }
 
 const help = `
-Load it in the shell that is running, or from its start-up file:
+Load it in the current shell, or from its start-up file:
   bash   source <(berth completion bash)
   zsh    source <(berth completion zsh)
   fish   berth completion fish | source

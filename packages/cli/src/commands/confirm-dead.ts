@@ -13,9 +13,9 @@ interface Options extends AgentOptions, ActOptions, ConfirmOptions {
 /** `berth confirm-dead HOST --i-have-fenced HOST --operator NAME`: a person vouches that a host is off. */
 export function define(command: Command, session: Session): void {
   command
-    .argument("<host>", "the host that is off")
-    .option("--i-have-fenced <host>", "the same name again: you have made sure that this host is off")
-    .option("--operator <name>", "who vouches; the fleet's journal keeps it (otherwise the user who is signed in)");
+    .argument("<host>", "the host that is powered off")
+    .option("--i-have-fenced <host>", "the host's name again, confirming that you have verified it is off")
+    .option("--operator <name>", "who confirms it, for the event log (default: the current user)");
   addAgentOptions(addActOption(addConfirmOption(command)))
     .addHelpText("after", help)
     .action(async (host: string, options: Options) => {
@@ -24,16 +24,16 @@ export function define(command: Command, session: Session): void {
       const client = await connect(options, session);
       const { plan, send } = await prepare(client, { command: { kind: "confirm-dead", host, operator }, operator });
       const { guests: owned = [], previous_boot } = plan;
-      const dead = previous_boot ? `${host} as it was before its last boot` : host;
-      const starts = owned.length === 0 ? "It owned no guest." : `Other hosts may start at once: ${someOf(owned)}.`;
-      const sentence = `${dead} is fenced. ${starts} What still runs there would run twice.`;
+      const dead = previous_boot ? `${host} (its incarnation before the last boot)` : host;
+      const starts = owned.length === 0 ? "It owned no guest." : `Other hosts may immediately start: ${someOf(owned)}.`;
+      const sentence = `${dead} is fenced. ${starts} Any guest that still runs there would run on two hosts.`;
       await confirmAct([sentence], options, session);
       await send();
-      session.note(`${operator} vouches that ${dead} is off: the voters are asked to fence it at once.`);
+      session.note(`${operator} confirms that ${dead} is off: the voters are asked to fence it immediately.`);
       session.note(
         owned.length === 0
           ? `${host} owned no guest, as far as ${plan.asSeenBy} knows.`
-          : `Free for other hosts then: ${owned.join(", ")}. \`berth get guests\` shows who takes them.`,
+          : `Ready for failover: ${owned.join(", ")}. \`berth get guests\` shows which hosts take them.`,
       );
       const details = { operator, guests: owned };
       const act = { act: "confirm-dead", target: `host/${host}`, outcome: "asked", details } as const;
@@ -42,8 +42,9 @@ export function define(command: Command, session: Session): void {
 }
 
 const help = `
-Berth fences a silent host by itself once its lease has run out at the voters; this only saves the waiting, or ends it
-where the voters cannot know. If HOST still runs its guests, they will run twice: make sure first.
-Run it on any host that hears a majority of the voters. Without one, or if HOST answers, it is refused (exit code 6).
-A host that crashed in a hold and is back without a lease may be named, also on itself: you vouch for its former self.
+Berth fences an unreachable host automatically once its lease has expired; this command skips that wait, or ends it
+when the voters cannot. If HOST still runs its guests, the result is split brain: verify that it is off first.
+Run it on any host that has quorum. Without quorum, or if HOST is reachable, it is refused (exit code 6).
+A host that crashed during a hold and is back without a lease may be named too, even on itself: that fences its
+previous incarnation.
 `;

@@ -15,12 +15,12 @@ interface Options extends PassOptions, OutputChoice {
 
 export function define(command: Command, session: Session): void {
   command
-    .argument("[file...]", "policy files (otherwise the one of the configuration)")
-    .option("-f, --file <file>", "policy file; the same as naming it", repeated)
-    .option("-n, --dry-run", "find out and show, change nothing")
-    .option("-K, --no-lock", "evaluate every promise, whatever its ifelapsed says")
-    .option("-I, --inform", "tell each repair as it is made")
-    .option("-v, --verbose", "tell how each state is reached");
+    .argument("[file...]", "policy files (default: the configured policy)")
+    .option("-f, --file <file>", "policy file; the same as the argument", repeated)
+    .option("-n, --dry-run", "show what would change, without changing anything")
+    .option("-K, --no-lock", "evaluate every promise, ignoring ifelapsed")
+    .option("-I, --inform", "report each repair as it is made")
+    .option("-v, --verbose", "report how each state is reached");
   addPassOptions(addOutputOptions(command))
     .addHelpText("after", help)
     .action((files: string[], options: Options) => converge(files, options, session));
@@ -43,8 +43,8 @@ async function converge(files: readonly string[], options: Options, session: Ses
 }
 
 const help = `
-Prints what was changed; with nothing to do it prints nothing and exits 0. A promise that failed is told with where, why
-and what to do, and makes the exit code 1. Guests that no policy promises are never touched.
+Prints what was changed; with nothing to do it prints nothing and exits 0. A failed promise is reported with its
+location, cause and remedy, and makes the exit code 1. Guests that no policy promises are never touched.
 
 As with cf-agent: berth converge -KI -D web -f site.cf
 Unlike cf-agent, -n changes nothing at all.

@@ -12,10 +12,10 @@ interface Options extends HostOptions {
 
 export function define(command: Command, session: Session): void {
   addHostOptions(command)
-    .option("--run-dir <dir>", "folder in tmpfs that it shares with the agent (otherwise /run/berth)")
+    .option("--run-dir <dir>", "tmpfs directory shared with the agent (default: /run/berth)")
     .option("--watchdog <device>", "watchdog device to feed, such as /dev/watchdog")
-    .option("--pid-dir <dir>", "where libvirt has the pid files of its guests")
-    .option("--cgroup-root <dir>", "where cgroup v2 is mounted")
+    .option("--pid-dir <dir>", "directory of libvirt's pid files for guests")
+    .option("--cgroup-root <dir>", "mount point of cgroup v2")
     .addHelpText("after", help)
     .action(async (options: Options) => {
       const { configuredDeadMan } = await import("@berth/agent/dead-man/configured-dead-man");
@@ -33,6 +33,6 @@ export function define(command: Command, session: Session): void {
 }
 
 const help = `
-Runs as a unit of its own, so that it lives on when the agent is stopped, killed or starved. It needs the right to
-kill the guests' processes, and no network.
+Runs as a separate unit, so that it keeps working when the agent is stopped, killed or starved. It needs permission
+to kill the guests' processes, and no network.
 `;

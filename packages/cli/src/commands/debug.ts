@@ -32,10 +32,14 @@ interface Part {
 
 export function define(command: Command, session: Session): void {
   addFleetOptions(
-    addActOption(command.command("bundle").argument("[file]", "otherwise berth-debug-HOST-TIME.tar.gz here")),
+    addActOption(
+      command
+        .command("bundle")
+        .argument("[file]", "output file (default: berth-debug-HOST-TIME.tar.gz in the current directory)"),
+    ),
   )
-    .summary("collect what a maintainer needs, without secrets")
-    .description("Collects what a maintainer needs to find a fault in one file, without secrets.")
+    .summary("collect diagnostics, without secrets")
+    .description("Collects diagnostics for a bug report in one file, without secrets.")
     .addHelpText("after", help)
     .action((file: string | undefined, options: Options) => bundle(file, options, session));
 }
@@ -44,7 +48,7 @@ async function bundle(file: string | undefined, options: Options, session: Sessi
   const time = new Date(session.terminal.nowMs()).toISOString().replaceAll(/[:.]/g, "");
   const name = `berth-debug-${session.host}-${time}`;
   const path = resolve(file ?? `${name}.tar.gz`);
-  if (existsSync(path)) throw new CliError("USAGE", `${path} is there already`);
+  if (existsSync(path)) throw new CliError("USAGE", `${path} already exists`);
   const { withoutKeys } = await import("@berth/agent/doctor/without-keys");
   const folder = mkdtempSync(join(tmpdir(), "berth-debug-"));
   try {
@@ -57,7 +61,9 @@ async function bundle(file: string | undefined, options: Options, session: Sessi
   } finally {
     rmSync(folder, { recursive: true, force: true });
   }
-  session.note(`${path}: keys, tokens, passwords and guests' definitions are left out. Names and addresses are in it.`);
+  session.note(
+    `${path}: keys, tokens, passwords and guest definitions are excluded. Names and addresses are included.`,
+  );
   const act = { act: "debug bundle", target: path, outcome: "done" } as const;
   await tellActs([act], options, session);
 }
@@ -66,7 +72,7 @@ async function textOf({ read }: Part): Promise<string> {
   try {
     return await read();
   } catch (error) {
-    return `not to be had: ${error instanceof Error ? error.message : String(error)}\n`;
+    return `not available: ${error instanceof Error ? error.message : String(error)}\n`;
   }
 }
 
@@ -83,7 +89,7 @@ async function partsOf(options: Options, session: Session): Promise<readonly Par
   const { stateDir } = config;
   const ofAgent = (name: string, ask: (known: NonNullable<typeof client>) => Promise<unknown>): Part => ({
     name,
-    read: async () => (client === undefined ? "no agent runs here\n" : json(await ask(client))),
+    read: async () => (client === undefined ? "no agent is running\n" : json(await ask(client))),
   });
   const examined = async () => {
     const { examine } = await import("@berth/agent/doctor/examine");
@@ -140,10 +146,10 @@ function listing(folder: string): string {
 function journal(unit: string): string {
   const argv = ["-u", unit, "-n", "5000", "--no-pager", "-o", "short-iso"];
   const { stdout, stderr, error } = spawnSync("journalctl", argv, { encoding: "utf8", maxBuffer: 64 * 1024 ** 2 });
-  return error === undefined ? stdout || stderr : `not to be had: ${error.message}\n`;
+  return error === undefined ? stdout || stderr : `not available: ${error.message}\n`;
 }
 
 const help = `
-Everything that Berth knows of this host and, through its agent, of the fleet: status, events, operators' acts, checks,
-settings, logs. Look into it before you send it: tar -tzf FILE lists it.
+Contains what Berth knows about this host and, through its agent, the fleet: status, events, audit trail, checks,
+settings and logs. Review it before you send it: tar -tzf FILE lists the contents.
 `;

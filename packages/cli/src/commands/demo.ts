@@ -17,11 +17,11 @@ interface DemoOptions {
 /** `berth demo`: a policy on one host, each step with the command that does it, and then a fleet that things happen to. */
 export function define(command: Command, session: Session): void {
   command
-    .option("--one-host", "only the part on one host, in full")
+    .option("--one-host", "only the single-host part, in full")
     .option("--stay", "leave the fleet running at the end, with its live view, until Ctrl-C")
     .option(
       "--state-dir <dir>",
-      "where the one host keeps its state (otherwise a temporary folder, removed at the end)",
+      "state directory for the single-host part (default: a temporary directory, removed at the end)",
     )
     .addHelpText("after", help)
     .action((options: DemoOptions) => demonstrate(options, session));
@@ -42,9 +42,9 @@ async function showFleet(folder: string, stay: boolean, session: Session): Promi
   const { followSimulation } = await import("../simulation/run-simulation.ts");
   const { simulationFolder } = await import("../simulation/simulation-folder.ts");
   session.note("");
-  session.note("# Three hosts, three guests: real agents over libp2p, on hypervisors that live in a file", "bold");
+  session.note("# Three hosts, three guests: real agents over libp2p, on simulated hypervisors", "bold");
   session.note(
-    `$ ${ownName} sim up -n 3 --guests 3 --profile fast${stay ? "" : "    (and faults, as berth sim has them)"}`,
+    `$ ${ownName} sim up -n 3 --guests 3 --profile fast${stay ? "" : "    (with faults injected by berth sim)"}`,
     "cyan",
   );
   const simulation = await startDemonstrationFleet(stay ? simulationFolder(undefined) : folder, session);
@@ -55,7 +55,7 @@ async function showFleet(folder: string, stay: boolean, session: Session): Promi
     if (stay) await followSimulation(simulation, session);
     else
       session.note(
-        `\nYour turn: \`${ownName} sim up\` in one terminal, \`${ownName} sim kill h2\` in another; \`${ownName} sim --help\`.`,
+        `\nTry it: \`${ownName} sim up\` in one terminal, \`${ownName} sim kill h2\` in another; \`${ownName} sim --help\`.`,
       );
   } finally {
     await simulation.down();
@@ -80,8 +80,8 @@ async function showSteps(folder: string, whole: boolean, session: Session): Prom
     session.note(`$ ${ownName} ${argv.join(" ")}`, "cyan");
     const exitCode = await session.run(argv);
     if (exitCode !== exitCodes.fine) {
-      throw new CliError("DEMO_FAILED", `this step ended with exit code ${exitCode}`, {
-        remedy: "What it said on stderr, just above, tells why.",
+      throw new CliError("DEMO_FAILED", `this step failed with exit code ${exitCode}`, {
+        remedy: "See the error output above.",
       });
     }
     if (afterwards !== undefined) session.note(afterwards);
@@ -90,13 +90,13 @@ async function showSteps(folder: string, whole: boolean, session: Session): Prom
 
 function demoSteps(policy: string, here: readonly string[]): readonly DemoStep[] {
   return [
-    { title: `The policy is in ${policy}. Is it right?`, argv: ["check", policy] },
+    { title: `The policy is in ${policy}. Is it valid?`, argv: ["check", policy] },
     { title: "What would change on this host?", argv: ["plan", policy, ...here] },
     { title: "Do it.", argv: ["converge", policy, ...here] },
     { title: "Which guests are there now?", argv: ["get", "guests", "-f", policy, ...here] },
     { title: "And which networks?", argv: ["get", "networks", "-f", policy, ...here] },
     {
-      title: "Once more: every promise is kept, so nothing is changed and nothing is said.",
+      title: "Once more: every promise is kept, so nothing is changed or printed.",
       argv: ["converge", policy, ...here],
       afterwards: "(exit code 0)",
     },
@@ -109,6 +109,6 @@ function shortPath(path: string): string {
 }
 
 const help = `
-Nothing outside of its own folder is touched: no libvirt, no guest of yours. \`npm start\` runs it, and
-\`npm start -- --stay\` leaves the fleet running for you to play with, from another terminal.
+The demo touches nothing outside its own directory, and does not use libvirt or your guests. \`npm start\` runs it, and
+\`npm start -- --stay\` leaves the fleet running so that you can experiment from another terminal.
 `;

@@ -11,7 +11,7 @@ import { addWatchOption, show, type WatchOptions } from "../watch.ts";
 type Item = Readonly<Record<string, unknown>>;
 
 export function define(command: Command, session: Session): void {
-  command.argument("<thing>", "guest/NAME, host/NAME or network/NAME; a bare name is a guest's");
+  command.argument("<thing>", "guest/NAME, host/NAME or network/NAME; a bare name means a guest");
   addWatchOption(addAgentOptions(addOutputOptions(command)))
     .addHelpText("after", help)
     .action(async (text: string, options: AgentOptions & OutputChoice & WatchOptions) => {
@@ -36,5 +36,6 @@ export function define(command: Command, session: Session): void {
 }
 
 const help = `
-Copies are told by the hosts that have them, the rest by this host's agent. Networks are known on their own host only.
+Each host reports its own copies of a guest; the rest comes from this host's agent. Networks are shown for
+this host only.
 `;

@@ -48,6 +48,6 @@ const findingView: ListView<Finding> = {
 };
 
 const help = `
-For a host that is to join a fleet, and for one where something seems wrong. Looks and changes nothing; the port of the
-peers is opened for a moment where no agent has it. Exit code 1 when a part does not work, 0 with warnings.
+Run it before a host joins a fleet, or when something seems wrong. It changes nothing; if no agent is running, it
+briefly opens the peer port. The exit code is 1 if a check fails, and 0 with warnings only.
 `;

@@ -26,11 +26,14 @@ interface Options extends AgentOptions, ActOptions, ConfirmOptions, MoveOptions 
 
 export function define(command: Command, session: Session): void {
   command
-    .argument("[host]", "which host (otherwise this one)")
-    .option("--wait", "show how far it is, until that host owns no guest")
-    .option("--timeout <period>", "with --wait: how long", "10m")
-    .option("--boot-after <period>", "what has not moved live by then boots; at_shutdown: as configured")
-    .option("--anyway", "also when a guest can run on no other host, and will be down");
+    .argument("[host]", "the host to drain (default: this host)")
+    .option("--wait", "show progress until the host owns no guest")
+    .option("--timeout <period>", "how long --wait waits", "10m")
+    .option(
+      "--boot-after <period>",
+      "restart guests that have not migrated within this period; at_shutdown: as configured",
+    )
+    .option("--anyway", "drain even if a guest has no other host and will be down");
   addAgentOptions(addActOption(addOperatorOption(addConfirmOption(addMoveOptions(command)))))
     .addHelpText("after", help)
     .action((host: string | undefined, options: Options) => drain(host, options, session));
@@ -46,7 +49,7 @@ async function drain(named: string | undefined, options: Options, session: Sessi
   const { plan, send, remoteOperator: operator } = await prepare(client, { command, host: named, operator: asker });
   const { host, guests: names = [] } = plan;
   if (plan.unchanged) {
-    session.note(`${host} is a witness: it has no guests to give up.`);
+    session.note(`${host} is a witness: it has no guests to move.`);
     return tellActs([drained(host, "unchanged", null)], options, session, plan.asSeenBy);
   }
   const isUp = (await client.list("hosts")).items.some(({ name, state }) => name === host && state === "up");
@@ -56,7 +59,7 @@ async function drain(named: string | undefined, options: Options, session: Sessi
   if (options.anyway !== true) refuseStaying(plans);
   const idle = names.length === 0 ? " It owns no guest now." : "";
   await confirmAct(
-    [`${host}${host === plan.asSeenBy ? ", this host," : ""} gives up every guest and takes none.${idle}`],
+    [`${host}${host === plan.asSeenBy ? ", this host," : ""} will move all its guests away and accept none.${idle}`],
     options,
     session,
   );
@@ -64,18 +67,18 @@ async function drain(named: string | undefined, options: Options, session: Sessi
   // The guests are on their way, and already count against their destinations' memory.
   await send({ kind: "drain", allow_stranded: true, skip_held: true });
   const undo = host === plan.asSeenBy ? "berth undrain" : `berth undrain ${host}`;
-  session.note(`${host} is being drained: it gives its guests up and takes none until \`${undo}\`.`);
+  session.note(`${host} is being drained: it moves its guests away and accepts none until \`${undo}\`.`);
   if (options.wait !== true) return tellActs([drained(host, "asked", operator)], options, session, plan.asSeenBy);
   const progress = new MoveProgress(client, session, options.progress);
   const look = async (): Promise<Progress> => {
     const owned = await ownedBy(client, host);
     // In post-copy a guest needs the host that no longer owns it.
     const isSending = await progress.isSending(plans);
-    return owned.done && isSending ? { done: false, left: `${host} still sends memory` } : owned;
+    return owned.done && isSending ? { done: false, left: `${host} is still sending memory` } : owned;
   };
   const quiet = plans.some(({ how }) => how === "live");
   await waitUntil({ look, timeoutSeconds: timeoutSeconds + (bootAfter ?? 0), what: "the drain", quiet }, session);
-  session.note(`${host} owns no guest any more.`);
+  session.note(`${host} no longer owns any guest.`);
   await tellActs([drained(host, "done", operator)], options, session, plan.asSeenBy);
 }
 
@@ -97,7 +100,7 @@ async function planDrain(
   bootAfter: number | undefined,
 ): Promise<readonly MovePlan[]> {
   if (bootAfter === 0)
-    return guests.map((guest) => bootPlan({ guest, from }, "no time is given for a live move", null));
+    return guests.map((guest) => bootPlan({ guest, from }, "no time is allowed for live migration", null));
   return planMoves(
     client,
     guests.map((guest) => ({ guest, from })),
@@ -108,7 +111,7 @@ function refuseStaying(plans: readonly MovePlan[]): void {
   const names = plans.filter(({ how }) => how === "stay").map(({ guest }) => guest);
   if (names.length === 0) return;
   throw new CliError("REFUSED", `${someOf(names)} would run on no other host`, {
-    remedy: "The table says why; --anyway drains all the same.",
+    remedy: "The table shows why; --anyway drains regardless.",
   });
 }
 
@@ -143,8 +146,8 @@ function isOwnedBy(host: string, { here, owner }: GuestItem, self: string): bool
 }
 
 const help = `
-Says first how each guest will go: live, or shut down and booted on the best other host. The host stays drained
-over restarts of its agent. A guest that cannot go as planned stays, and \`berth status\` on its host says why.
-A guest that no other host may run is a reason to refuse (exit code 6). Another host is
-asked over the fleet's own network, by members and voters only; both hosts write down who asked.
+First shows how each guest will move: by live migration, or by a restart on the best other host. The host stays drained
+across agent restarts. A guest that cannot move as planned stays, and \`berth status\` on its host shows why.
+If a guest can run on no other host, the drain is refused (exit code 6). Voters and members can drain another host
+over the fleet's network; both hosts audit the request.
 `;

@@ -17,9 +17,9 @@ interface Options extends AgentOptions, OutputChoice {
 
 export function define(command: Command, session: Session): void {
   command
-    .argument("[guest]", "only about guest/NAME")
-    .option("-F, --follow", "go on with what happens, until interrupted")
-    .option("--since <period>", "only of the last 10m, 1h, 2d, or since yesterday, 14:30, 2026-12-01");
+    .argument("[guest]", "only events about guest/NAME")
+    .option("-F, --follow", "follow new events until interrupted")
+    .option("--since <period>", "only the last 10m, 1h or 2d, or since yesterday, 14:30 or 2026-12-01");
   addAgentOptions(addOutputOptions(command))
     .addHelpText("after", help)
     .action(async (text: string | undefined, options: Options) => {
@@ -28,7 +28,7 @@ export function define(command: Command, session: Session): void {
       const client = await connect(options, session);
       const { items, asSeenBy } = await client.events(filter);
       await session.list(eventView, items, outputChoice(options), { asSeenBy });
-      if (items.length === 0) session.note(`${asSeenBy} has no such event in its journal.`);
+      if (items.length === 0) session.note(`${asSeenBy} has no matching event in its event log.`);
     });
 }
 
@@ -43,15 +43,14 @@ function filterOf(guest: string | undefined, { since }: Options, session: Sessio
 
 /** Lines as they come: a table cannot know its widths beforehand, so these are fixed. JSON is one object per line. */
 async function follow(filter: EventFilter, { output, ...options }: Options, session: Session): Promise<void> {
-  if (output === "yaml")
-    throw new CliError("USAGE", "--follow prints lines: -o json has one object on each, yaml does not");
+  if (output === "yaml") throw new CliError("USAGE", "--follow prints one event per line: use -o json, not yaml");
   const signal = session.terminal.interruptSignal();
   const client = await connect(options, session);
   for await (const event of client.follow(filter, signal)) session.data(`${lineOf(event, output)}\n`);
   if (signal.aborted) return;
-  throw new CliError("AGENT_GONE", "the agent went away", {
+  throw new CliError("AGENT_GONE", "the connection to the agent was lost", {
     exitCode: 3,
-    remedy: "Ask again once it is back: `berth events -F`.",
+    remedy: "When the agent is back, run `berth events -F` again.",
   });
 }
 
@@ -63,9 +62,9 @@ function lineOf(event: EventItem, output: OutputChoice["output"]): string {
 }
 
 const help = `
-The journal goes back over restarts of the agent, about 10,000 entries (2 MiB on the disk); older ones are in the log of
-the system. LIFE_BEGINS and LIFE_ENDS stand around each life of the agent; a life without an end was cut off. \`--since\`
-goes by the machine's uptime where it can: setting the clock hides nothing.
+The event log survives agent restarts and keeps about 10,000 entries (2 MiB on disk); older ones are in the system
+log. LIFE_BEGINS and LIFE_ENDS mark each agent run; a run without LIFE_ENDS ended abruptly. \`--since\` uses the
+machine's uptime where possible, so changing the clock hides no events.
 `;
 
 const eventView: ListView<EventItem> = {

@@ -17,8 +17,8 @@ type Options = AgentOptions & OutputChoice & WatchOptions & { readonly on?: stri
 
 export function define(command: Command, session: Session): void {
   command
-    .argument("<guest>", "guest/NAME, or its bare name")
-    .option("--on <host>", "the host that is asked about (otherwise this one)");
+    .argument("<guest>", "guest/NAME or NAME")
+    .option("--on <host>", "the host to explain it for (default: this host)");
   addWatchOption(addAgentOptions(addOutputOptions(command)))
     .addHelpText("after", help)
     .action(async (text: string, options: Options) => {
@@ -54,8 +54,8 @@ const explanationView: ListView<ExplanationItem> = {
 };
 
 const help = `
-The checks stand in the order in which they decide; the first "no" is the reason. Of another host this one knows what
-that host gossips, and says what it cannot know.
+The checks are listed in the order in which they apply; the first "no" is the reason. For another host, the result
+is based on the status that host reports, and lists what cannot be known from here.
 `;
 
 interface Row extends ExplainStep {
@@ -76,5 +76,5 @@ function explanationScreen(item: ExplanationItem, headers: boolean, paint: Paint
     .map(({ hosts, why }) => `  ${printable(`${hosts.join(", ")}: ${why}`)}\n`)
     .join("");
   const spots = item.blind_spots.map((spot) => `  ${printable(spot)}\n`).join("");
-  return `${paint("bold", printable(item.conclusion))}\n\n${table}${obstacles === "" ? "" : `\nIt runs on no host:\n${obstacles}`}${spots === "" ? "" : `\nWhat this host cannot know:\n${spots}`}`;
+  return `${paint("bold", printable(item.conclusion))}\n\n${table}${obstacles === "" ? "" : `\nIt runs on no host:\n${obstacles}`}${spots === "" ? "" : `\nUnknown from this host:\n${spots}`}`;
 }

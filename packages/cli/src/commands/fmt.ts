@@ -25,8 +25,8 @@ interface Options extends ActOptions {
 
 export function define(command: Command, session: Session): void {
   addActOption(command)
-    .argument("<path...>", "policy files, or folders: every .cf file in them and below")
-    .option("--check", "write nothing; exit 1 and name the files that would change")
+    .argument("<path...>", "policy files, or directories to search for .cf files")
+    .option("--check", "write nothing; list the files that would change and exit 1")
     .addHelpText("after", help)
     .action((paths: string[], options: Options) => format(paths, options, session));
 }
@@ -44,7 +44,7 @@ async function format(paths: readonly string[], options: Options, session: Sessi
   if (wantsData(options)) await session.list(formatView, outcomes, { output, headers: true });
   const [changed, failed] = [countOf(outcomes, "changed"), countOf(outcomes, "failed")];
   const what = check === true ? "would change" : "changed";
-  const broken = failed === 0 ? "" : `, ${failed} left alone`;
+  const broken = failed === 0 ? "" : `, ${failed} skipped`;
   session.note(`${formatCount(files.length, "file")}: ${changed} ${what}${broken}`);
   if (failed > 0 || (check === true && changed > 0)) session.exitCode = exitCodes.error;
 }
@@ -70,8 +70,8 @@ async function formatFile(file: string, isCheck: boolean, session: Session): Pro
   const { formatPolicy } = await import("@berth/policy");
   const decoded = decodeText(readBytes(file));
   if (!decoded.ok || decoded.encoding !== "UTF-8") {
-    const why = decoded.ok ? `it is in ${decoded.encoding}; save it as UTF-8` : decoded.error;
-    session.note(`${file}: left alone: ${why}`);
+    const why = decoded.ok ? `it is encoded in ${decoded.encoding}; save it as UTF-8` : decoded.error;
+    session.note(`${file}: skipped: ${why}`);
     return "failed";
   }
   const { text } = decoded;
@@ -81,7 +81,7 @@ async function formatFile(file: string, isCheck: boolean, session: Session): Pro
     return "failed";
   }
   if (result.kind === "unsafe") {
-    session.note(`${file}: left alone: another layout would change what it says`);
+    session.note(`${file}: skipped: formatting would change its meaning`);
     return "failed";
   }
   if (result.text === text) return "same";
@@ -91,7 +91,7 @@ async function formatFile(file: string, isCheck: boolean, session: Session): Pro
 
 function filesOf(path: string): readonly string[] {
   const status = statSync(path, { throwIfNoEntry: false });
-  if (status === undefined) throw new CliError("NOT_FOUND", `there is no file ${path}`);
+  if (status === undefined) throw new CliError("NOT_FOUND", `${path} does not exist`);
   if (!status.isDirectory()) return [path];
   const names = readdirSync(path, { withFileTypes: true }).filter(({ name }) => !name.startsWith("."));
   return names.flatMap((entry) => {
@@ -128,9 +128,9 @@ function replaceFile(file: string, text: string): void {
 }
 
 const help = `
-Blocks, headings, guards and promises get lines of their own, and names and arrows stand under each other. Comments,
-texts in quotes and the line breaks within a promise stay. What a policy says does not change, and a file with errors
-is left alone.
+Puts blocks, headings, guards and promises on separate lines, and aligns names and arrows. Comments, quoted strings
+and line breaks within a promise are preserved. The meaning of a policy never changes, and a file with errors
+is skipped.
   berth fmt /etc/berth/policy
-  berth fmt --check site.cf          for a repository's own checks
+  berth fmt --check site.cf          in CI or a pre-commit hook
 `;

@@ -16,9 +16,9 @@ type Options = HostListOptions & AgentOptions & WatchOptions & { readonly local?
 export function define(command: Command, session: Session): void {
   command
     .addArgument(choiceArgument("<kind>", "what to list", kinds))
-    .argument("[name...]", "only these")
-    .option("--local", "ask this host's hypervisors and policy alone, not its agent")
-    .option("-f, --file <file>", "with --local: policy file (otherwise the configured one, if it exists)", repeated);
+    .argument("[name...]", "only these names")
+    .option("--local", "query this host's hypervisors and policy directly, without the agent")
+    .option("-f, --file <file>", "with --local: policy file (default: the configured policy, if it exists)", repeated);
   addWatchOption(addSocketOption(addHostOptions(addOutputOptions(command))))
     .addHelpText("after", help)
     .action((kind: Kind, names: string[], options: Options) => get(kind, names, options, session));
@@ -29,7 +29,7 @@ async function get(kind: Kind, names: readonly string[], options: Options, sessi
     const hostKind = hostKinds.find((one) => one === kind);
     if (hostKind === undefined) throw needsAgent(kind, options);
     if (options.watch === true)
-      throw new CliError("USAGE", "--watch follows the agent; it does not go with one host alone");
+      throw new CliError("USAGE", "--watch needs the agent; it cannot be used with a local listing");
     return listHost(hostKind, names, options, session);
   }
   const client = await connect(options, session);
@@ -47,17 +47,17 @@ async function isLocal(options: Options, session: Session): Promise<boolean> {
 }
 
 function needsAgent(kind: Kind, { local }: Options): CliError {
-  if (local === true) return new CliError("USAGE", `${kind} are known to the agent only; leave out --local`);
-  return new CliError("NO_FLEET", `${kind} are known to an agent only, and this host belongs to no fleet`, {
-    remedy: "`berth fleet init` makes one, `berth sim up` shows one on this machine.",
+  if (local === true) return new CliError("USAGE", `${kind} are known only to the agent; omit --local`);
+  return new CliError("NO_FLEET", `${kind} are known only to an agent, and this host is not in a fleet`, {
+    remedy: "`berth fleet init` creates a fleet; `berth sim up` simulates one on this machine.",
   });
 }
 
 const help = `
-With an agent on this host the answer is about the whole fleet, as that agent hears it. A host that it cannot hear is
-"unknown", never stopped; AGE says how old a row's word is. Networks are told by their own host only, and so are guests
-that are off and not promised.
+With an agent on this host, the list covers the whole fleet as that agent sees it. An unreachable host is "unknown",
+never stopped; AGE is the age of a row's status report. Networks, and guests that are off and not promised, are listed
+only on their own host.
 
-Without an agent and without a fleet, or with --local, -f, --uri or --embedded, the answer is about this host alone.
-Guests and networks that no policy promises are listed too; PROMISED is then "-". Berth never touches those.
+Without an agent and a fleet, or with --local, -f, --uri or --embedded, the list covers this host only. Guests and
+networks that no policy promises are listed too, with PROMISED "-". Berth never touches those.
 `;

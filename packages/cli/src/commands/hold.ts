@@ -26,20 +26,18 @@ interface Options extends AgentOptions, ActOptions, ConfirmOptions {
 
 export function define(command: Command, session: Session): void {
   command
-    .argument("[target]", "HOST or guest/NAME (otherwise the fleet)")
-    .option("--for <period>", "how long from now, 24h at most")
-    .addOption(new Option("--until <time>", "until when, such as 04:00").conflicts("for"))
-    .addOption(new Option("--end", "end it now").conflicts(["for", "until"]))
-    .option("--without <host>", "go on without a member that cannot take part; commas separate several", collect)
+    .argument("[target]", "HOST or guest/NAME (default: the whole fleet)")
+    .option("--for <period>", "duration from now, 24h at most")
+    .addOption(new Option("--until <time>", "end time, such as 04:00").conflicts("for"))
+    .addOption(new Option("--end", "end the hold now").conflicts(["for", "until"]))
+    .option("--without <host>", "proceed without these members (comma-separated) if they cannot take part", collect)
     .addOption(
-      new Option("--switching-off", "this host goes down: shut its guests down, keep them here").conflicts([
-        "for",
-        "until",
-        "end",
-        "without",
-      ]),
+      new Option(
+        "--switching-off",
+        "prepare this host for power-off: shut its guests down and keep them here",
+      ).conflicts(["for", "until", "end", "without"]),
     )
-    .option("--timeout <period>", "how long to wait for the hosts' word", "90s");
+    .option("--timeout <period>", "how long to wait for the hosts to acknowledge", "90s");
   addAgentOptions(addActOption(addOperatorOption(addConfirmOption(command))))
     .addHelpText("after", help)
     .action((target: string | undefined, options: Options) => hold(target, options, session));
@@ -48,7 +46,7 @@ export function define(command: Command, session: Session): void {
 async function hold(target: string | undefined, options: Options, session: Session): Promise<void> {
   const [subject, seconds] = [subjectOf(target), secondsOf(options, session.terminal.nowMs())];
   if (seconds === undefined && (target ?? options.without) !== undefined)
-    throw new CliError("USAGE", "say how long with --for or --until, or --end");
+    throw new CliError("USAGE", "specify --for, --until or --end");
   if (seconds === undefined && options.switchingOff !== true) return list(options, session);
   const timeoutSeconds = parsePeriod("--timeout", options.timeout);
   const client = await connect(options, session);
@@ -75,7 +73,7 @@ function secondsOf({ for: period, until, end }: Options, nowMs: number): number 
   if (period === undefined) return end && 0;
   const seconds = parsePeriod("--for", period);
   if (seconds > 0) return seconds;
-  throw new CliError("USAGE", `--for: "${period}" is no time at all; --end ends a hold`);
+  throw new CliError("USAGE", `--for: "${period}" is zero; use --end to end a hold`);
 }
 
 async function list(options: Options, session: Session): Promise<void> {
@@ -97,7 +95,7 @@ const holdView: ListView<HoldItem> = {
 };
 
 const help = `
-A held host runs its guests without any network, and no other host takes them, also if it dies. A held guest is neither
-started, stopped nor moved. Pull no cable before the command has returned. Refused (exit code 6) without a majority,
-or while a member is unheard or too old. Without options it lists the holds.
+A held host keeps its guests running without any network, and they do not fail over, even if it dies. A held guest is
+not started, stopped or moved. Do not disconnect anything before the command returns. It is refused (exit code 6)
+without quorum, or while a member is unreachable or runs a release without holds. Without options it lists the holds.
 `;

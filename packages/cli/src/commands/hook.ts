@@ -16,10 +16,10 @@ export function define(command: Command, session: Session): void {
   command
     .addArgument(new Argument("<driver>", "libvirt's driver").choices(["qemu", "lxc", "libxl"]))
     .argument("<guest>", "name of the guest")
-    .argument("<operation>", "what libvirt is about to do")
+    .argument("<operation>", "the operation that libvirt is about to perform")
     .argument("[sub-operation]", "begin or end", "-")
-    .argument("[extra]", "what libvirt says beside")
-    .option("--config <file>", "configuration file (otherwise /etc/berth/config.yaml)")
+    .argument("[extra]", "libvirt's extra argument")
+    .option("--config <file>", "configuration file (default: /etc/berth/config.yaml)")
     .addHelpText("after", help)
     .action(
       async (_driver: string, guest: string, operation: string, subOperation: string, _extra, options: Options) => {
@@ -65,7 +65,7 @@ async function settings(options: Options, session: Session): ReturnType<typeof r
 }
 
 const help = `
-The set-up installs it in /etc/libvirt/hooks. It exits 1, with one sentence on stderr that libvirt shows to the
-user who typed the start, where the guest is another host's; a guest that no policy promises always passes. It never
-calls libvirt, which waits for it.
+The set-up installs it in /etc/libvirt/hooks. If another host owns the guest, it exits 1 with a message on stderr
+that libvirt shows to the user. A guest that no policy promises is always allowed. It never calls libvirt, which is
+blocked while the hook runs.
 `;

@@ -13,17 +13,17 @@ import type { OutputChoice, Session } from "../session.ts";
 type ImportOptions = HostOptions & OutputChoice & { readonly all?: true; readonly host?: string };
 
 export function define(command: Command, session: Session): void {
-  command.argument("[guest...]", "guests to write policy for; the networks that they use come with them");
+  command.argument("[guest...]", "guests to generate policy for; their networks are included");
   addHostOptions(addOutputOptions(command))
-    .option("--all", "every guest that runs or is paused")
-    .option("--host <class>", "class of the hosts that may run them (otherwise this host's name)")
+    .option("--all", "all running and paused guests")
+    .option("--host <class>", "class of the hosts that may run them (default: this host's name)")
     .addHelpText("after", help)
     .action((guests: string[], options: ImportOptions) => writePolicy(guests, options, session));
 }
 
 async function writePolicy(names: readonly string[], options: ImportOptions, session: Session): Promise<void> {
   const all = options.all === true;
-  if (all && names.length > 0) throw new CliError("USAGE", "give either names of guests or --all, not both");
+  if (all && names.length > 0) throw new CliError("USAGE", "give either guest names or --all, not both");
   const config = await readHostConfig(options, session);
   const { BerthHost } = await import("@berth/agent/pass/converge");
   const { typesToAsk } = await import("@berth/runtime/config/berth-config");
@@ -44,7 +44,9 @@ async function writePolicy(names: readonly string[], options: ImportOptions, ses
   for (const note of notes) session.note(note);
   const off = all ? domains.filter((domain) => !isWanted(domain)) : [];
   if (off.length > 0)
-    session.note(`Left out, for they are off: ${off.map(({ name }) => name).join(", ")}. Berth leaves them alone.`);
+    session.note(
+      `Skipped because they are off: ${off.map(({ name }) => name).join(", ")}. Berth will not manage them.`,
+    );
 }
 
 function domainsOf(answer: HostObservation): readonly ObservedDomain[] {
@@ -52,11 +54,11 @@ function domainsOf(answer: HostObservation): readonly ObservedDomain[] {
 }
 
 function nothingWanted(domains: readonly ObservedDomain[], all: boolean): CliError {
-  if (domains.length === 0) return new CliError("NOT_FOUND", "no guest can be seen on this host");
+  if (domains.length === 0) return new CliError("NOT_FOUND", "no guests were found on this host");
   const some = domains.slice(0, 8).map(({ name }) => name);
   const remedy = `Name some of these: ${some.join(", ")}${domains.length > some.length ? ", ..." : ""}.`;
-  if (all) return new CliError("NOT_FOUND", "no guest of this host runs or is paused", { remedy });
-  return new CliError("USAGE", "no guest is named", { remedy: `${remedy} Or give --all.` });
+  if (all) return new CliError("NOT_FOUND", "no guest on this host is running or paused", { remedy });
+  return new CliError("USAGE", "no guest was specified", { remedy: `${remedy} Or give --all.` });
 }
 
 const importView: ListView<Existing> = {
@@ -67,9 +69,9 @@ const importView: ListView<Existing> = {
 };
 
 const help = `
-Looks and changes nothing: the policy goes to stdout, and what a person should know about it to stderr.
+Changes nothing: the policy goes to stdout, and notes about it to stderr.
   berth import --all > guests.cf
-  berth plan guests.cf               nothing to do: the guests are as the policy says
+  berth plan guests.cf               nothing to do: the guests match the policy
 
-A guest that is off is written only by its name, as one that stays off.
+A guest that is off is imported only if you name it, and is promised to stay off.
 `;

@@ -18,27 +18,27 @@ interface RotateOptions extends FleetOptions, ActOptions {
 
 export function define(command: Command, session: Session): void {
   addFleetOptions(addOutputOptions(command.command("show")))
-    .summary("show the keys of this host and of its fleet")
+    .summary("show the keys of this host and its fleet")
     .description("Shows public keys and fingerprints. No secret is printed.")
     .action((options: FleetOptions & OutputChoice) => show(options, session));
   addFleetOptions(addActOption(command.command("rotate")))
-    .summary("let a new fleet key follow the present one")
+    .summary("replace the fleet key")
     .description(
-      "Lets a new fleet key follow the present one, which signs it; members follow. Open tokens are revoked.",
+      "Replaces the fleet key. The old key signs the new one, so members accept it. Open tokens are revoked.",
     )
     .option(
       "--host-key <token>",
-      "this host's own key instead, with a token made by `berth token create --for`; `-`: from stdin",
+      "rotate this host's key instead, with a token from `berth token create --for`; `-` reads it from stdin",
     )
-    .option("--wait <time>", "how long to look for the host that made the token", "60s")
+    .option("--wait <time>", "how long to try to reach the host that created the token", "60s")
     .action((options: RotateOptions) => rotate(options, session));
   addFleetOptions(
-    addActOption(addConfirmOption(command.command("revoke").argument("<host>", "whose key is worth nothing any more"))),
+    addActOption(addConfirmOption(command.command("revoke").argument("<host>", "the host whose key is compromised"))),
   )
-    .summary("take a host off the list at once, because its key is known to others")
-    .description("Takes a host off the list at once, whatever it owns: its key opens no connection any more.")
-    .requiredOption("--reason <text>", "why; written down")
-    .option("--operator <name>", "who says so (otherwise the user who is signed in)")
+    .summary("remove a host immediately because its key is compromised")
+    .description("Removes a host immediately, even if it owns guests: its key can no longer open a connection.")
+    .requiredOption("--reason <text>", "reason, for the audit trail")
+    .option("--operator <name>", "operator name for the audit trail (default: the current user)")
     .action((host: string, options: FleetOptions & ActOptions & Insistence & ConfirmOptions) =>
       removeMember(host, { ...options, force: true, act: "keys revoke" }, session),
     );
@@ -92,7 +92,7 @@ async function rotate(options: RotateOptions, session: Session): Promise<void> {
       ...{ token: await givenToken(options.hostKey, session), release: version, nowMs: session.terminal.nowMs },
       waitMs: parsePeriod("--wait", options.wait) * 1_000,
     });
-    session.note(`${self} has a new key; the old one opens nothing any more. Start its agent again.`);
+    session.note(`${self} has a new key; the old one is no longer accepted. Start its agent again.`);
     const act = { act: "keys rotate", target: `host/${self}`, outcome: "done" } as const;
     return tellActs([act], options, session, self);
   }
@@ -102,7 +102,7 @@ async function rotate(options: RotateOptions, session: Session): Promise<void> {
   const fingerprint = `sha256:${fleetKeyHash(fleetKey)}`;
   await recordDone("keys rotate", { reason: fingerprint }, options, session);
   session.note(`Fleet ${fleet} has a new key, ${fingerprint}. Open tokens are revoked.`);
-  session.note("Copies of the old key sign nothing any more: make new ones with `berth fleet key export FILE`.");
+  session.note("Copies of the old key are obsolete: export new ones with `berth fleet key export FILE`.");
   await signPolicyAnew(stateDir, session);
   const act = { act: "keys rotate", target: `fleet/${fleet}`, outcome: "done", details: { fingerprint } } as const;
   await tellActs([act], options, session);
@@ -120,5 +120,5 @@ async function signPolicyAnew(stateDir: string, session: Session): Promise<void>
   const forAll = first === undefined ? undefined : newestForAll(stateDir);
   if (forAll !== undefined) await pushPolicy(stateDir, { ...pusher, by: forAll.by }, () => forAll);
   const { number } = await pushPolicy(stateDir, pusher, () => ({ entry, bundle, digest, first }));
-  session.note(`Policy ${newest.number} is signed anew, as number ${number}.`);
+  session.note(`Policy ${newest.number} was re-signed as number ${number}.`);
 }

@@ -5,7 +5,7 @@ import type { Session } from "../session.ts";
 
 export function define(command: Command, session: Session): void {
   addClassOptions(command)
-    .option("--stdio", "speak over standard input and output, as it always does: many editors add this")
+    .option("--stdio", "use standard input and output (always the case; accepted because many editors pass it)")
     .addHelpText("after", help)
     .action(async (options: ClassOptions) => {
       const [{ createConnection }, { EditedPolicies }, { serve }] = await Promise.all([

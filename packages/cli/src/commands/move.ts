@@ -25,18 +25,18 @@ interface Options extends AgentOptions, ActOptions, ConfirmOptions, MoveOptions 
 
 export function define(command: Command, session: Session): void {
   command
-    .argument("[guest]", "guest/NAME, or its bare name (otherwise the fleet's moves are listed)")
-    .option("--to <host>", "where to (otherwise the best other host)")
-    .option("--boot", "where it cannot go live, shut it down and boot it there")
-    .option("--cancel", "call its move off: it runs on where it is")
-    .option("--no-wait", "return once the move is asked for")
-    .option("--timeout <period>", "how long to wait; the move goes on", "1d");
+    .argument("[guest]", "guest/NAME or NAME; omit it to list the fleet's migrations")
+    .option("--to <host>", "destination host (default: the best other host)")
+    .option("--boot", "if it cannot migrate live, shut it down and restart it there")
+    .option("--cancel", "cancel its migration; the guest keeps running where it is")
+    .option("--no-wait", "return once the move is requested")
+    .option("--timeout <period>", "how long to wait; the move continues afterwards", "1d");
   addAgentOptions(addActOption(addOperatorOption(addConfirmOption(addMoveOptions(command)))))
     .addHelpText("after", help)
     .action(async (text: string | undefined, options: Options) => {
       if (text === undefined && (options.cancel ?? options.to ?? options.boot) !== undefined)
-        throw new CliError("USAGE", "which guest? `berth move` alone lists the moves");
-      if (options.cancel && options.dryRun) throw new CliError("USAGE", "--cancel has no dry run");
+        throw new CliError("USAGE", "specify a guest; `berth move` without options lists the migrations");
+      if (options.cancel && options.dryRun) throw new CliError("USAGE", "--cancel cannot be combined with --dry-run");
       const client = await connect(options, session);
       if (text === undefined) return list(client, options, session);
       return (options.cancel === true ? cancel : move)(parseGuest(text), client, options, session);
@@ -55,7 +55,7 @@ async function move(guest: string, client: AgentClient, options: Options, sessio
   await confirmAct([], options, session);
   await startMoves(client, plans, { tuning, operator });
   const [end] = options.wait ? await followMoves(client, plans, { progress, timeoutSeconds }, session) : [];
-  if (!options.wait) session.note(`${from} is asked to move ${guest}: \`berth move\` shows how far it is.`);
+  if (!options.wait) session.note(`${from} was asked to move ${guest}: \`berth move\` shows the progress.`);
   const details = { from, to: plans[0]?.to, how: plans[0]?.how, stale_disks: end?.stale_disks ?? [], operator };
   const outcome = options.wait ? "done" : "asked";
   await tellActs([{ act: "move", target: `guest/${guest}`, outcome, details }], options, session, asSeenBy);
@@ -64,8 +64,8 @@ async function move(guest: string, client: AgentClient, options: Options, sessio
 function refuseUnmeant({ guest, how, reason }: MovePlan, { boot }: Options): void {
   if (how === "stay") throw new CliError("REFUSED", `${guest} cannot move: ${reason}`);
   if (how === "live" || boot === true) return;
-  throw new CliError("REFUSED", `${guest} cannot move live: ${reason}`, {
-    remedy: "--boot shuts it down and boots it there.",
+  throw new CliError("REFUSED", `${guest} cannot migrate live: ${reason}`, {
+    remedy: "--boot shuts it down and restarts it there.",
   });
 }
 
@@ -75,7 +75,7 @@ async function cancel(guest: string, client: AgentClient, options: Options, sess
     await prepare(client, { command: { kind: "cancel-move", guest, operator }, operator })
   ).plan;
   await client.move(from, "cancel", { guest, operator });
-  session.note(`${from} calls the move of ${guest} off.`);
+  session.note(`${from} is cancelling the move of ${guest}.`);
   const act = {
     act: "move --cancel",
     target: `guest/${guest}`,
@@ -90,12 +90,13 @@ async function list(client: AgentClient, { output }: Options, session: Session):
   const asked = hosts.filter(({ state, hypervisor }) => state === "up" && hypervisor);
   const lists = await Promise.all(asked.map(({ name }) => unlessOlder(client.move(name, "list", {}))));
   const items = lists.flatMap((answer) => answer?.items ?? []);
-  if (items.length === 0) session.note("No guest has moved since the agents that are heard began.");
+  if (items.length === 0) session.note("No guest has moved since the reachable agents started.");
   await session.list(moveView, items, { output, headers: true }, { asSeenBy, unreachable });
 }
 
 const help = `
-Says first how the guest will go. Its memory, and disks that the other host does not share, are sent while it runs; it
-stands still for a moment at the end. Where a move fails the guest runs on where it was (exit code 1). One that cannot
-go live is refused without --boot (exit code 6). Ctrl-C ends the waiting, not the move. Type it on any host.
+First shows how the guest will move. Its memory, and any disks that the destination does not share, are copied while it
+runs; it pauses briefly at the end. If the migration fails, the guest keeps running where it was (exit code 1). A guest
+that cannot migrate live is refused without --boot (exit code 6). Ctrl-C stops waiting, not the migration. Run it on any
+host.
 `;

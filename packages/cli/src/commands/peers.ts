@@ -6,7 +6,7 @@ import type { OutputChoice, Session } from "../session.ts";
 import { addWatchOption, show, type WatchOptions } from "../watch.ts";
 
 export function define(command: Command, session: Session): void {
-  command.argument("[name...]", "only these");
+  command.argument("[name...]", "only these hosts");
   addWatchOption(addAgentOptions(addOutputOptions(command)))
     .addHelpText("after", help)
     .action(async (names: string[], options: AgentOptions & OutputChoice & WatchOptions) => {
@@ -19,6 +19,6 @@ export function define(command: Command, session: Session): void {
 }
 
 const help = `
-HEARS is each host's own word about the others. Two hosts that disagree about each other have a link that works one way
-only. RTT is the round trip, CLOCK how far its wall clock is from this host's.
+HEARS lists the peers that each host reports as reachable. If two hosts disagree about each other, their link works in
+one direction only. RTT is the round-trip time, and CLOCK the offset of the peer's wall clock from this host's.
 `;

@@ -15,10 +15,10 @@ type Options = PassOptions &
 
 /** `berth plan [FILE...]`: the steps that a pass would take on this host, each with its effect and reason; and the fleet's plan. */
 export function define(command: Command, session: Session): void {
-  command.argument("[file...]", "policy files (otherwise the one of the configuration)");
+  command.argument("[file...]", "policy files (default: the configured policy)");
   addSocketOption(addPassOptions(addOutputOptions(command)))
-    .option("--fleet", "only who would take over which guest, in the whole fleet")
-    .option("--without <host>", "the same, if this host were lost; commas separate several", collect)
+    .option("--fleet", "show only the failover plan of the whole fleet")
+    .option("--without <host>", "show the failover plan for the loss of these hosts (comma-separated)", collect)
     .addHelpText("after", help)
     .action((files: string[], options: Options) => plan(files, options, session));
 }
@@ -27,7 +27,7 @@ async function plan(files: readonly string[], options: Options, session: Session
   const isFleetOnly = options.fleet === true || options.without !== undefined;
   if (isFleetOnly) {
     if (files.length === 0) return showFleet(options, session);
-    throw new CliError("USAGE", "--fleet and --without ask the running fleet: they take no policy file");
+    throw new CliError("USAGE", "--fleet and --without query the running fleet: they take no policy file");
   }
   const pass = {
     files,
@@ -49,7 +49,7 @@ async function plan(files: readonly string[], options: Options, session: Session
   if (!fleet.isWitness) await runPass({ ...pass, elsewhere: fleet.elsewhere }, session);
   await showFleet(options, session, "\n").catch((error: { readonly code?: string }) => {
     if (error.code !== "NOT_FOUND") throw error;
-    session.note("The fleet's plan is not shown: the agent that runs here is of an older release.");
+    session.note("The fleet's plan is not shown: the running agent is an older release.");
   });
 }
 
@@ -93,13 +93,13 @@ async function showFleet(options: Options, session: Session, before = ""): Promi
 }
 
 const help = `
-Looks at the hypervisors and changes nothing. EFFECT says what each step disturbs:
-  live         takes effect at once, disturbs nothing but what the promise asks for
-  next boot    changes the definition; a running guest takes it when it is next started
+Inspects the hypervisors and changes nothing. EFFECT says what each step disturbs:
+  live         takes effect immediately, disturbs nothing but what the promise asks for
+  next boot    changes the definition; a running guest gets the change at its next start
   restart      the guest loses its memory and boots again
   network cut  guests on the network lose it
 An empty plan means that every promise is kept.
 
-In a fleet the second table says who takes each guest when its host is lost, by what hosts say of themselves now:
-  berth plan --without h2      who would take over what, and which guests no other host could run
+In a fleet the second table shows where each guest would fail over, based on the hosts' current status:
+  berth plan --without h2      where h2's guests would go, and which ones no other host could run
 `;

@@ -34,23 +34,25 @@ interface PushOptions extends SignOptions {
 }
 
 export function define(command: Command, session: Session): void {
-  addSignOptions(command.command("push").argument("[path]", "a policy file, or a folder with promises.cf in it"))
-    .summary("give this policy to every host of the fleet")
-    .description("Gives a policy to every host of the fleet. Without a path: the policy file of this host.")
-    .option("--first <host>", "to this host alone, to see how it does there")
-    .addOption(new Option("--rest", "what was pushed to one host first, to all").conflicts("first"))
+  addSignOptions(command.command("push").argument("[path]", "a policy file, or a directory that contains promises.cf"))
+    .summary("deploy a policy to every host of the fleet")
+    .description("Deploys a policy to every host of the fleet. Without a path, it deploys this host's policy file.")
+    .option("--first <host>", "deploy to this host only, as a canary")
+    .addOption(new Option("--rest", "deploy the canary policy to all remaining hosts").conflicts("first"))
     .addHelpText("after", pushHelp)
     .action((path: string | undefined, options: PushOptions) => push(path, options, session));
   addFleetOptions(addOutputOptions(command.command("status")))
     .summary("show which policy each host follows")
-    .description("Shows which pushed policy each host follows, and why one does not.")
+    .description("Shows which pushed policy each host follows, and why a host does not follow the newest.")
     .option("--detailed-exitcode", "exit 2 while a host does not follow the newest one")
     .action((options: StatusOptions) => status(options, session));
   addSignOptions(command.command("rollback"))
-    .summary("go back to an earlier policy")
-    .description("Gives an earlier policy to every host again, under a new number.")
+    .summary("roll back to an earlier policy")
+    .description("Deploys an earlier policy to every host again, under a new number.")
     .addOption(
-      new Option("--to <number>", "which one; 0: each host's own files (otherwise the one before)").argParser(number),
+      new Option("--to <number>", "policy number; 0: each host's own files (default: the previous policy)").argParser(
+        number,
+      ),
     )
     .action((options: SignOptions & { readonly to?: number }) => rollBack(options, session));
 }
@@ -60,19 +62,20 @@ type StatusOptions = FleetOptions & OutputChoice & { readonly detailedExitcode?:
 function addSignOptions(command: Command): Command {
   return addFleetOptions(addActOption(addConfirmOption(command)))
     .option("-n, --dry-run", "only list what would stop, move or be deleted")
-    .option("--wait", "return once every host that is heard follows it")
-    .option("--timeout <period>", "with --wait: how long", "2m")
-    .option("--operator <name>", "who says so (otherwise the user who is signed in)");
+    .option("--wait", "return once every reachable host follows it")
+    .option("--timeout <period>", "how long --wait waits", "2m")
+    .option("--operator <name>", "operator name for the audit trail (default: the current user)");
 }
 
 function number(text: string): number {
   if (/^\d{1,9}$/.test(text)) return Number(text);
-  throw new CliError("USAGE", `--to: "${text}" is not the number of a policy`);
+  throw new CliError("USAGE", `--to: "${text}" is not a policy number`);
 }
 
 async function push(path: string | undefined, options: PushOptions, session: Session): Promise<void> {
   if (options.rest === true) {
-    if (path !== undefined) throw new CliError("USAGE", "--rest takes no path: it is the policy that was pushed last");
+    if (path !== undefined)
+      throw new CliError("USAGE", "--rest takes no path: it deploys the policy that was pushed last");
     return pushRest(options, session);
   }
   const stateDir = await stateDirOf(options, session);
@@ -91,7 +94,7 @@ async function pushRest(options: PushOptions, session: Session): Promise<void> {
   const { newestDocument } = await import("@berth/agent/rollout/policy-shelf");
   const stateDir = await stateDirOf(options, session);
   const newest = newestDocument(stateDir);
-  if (newest === undefined) throw new CliError("NOT_FOUND", "no policy was pushed to one host first");
+  if (newest === undefined) throw new CliError("NOT_FOUND", "no policy is waiting on a canary host (--first)");
   const typed = { act: "policy push", options } as const;
   if (newest.first === undefined) return unchanged(newest, typed, session);
   await requirePusher(stateDir);
@@ -107,7 +110,7 @@ async function rollBack(options: SignOptions & { readonly to?: number }, session
   const stateDir = await stateDirOf(options, session);
   const { number: before, entry, bundle, digest } = earlierPolicy(stateDir, options.to);
   await requirePusher(stateDir);
-  session.note(before === 0 ? "Back to each host's own files." : `Back to policy ${before}.`);
+  session.note(before === 0 ? "Rolling back to each host's own files." : `Rolling back to policy ${before}.`);
   const content = { entry, bundle, digest };
   const withdrawal = withdrawalOf(stateDir, content);
   if (withdrawal !== undefined) {
@@ -154,8 +157,8 @@ async function sign(typed: Typed, wanted: Push, session: Session): Promise<void>
   const by = options.operator ?? askerName(session);
   const document = await pushPolicy(stateDir, { by, nowMs: session.terminal.nowMs() }, (newest) => {
     if (session.terminal.person === undefined || newest?.signature === previewed) return wanted;
-    throw new CliError("REFUSED", `policy ${newest?.number} was pushed meanwhile: nothing was done`, {
-      remedy: "Look at `berth policy status`, and repeat the command if it still applies.",
+    throw new CliError("REFUSED", `policy ${newest?.number} was pushed in the meantime: nothing was done`, {
+      remedy: "Check `berth policy status`, and repeat the command if it still applies.",
     });
   });
   const { at, number: signed, digest } = document;
@@ -170,11 +173,11 @@ async function tell(
   session: Session,
 ): Promise<void> {
   const { number: signed, digest, first = null, from } = document;
-  const whom = first === null ? "every host" : `${first} alone`;
+  const whom = first === null ? "every host" : `${first} only`;
   session.note(
     outcome === "unchanged"
-      ? `That is policy ${signed} already, for ${whom}.`
-      : `Policy ${signed} is signed, for ${whom}. Each host checks it before it follows it: \`berth policy status\`.`,
+      ? `That is already policy ${signed}, for ${whom}.`
+      : `Policy ${signed} is signed, for ${whom}. Each host validates it before following it: see \`berth policy status\`.`,
   );
   if (options.wait === true) await waitForHosts(document, options, session);
   const details = { number: signed, digest, first };
@@ -193,18 +196,18 @@ async function waitForHosts(
     const { rows, newest } = await statesOf(options, session);
     const isSeen =
       newest !== undefined && (newest.number > signed || (newest.number === signed && newest.first === first));
-    if (!isSeen) return { done: false, left: "the agent has yet to see it" };
+    if (!isSeen) return { done: false, left: "the agent has not received it yet" };
     const refused = rows.find(({ state }) => state === "refused");
     if (refused !== undefined) {
       throw new CliError("POLICY_INVALID", `${refused.host} does not follow policy ${signed}: ${refused.reason}`, {
-        remedy: "`berth policy rollback` brings all hosts back to the one before.",
+        remedy: "`berth policy rollback` returns all hosts to the previous policy.",
       });
     }
     const behind = rows.filter(({ state }) => state === "behind").map(({ host }) => host);
     return behind.length === 0 ? { done: true } : { done: false, left: `not yet followed by ${behind.join(", ")}` };
   };
   await waitUntil({ look, timeoutSeconds, what: "the rollout" }, session);
-  session.note(`The rollout of policy ${signed} is over.`);
+  session.note(`Policy ${signed} is in force on every reachable host that it was pushed to.`);
 }
 
 /** A policy with errors is not signed. @throws CliError POLICY_INVALID, NO_POLICY */
@@ -215,8 +218,8 @@ async function packed(path: string | undefined, options: PushOptions, session: S
   const isFolder = kind?.isDirectory() === true;
   const entry = isFolder ? join(named, "promises.cf") : named;
   if (statSync(entry, { throwIfNoEntry: false })?.isFile() !== true) {
-    throw new CliError("NO_POLICY", `there is no policy file ${entry}`, {
-      remedy: "Name one, or a folder that has promises.cf in it.",
+    throw new CliError("NO_POLICY", `policy file ${entry} does not exist`, {
+      remedy: "Specify a policy file, or a directory that contains promises.cf.",
     });
   }
   const [{ loadPolicy }, { PolicyMemo }, { filesBelow, packPolicy }, { requireSameUnpacked }] = await Promise.all([
@@ -282,7 +285,7 @@ type Newest = Omit<PolicyDocument, "bundle" | "signature">;
 
 function newestText({ number: newest, by, at, from, first, entry }: Newest): string {
   const what = entry === null ? "each host's own files" : entry;
-  const rest = first === undefined ? "" : `, on ${first} first; \`berth policy push --rest\` gives it to all`;
+  const rest = first === undefined ? "" : `, on ${first} first; \`berth policy push --rest\` deploys it to all`;
   return `Newest: policy ${newest} (${what}), pushed by ${by} on ${from} at ${at}${rest}.`;
 }
 
@@ -293,7 +296,7 @@ async function statesOf(
   const { rolloutStates } = await import("@berth/agent/rollout/rollout-states");
   const { self, members, peers, rollout } = await (await connect(options, session)).snapshot();
   if (rollout === undefined) {
-    throw new CliError("NOT_FOUND", `the agent of ${self} is of an older release, which knows no pushed policy`, {
+    throw new CliError("NOT_FOUND", `the agent of ${self} is an older release that does not support pushed policy`, {
       remedy: "Restart it: systemctl restart berth-agent",
     });
   }
@@ -301,9 +304,9 @@ async function statesOf(
 }
 
 const pushHelp = `
-Run it where the fleet key is. A file is sent with the files beside and below it that it reads on this host, a folder with everything in it.
-What a host has at its own policy path stays as it is and counts again after \`berth policy rollback --to 0\`.
-In a terminal it lists what would stop, move or be deleted, and asks first. A script is not asked.
+Run it on a host with the fleet key. A file is sent with the files that it reads in and below its directory; a directory
+is sent whole. Each host's own policy files are left unchanged, and apply again after \`berth policy rollback --to 0\`.
+In a terminal it first lists what would stop, move or be deleted, and asks for confirmation. Scripts are not prompted.
   berth policy push site.cf --dry-run             only that list
   berth policy push site.cf --first h2 --wait     try it on one host
   berth policy push --rest --wait                 then on all

@@ -6,7 +6,7 @@ import { promiseView } from "../views/promise-view.ts";
 
 /** `berth promises FILE...`: the guests and networks that policy promises here, each with its place in the text. */
 export function define(command: Command, session: Session): void {
-  command.argument("[file...]", "policy files (otherwise the one of the configuration)");
+  command.argument("[file...]", "policy files (default: the configured policy)");
   addClassOptions(addOutputOptions(command))
     .addHelpText("after", help)
     .action(async (files: string[], options: ClassOptions & OutputChoice) => {
@@ -16,6 +16,6 @@ export function define(command: Command, session: Session): void {
 }
 
 const help = `
-Variables, lists and bodies are expanded. HERE says whether the class of environment_host holds on this host.
-Nothing is connected to and nothing is changed.
+Variables, lists and bodies are expanded. HERE shows whether the class of environment_host is defined on this host.
+No connection is opened and nothing is changed.
 `;

@@ -18,10 +18,10 @@ interface Options extends AgentOptions, ActOptions, ConfirmOptions {
 
 export function define(command: Command, session: Session): void {
   command
-    .argument("<guest>", "guest/NAME, or its bare name")
-    .option("--to <host>", "who shall have it (otherwise the best other host)")
+    .argument("<guest>", "guest/NAME or NAME")
+    .option("--to <host>", "destination host (default: the best other host)")
     .option("--wait", "return once another host runs it")
-    .option("--timeout <period>", "with --wait: how long", "5m");
+    .option("--timeout <period>", "how long --wait waits", "5m");
   addAgentOptions(addActOption(addOperatorOption(addConfirmOption(command))))
     .addHelpText("after", help)
     .action((text: string, options: Options) => release(parseGuest(text), options, session));
@@ -38,11 +38,11 @@ async function release(guest: string, options: Options, session: Session): Promi
   const { plan, send, remoteOperator: operator } = await prepare(client, request);
   const { host } = plan;
   const taker = to ?? "the best other host";
-  await confirmAct([`${guest} is shut down on ${host}, and boots anew on ${taker}.`], options, session);
+  await confirmAct([`${guest} will be shut down on ${host} and restarted on ${taker}.`], options, session);
   await send();
   const act = { act: "release", target: `guest/${guest}`, details: { from: host, to: to ?? null, operator } };
   const where = to === undefined ? "by another host" : `by ${to}`;
-  session.note(`${host} is asked to give ${guest} up: it will be shut down there, and started ${where}.`);
+  session.note(`${host} was asked to release ${guest}: it will be shut down there, and started ${where}.`);
   if (options.wait !== true) return tellActs([{ ...act, outcome: "asked" }], options, session, plan.asSeenBy);
   let runsOn = to ?? null;
   const look = async (): Promise<Progress> => {
@@ -71,6 +71,6 @@ async function elsewhere(
 }
 
 const help = `
-Only the owner can give a guest up, so its agent is asked, from whichever host this is typed on; both write down who
-asked. Disks stay where they are: the other host must reach them. \`berth move\` needs no boot.
+Run it on any host: the request goes to the guest's owner, and both hosts audit it. Disks are not copied, so the
+destination must have access to them. \`berth move\` avoids the restart.
 `;

@@ -27,7 +27,7 @@ function tell(policy: PolicyItem, session: Session): void {
   const force = `${formatCount(policy.promises, "promise")}, digest ${digest.slice(0, 8) || "-"}, generation ${generation}`;
   if (!bad) session.note(`In force: ${force}.`);
   else if (generation === 0) session.note("The policy has errors, and none is in force.");
-  else session.note(`The policy has errors; the one before stays in force: ${force}.`);
+  else session.note(`The policy has errors; the previous policy stays in force: ${force}.`);
 }
 
 const policyView: ListView<PolicyItem> = {
@@ -38,6 +38,6 @@ const policyView: ListView<PolicyItem> = {
 };
 
 const help = `
-The agent reads its policy by itself when a file changes, and on SIGHUP. A policy with errors is told and not used (exit
-code 1).
+The agent reloads its policy automatically when a file changes, and on SIGHUP. A policy with errors is reported and not
+applied (exit code 1).
 `;

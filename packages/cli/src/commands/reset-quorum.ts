@@ -18,14 +18,11 @@ interface Options extends AgentOptions, ActOptions {
 /** `berth reset-quorum`: a new set of voters from this host's own, when no majority of the old set will ever answer again. */
 export function define(command: Command, session: Session): void {
   command
-    .option("--dead <host>", "a host that is off for good, or until it is wiped; once for each", repeated)
-    .option("--i-have-fenced <host>", "the same names again: you have made sure that they are off", repeated)
-    .option(
-      "--operator <name>",
-      "who vouches; the configuration of the fleet keeps it (otherwise the user who is signed in)",
-    )
-    .requiredOption("--reason <text>", "why; the configuration of the fleet keeps it")
-    .option("--confirm <text>", "what would be asked for on a terminal: the fleet's name");
+    .option("--dead <host>", "a host that stays off permanently, or until it is wiped; repeat for each host", repeated)
+    .option("--i-have-fenced <host>", "the same names again, confirming that you have verified they are off", repeated)
+    .option("--operator <name>", "who confirms it, recorded in the voter configuration (default: the current user)")
+    .requiredOption("--reason <text>", "reason, recorded in the voter configuration")
+    .option("--confirm <text>", "the fleet's name, instead of typing it at the prompt");
   addAgentOptions(addActOption(command))
     .addHelpText("after", help)
     .action((options: Options) => reset(options, session));
@@ -43,10 +40,10 @@ async function reset(options: Options, session: Session): Promise<void> {
   const sinceId = (await client.events()).items.at(-1)?.id ?? 0;
   await send();
   const refusal = (await client.events({ sinceId })).items.find(({ code }) => code === "RESET_REFUSED");
-  if (refusal !== undefined) throw new CliError("REFUSED", `the agent of ${plan.asSeenBy} refuses: ${refusal.text}`);
+  if (refusal !== undefined) throw new CliError("REFUSED", `the agent of ${plan.asSeenBy} refused: ${refusal.text}`);
   const without = dead.length === 0 ? "" : `, without ${dead.join(", ")}`;
-  session.note(`${operator} asks ${plan.asSeenBy} to found the voters of fleet ${name} anew${without}.`);
-  session.note("Every host that is left will take its paused guests down and claim anew. See `berth status -w`.");
+  session.note(`${operator} asked ${plan.asSeenBy} to reset the quorum of fleet ${name}${without}.`);
+  session.note("Every remaining host will stop its paused guests and claim them again. See `berth status -w`.");
   const details = { voters: [plan.asSeenBy], dead, operator, reason };
   const act = { act: "reset-quorum", target: `fleet/${name}`, outcome: "asked", details } as const;
   await tellActs([act], options, session, plan.asSeenBy);
@@ -57,7 +54,7 @@ async function requireTyped(fleet: string, given: string | undefined, self: stri
   const typed = given ?? (await askFor(fleet, self, session));
   if (typed?.trim() === fleet) return;
   throw new CliError("REFUSED", typed === undefined ? "nothing was confirmed" : `"${typed}" is not the fleet's name`, {
-    remedy: `Nothing was changed. Type the fleet's name when asked, or give it: --confirm ${fleet}`,
+    remedy: `Nothing was changed. Type the fleet's name when asked, or pass --confirm ${fleet}`,
   });
 }
 
@@ -66,14 +63,14 @@ async function askFor(fleet: string, self: string, session: Session): Promise<st
   const { person } = session.terminal;
   if (person === undefined) return undefined;
   session.note(
-    `This founds the voters of fleet ${fleet} anew from ${self} alone. Should a majority live elsewhere, every guest can run twice.`,
+    `This resets the quorum of fleet ${fleet} from the state of ${self} alone. If a quorum still exists elsewhere, every guest can run on two hosts.`,
   );
-  return await person.ask("Type the fleet's name to go on: ");
+  return await person.ask("Type the fleet's name to continue: ");
 }
 
 const help = `
-The last resort: without a majority of the voters everything stays paused, for ever if they are gone. Run it on a host
-that has a vote, or on any host if all of those are lost, with every host that is not heard named by --dead and
---i-have-fenced. It is refused (exit code 6) while a majority answers. The memory of guests that are paused now is lost;
-none is started twice if what you say is true.
+The last resort: without quorum all guests stay paused, indefinitely if the voters are lost. Run it on a voter, or on
+any host if all voters are lost, and name every unreachable host with --dead and --i-have-fenced. It is refused (exit
+code 6) while a quorum is reachable. Guests that are paused now lose their memory. There is no split brain as long as
+the named hosts really are off.
 `;

@@ -10,7 +10,7 @@ interface Options extends AgentOptions, ActOptions {
 }
 
 export function define(command: Command, session: Session): void {
-  command.argument("<guest>", "guest/NAME, or its bare name");
+  command.argument("<guest>", "guest/NAME or NAME");
   addAgentOptions(addActOption(addOperatorOption(command)))
     .addHelpText("after", help)
     .action(async (text: string, options: Options) => {
@@ -19,13 +19,13 @@ export function define(command: Command, session: Session): void {
       const { plan, send, remoteOperator: operator } = await prepare(await connect(options, session), request);
       const { host } = plan;
       await send();
-      session.note(`${host} forgets the failures of ${guest}, and starts it now unless it runs.`);
+      session.note(`${host} resets the failure count of ${guest}, and starts it now unless it is running.`);
       const act = { act: "retry", target: `guest/${guest}`, outcome: "asked", details: { host, operator } } as const;
       await tellActs([act], options, session, plan.asSeenBy);
     });
 }
 
 const help = `
-Ends the pause after crashes, failed starts or an I/O error. A guest that was kept as it crashed (on_crash=preserve)
-is destroyed and boots anew. Type it on any host.
+Ends the back-off delay after crashes, failed starts or an I/O error. A guest that was preserved after a crash
+(on_crash=preserve) is destroyed and restarted. Run it on any host.
 `;

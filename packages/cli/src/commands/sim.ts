@@ -13,7 +13,7 @@ export function define(command: Command, session: Session): void {
   defineViews(command, session);
   command
     .command("guard", { hidden: true })
-    .description("ends what a simulation leaves behind; started by it")
+    .description("clean up after a simulation; started by the simulation itself")
     .action(async () => {
       const { keepGuard } = await import("../simulation/guardian.ts");
       await keepGuard(process.stdin);
@@ -41,10 +41,15 @@ function defineUp(command: Command, session: Session): void {
     .summary("start a fleet and show it")
     .description("Starts a fleet of real agents on this machine and shows it until Ctrl-C or `berth sim down`.")
     .addOption(countOption("-n, --hosts <count>", "hosts", hostsMost).default(5))
-    .addOption(countOption("--guests <count>", "guests that may run on any host", 100).default(4))
-    .addOption(choiceOption("--profile <name>", "how fast a host is given up", ["fast", "lan"]).default("lan"))
+    .addOption(countOption("--guests <count>", "number of guests, which may run on any host", 100).default(4))
+    .addOption(
+      choiceOption("--profile <name>", "timing profile: how quickly a host is considered failed", [
+        "fast",
+        "lan",
+      ]).default("lan"),
+    )
     .option("--watchdog", "give each host a watchdog device, which resets it when its dead-man is frozen too")
-    .option("--policy <file>", "policy of every host, in place of --guests; classes h1, h2, ... name the hosts")
+    .option("--policy <file>", "policy for every host, instead of --guests; classes h1, h2, ... name the hosts")
     .option("--detach", "return once every guest runs, and leave the fleet running")
     .action((options: UpOptions) => up(options, session));
 }
@@ -83,36 +88,36 @@ function readPolicyFile(file: string): string {
 function defineFaults(command: Command, session: Session): void {
   const fault = (usage: string, summary: string) =>
     withFolder(command.command(usage)).summary(summary).description(summary);
-  fault("partition <groups>", "hosts hear each other only within their group: h1,h2|h3,h4,h5").action(
+  fault("partition <groups>", "groups of hosts that can reach only each other: h1,h2|h3,h4,h5").action(
     (groups: string, options: FolderOption) => tell({ kind: "partition", groups: groupsIn(groups) }, options, session),
   );
-  fault("cut <host> <other>", "cut the way between two hosts")
-    .option("--one-way", "only what the first sends to the second")
+  fault("cut <host> <other>", "cut the link between two hosts")
+    .option("--one-way", "drop only the traffic from the first to the second")
     .action((from: string, to: string, options: FolderOption & { readonly oneWay?: true }) =>
       tell({ kind: "cut", from, to, oneWay: options.oneWay === true }, options, session),
     );
-  fault("heal", "take back every cut").action((options: FolderOption) => tell({ kind: "heal" }, options, session));
-  fault("kill <host>", "pull the plug of a host: agent, dead-man and guests are gone")
+  fault("heal", "restore all cut links").action((options: FolderOption) => tell({ kind: "heal" }, options, session));
+  fault("kill <host>", "cut a host's power: its agent, dead-man and guests stop")
     .addOption(new Option("--agent", "kill -9 its agent only").conflicts("deadMan"))
     .option("--dead-man", "kill -9 its dead-man only")
     .action((host: string, options: FolderOption & { readonly agent?: true; readonly deadMan?: true }) => {
       const what = options.agent === true ? "agent" : options.deadMan === true ? "dead-man" : "power";
       return tell({ kind: "kill", host, what }, options, session);
     });
-  fault("start <host>", "give a host its power back").action((host: string, options: FolderOption) =>
+  fault("start <host>", "restore a host's power").action((host: string, options: FolderOption) =>
     tell({ kind: "start", host }, options, session),
   );
-  fault("freeze <host>", "stop the agent of a host where it stands (SIGSTOP)")
-    .option("--all", "its dead-man too")
+  fault("freeze <host>", "freeze a host's agent (SIGSTOP)")
+    .option("--all", "freeze its dead-man too")
     .option("--for <time>", "thaw it after this time, such as 60s", secondsOf)
     .action((host: string, options: FolderOption & { readonly all?: true; readonly for?: number }) => {
       const { all = false, for: forSeconds } = options;
       return tell({ kind: "freeze", host, all, ...(forSeconds === undefined ? {} : { forSeconds }) }, options, session);
     });
-  fault("thaw <host>", "let a frozen host go on").action((host: string, options: FolderOption) =>
+  fault("thaw <host>", "resume a frozen host").action((host: string, options: FolderOption) =>
     tell({ kind: "thaw", host }, options, session),
   );
-  fault("down", "end the simulation; nothing of it stays behind").action(async (options: FolderOption) => {
+  fault("down", "stop the simulation and clean up").action(async (options: FolderOption) => {
     const { simulationFolder } = await import("../simulation/simulation-folder.ts");
     const { waitForEnd } = await import("../simulation/run-simulation.ts");
     await tell({ kind: "down" }, options, session);
@@ -124,8 +129,8 @@ function defineViews(command: Command, session: Session): void {
   withFolder(command.command("status"))
     .summary("show the fleet once")
     .description("Shows the fleet once.")
-    .addOption(choiceOption("-o, --output <format>", "how to print", ["table", "json"]).default("table"))
-    .option("--lines <count>", "lines of the story", (text) => countOf("--lines", text, 2_000), 15)
+    .addOption(choiceOption("-o, --output <format>", "output format", ["table", "json"]).default("table"))
+    .option("--lines <count>", "number of recent events to show", (text) => countOf("--lines", text, 2_000), 15)
     .action(async (options: FolderOption & { readonly output: "table" | "json"; readonly lines: number }) => {
       const { simulationFolder } = await import("../simulation/simulation-folder.ts");
       const { statusOf } = await import("../simulation/run-simulation.ts");
@@ -141,8 +146,8 @@ function defineViews(command: Command, session: Session): void {
       session.data(options.output === "json" ? simulationJson(status) : renderSimulation(status, view));
     });
   withFolder(command.command("watch"))
-    .summary("show the fleet and what happens to it, until Ctrl-C")
-    .description("Shows the fleet and what happens to it, until Ctrl-C or until it ends.")
+    .summary("watch the fleet and its events until Ctrl-C")
+    .description("Shows the fleet and its events until Ctrl-C or until the simulation ends.")
     .action((options: FolderOption) => watch(options, session));
 }
 
@@ -176,7 +181,7 @@ async function tell(request: ControlRequest, { dir }: FolderOption, session: Ses
   const answer = await askSimulation(runningSimulation(simulationFolder(dir)).controlSocket, request);
   if (answer.kind === "done") {
     session.data(`${answer.did}\n`);
-    session.note(`  Look at: ${answer.look}.`);
+    session.note(`  Watch: ${answer.look}.`);
     return;
   }
   if (answer.kind === "status") return;
@@ -187,13 +192,13 @@ async function tell(request: ControlRequest, { dir }: FolderOption, session: Ses
 }
 
 function withFolder(command: Command): Command {
-  return command.option("--dir <dir>", "folder of the simulation (otherwise one in the folder for temporary files)");
+  return command.option("--dir <dir>", "directory of the simulation (default: one in the temporary directory)");
 }
 
 function groupsIn(text: string): readonly (readonly string[])[] {
   const groups = text.split("|").map((group) => group.split(",").map((name) => name.trim()));
   const names = groups.flat();
-  if (names.includes("")) throw new CliError("USAGE", `"${text}" is not like h1,h2|h3,h4,h5`);
+  if (names.includes("")) throw new CliError("USAGE", `"${text}" is not a partition such as h1,h2|h3,h4,h5`);
   const twice = names.find((name, index) => names.indexOf(name) !== index);
   if (twice !== undefined) throw new CliError("USAGE", `${twice} is named twice in "${text}"`);
   return groups;
@@ -206,12 +211,12 @@ function countOption(flags: string, description: string, most: number): Option {
 function countOf(flags: string, text: string, most: number): number {
   const count = Number(text);
   if (Number.isInteger(count) && count >= 1 && count <= most) return count;
-  throw new CliError("USAGE", `${flags} is a number from 1 to ${most}, not "${text}"`);
+  throw new CliError("USAGE", `${flags} must be a number from 1 to ${most}, not "${text}"`);
 }
 
 function secondsOf(text: string): number {
   const match = /^(?<count>\d+(?:\.\d+)?)(?<unit>s|m)?$/.exec(text);
-  if (match?.groups?.count === undefined) throw new CliError("USAGE", `"${text}" is not a time such as 60s or 2m`);
+  if (match?.groups?.count === undefined) throw new CliError("USAGE", `"${text}" is not a duration such as 60s or 2m`);
   return Number(match.groups.count) * (match.groups.unit === "m" ? 60 : 1);
 }
 
@@ -219,9 +224,9 @@ const help = `
 In one terminal:   berth sim up -n 5
 In another one:    berth sim kill h2; berth sim start h2; berth sim partition 'h1,h2|h3,h4,h5'; berth sim heal
 
-Agents, dead-men and the network between them are real processes and real connections on loopback; the hypervisors are
-embedded ones. Each agent answers as on a host of its own: berth status --config DIR/h1/config.yaml, where DIR is what
---dir names, otherwise berth-sim-UID in the folder for temporary files. Logs stay there until the next one starts.
+Agents and dead-man daemons are real processes with real connections on loopback; the hypervisors are simulated. Query
+any agent with berth status --config DIR/h1/config.yaml, where DIR is the value of --dir, by default berth-sim-UID in
+the temporary directory. Logs stay there until the next simulation starts.
 
-The end of \`berth sim up\`, by Ctrl-C or kill -9, ends the whole fleet.
+Stopping \`berth sim up\`, with Ctrl-C or kill -9, stops the whole fleet.
 `;

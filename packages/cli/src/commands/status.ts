@@ -12,14 +12,14 @@ type Options = AgentOptions & OutputChoice & WatchOptions & { readonly detailedE
 
 export function define(command: Command, session: Session): void {
   addWatchOption(addAgentOptions(addOutputOptions(command)))
-    .option("--detailed-exitcode", "exit 2 when there is something to look at")
+    .option("--detailed-exitcode", "exit 2 when a finding needs attention")
     .addHelpText("after", help)
     .action(async (options: Options) => {
       const client = await connect(options, session);
       await show(session, options, async (): Promise<Screen> => {
         const { items, asSeenBy, unreachable } = await client.status();
         const [status] = items;
-        if (status === undefined) return { text: "", notes: ["the agent said nothing"] };
+        if (status === undefined) return { text: "", notes: ["the agent returned no status"] };
         const findings = status.findings ?? (await judged(status));
         const isWell = !findings.some(({ needs_look }) => needs_look);
         if (options.detailedExitcode === true) session.exitCode = isWell ? exitCodes.fine : exitCodes.changes;
@@ -46,6 +46,6 @@ const statusView: ListView<StatusItem> = {
 };
 
 const help = `
-The first line says whether there is anything to look at, and below it stands what. Everything is told as this host's
-agent knows it; a host that it does not hear is unknown. \`berth explain guest/NAME\` says more about one guest.
+The first line shows whether anything needs attention, and the findings follow. Everything is shown as this host's agent
+sees it; the state of an unreachable host is unknown. \`berth explain guest/NAME\` gives details for one guest.
 `;

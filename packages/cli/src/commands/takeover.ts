@@ -15,10 +15,10 @@ interface Options extends AgentOptions, ActOptions, ConfirmOptions {
 /** `berth takeover GUEST --from HOST --i-have-fenced HOST`: this host takes a guest of a host that a person has made sure is off. */
 export function define(command: Command, session: Session): void {
   command
-    .argument("<guest>", "guest/NAME, or its bare name")
-    .requiredOption("--from <host>", "its owner, which is off")
-    .option("--i-have-fenced <host>", "the same name again: you have made sure that this host is off")
-    .option("--operator <name>", "who vouches (otherwise the user who is signed in)");
+    .argument("<guest>", "guest/NAME or NAME")
+    .requiredOption("--from <host>", "its owner, which is powered off")
+    .option("--i-have-fenced <host>", "the host's name again, confirming that you have verified it is off")
+    .option("--operator <name>", "who confirms it (default: the current user)");
   addAgentOptions(addActOption(addConfirmOption(command)))
     .addHelpText("after", help)
     .action((text: string, options: Options) => takeOver(parseGuest(text), options, session));
@@ -31,21 +31,22 @@ async function takeOver(guest: string, options: Options, session: Session): Prom
   const client = await connect(options, session);
   const { plan, send } = await prepare(client, { command: { kind: "takeover", guest, from, operator }, operator });
   const others = plan.guests?.filter((name) => name !== guest) ?? [];
-  const danger = `If ${from} still runs, ${[guest, ...others].length === 1 ? "it runs" : "they run"} twice.`;
+  const danger = `If ${from} is still running, ${[guest, ...others].length === 1 ? "it runs" : "they run"} on two hosts.`;
   const also = others.length === 0 ? "" : ` ${someOf(others)} may start elsewhere too.`;
   await confirmAct([`${guest} of ${from} starts on ${plan.asSeenBy}.${also} ${danger}`], options, session);
   await send();
   session.note(
-    `${operator} vouches that ${from} is off. ${plan.asSeenBy} claims ${guest} as soon as a majority of the voters has fenced ${from}.`,
+    `${operator} confirms that ${from} is off. ${plan.asSeenBy} claims ${guest} as soon as a quorum has fenced ${from}.`,
   );
   if (others.length > 0)
-    session.note(`A fence is for a whole host: ${others.join(", ")} may move from ${from} as well.`);
+    session.note(`Fencing applies to the whole host: ${others.join(", ")} may fail over from ${from} as well.`);
   const details = { from, to: plan.asSeenBy, operator, may_move_too: others };
   const act = { act: "takeover", target: `guest/${guest}`, outcome: "asked", details } as const;
   await tellActs([act], options, session, plan.asSeenBy);
 }
 
 const help = `
-Berth moves the guests of a silent host by itself once its lease has run out, so this is needed only when you cannot
-wait. If HOST still runs its guests, they will run twice: make sure first. A host that answers is refused (exit code 6).
+Guests of an unreachable host fail over automatically once its lease has expired, so use this only when you cannot wait.
+If HOST still runs its guests, the result is split brain: verify that it is off first. If HOST is reachable, the
+command is refused (exit code 6).
 `;

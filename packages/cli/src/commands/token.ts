@@ -23,29 +23,31 @@ interface RevokeOptions extends FleetOptions, ActOptions {
 
 export function define(command: Command, session: Session): void {
   addFleetOptions(addActOption(command.command("create")))
-    .summary("make a join token")
-    .description("Makes a join token and prints it. It works once and is kept nowhere.")
-    .option("--ttl <time>", "how long it is good", "24h")
+    .summary("create a join token")
+    .description("Creates a join token and prints it. It works once and cannot be shown again.")
+    .option("--ttl <time>", "how long the token is valid", "24h")
     .addOption(
-      choiceOption("--role <role>", "the most that the host may be", ["voter", "member", "observer"]).default("voter"),
+      choiceOption("--role <role>", "the highest role that the host may take", ["voter", "member", "observer"]).default(
+        "voter",
+      ),
     )
-    .option("--for <host>", "for this host only; it may take its own old place, after its disk or key was lost")
+    .option("--for <host>", "for this host only; lets it rejoin under its old name after losing its disk or key")
     .action((options: CreateOptions) => create(options, session));
   addFleetOptions(addOutputOptions(command.command("list")))
-    .summary("list the tokens of this host")
-    .description("Lists the tokens that were made on this host, and what became of them.")
+    .summary("list this host's tokens")
+    .description("Lists the tokens that were created on this host, with their state.")
     .action((options: FleetOptions & OutputChoice) => list(options, session));
-  addFleetOptions(addActOption(command.command("revoke").argument("[id]", "as `berth token list` names it")))
-    .summary("make a token worthless")
-    .description("Makes a token worthless, or with --all every open one.")
-    .option("--all", "every token that is open")
+  addFleetOptions(addActOption(command.command("revoke").argument("[id]", "token id, as shown by `berth token list`")))
+    .summary("revoke a token")
+    .description("Revokes a token, or with --all every open token.")
+    .option("--all", "all open tokens")
     .action((id: string | undefined, options: RevokeOptions) => revoke(id, options, session));
 }
 
 async function create(options: CreateOptions, session: Session): Promise<void> {
   const { invite } = await import("@berth/agent/fleet/invite");
   const ttlMs = parsePeriod("--ttl", options.ttl) * 1_000;
-  if (ttlMs === 0) throw new CliError("USAGE", `--ttl: a token that is good for ${options.ttl} opens nothing`);
+  if (ttlMs === 0) throw new CliError("USAGE", `--ttl: a token that is valid for ${options.ttl} cannot be used`);
   const { role, for: forHost } = options;
   const nowMs = session.terminal.nowMs();
   const made = await invite(await stateDirOf(options, session), { ttlMs, role, forHost, nowMs });
@@ -95,13 +97,13 @@ async function list(options: FleetOptions & OutputChoice, session: Session): Pro
 }
 
 async function revoke(id: string | undefined, options: RevokeOptions, session: Session): Promise<void> {
-  if ((id === undefined) !== (options.all === true)) throw new CliError("USAGE", "name one token, or say --all");
+  if ((id === undefined) !== (options.all === true)) throw new CliError("USAGE", "specify one token, or --all");
   const { revokeTokens } = await import("@berth/agent/fleet/token-book");
   const nowMs = session.terminal.nowMs();
   const revoked = await revokeTokens(await stateDirOf(options, session), { ...(id !== undefined && { id }), nowMs });
   const count = revoked.length;
   session.note(
-    count === 0 ? "Nothing was open." : `${count === 1 ? "1 token is" : `${count} tokens are`} worthless now.`,
+    count === 0 ? "There were no open tokens." : `${count === 1 ? "1 token was" : `${count} tokens were`} revoked.`,
   );
   const acts: readonly Act[] =
     count === 0 && id !== undefined

@@ -9,7 +9,7 @@ interface Options extends AgentOptions, ActOptions {
 }
 
 export function define(command: Command, session: Session): void {
-  command.argument("[host]", "which host (otherwise this one)");
+  command.argument("[host]", "the host to undrain (default: this host)");
   addAgentOptions(addActOption(addOperatorOption(command)))
     .addHelpText("after", help)
     .action(async (named: string | undefined, options: Options) => {
@@ -17,10 +17,10 @@ export function define(command: Command, session: Session): void {
       const request = { command: { kind: "undrain" }, host: named, operator } as const;
       const { plan, send, remoteOperator } = await prepare(await connect(options, session), request);
       const { host, unchanged } = plan;
-      if (unchanged) session.note(`${host} is a witness: it takes no guests.`);
+      if (unchanged) session.note(`${host} is a witness: it runs no guests.`);
       else {
         await send();
-        session.note(`${host} takes guests again. Those that moved away stay where they are.`);
+        session.note(`${host} accepts guests again. Those that moved away stay where they are.`);
       }
       const outcome = unchanged ? "unchanged" : "done";
       const details = { operator: unchanged ? null : remoteOperator };
@@ -29,5 +29,6 @@ export function define(command: Command, session: Session): void {
 }
 
 const help = `
-Nothing moves back by itself: \`berth balance\` evens the hosts out, \`berth move GUEST --to HOST\` brings one back.
+Guests do not move back automatically: \`berth balance\` rebalances the hosts, and \`berth move GUEST --to HOST\`
+moves one back.
 `;

@@ -11,7 +11,7 @@ import type { Session } from "../session.ts";
 
 export function define(command: Command, session: Session): void {
   addAddressOptions(command.argument("[token]", tokenSources))
-    .option("--wait <time>", "how long to look for the host that made the token", "60s")
+    .option("--wait <time>", "how long to try to reach the host that created the token", "60s")
     .addHelpText("after", help)
     .action((token: string | undefined, options: JoinOptions) => beWitness(token, options, session));
 }
@@ -35,13 +35,13 @@ async function requireWitness(stateDir: string, session: Session): Promise<void>
   const { self, fleet, hypervisor } = openFleetHome(stateDir);
   if (hypervisor) {
     throw new CliError("REFUSED", `${self} is a host of fleet ${fleet} that runs guests`, {
-      remedy: "A witness belongs on a third machine, so that no loss takes two votes.",
+      remedy: "Run the witness on a third machine, so that one failure cannot take two votes.",
     });
   }
-  session.note(`${self} belongs to fleet ${fleet} already; no token is used.`);
+  session.note(`${self} is already a member of fleet ${fleet}; no token is used.`);
 }
 
 const help = `
-A witness votes, and needs neither libvirt nor policy. Where systemd has Berth's unit, that is started; anywhere else,
-as in a container, this command stays and is the agent. It may be typed again, and needs no token then.
+A witness votes, and needs neither libvirt nor policy. If Berth's systemd unit is installed, it is started; otherwise,
+as in a container, this command runs the agent in the foreground. Running it again needs no token.
 `;

@@ -24,7 +24,7 @@ export async function beginHold(request: HoldRequest, scene: HoldScene): Promise
   const timeoutSeconds = Math.min(scene.timeoutSeconds, request.seconds);
   await awaitWords(subject, taken, { ...scene, timeoutSeconds }).catch((error: unknown) => {
     if (!(error instanceof CliError)) throw error;
-    const remedy = `Pull no cable: some hosts may be held and others not. Ask again, or take it back: ${endCommand(subject)}`;
+    const remedy = `Do not disconnect anything: some hosts may be held and others not. Try again, or undo it: ${endCommand(subject)}`;
     throw new CliError(error.code, error.message, { remedy });
   });
   const until = hold?.until ?? "";
@@ -40,7 +40,7 @@ export async function endHold(request: HoldRequest, scene: HoldScene): Promise<A
   const act = { act: "hold --end", target: subject };
   const before = await client.holds();
   for (const other of before.items.filter((item) => item.subject !== subject))
-    session.note(`The hold of ${subjectText(other.subject)} stays: \`${endCommand(other.subject)}\` ends it.`);
+    session.note(`The hold of ${subjectText(other.subject)} remains: \`${endCommand(other.subject)}\` ends it.`);
   if (before.hosts.every(({ serials }) => serials[subject] === undefined)) {
     session.note(`There is no hold of ${subjectText(subject)}.`);
     return { ...act, outcome: "unchanged" };
@@ -49,7 +49,7 @@ export async function endHold(request: HoldRequest, scene: HoldScene): Promise<A
   const isCutOff = !plan.quorum;
   if (isCutOff)
     await confirmAct(
-      [`${plan.asSeenBy} hears no majority: guests that run only by this hold will pause.`],
+      [`${plan.asSeenBy} has no quorum: guests that run only because of this hold will pause.`],
       scene.options,
       session,
     );
@@ -57,10 +57,12 @@ export async function endHold(request: HoldRequest, scene: HoldScene): Promise<A
   if (!isCutOff) await awaitWords(subject, taken, scene);
   const { hosts, left_out } = taken;
   session.note(
-    `The hold of ${subjectText(subject)} has ended${isCutOff ? ` on ${plan.asSeenBy}, which hears no majority` : ""}.`,
+    `The hold of ${subjectText(subject)} has ended${isCutOff ? ` on ${plan.asSeenBy}, which has no quorum` : ""}.`,
   );
   if (left_out.length > 0)
-    session.note(`A long lease of ${someOf(left_out)} runs on until that host gives it back, or is confirmed dead.`);
+    session.note(
+      `The extended lease of ${someOf(left_out)} stays valid until that host returns it or is confirmed dead.`,
+    );
   return { ...act, outcome: isCutOff ? "asked" : "done", details: { hosts, left_out, operator } };
 }
 
@@ -70,7 +72,7 @@ export async function switchOff(operator: string, scene: HoldScene): Promise<Act
   const { plan, send } = await prepare(client, { command: { kind: "switching-off" }, operator });
   const self = plan.host;
   await confirmAct(
-    [`Every guest of ${self} is shut down, and stays off until its agent starts again.`],
+    [`Every guest of ${self} will be shut down, and stays off until its agent starts again.`],
     scene.options,
     session,
   );
@@ -78,9 +80,9 @@ export async function switchOff(operator: string, scene: HoldScene): Promise<Act
   const look = async (): Promise<Progress> =>
     (await client.holds()).hosts.some(({ host, settled }) => host === self && settled)
       ? { done: true }
-      : { done: false, left: `${self} shuts its guests down and gives its long lease back` };
+      : { done: false, left: `${self} is shutting its guests down and returning its extended lease` };
   await waitUntil({ look, timeoutSeconds, what: "that" }, session);
-  session.note(`${self} may be switched off: its guests are off, and wait for it.`);
+  session.note(`${self} may be switched off: its guests are off and reserved for it.`);
   return { act: "hold --switching-off", target: `host/${self}`, outcome: "done" };
 }
 
@@ -94,7 +96,7 @@ function awaitWords(
       ({ settled, serials }) => settled && serials[subject] === hold?.serial,
     );
     const open = hosts.filter((name) => !agreed.some(({ host }) => host === name));
-    return open.length === 0 ? { done: true } : { done: false, left: `no word yet of ${someOf(open)}` };
+    return open.length === 0 ? { done: true } : { done: false, left: `no acknowledgement yet from ${someOf(open)}` };
   };
-  return waitUntil({ look, timeoutSeconds, what: "the order", quiet: true }, session);
+  return waitUntil({ look, timeoutSeconds, what: "the request", quiet: true }, session);
 }

@@ -13,11 +13,11 @@ export type AgentUnit = "started" | "failed" | "absent";
  */
 export function startAgentUnit(stateDir: string, session: Session): AgentUnit {
   if (!hasAgentUnit(stateDir, session)) {
-    session.note(`Now start the agent here: \`berth agent --state-dir ${stateDir}\`, and a dead-man beside it.`);
+    session.note(`Now start the agent with \`berth agent --state-dir ${stateDir}\`, and a dead-man.`);
     return "absent";
   }
   if (systemctl("start", session)) {
-    session.note(`The agent runs (${unit}).`);
+    session.note(`The agent is running (${unit}).`);
     return "started";
   }
   session.note(`The agent did not start: see \`systemctl status ${unit}\`.`);

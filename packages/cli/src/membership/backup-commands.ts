@@ -10,16 +10,18 @@ import { addPassphraseOptions, newPassphrase, oldPassphrase, type PassphraseOpti
 type BackupOptions = FleetOptions & ActOptions & PassphraseOptions;
 
 export function defineBackupCommands(fleet: Command, session: Session): void {
-  const backup = fleet.command("backup").argument("<file>", "a file that is not there yet");
+  const backup = fleet.command("backup").argument("<file>", "a file that does not exist yet");
   addPassphraseOptions(addFleetOptions(addActOption(backup)))
-    .summary("write what makes this host a member into a file")
-    .description("Writes this host's keys, its fleet's list, pushed policy and audit trail into a file.")
+    .summary("back up this host's membership to a file")
+    .description("Writes this host's keys, member list, pushed policy and audit trail to a file.")
     .addHelpText("after", backupHelp)
     .action((file: string, options: BackupOptions) => backUp(file, options, session));
-  addFleetOptions(addActOption(fleet.command("restore").argument("<file>", "as `berth fleet backup` wrote it")))
-    .summary("make this machine the host of a backup")
-    .description("Makes this machine the host of a backup. Its store begins empty, so no guest can run twice for it.")
-    .option("--passphrase-file <file>", "the first line of this file opens it (otherwise it is asked for)")
+  addFleetOptions(addActOption(fleet.command("restore").argument("<file>", "a file written by `berth fleet backup`")))
+    .summary("restore a host's membership from a backup")
+    .description(
+      "Restores a host's identity and membership on this machine. Its store starts empty, so the restore cannot cause split brain.",
+    )
+    .option("--passphrase-file <file>", "read the passphrase from the first line of this file (default: prompt for it)")
     .addHelpText("after", restoreHelp)
     .action((file: string, options: BackupOptions) => restore(file, options, session));
 }
@@ -32,7 +34,7 @@ async function backUp(file: string, options: BackupOptions, session: Session): P
   const { fleet, host } = await backUpHost(stateDir, { file: path, nowMs: session.terminal.nowMs(), passphrase });
   await recordDone("fleet backup", { reason: path }, options, session);
   session.note(
-    `${path} has what makes ${host} a member of ${fleet}. Keep it on another machine, and from other people.`,
+    `${path} contains the keys and membership of ${host} in fleet ${fleet}. Store it securely on another machine.`,
   );
   const details = { host, kept_in: path, sealed: passphrase !== undefined };
   await tellActs([{ act: "fleet backup", target: `fleet/${fleet}`, outcome: "done", details }], options, session, host);
@@ -55,11 +57,11 @@ async function restore(file: string, options: BackupOptions, session: Session): 
 }
 
 const backupHelp = `
-Left out are the store of the protocol, which is true at one moment only, guests and their disks, and /etc/berth.
-The agent may run meanwhile.
+The backup excludes the protocol store, which must never be rolled back, guests and their disks, and /etc/berth.
+The agent may keep running.
 `;
 const restoreHelp = `
-The old machine must be off for good: where systemd has its unit, the agent starts at once.
-The fleet takes the host back by itself where the host with the fleet key runs. Where all hosts were lost, begin with
-one that has the fleet key: docs/recovery.md has the steps.
+The old machine must be permanently off: if the systemd unit is installed, the agent starts immediately.
+The fleet readmits the host automatically while a host with the fleet key is running. If all hosts were lost, start
+with one that has the fleet key: see docs/recovery.md.
 `;

@@ -35,21 +35,27 @@ export interface JoinOptions extends PlaceOptions {
 
 export function defineEntryCommands(fleet: Command, session: Session): void {
   addPlaceOptions(fleet.command("init"))
-    .summary("found a fleet with this host as its first member")
-    .description("Founds a fleet: this host gets the fleet key and the first vote.")
-    .option("--fleet <name>", "name of the fleet, part of every protocol name (otherwise drawn)")
-    .addOption(choiceOption("--profile <name>", "how fast a silent host is given up", profileNames).default("lan"))
-    .addOption(new Option("--tokens <count>", "make join tokens for as many hosts").argParser(tokenCount).default(0))
-    .option("--ttl <time>", "how long these tokens are good", "24h")
-    .option("--network-key", "make a private-network key too: who does not have it cannot even begin to talk")
+    .summary("create a fleet with this host as its first member")
+    .description("Creates a fleet: this host gets the fleet key and is the first voter.")
+    .option("--fleet <name>", "name of the fleet, part of every protocol name (default: a random name)")
+    .addOption(
+      choiceOption(
+        "--profile <name>",
+        "timing profile: how quickly an unreachable host is considered failed",
+        profileNames,
+      ).default("lan"),
+    )
+    .addOption(new Option("--tokens <count>", "number of join tokens to create").argParser(tokenCount).default(0))
+    .option("--ttl <time>", "how long these tokens are valid", "24h")
+    .option("--network-key", "also create a private-network key, without which no connection can be opened")
     .addHelpText("after", initHelp)
     .action((options: InitOptions) => initFleet(options, session));
   addPlaceOptions(fleet.command("join").argument("[token]", tokenSources))
-    .summary("bring this host into a fleet")
-    .description("Brings this host into a fleet. It speaks only to the host that made the token.")
-    .option("--observer", "only read: no guests, no vote")
-    .addOption(new Option("--member", "hold guests and never a vote").conflicts(["observer", "witness"]))
-    .option("--wait <time>", "how long to look for the host that made the token", "60s")
+    .summary("join this host to a fleet")
+    .description("Joins this host to a fleet. It contacts only the host that created the token.")
+    .option("--observer", "join as an observer: read-only, no guests, no vote")
+    .addOption(new Option("--member", "run guests but never vote").conflicts(["observer", "witness"]))
+    .option("--wait <time>", "how long to try to reach the host that created the token", "60s")
     .action((token: string | undefined, options: JoinOptions) => joinFleet(token, options, session));
 }
 
@@ -57,15 +63,26 @@ const profileNames = ["fast", "lan", "lan-watchdog", "standard", "wan"] as const
 const tokensMost = 64;
 
 function addPlaceOptions(command: Command): Command {
-  return addAddressOptions(addActOption(command)).option("--witness", "no hypervisor here: this agent only votes");
+  return addAddressOptions(addActOption(command)).option(
+    "--witness",
+    "join without a hypervisor: this agent only votes",
+  );
 }
 
 export function addAddressOptions(command: Command): Command {
   return addFleetOptions(command)
-    .option("--host <name>", "name of this host in the fleet (otherwise its host name)")
-    .option("--listen <address>", "listen for peers here, such as /ip4/192.0.2.7/tcp/7946; may be repeated", collect)
-    .option("--advertise <address>", "tell others this address in place of it; may be repeated", collect)
-    .option("--join-listen <address>", "listen for joining hosts here (otherwise the port after the peers')", collect);
+    .option("--host <name>", "name of this host in the fleet (default: its host name)")
+    .option(
+      "--listen <address>",
+      "address to listen on for peers, such as /ip4/192.0.2.7/tcp/7946; may be repeated",
+      collect,
+    )
+    .option("--advertise <address>", "address to advertise to peers instead; may be repeated", collect)
+    .option(
+      "--join-listen <address>",
+      "address to listen on for joining hosts (default: the peer port plus one)",
+      collect,
+    );
 }
 
 function tokenCount(text: string): number {
@@ -95,7 +112,7 @@ async function initFleet(options: InitOptions, session: Session): Promise<void> 
     ...(await placeOf(options)),
     ...{ fleet, host, profile, hypervisor: witness !== true, networkKey: networkKey === true },
   });
-  session.note(`Fleet ${home.fleet} is founded: ${home.self} has its key and its vote. Files: ${stateDir}.`);
+  session.note(`Fleet ${home.fleet} created: ${home.self} has its key and is its first voter. Files: ${stateDir}.`);
   session.note(`Peers reach it at ${addressesText(home.members.members[0]?.addresses ?? [])}.`);
   const made: MadeToken[] = [];
   if (options.tokens > 0) {
@@ -125,13 +142,13 @@ export async function enterFleet(typed: string | undefined, options: JoinOptions
     waitMs: parsePeriod("--wait", options.wait) * 1_000,
     nowMs: session.terminal.nowMs,
     onWaiting: (reason) => {
-      if (reason !== told) session.note(`Waiting for the host that made the token: ${reason}`);
+      if (reason !== told) session.note(`Waiting for the host that created the token: ${reason}`);
       told = reason;
     },
   });
   const others = members.members.map(({ hostId }) => hostId).filter((host) => host !== self);
   const what = options.witness === true ? "witness" : role;
-  session.note(`${self} belongs to fleet ${fleet} now, as ${what}, beside ${others.join(", ")}. Files: ${stateDir}.`);
+  session.note(`${self} joined fleet ${fleet} as ${what}, with ${others.join(", ")}. Files: ${stateDir}.`);
   return { self, fleet, role, stateDir };
 }
 
@@ -149,16 +166,17 @@ async function joinFleet(token: string | undefined, options: JoinOptions, sessio
 }
 
 function addressesText(addresses: readonly string[]): string {
-  return addresses.length === 0 ? "no address: it will dial the others itself" : addresses.join(", ");
+  return addresses.length === 0 ? "no address: it will connect to the other hosts itself" : addresses.join(", ");
 }
 
-const nextSteps = `Next, with a token each: \`berth fleet join\` on the other hosts.
-Two hosts need a third vote: \`berth witness\` on the storage server, or on any other machine.`;
+const nextSteps =
+  "Next, run `berth fleet join` on the other hosts, with one token each.\nTwo hosts need a third vote: run `berth witness` on the storage server or any other machine.";
 
 const initHelp = `
 A fleet of two hosts with a witness:
   berth fleet init --tokens 2          on the first host; prints two tokens
   berth fleet join                     on the second host; asks for a token
   berth witness                        on a third machine, such as the storage server
-Where systemd has berth-agent.service, the agent is started too. Tokens go to stdout, everything else to stderr. The join listener runs only while tokens are open.
+If berth-agent.service is installed, the agent is started too. Tokens go to stdout, everything else to stderr.
+The join listener runs only while tokens are open.
 `;

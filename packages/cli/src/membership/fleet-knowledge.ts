@@ -87,7 +87,7 @@ export async function recordInsistence(
   session: Session,
 ): Promise<void> {
   if (reason === undefined || reason.trim() === "") {
-    throw new CliError("USAGE", "--reason TEXT is needed with --force: it is written down for those who ask later");
+    throw new CliError("USAGE", "--force requires --reason TEXT, for the audit trail");
   }
   await recordDone(act, { reason, operator: operatorName(operator, session) }, options, session);
 }

@@ -10,7 +10,7 @@ export interface FleetOptions extends AgentOptions {
 export function addFleetOptions(command: Command): Command {
   return addAgentOptions(command).option(
     "--state-dir <dir>",
-    "folder of the fleet's files (otherwise as configured, /var/lib/berth)",
+    "state directory (default: as configured, or /var/lib/berth)",
   );
 }
 

@@ -3,7 +3,7 @@ import { CliError } from "../cli-error.ts";
 import type { Session } from "../session.ts";
 
 export const tokenSources =
-  "`-`: from stdin; left out: from BERTH_TOKEN, or asked for. Those keep it out of process lists";
+  "`-` reads it from stdin; if omitted, it is read from BERTH_TOKEN or a prompt. All three keep it out of process lists";
 
 /** The token of a joining host. @throws CliError USAGE where there is none */
 export async function givenToken(typed: string | undefined, { terminal }: Session): Promise<string> {
@@ -12,6 +12,6 @@ export async function givenToken(typed: string | undefined, { terminal }: Sessio
   const token = (said ?? (await terminal.person?.ask("Token: ", true)))?.trim();
   if (token) return token;
   throw new CliError("USAGE", "a token is needed: in BERTH_TOKEN, on stdin with `-`, or as the argument", {
-    remedy: "`berth token create` makes one, on the host with the fleet key.",
+    remedy: "Create one with `berth token create` on the host with the fleet key.",
   });
 }

@@ -12,19 +12,21 @@ type KeyOptions = FleetOptions & ActOptions & PassphraseOptions;
 export function defineKeyCommands(fleet: Command, session: Session): void {
   const key = fleet
     .command("key")
-    .summary("copy the fleet key to a safe place, or to another host")
-    .description("Copies the fleet key, which signs who belongs to the fleet.")
+    .summary("export or import the fleet key")
+    .description("Exports or imports the fleet key, which signs the member list.")
     .addHelpText("after", keyHelp);
   addPassphraseOptions(
-    addFleetOptions(addActOption(key.command("export").argument("<file>", "a file that is not there yet"))),
+    addFleetOptions(addActOption(key.command("export").argument("<file>", "a file that does not exist yet"))),
   )
-    .summary("write a copy of the fleet key")
-    .description("Writes a copy of the fleet key into a file that only its owner may read.")
+    .summary("export the fleet key to a file")
+    .description("Writes a copy of the fleet key to a file that only its owner can read.")
     .action((file: string, options: KeyOptions) => exportKey(file, options, session));
-  addFleetOptions(addActOption(key.command("import").argument("<file>", "what `export` wrote, or a copy of fleet.key")))
-    .summary("let this host sign for the fleet")
-    .description("Puts a copy of the fleet key in place here: this host signs for its fleet from then on.")
-    .option("--passphrase-file <file>", "the first line of this file opens it (otherwise it is asked for)")
+  addFleetOptions(
+    addActOption(key.command("import").argument("<file>", "a file written by `export`, or a copy of fleet.key")),
+  )
+    .summary("install the fleet key on this host")
+    .description("Installs a copy of the fleet key, so that this host can sign for its fleet.")
+    .option("--passphrase-file <file>", "read the passphrase from the first line of this file (default: prompt for it)")
     .action((file: string, options: KeyOptions) => importKey(file, options, session));
 }
 
@@ -37,7 +39,9 @@ async function exportKey(file: string, options: KeyOptions, session: Session): P
     ...{ file: path, nowMs: session.terminal.nowMs(), passphrase },
   });
   await recordDone("fleet key export", { reason: path }, options, session);
-  session.note(`${path} has the key of fleet ${fleet}. Keep it on another machine: its holder decides who belongs.`);
+  session.note(
+    `${path} contains the key of fleet ${fleet}. Store it securely on another machine: its holder controls the membership.`,
+  );
   const details = { host: self, kept_in: path, fingerprint, sealed: passphrase !== undefined };
   await tellActs(
     [{ act: "fleet key export", target: `fleet/${fleet}`, outcome: "done", details }],
@@ -55,7 +59,7 @@ async function importKey(file: string, options: KeyOptions, session: Session): P
     ...{ file, nowMs: session.terminal.nowMs(), passphrase },
   });
   await recordDone("fleet key import", { reason: fingerprint }, options, session);
-  session.note(`${self} signs for fleet ${fleet} from now on.`);
+  session.note(`${self} can now sign for fleet ${fleet}.`);
   const details = { host: self, fingerprint };
   await tellActs(
     [{ act: "fleet key import", target: `fleet/${fleet}`, outcome: "done", details }],
@@ -66,8 +70,8 @@ async function importKey(file: string, options: KeyOptions, session: Session): P
 }
 
 const keyHelp = `
-Without a second copy the loss of one disk freezes the membership: no host could join or be removed any more.
-When the founding host is lost, on any other host of the fleet:
+Without a second copy, the loss of one disk freezes the membership: no host can join or be removed.
+If the host with the key is lost, run on any other host of the fleet:
   berth fleet key import FILE
   berth fleet remove HOST --force --reason "lost"
 `;

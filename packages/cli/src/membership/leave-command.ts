@@ -28,10 +28,10 @@ const leaveSeconds = 60;
 export function defineLeaveCommand(fleet: Command, session: Session): void {
   addFleetOptions(addActOption(addConfirmOption(fleet.command("leave"))))
     .summary("take this host out of its fleet")
-    .description("Takes this host out of its fleet: the files of the fleet are moved aside. Its agent must not run.")
-    .option("--force", "although the list still has this host on it, or it owns guests")
-    .option("--reason <text>", "why; needed with --force, and written down")
-    .option("--operator <name>", "who says so (otherwise the user who is signed in)")
+    .description("Takes this host out of its fleet and moves the fleet's files aside. Its agent must be stopped.")
+    .option("--force", "leave even if this host is still on the member list or owns guests")
+    .option("--reason <text>", "reason, for the audit trail; required with --force")
+    .option("--operator <name>", "operator name for the audit trail (default: the current user)")
     .addHelpText("after", leaveHelp)
     .action((options: LeaveOptions) => leave(options, session));
 }
@@ -45,12 +45,12 @@ async function leave(options: LeaveOptions, session: Session): Promise<void> {
   const folder = await leaveByFiles(leaver, options, session).catch((error: unknown) => {
     if (!isLocked(error)) throw error;
     if (leaver.isLast) return leaveWithGuests(leaver, options, session);
-    throw new CliError("AGENT_RUNS", `the agent of ${self} runs`, {
+    throw new CliError("AGENT_RUNS", `the agent of ${self} is running`, {
       cause: error,
       remedy: "Stop it first: systemctl stop berth-agent",
     });
   });
-  session.note(`${self} belongs to no fleet now. What it had of ${fleet} lies in ${folder}.`);
+  session.note(`${self} is no longer in a fleet. Its files of ${fleet} were moved to ${folder}.`);
   const details = { host: self, kept_in: folder };
   await tellActs([{ act: "fleet leave", target: `fleet/${fleet}`, outcome: "done", details }], options, session, self);
 }
@@ -62,18 +62,22 @@ async function leaveByFiles(leaver: Leaver, options: LeaveOptions, session: Sess
   const { owned } = await readDiskView(stateDir);
   if (options.force === true) {
     const guests =
-      owned.length === 0 ? "" : ` It owns ${someOf(owned)}: what still runs here may be started elsewhere too.`;
-    await confirmAct([`${self} forgets fleet ${fleet}, its vote and its claims.${guests}`], options, session);
+      owned.length === 0 ? "" : ` It owns ${someOf(owned)}: guests that still run here may be started elsewhere too.`;
+    await confirmAct(
+      [`${self} will leave fleet ${fleet}, and discard its vote and its claims.${guests}`],
+      options,
+      session,
+    );
     await recordInsistence(`leave ${fleet}`, options, options, session);
   } else if (owned.length > 0) {
     throw new CliError("REFUSED", `${self} owns ${owned.join(", ")}`, {
       remedy: isLast
-        ? "Start its agent and run this again: no other host is in the fleet, so its guests run on then."
-        : `With its agent running: berth drain ${self} --wait. Then stop it, and leave.`,
+        ? "Start its agent and run this again: it is the last host of the fleet, so its guests will keep running."
+        : `With its agent running, run \`berth drain ${self} --wait\`. Then stop the agent and leave.`,
     });
   } else if (isListed && !isLast) {
-    throw new CliError("REFUSED", `${self} is still on the list of fleet ${fleet}, and may hold a vote`, {
-      remedy: `Run \`berth fleet remove ${self}\` where the fleet key is, and let the agent here hear of it.`,
+    throw new CliError("REFUSED", `${self} is still on the member list of fleet ${fleet}, and may be a voter`, {
+      remedy: `Run \`berth fleet remove ${self}\` on a host with the fleet key, while the agent here is running.`,
     });
   }
   return await leaveFleet(stateDir, session.terminal.nowMs());
@@ -84,10 +88,12 @@ async function leaveWithGuests(leaver: Leaver, options: LeaveOptions, session: S
   const { stateDir, self, fleet } = leaver;
   if (options.force === true) await recordInsistence(`leave ${fleet}`, options, options, session);
   await (await connect(options, session)).leave(operatorName(options.operator, session));
-  session.note(`${self} is the last host of ${fleet}: its agent ends, and its guests run on.`);
+  session.note(`${self} is the last host of ${fleet}: its agent will stop, and its guests keep running.`);
   const look = async () =>
-    fleetSign(stateDir) === "absent" ? ({ done: true } as const) : ({ done: false, left: "the agent ends" } as const);
-  await waitUntil({ look, timeoutSeconds: leaveSeconds, what: "the leaving" }, session);
+    fleetSign(stateDir) === "absent"
+      ? ({ done: true } as const)
+      : ({ done: false, left: "the agent is stopping" } as const);
+  await waitUntil({ look, timeoutSeconds: leaveSeconds, what: "leaving the fleet" }, session);
   // The agent holds it until the last of them is there.
   const { lockFleetFiles } = await import("@berth/agent/fleet/fleet-files");
   (await lockFleetFiles(stateDir)).release();
@@ -100,5 +106,6 @@ function isLocked(error: unknown): boolean {
 }
 
 const leaveHelp = `
-The last host of a fleet leaves with its agent running: the agent ends, and its guests run on. From then on they are libvirt's alone.
+The last host of a fleet leaves with its agent running: the agent stops, and its guests keep running under libvirt
+alone.
 `;

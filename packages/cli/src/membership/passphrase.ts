@@ -11,8 +11,8 @@ export interface PassphraseOptions {
 
 export function addPassphraseOptions(command: Command): Command {
   return command
-    .option("--passphrase", "protect it by a passphrase too, which is asked for")
-    .option("--passphrase-file <file>", "the same, with the first line of this file");
+    .option("--passphrase", "encrypt it with a passphrase, which is prompted for")
+    .option("--passphrase-file <file>", "encrypt it with the passphrase in the first line of this file");
 }
 
 /** For a file that is written; undefined where its mode alone shall protect it. @throws CliError USAGE */
@@ -20,8 +20,8 @@ export async function newPassphrase(options: PassphraseOptions, session: Session
   const given = fromFile(options);
   if (given !== undefined || options.passphrase !== true) return given;
   const typed = await asked("Passphrase: ", session);
-  if (typed === "") throw new CliError("USAGE", "an empty passphrase protects nothing");
-  if ((await asked("The same again: ", session)) === typed) return typed;
+  if (typed === "") throw new CliError("USAGE", "the passphrase must not be empty");
+  if ((await asked("Repeat the passphrase: ", session)) === typed) return typed;
   throw new CliError("USAGE", "the two passphrases differ: nothing was written");
 }
 
@@ -45,10 +45,10 @@ function fromFile({ passphraseFile: file }: PassphraseOptions): string | undefin
 async function asked(question: string, { terminal }: Session): Promise<string> {
   if (terminal.person === undefined) {
     throw new CliError("USAGE", "there is no terminal to ask for the passphrase", {
-      remedy: "Name a file that holds it: --passphrase-file FILE",
+      remedy: "Specify a file that contains it: --passphrase-file FILE",
     });
   }
   const answer = await terminal.person.ask(question, true);
   if (answer !== undefined) return answer;
-  throw new CliError("USAGE", "no passphrase was typed: nothing was done");
+  throw new CliError("USAGE", "no passphrase was entered: nothing was done");
 }

@@ -23,7 +23,7 @@ export function noteTokens(tokens: readonly MadeToken[], options: ActOptions, se
   const names = tokens.map(({ record }) => record.id).join(", ");
   session.note(
     tokens.length === 1
-      ? `Token ${names}: for one host, good for ${good}. Not shown again.`
-      : `Tokens ${names}: each for one host, good for ${good}. Not shown again.`,
+      ? `Token ${names}: for one host, valid for ${good}. Not shown again.`
+      : `Tokens ${names}: each for one host, valid for ${good}. Not shown again.`,
   );
 }

@@ -8,7 +8,7 @@ import { type Progress, waitUntil } from "../wait-until.ts";
 import type { MoveOptions } from "./move-options.ts";
 import { MoveProgress } from "./move-progress.ts";
 
-const remedy = "`berth get guests` says where each guest runs.";
+const remedy = "`berth get guests` shows where each guest runs.";
 
 /** Shows the moves until each guest runs at its destination. @throws CliError MOVE_FAILED once all have ended, NOT_DONE_YET */
 export async function followMoves(
@@ -25,11 +25,13 @@ export async function followMoves(
     const open = plans.filter((plan) => {
       const phase = items.find(({ guest }) => guest === plan.guest)?.phase;
       if (phase === undefined && plan.how === "live")
-        throw new CliError("MOVE_FAILED", `the agent of ${plan.from} began anew while ${plan.guest} moved`, { remedy });
+        throw new CliError("MOVE_FAILED", `the agent of ${plan.from} restarted while ${plan.guest} was migrating`, {
+          remedy,
+        });
       if (phase !== undefined && phase !== "arrived" && phase !== "boot") return phase !== "failed";
       return !copies.some((copy) => isThere(plan, copy));
     });
-    return open.length === 0 ? { done: true } : { done: false, left: `not there yet: ${names(open)}` };
+    return open.length === 0 ? { done: true } : { done: false, left: `still moving: ${names(open)}` };
   };
   await waitUntil({ look, timeoutSeconds, what: "the move", quiet: true }, session);
   const failed = items.filter(({ phase }) => phase === "failed");

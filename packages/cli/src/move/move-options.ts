@@ -16,13 +16,19 @@ export interface MoveOptions {
 /** What is left out is as the owner's configuration says. */
 export function addMoveOptions(command: Command): Command {
   return command
-    .option("-n, --dry-run", "only say how each guest would go")
-    .option("--bandwidth <mib>", "MiB/s at most, for memory and for each disk; 0: no limit")
-    .option("--max-pause <ms>", "how long a guest may stand still for the last of its memory")
-    .addOption(choiceOption("--auto-converge <switch>", "slow down a guest that outruns the link", ["on", "off"]))
-    .option("--post-copy-after <period>", "then it runs there and its memory follows; a failure costs a boot")
+    .option("-n, --dry-run", "only show how each guest would move")
+    .option("--bandwidth <mib>", "bandwidth limit in MiB/s, for memory and for each disk; 0: no limit")
+    .option("--max-pause <ms>", "longest acceptable downtime at the end of a migration")
     .addOption(
-      choiceOption("--progress <format>", "json: one object a line on stdout", ["text", "json"]).default("text"),
+      choiceOption(
+        "--auto-converge <switch>",
+        "throttle a guest that changes its memory faster than it can be copied",
+        ["on", "off"],
+      ),
+    )
+    .option("--post-copy-after <period>", "switch to post-copy after this period; a failure then restarts the guest")
+    .addOption(
+      choiceOption("--progress <format>", "json: one object per line on stdout", ["text", "json"]).default("text"),
     );
 }
 

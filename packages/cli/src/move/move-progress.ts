@@ -74,7 +74,7 @@ export class MoveProgress {
 
 function endText(item: MoveItem): string | undefined {
   const { guest, to, phase, reason } = item;
-  if (phase === "arrived") return `${guest} has moved live to ${to}. ${moveDetails(item)}`.trimEnd();
-  if (phase === "boot") return `${guest} is shut down, to boot on ${to ?? "another host"}.`;
-  return phase === "failed" ? `The move of ${guest} has failed: ${reason}` : undefined;
+  if (phase === "arrived") return `${guest} migrated live to ${to}. ${moveDetails(item)}`.trimEnd();
+  if (phase === "boot") return `${guest} was shut down, to restart on ${to ?? "another host"}.`;
+  return phase === "failed" ? `The move of ${guest} failed: ${reason}` : undefined;
 }

@@ -24,7 +24,7 @@ export const moveView: ListView<MoveItem> = {
 };
 
 function planDetails({ how, reason, remedy, memory_bytes, disk_bytes }: MovePlan): string {
-  if (how !== "live") return `${reason}${remedy === null ? "" : `; to move it live, ${remedy}`}`;
+  if (how !== "live") return `${reason}${remedy === null ? "" : `; to migrate it live, ${remedy}`}`;
   return `${formatBytes(memory_bytes)} of memory${disk_bytes > 0 ? `, ${formatBytes(disk_bytes)} of local disks` : ""}`;
 }
 
@@ -42,7 +42,7 @@ export function moveDetails(item: MoveItem): string {
     item.disk_bytes > 0 && `disks ${part(item.disk_bytes, item.disk_left_bytes)}`,
     `memory ${part(item.memory_bytes, item.memory_left_bytes)}`,
     item.left_seconds !== null && `${formatBytes(item.bytes_per_second)}/s, ${formatDuration(item.left_seconds)} left`,
-    item.throttle_percent > 0 && `slowed by ${item.throttle_percent}%`,
+    item.throttle_percent > 0 && `throttled by ${item.throttle_percent}%`,
   ];
   return parts.filter((text) => text !== false).join(", ");
 }

@@ -35,7 +35,7 @@ export function planMoves(client: AgentClient, wanted: readonly WantedMove[]): P
   const turn = new Semaphore(plansAtOnce);
   const plan = async ({ guest, from, to }: WantedMove): Promise<MovePlan> =>
     (await unlessOlder(client.move(from, "plan", { guest, to, among }))) ??
-    bootPlan({ guest, from, to }, `the release on ${from} has no live moves`, `upgrade Berth on ${from}`);
+    bootPlan({ guest, from, to }, `the release on ${from} does not support live migration`, `upgrade Berth on ${from}`);
   return Promise.all(wanted.map((move) => turn.run(() => plan(move))));
 }
 

@@ -75,7 +75,7 @@ export async function askSimulation(socketPath: string, request: ControlRequest)
     for await (const chunk of socket.setEncoding("utf8")) text += chunk;
     return JSON.parse(text) as ControlAnswer;
   } catch (cause) {
-    throw new CliError("SIMULATION_ABSENT", "the simulation does not answer", {
+    throw new CliError("SIMULATION_ABSENT", "the simulation is not responding", {
       cause,
       exitCode: exitCodes.agentUnreachable,
       remedy: "It may just have ended; `berth sim up` starts one.",

@@ -43,7 +43,7 @@ export async function demonstrateFleet(simulation: Simulation, session: Session)
   await partitionOne(simulation, session, show);
   await partitionAll(simulation, session, show);
   const { story, overlap } = simulation.status();
-  title(session, "What happened, measured at the hypervisors by one clock");
+  title(session, "Timeline, measured at the hypervisors with one clock");
   session.data(renderIncidents(story, overlap, session.paint));
   if (overlap.totalMs > 0) throw new CliError("DEMO_FAILED", "a guest ran on two hosts at once");
 }
@@ -52,7 +52,7 @@ type Show = (status: SimulationStatus) => void;
 
 async function losePower(simulation: Simulation, session: Session, show: Show): Promise<void> {
   const victim = busiestHost(simulation.status());
-  title(session, `The plug of ${victim} is pulled: its guests come up elsewhere`);
+  title(session, `${victim} loses power: its guests fail over`);
   await order(simulation, { kind: "kill", host: victim, what: "power" });
   show(await simulation.until("each guest runs again", everyGuestOnce, patienceMs));
   await order(simulation, { kind: "start", host: victim });
@@ -63,11 +63,11 @@ async function partitionOne(simulation: Simulation, session: Session, show: Show
   const before = simulation.status();
   const alone = busiestHost(before);
   const others = before.hosts.map(({ name }) => name).filter((name) => name !== alone);
-  title(session, `${alone} is cut off: it pauses its guests, then the majority starts them`);
+  title(session, `${alone} is partitioned: it pauses its guests, then the hosts with quorum start them`);
   await order(simulation, { kind: "partition", groups: [[alone], others] });
   const moved = (status: SimulationStatus) => everyGuestOnce(status) && runningOn(status, alone).length === 0;
   show(await simulation.until(`the guests of ${alone} run elsewhere`, moved, patienceMs));
-  title(session, "The network is whole again: the paused copies go down");
+  title(session, "The partition heals: the paused copies are destroyed");
   await order(simulation, { kind: "heal" });
   const settled = (status: SimulationStatus) => isUp(status) && copiesPaused(status) === 0;
   show(await simulation.until("no copy is left", settled, patienceMs));
@@ -75,15 +75,15 @@ async function partitionOne(simulation: Simulation, session: Session, show: Show
 
 async function partitionAll(simulation: Simulation, session: Session, show: Show): Promise<void> {
   const before = simulation.status();
-  title(session, "No host hears another: no majority anywhere, so every guest is paused and none is started twice");
+  title(session, "Every host is isolated: there is no quorum, so every guest is paused and none is started twice");
   await order(simulation, { kind: "partition", groups: before.hosts.map(({ name }) => [name]) });
   const paused = (status: SimulationStatus) => copiesPaused(status) === status.guests.length;
   show(await simulation.until("every guest is paused", paused, patienceMs));
   // Long enough to see that it stays so.
   await delay(darkMs);
   const still = simulation.status();
-  if (!paused(still)) throw new CliError("DEMO_FAILED", "a guest was started without a majority");
-  title(session, "The network is whole again: each guest goes on where it was");
+  if (!paused(still)) throw new CliError("DEMO_FAILED", "a guest was started without quorum");
+  title(session, "The partition heals: each guest resumes where it was");
   await order(simulation, { kind: "heal" });
   const settled = (status: SimulationStatus) => isUp(status) && copiesPaused(status) === 0;
   const after = await simulation.until("every guest is resumed", settled, patienceMs);

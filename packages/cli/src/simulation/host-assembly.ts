@@ -22,7 +22,7 @@ export function simulatedHost(plan: SimulationPlan, name: string, around: HostSu
   const places = placesOf(plan, name);
   const onUnexpectedEnd = (role: Role, how: string) => {
     const last = lastLine(role === "agent" ? places.agentLog : places.deadManLog);
-    story.notice(name, `${role} ended (${how}) and is started again${last === "" ? "" : `: ${last}`}`);
+    story.notice(name, `${role} exited (${how}) and is restarted${last === "" ? "" : `: ${last}`}`);
   };
   const onWatchdog = () => around.onWatchdog(name);
   const { watchdogMs } = profileOf(plan);

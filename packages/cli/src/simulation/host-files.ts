@@ -31,7 +31,7 @@ export function profileOf({ profile, watchdog = false }: Pick<SimulationPlan, "p
   const name = watchdog ? `${profile}-watchdog` : profile;
   const found = Object.values(profiles).find((candidate) => candidate.name === name);
   if (found !== undefined) return found;
-  throw new CliError("USAGE", `there is no profile ${name}`, { remedy: "A watchdog device goes with --profile lan." });
+  throw new CliError("USAGE", `there is no profile ${name}`, { remedy: "A watchdog device requires --profile lan." });
 }
 
 /** JSON is YAML, and needs no care with quoting. */

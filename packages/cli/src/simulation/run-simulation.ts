@@ -75,7 +75,7 @@ export async function detachSimulation(folder: string, args: readonly string[], 
   });
   session.data(renderSimulation(status, { paint: session.paint, degraded: true, storyLines: 0, columns: 200 }));
   session.note(
-    `It runs in the background, its story in ${log}. \`berth sim watch\` shows it, \`berth sim down\` ends it.`,
+    `It runs in the background, and logs to ${log}. \`berth sim watch\` shows it, \`berth sim down\` ends it.`,
   );
 }
 
@@ -94,7 +94,7 @@ async function comeUp(folder: string, check: () => void): Promise<SimulationStat
     if (status !== undefined && isUp(status)) return status;
   }
   throw new CliError("SIMULATION_FAILED", `after ${comeUpMs / 1000} s not every guest runs`, {
-    remedy: "`berth sim status` shows how far it came, and `berth sim down` ends it.",
+    remedy: "`berth sim status` shows its progress, and `berth sim down` ends it.",
   });
 }
 
@@ -102,7 +102,10 @@ async function comeUp(folder: string, check: () => void): Promise<SimulationStat
 export async function statusOf(folder: string): Promise<SimulationStatus> {
   const answer = await askSimulation(runningSimulation(folder).controlSocket, { kind: "status" });
   if (answer.kind === "status") return answer.status;
-  throw new CliError("SIMULATION_REFUSED", answer.kind === "refused" ? answer.why : "the simulation gives no status");
+  throw new CliError(
+    "SIMULATION_REFUSED",
+    answer.kind === "refused" ? answer.why : "the simulation returned no status",
+  );
 }
 
 export async function waitForEnd(folder: string): Promise<void> {

@@ -31,7 +31,7 @@ export class SimulatedWatchdog {
     const made = spawnSync("mkfifo", ["-m", "600", init.path], { encoding: "utf8" });
     if (made.status !== 0) {
       const why = made.error?.message ?? made.stderr.trim();
-      throw new CliError("SIMULATION_FAILED", `no watchdog device can be made: ${why}`, { cause: made.error });
+      throw new CliError("SIMULATION_FAILED", `cannot create a watchdog device: ${why}`, { cause: made.error });
     }
     // Opened for writing as well, or the pipe would end with the first dead-man that goes away.
     const fd = openSync(init.path, constants.O_RDWR | constants.O_NONBLOCK);

@@ -72,7 +72,7 @@ export class SimulationActs {
       case "partition": {
         network.partition(request.groups);
         const groups = request.groups.map((group) => group.join(",")).join(" | ");
-        const look = "LEASE of the smaller side runs out and its guests pause; then the other side starts them";
+        const look = "LEASE of the minority expires and its guests pause; then the majority starts them";
         return this.#done(`partition ${groups}`, look);
       }
       case "cut": {
@@ -80,30 +80,30 @@ export class SimulationActs {
         network.cut({ from, to }, ...(oneWay ? [] : [{ from: to, to: from }]));
         return this.#done(
           oneWay ? `cut ${from} -x> ${to}` : `cut ${from} x ${to}`,
-          "HEARS of the two; guests run on as long as each reaches a majority of the voters (*)",
+          "HEARS of both hosts; guests keep running while each reaches a quorum of the voters (*)",
         );
       }
       case "heal":
         network.heal();
-        return this.#done("heal", "LEASE comes back, and each guest is resumed by its owner or goes down elsewhere");
+        return this.#done("heal", "LEASE returns, and each guest is resumed on its owner; stale copies are destroyed");
     }
   }
 
   async #kill(host: SimulatedHost, what: "power" | Role): Promise<ControlAnswer> {
-    if (!host.powered) return { kind: "refused", why: `${host.name} has no power already` };
+    if (!host.powered) return { kind: "refused", why: `${host.name} is already powered off` };
     if (what !== "power") {
       this.#parts.story.command(`kill -9 of the ${what} on ${host.name}`);
       await host.crash(what);
       return this.#answer(
         `kill -9 of the ${what} on ${host.name}`,
-        "its guests run on, unless the lease is over before the process is back",
+        "its guests keep running, unless the lease expires before the process is back",
       );
     }
     this.#parts.story.command(`power cut on ${host.name}`);
     await this.loseEverything(host);
     return this.#answer(
-      `${host.name} has lost its power: agent, dead-man and guests are gone`,
-      `its guests come up elsewhere; \`berth sim start ${host.name}\` brings it back`,
+      `${host.name} lost power: its agent, dead-man and guests have stopped`,
+      `its guests fail over; \`berth sim start ${host.name}\` brings it back`,
     );
   }
 
@@ -120,18 +120,21 @@ export class SimulationActs {
   }
 
   #adviceOnFreeze(all: boolean): string {
-    if (!all) return "its dead-man pauses its guests when the lease is over; then they come up elsewhere";
-    if (this.#parts.plan.watchdog === true) return "the watchdog device resets it; then its guests come up elsewhere";
+    if (!all) return "its dead-man pauses its guests when the lease expires; then they fail over";
+    if (this.#parts.plan.watchdog === true) return "the watchdog device resets it; then its guests fail over";
     return "without a watchdog device its guests are not stopped: the overlap is measured, and shown";
   }
 
   #thaw(host: SimulatedHost): ControlAnswer {
     for (const role of ["agent", "dead-man"] as const) host.thaw(role);
-    return this.#done(`thawed ${host.name}`, "copies of guests that run elsewhere by now go down; its own are resumed");
+    return this.#done(
+      `thawed ${host.name}`,
+      "stale copies of guests that failed over are destroyed; its own guests resume",
+    );
   }
 
   async #start(host: SimulatedHost): Promise<ControlAnswer> {
-    if (host.powered) return { kind: "refused", why: `${host.name} has power already` };
+    if (host.powered) return { kind: "refused", why: `${host.name} is already powered on` };
     this.#parts.story.command(`power on ${host.name}`);
     await this.powerOn(host);
     return this.#answer(`${host.name} boots`, "it gets a lease; guests stay where they run now");

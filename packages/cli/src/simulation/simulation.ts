@@ -126,7 +126,7 @@ export class Simulation {
       if (wanted(status)) return status;
       if (this.#ending !== undefined) throw new CliError("SIMULATION_FAILED", "the simulation was ended");
       if (performance.now() >= end) {
-        throw new CliError("SIMULATION_FAILED", `after ${timeoutMs / 1000} s it is still not so: ${what}`, {
+        throw new CliError("SIMULATION_FAILED", `timed out after ${timeoutMs / 1000} s waiting until ${what}`, {
           remedy: `The logs of the agents are in ${this.#parts.plan.folder}.`,
         });
       }
@@ -175,7 +175,7 @@ export class Simulation {
       case "down":
         // After the answer: its way back is one of the things that end.
         setImmediate(() => void this.down());
-        return { kind: "done", did: "the simulation ends", look: "nothing of it stays behind" };
+        return { kind: "done", did: "the simulation ends", look: "its processes are stopped and cleaned up" };
       default:
         return await this.#acts.carryOut(request);
     }

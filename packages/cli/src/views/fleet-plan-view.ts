@@ -26,11 +26,11 @@ export function fleetPlanNotes({ guests, voters }: FleetPlan, without: readonly 
       ? [`No guest would have to move without ${without.join(", ")}.`]
       : []),
     ...(stranded.length > 0
-      ? [`${formatCount(stranded.length, "guest")} no other host could run: ${some(stranded)}.`]
+      ? [`${formatCount(stranded.length, "guest")} that no other host could run: ${some(stranded)}.`]
       : []),
     ...(isStopped
       ? [
-          `${left} of ${formatCount(total, "voter")} would be left and ${needed} are needed: every guest would be paused, and none taken over.`,
+          `${left} of ${formatCount(total, "voter")} would be left and ${needed} are needed: every guest would be paused, and none would fail over.`,
         ]
       : []),
   ];

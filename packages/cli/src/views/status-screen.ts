@@ -38,7 +38,7 @@ function section({ title, lines, what_to_do: remedy, manual }: FindingItem, pain
 function headline({ fleet, host }: StatusItem, count: number, paint: Painter): string {
   const where = printable(`fleet ${fleet}, as seen by ${host}`);
   if (count === 0) return `${where}: ${paint("green", "all is well")}`;
-  return `${where}: ${paint("yellow", `look at ${formatCount(count, "thing")}`)}`;
+  return `${where}: ${paint("yellow", `${formatCount(count, "finding")} ${count === 1 ? "needs" : "need"} attention`)}`;
 }
 
 function facts(status: StatusItem): readonly (readonly [string, string])[] {
@@ -58,25 +58,25 @@ function facts(status: StatusItem): readonly (readonly [string, string])[] {
       witness
         ? "none"
         : hypervisor.up
-          ? `answers, looked at${ageText(hypervisor.age_seconds).slice(1)}`
-          : "does not answer",
+          ? `responding, checked${ageText(hypervisor.age_seconds).slice(1)}`
+          : "not responding",
     ],
     ["Policy", policyText(policy)],
     ["Promises", promisesText(status)],
     ["Guests", guestsText(status)],
   ];
-  if (status.acts.length > 0) rows.push(["Under way", actsText(status)]);
+  if (status.acts.length > 0) rows.push(["In progress", actsText(status)]);
   return rows;
 }
 
 function othersText({ up, total }: StatusItem["peers"]): string {
-  return total === 0 ? "this host alone" : `${up} of ${formatCount(total, "other host")} heard`;
+  return total === 0 ? "no other hosts" : `${up} of ${formatCount(total, "other host")} reachable`;
 }
 
 function voterText({ lease: { voter } }: StatusItem): string {
-  if (voter === null) return "this host has no vote";
+  if (voter === null) return "this host is not a voter";
   if (!voter.active) return "this host's vote is not active yet";
-  if (voter.sealed) return "active, sealed: the set of voters is being changed";
+  if (voter.sealed) return "active, sealed for a voter change";
   if (voter.quarantine_seconds > 0) return `active, in quarantine for ${voter.quarantine_seconds} s after its start`;
   return `active, ${formatCount(voter.live_hosts, "host")} with a lease here`;
 }

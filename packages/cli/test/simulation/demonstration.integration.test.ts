@@ -8,7 +8,7 @@ it("shows by one command a host lost, one cut off and all cut off, with every gu
   const { status, stdout, stderr } = spawnSync("npm", ["start", "--silent"], { cwd: checkout, encoding: "utf8" });
   expect({ status, stderr }).toMatchObject({ status: 0 });
   const report = stdout.slice(stdout.indexOf("WHAT WAS DONE"));
-  expect(report).toMatch(/power cut on h\d +h\d +web\d is gone with the power +0\.\d\d s/);
+  expect(report).toMatch(/power cut on h\d +h\d +web\d stopped by the power cut +0\.\d\d s/);
   expect(report).toMatch(/ {2}h\d +web\d runs here now +\d+\.\d\d s/);
   expect(report).toMatch(/partition h\d \| h\d,h\d +h\d +web\d paused +\d+\.\d\d s/);
   expect(report).toMatch(/ {2}h\d +web\d is off here +\d+\.\d\d s/);

@@ -13,8 +13,8 @@ const word = (more: Partial<AgentWord> = {}): AgentWord => ({
 const story: readonly StoryLine[] = [
   { atMs: 500, who: "h1", text: "web1 runs here now", weight: "effect" },
   { atMs: 1_000, who: "you", text: "power cut on h2", weight: "cause" },
-  { atMs: 1_070, who: "h2", text: "web2 is gone with the power", weight: "effect" },
-  { atMs: 4_000, who: "h3", text: "incarnation 1 fenced for h3 [HOST_FENCED]", weight: "detail" },
+  { atMs: 1_070, who: "h2", text: "web2 stopped by the power cut", weight: "effect" },
+  { atMs: 4_000, who: "h3", text: "h2 fenced (incarnation 1): requested by h3 [HOST_FENCED]", weight: "detail" },
   { atMs: 4_400, who: "h3", text: "web2 runs here now", weight: "effect" },
 ];
 
@@ -64,7 +64,7 @@ h4    ended     running   1.8s   none                 ● runs
 cut: h1 -x> h4, h3 x h4
 degraded (h1 h3): no watchdog device
 
-   +4.000s  h3    incarnation 1 fenced for h3 [HOST_FENCED]
+   +4.000s  h3    h2 fenced (incarnation 1): requested by h3 [HOST_FENCED]
    +4.400s  h3    web2 runs here now
 `,
     );
@@ -103,13 +103,13 @@ degraded (h1 h3): no watchdog device
 describe("the incident report", () => {
   it("gives each effect its cause and the time between", () => {
     expect(incidentRows(story)).toEqual([
-      { cause: "power cut on h2", host: "h2", effect: "web2 is gone with the power", afterMs: 70 },
+      { cause: "power cut on h2", host: "h2", effect: "web2 stopped by the power cut", afterMs: 70 },
       { cause: "power cut on h2", host: "h3", effect: "web2 runs here now", afterMs: 3_400 },
     ]);
     expect(renderIncidents(story, status.overlap, paint)).toBe(
-      `WHAT WAS DONE    HOST  WHAT FOLLOWED                AFTER
-power cut on h2  h2    web2 is gone with the power  0.07 s
-                 h3    web2 runs here now           3.40 s
+      `WHAT WAS DONE    HOST  WHAT FOLLOWED                  AFTER
+power cut on h2  h2    web2 stopped by the power cut  0.07 s
+                 h3    web2 runs here now             3.40 s
 Executing on two hosts at once: 0 ms, over 3 runs of guests.
 `,
     );

@@ -137,16 +137,17 @@ describe("a simulated fleet", () => {
     expect(sim("kill", "h33")).toMatchObject({ status: 4, stderr: expect.stringContaining("Did you mean h3?") });
     expect(sim("partition", "h1|h1,h2").status).toBe(64);
     expect(sim("thaw", "h9").status).toBe(4);
-    expect(sim("up")).toMatchObject({ status: 1, stderr: expect.stringContaining("runs already") });
-    expect(sim("start", "h1")).toMatchObject({ status: 1, stderr: expect.stringContaining("has power already") });
+    expect(sim("up")).toMatchObject({ status: 1, stderr: expect.stringContaining("is already running") });
+    expect(sim("start", "h1")).toMatchObject({ status: 1, stderr: expect.stringContaining("is already powered on") });
   });
 
   it("has the guests of a host that lost its power run elsewhere, and takes it back", async () => {
     const { host, guests } = chooseHost(await settled());
-    expect(sim("kill", host)).toMatchObject({ status: 0, stdout: expect.stringContaining("lost its power") });
+    expect(sim("kill", host)).toMatchObject({ status: 0, stdout: expect.stringContaining("lost power") });
     const now = await movedFrom(host);
     expect(hostOf(now, host)).toMatchObject({ powered: false, agent: "off", lease_seconds: null });
-    for (const guest of guests) expect(now.story.map(({ text }) => text)).toContain(`${guest} is gone with the power`);
+    for (const guest of guests)
+      expect(now.story.map(({ text }) => text)).toContain(`${guest} stopped by the power cut`);
     expect(sim("start", host).status).toBe(0);
     await settled();
   });
@@ -226,7 +227,7 @@ describe("a simulated fleet", () => {
     expect(code).toBe(0);
     await vi.waitFor(() => expect(survivors()).toEqual([]), patience);
     expect(existsSync(memory)).toBe(false);
-    expect(sim("status")).toMatchObject({ status: 3, stderr: expect.stringContaining("no simulation runs") });
+    expect(sim("status")).toMatchObject({ status: 3, stderr: expect.stringContaining("no simulation is running") });
   });
 });
 
@@ -244,7 +245,7 @@ describe("a simulation with watchdog devices, that is killed in the end", () => 
     // On a quick machine the host is back before the others may take over, and its guests start there anew.
     await vi.waitFor(() => {
       const now = status();
-      const ends = guests.map((guest) => `${host}: ${guest} is gone with the power`);
+      const ends = guests.map((guest) => `${host}: ${guest} stopped by the power cut`);
       expect(now.story.map(({ who, text }) => `${who}: ${text}`)).toEqual(
         expect.arrayContaining([`${host}: the watchdog device resets the host`, ...ends]),
       );

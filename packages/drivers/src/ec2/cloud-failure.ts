@@ -19,7 +19,7 @@ export function cloudFailure(what: string, place: string, error: unknown): Agent
   const code = codeOf(error);
   const reason = reasonOf(error) || String((error as NodeJS.ErrnoException).code ?? code);
   if (noCredentials.test(code)) {
-    return new AgentError("HYPERVISOR_UNREACHABLE", `${place} does not know this host: ${reason}`, {
+    return new AgentError("HYPERVISOR_UNREACHABLE", `${place} rejected this host's credentials: ${reason}`, {
       cause: error,
       remedy:
         "give it credentials where the AWS SDK looks for them: a profile, AWS_ACCESS_KEY_ID, or the role of an instance",
@@ -29,6 +29,6 @@ export function cloudFailure(what: string, place: string, error: unknown): Agent
   if (lost.test(code) || socketFault.test(`${fault} ${reason}`)) {
     return new AgentError("HYPERVISOR_LOST", `${place} did not answer ${what}: ${reason}`, { cause: error });
   }
-  if (code === "AbortError") return new AgentError("ABORTED", `${what} was given up`, { cause: error });
+  if (code === "AbortError") return new AgentError("ABORTED", `${what} was aborted`, { cause: error });
   return new AgentError("OPERATION_FAILED", `${what} was refused: ${reason} (${code})`, { cause: error });
 }

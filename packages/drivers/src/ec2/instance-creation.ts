@@ -37,7 +37,7 @@ export async function createInstance(
   }
   throw new AgentError(
     "OPERATION_FAILED",
-    `${owner.name} was made and terminated ${numbersMost} times within a short time`,
+    `${owner.name} was created and terminated ${numbersMost} times within a short time`,
   );
 }
 
@@ -70,7 +70,7 @@ async function once(
     const made = await client.run(request, mayBegin);
     const { InstanceId, State } = made ?? {};
     if (made === undefined || InstanceId === undefined)
-      throw new AgentError("OPERATION_FAILED", "RunInstances made no instance");
+      throw new AgentError("OPERATION_FAILED", "RunInstances created no instance");
     return State?.Name === "terminated" || State?.Name === "shutting-down" ? undefined : { ...made, InstanceId };
   } catch (error) {
     const code = codeOf(error);
@@ -84,8 +84,8 @@ async function once(
 async function adopted(client: CloudClient, token: string): Promise<KnownInstance | undefined> {
   const [found] = await client.instances({ "client-token": [token] });
   if (found?.InstanceId === undefined) {
-    const message = "an instance was asked for a moment ago, with other values, and is not to be seen yet";
-    throw new AgentError("OPERATION_FAILED", message, { remedy: "wait for the next pass, which looks again" });
+    const message = "an instance was just requested with other values, and is not visible yet";
+    throw new AgentError("OPERATION_FAILED", message, { remedy: "wait for the next pass, which checks again" });
   }
   const { InstanceId, State } = found;
   return State?.Name === "terminated" || State?.Name === "shutting-down" ? undefined : { ...found, InstanceId };

@@ -227,7 +227,7 @@ export function stateOf(instance: KnownInstance): InstanceState {
 /** Only an operator can say which one is to stay. */
 export function severalText(name: string, instances: readonly KnownInstance[]): string {
   const ids = instances.map(({ InstanceId }) => InstanceId).join(", ");
-  return `${name} has several instances, and none of them is touched: ${ids}; terminate all but one, or take the tag berth:guest off them`;
+  return `${name} has several instances, and none of them is touched: ${ids}; terminate all but one, or remove their berth:guest tag`;
 }
 
 function unfit(name: string, state: string, what: string): AgentError {

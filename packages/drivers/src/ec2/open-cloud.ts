@@ -37,7 +37,7 @@ export async function openCloudClient(type: CloudType, uri: string, settings: Cl
 function endpointOf(type: CloudType, uri: string): string | undefined {
   if (/^ec2(?::|$)/.test(uri)) return undefined;
   if (URL.canParse(uri) && /^https?:$/.test(new URL(uri).protocol)) return uri;
-  throw new AgentError("CONFIG_INVALID", `uris.${type} is no address of a cloud's API: ${uri}`, {
+  throw new AgentError("CONFIG_INVALID", `uris.${type} is not a cloud API address: ${uri}`, {
     remedy: `write it like ${type}: https://ec2.cloud.example.com:8773/`,
   });
 }
@@ -54,7 +54,7 @@ async function regionOf(
   try {
     return await probe.config.region();
   } catch (cause) {
-    throw new AgentError("CONFIG_INVALID", `it is not known in which region guests of type ${type} are`, {
+    throw new AgentError("CONFIG_INVALID", `the region for guests of type ${type} is unknown`, {
       cause,
       remedy: `set clouds.${type}.region in the configuration, AWS_REGION, or region in the SDK's profile`,
     });

@@ -50,7 +50,7 @@ export class RequestResolver {
     const size = sizeOf(request);
     if (size === undefined && request.LaunchTemplate !== undefined) return undefined;
     if (size === undefined) {
-      const message = "it is not said how large the guest is";
+      const message = "the guest's size is not specified";
       throw new AgentError("XML_INVALID", `${message}: state env_cpus and env_memory, or InstanceType in env_spec`);
     }
     const image = known ?? (typeof request.ImageId === "string" ? await this.#image(request.ImageId) : undefined);
@@ -58,7 +58,7 @@ export class RequestResolver {
     const types = await this.#types(architecture);
     const found = smallest(types, size);
     if (found !== undefined) return found;
-    const wanted = `${size.cpus} processors and ${size.memoryKib / 1024} MiB of memory`;
+    const wanted = `${size.cpus} CPUs and ${size.memoryKib / 1024} MiB of memory`;
     throw new AgentError(
       "XML_INVALID",
       `${this.#client.place} names no type for ${architecture} with ${wanted}; state InstanceType in env_spec`,

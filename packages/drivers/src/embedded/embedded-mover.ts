@@ -49,7 +49,7 @@ export class EmbeddedMover implements GuestMover {
 
   async sourceObstacle(): Promise<Obstacle | undefined> {
     if (!(await this.describe()).xml.includes("<hostdev")) return undefined;
-    return { why: "it has a device of its host", remedy: "take that from the guest first" };
+    return { why: "it uses a host device", remedy: "detach it from the guest first" };
   }
 
   async destinationObstacle(xml: string): Promise<Obstacle | undefined> {

@@ -22,7 +22,11 @@ export function readLogin(path: string): VsphereLogin {
   }
   const login = shape.safeParse(content);
   if (login.success) return login.data;
-  throw refused(path, "it does not hold a user and a password", "write two lines: `user: NAME` and `password: 'WORD'`");
+  throw refused(
+    path,
+    "it does not contain a user and a password",
+    "write two lines: `user: NAME` and `password: 'WORD'`",
+  );
 }
 
 /** Looked at and read through one descriptor: no other process can put another file in between. */
@@ -31,7 +35,7 @@ function readPrivately(path: string): string {
   try {
     file = openSync(path, "r");
     const { uid, mode } = fstatSync(file);
-    if ((mode & 0o077) !== 0) throw refused(path, "others than its owner can read it", `chmod 600 ${path}`);
+    if ((mode & 0o077) !== 0) throw refused(path, "it is readable by other users", `chmod 600 ${path}`);
     if (uid !== 0 && uid !== process.getuid?.())
       throw refused(path, "it belongs to another user", `chown root ${path}`);
     return readFileSync(file, "utf8");

@@ -170,7 +170,7 @@ class DeviceChanges {
   }
 }
 
-const inVsphere = "change it in vSphere, or delete the guest and create it anew";
+const inVsphere = "change it in vSphere, or delete the guest and create it again";
 
 /** Every guest has these from the start. */
 const idePair = [

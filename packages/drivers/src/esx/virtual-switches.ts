@@ -116,7 +116,7 @@ function refuseChange(now: VirtualSwitch, wanted: VirtualSwitch): void {
   const what =
     now.uplinks.join() === wanted.uplinks.join()
       ? moved && `the VLAN of port group ${moved.name}`
-      : "the cards of a switch";
+      : "the NICs of a switch";
   if (what !== undefined)
     throw new AgentError("CHANGE_WAITS", `${what} would cut off guests: change it in vSphere, or delete and create`);
 }

@@ -25,9 +25,9 @@ const codes: Readonly<Record<string, AgentErrorCode>> = {
 /** For faults that come without a text. */
 const texts: Readonly<Record<string, string>> = {
   DuplicateName: "vSphere has something else of that name",
-  FileNotFound: "a file that it names is not there; make the disk in vSphere first",
+  FileNotFound: "a file that it names does not exist; create the disk in vSphere first",
   InvalidPowerState: "vSphere cannot do that in the guest's present state",
-  RestrictedVersion: "the license of this host only lets others look (RestrictedVersion)",
+  RestrictedVersion: "this host's license allows only read access through the API (RestrictedVersion)",
 };
 
 function explain(fault: string): string {

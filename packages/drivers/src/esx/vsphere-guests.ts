@@ -101,7 +101,7 @@ export class VsphereGuests {
     if (guest === undefined) return this.#create(wanted, backing, mayBegin);
     const { name, uuid, state, object } = guest;
     if (wanted.uuid !== undefined && wanted.uuid !== uuid)
-      throw new AgentError("OPERATION_FAILED", `guest '${name}' is there already with UUID ${uuid}`);
+      throw new AgentError("OPERATION_FAILED", `guest '${name}' already exists with UUID ${uuid}`);
     const earlier = this.#waiting.get(name);
     if (state !== "shutoff" && earlier?.wanted === xml) throw new AgentError("CHANGE_WAITS", earlier.why);
     const [now] = await this.machines([name]);

@@ -177,7 +177,7 @@ class VsphereHypervisor implements Hypervisor {
       case "resume-domain":
       case "wake-domain":
         if (state === "running") return;
-        if (state !== "paused") throw notNow(guest, "is off and cannot go on");
+        if (state !== "paused") throw notNow(guest, "is off and cannot be resumed");
         mayBegin();
         return this.#power("PowerOnVM_Task", guest);
       case "suspend-domain":
@@ -207,7 +207,7 @@ class VsphereHypervisor implements Hypervisor {
   /** vSphere starts nothing paused: the guest runs for a moment until it is suspended. */
   async #start(guest: ListedGuest, { paused }: StepOf<"start-domain">): Promise<void> {
     const { state } = guest;
-    if (state !== "shutoff" && (state === "paused") !== paused) throw notNow(guest, "is on already");
+    if (state !== "shutoff" && (state === "paused") !== paused) throw notNow(guest, "is already on");
     if (state !== "shutoff") return;
     await this.#power("PowerOnVM_Task", guest);
     if (paused) await this.#power("SuspendVM_Task", guest);
@@ -269,7 +269,7 @@ class VsphereHypervisor implements Hypervisor {
     if (!isThere && step.kind === "stop-network") return;
     if (!isThere) throw new AgentError("NOT_FOUND", `vSphere has no virtual switch called '${step.network}'`);
     if (step.kind === "start-network" || (step.kind === "set-network-autostart" && step.autostart)) return;
-    throw new AgentError("OPERATION_INVALID", `'${step.network}' is active for as long as it is there`);
+    throw new AgentError("OPERATION_INVALID", `'${step.network}' is active as long as it exists`);
   }
 }
 

@@ -32,7 +32,7 @@ export function readTarget(uri: string): VsphereTarget {
   if (url === undefined || !["esx:", "vpx:"].includes(url.protocol) || url.hostname === "")
     throw refused(uri, "it names no host", "write esx://HOST/");
   if (url.username !== "" || url.password !== "")
-    throw refused(uri, "a login does not belong into a URI", `put user and password into ${loginFileDefault}`);
+    throw refused(uri, "a URI must not contain a login", `put user and password into ${loginFileDefault}`);
   const unknown = [...url.searchParams.keys()].find((name) => !parameters.includes(name));
   if (unknown !== undefined) throw refused(uri, `"${unknown}" is not known`, `parameters are ${parameters.join(", ")}`);
   const [datacenter, compute, more] = url.pathname.split("/").filter(Boolean).map(decodeURIComponent);
@@ -57,14 +57,14 @@ function trustOf(uri: string, wanted: URLSearchParams): VsphereTrust {
   if (fingerprint !== null && fingerprint !== undefined) {
     const digits = fingerprint.replaceAll(":", "").toUpperCase();
     if (/^[0-9A-F]{64}$/.test(digits)) return { kind: "fingerprint", sha256: digits.match(/../g)?.join(":") ?? "" };
-    throw refused(uri, "its fingerprint is no SHA-256 sum", "write 64 hexadecimal digits");
+    throw refused(uri, "its fingerprint is not a SHA-256 digest", "write 64 hexadecimal digits");
   }
   if (unchecked === "1") return { kind: "unchecked" };
   if (ca === null || ca === undefined) return { kind: "authority" };
   try {
     return { kind: "authority", authorities: readFileSync(ca, "utf8") };
   } catch (cause) {
-    throw refused(uri, `its authority cannot be read: ${reasonOf(cause)}`, "name a file with certificates (PEM)");
+    throw refused(uri, `its CA file cannot be read: ${reasonOf(cause)}`, "name a file with certificates (PEM)");
   }
 }
 

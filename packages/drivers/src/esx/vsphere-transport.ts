@@ -108,7 +108,8 @@ function refusalOf(socket: TLSSocket, { host, port, trust }: VsphereTarget): Age
     "HYPERVISOR_UNREACHABLE",
     `the certificate of ${host}:${port} is not trusted: ${why}. Its fingerprint is ${fingerprint256}`,
     {
-      remedy: "add ca=FILE with its authority to the URI, or fingerprint=... once you have seen it on the host itself",
+      remedy:
+        "add ca=FILE with its CA certificate to the URI, or fingerprint=... after verifying it on the host itself",
     },
   );
 }

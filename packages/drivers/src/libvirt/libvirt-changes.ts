@@ -69,7 +69,7 @@ export class LibvirtChanges {
       if (this.#asking === opening) this.#asking = undefined;
       void opening.then((connection) => connection.close()).catch(() => {});
       if (!isLibvirtCode(error, "DEADLINE")) throw error;
-      throw new AgentError("OPERATION_FAILED", `the guest's own process does not answer`, { cause: error });
+      throw new AgentError("OPERATION_FAILED", "the guest's process is not responding", { cause: error });
     }
   }
 

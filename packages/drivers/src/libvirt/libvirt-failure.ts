@@ -37,7 +37,9 @@ export function libvirtFailure(error: unknown): AgentError {
 export function unreachable(uri: string, error: unknown): AgentError {
   if (!(error instanceof LibvirtError)) throw error;
   const remedy =
-    error.code === "CONNECT_FAILED" ? "start libvirtd, or set the URI of this type in the configuration" : undefined;
+    error.code === "CONNECT_FAILED"
+      ? "start libvirtd (virtqemud with modular daemons), or set the URI of this type in the configuration"
+      : undefined;
   return new AgentError("HYPERVISOR_UNREACHABLE", `${uri}: ${error.message}`, {
     cause: error,
     ...(remedy !== undefined && { remedy }),

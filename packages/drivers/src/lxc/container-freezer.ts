@@ -40,7 +40,7 @@ function change(group: ContainerGroup, frozen: boolean): void {
   try {
     setFrozen(group, frozen);
   } catch (cause) {
-    const what = frozen ? "cannot be paused" : "cannot go on";
+    const what = frozen ? "cannot be paused" : "cannot be resumed";
     throw new AgentError("OPERATION_FAILED", `'${group.name}' ${what}: ${reasonOf(cause)}`, { cause });
   }
 }

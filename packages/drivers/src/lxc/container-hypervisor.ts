@@ -79,7 +79,7 @@ export class ContainerHypervisor extends BehindLibvirt {
     const running = this.#groupOf(step.domain);
     if (running === undefined) await this.libvirt.perform({ ...step, paused: false, discardSave: false });
     else if (step.paused !== (freezerState(running) === "frozen"))
-      throw new AgentError("OPERATION_INVALID", `'${step.domain}' runs already`);
+      throw new AgentError("OPERATION_INVALID", `'${step.domain}' is already running`);
     if (step.paused) await this.#suspend({ ...step, kind: "suspend-domain" });
   }
 
@@ -109,7 +109,7 @@ export class ContainerHypervisor extends BehindLibvirt {
       if (refusal !== undefined && !isOverdue && !hasEnded) throw refusal;
       if (refusal === undefined && step.askOnly === true) return;
     } else if (step.askOnly === true)
-      throw new AgentError("ABORTED", `'${step.domain}' is paused and hears no request`);
+      throw new AgentError("ABORTED", `'${step.domain}' is paused and cannot respond to the request`);
     return this.#destroy({ ...step, kind: "destroy-domain" });
   }
 
@@ -133,7 +133,7 @@ export class ContainerHypervisor extends BehindLibvirt {
       const left = this.#groupOf(step.domain);
       if (left === undefined && refusal === undefined) return;
       if ((left !== undefined && !killContainer(left)) || performance.now() > endMs)
-        throw refusal ?? new AgentError("OPERATION_FAILED", `the kernel refuses to end '${step.domain}'`);
+        throw refusal ?? new AgentError("OPERATION_FAILED", `the kernel refused to kill '${step.domain}'`);
     }
   }
 

@@ -40,7 +40,7 @@ export class XenHypervisor extends BehindLibvirt {
 
   override domainXml: Hypervisor["domainXml"] = async (names, view, options) => {
     const answers = await this.libvirt.domainXml(names, view, options);
-    const why = "it was made with xl, and libvirt has no definition of it: `virsh define` it, or shut it down once";
+    const why = "it was created with xl, and libvirt has no definition of it: `virsh define` it, or shut it down once";
     const strays = this.#strays.filter((name) => names.includes(name) && !answers.texts.has(name));
     return { ...answers, refused: new Map([...answers.refused, ...strays.map((name) => [name, why] as const)]) };
   };

@@ -115,7 +115,11 @@ export class LanDiscovery {
     if (news.length === 0) return;
     this.#found.set(member.peerId, [...new Set([...news, ...known])].slice(0, addressesMax));
     tally.count("discovered", news.length);
-    tally.info("discovered", `${member.hostId} answers at ${news.join(", ")} on the local network`, member.hostId);
+    tally.info(
+      "discovered",
+      `${member.hostId} was discovered at ${news.join(", ")} on the local network`,
+      member.hostId,
+    );
   }
 }
 

@@ -48,7 +48,7 @@ export class CloneGuard {
     );
     if (kept.at === refused.at) return;
     const ofSecond = connections(member).filter(({ remoteAddr }) => hostOf(remoteAddr) === refused.at);
-    cut(ofSecond, "another machine with the same key was there first");
+    cut(ofSecond, "another machine with the same key connected first");
   }
 
   /** Whether a connection is of the second machine. */

@@ -5,7 +5,7 @@ import type { PeerTiming } from "../peer-timing.ts";
 import { type Arrival, arrivalAt, type KernelAcks, readKernelAcks } from "./kernel-acks.ts";
 import type { PeerRecord } from "./peer-record.ts";
 
-const silence = "cut for its silence";
+const silence = "closed because the peer stopped responding";
 
 export interface SilentLinksParts {
   readonly timing: Pick<PeerTiming, "suspectMs" | "keptMs">;

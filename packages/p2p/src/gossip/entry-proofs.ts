@@ -75,7 +75,7 @@ export class EntryProofs {
     }
     this.#tally.warn(
       "bad-proof",
-      `an entry of ${entry.origin} passed on by ${from} is not signed by ${entry.origin}`,
+      `an entry of ${entry.origin} relayed by ${from} is not signed by ${entry.origin}`,
       from,
     );
     return false;

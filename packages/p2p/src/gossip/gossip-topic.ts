@@ -108,7 +108,7 @@ export class GossipTopic {
     const decoded = decodeFrame(bytes, batchSchema);
     if (decoded.kind !== "ok") {
       const why = decoded.kind === "malformed" ? decoded.reason : "above the limit";
-      tally.warn(decoded.kind, `a gossip batch of ${member.hostId} does not fit: ${why}`, member.hostId);
+      tally.warn(decoded.kind, `a gossip batch from ${member.hostId} is invalid: ${why}`, member.hostId);
       return undefined;
     }
     if (decoded.value.origin === member.hostId) return decoded.value;
@@ -137,7 +137,7 @@ export class GossipTopic {
     }
     if (!this.#events.isAllowed(member, message.data.length)) {
       // Not rejected: an honest host's batches are pulled later, at the pace of the pulls.
-      tally.warn("flooded", `${member.hostId} publishes too much`, member.hostId);
+      tally.warn("flooded", `${member.hostId} exceeds the gossip rate limit`, member.hostId);
       return TopicValidatorResult.Ignore;
     }
     const batch = this.read(member, message.data);

@@ -38,7 +38,7 @@ export function readKeyFile(path: string, kind: KeyFileKind): Uint8Array | undef
   const [head, body, sum, ...rest] = text.trimEnd().split(" ");
   const raw = Buffer.from(body ?? "", "base64");
   if (head !== kind.header || rest.length > 0 || raw.length !== rawBytes || sum !== checksum(raw)) {
-    throw new AgentError("STATE_FILE_CORRUPT", `${path} is not a whole ${kind.noun}`, { remedy: kind.remedy });
+    throw new AgentError("STATE_FILE_CORRUPT", `${path} is not a complete ${kind.noun}`, { remedy: kind.remedy });
   }
   return raw;
 }
@@ -92,7 +92,9 @@ function readPrivateFile(path: string, { noun }: KeyFileKind): string | undefine
     if ((mode & 0o077) !== 0) {
       const text = mode.toString(8).padStart(4, "0");
       const message = `${path} has mode ${text}: others may have read this private ${noun}`;
-      throw new AgentError("STATE_FILE_CORRUPT", message, { remedy: `chmod 0600 ${path} if no other user has` });
+      throw new AgentError("STATE_FILE_CORRUPT", message, {
+        remedy: `run chmod 0600 ${path} if no other user has read it`,
+      });
     }
     return readFileSync(file, "utf8");
   } finally {

@@ -31,7 +31,7 @@ export class MemberList {
     this.#byHost = new Map(this.others.map((member) => [member.hostId, member]));
     this.#byPeer = new Map(this.others.map((member) => [member.peerId, member]));
     if (this.#byHost.size !== this.others.length || this.#byPeer.size !== this.others.length) {
-      throw new AgentError("CONFIG_INVALID", "a host or a peer id stands twice on the member list");
+      throw new AgentError("CONFIG_INVALID", "a host or a peer id appears twice on the member list");
     }
     this.#selfPeer = self.peerId;
     const own = members.find(({ peerId }) => peerId === self.peerId);

@@ -121,7 +121,7 @@ export class Dialler {
       tally.count("dial-failed");
       if (signal.aborted) attempt.timeouts += 1;
       if (isWrongKey(error)) {
-        const text = `the machine that answers at ${member.hostId}'s address has another key`;
+        const text = `the machine at ${member.hostId}'s address has a different key`;
         tally.warn("wrong-key", text, member.hostId);
         pauseMs = hopelessPauseMs;
       } else if (nameOf(error) === "UnsupportedProtocolError") {

@@ -208,7 +208,7 @@ export class PeerLink {
   /** Asked before anything is decoded, so that a flood costs as little as it can. */
   #isAllowed(bytes: Uint8Array): boolean {
     if (this.#events.isAllowed(this, bytes.length)) return true;
-    this.#parts.tally.warn("flooded", `${this.member.hostId} sends too much`, this.member.hostId);
+    this.#parts.tally.warn("flooded", `${this.member.hostId} exceeds the message rate limit`, this.member.hostId);
     return false;
   }
 
@@ -217,10 +217,10 @@ export class PeerLink {
     if (hello === undefined) {
       this.end();
     } else if (hello.fleet !== this.#parts.fleet) {
-      this.#parts.tally.warn("wrong-fleet", `${hostId} says that it belongs to fleet ${hello.fleet}`, hostId);
+      this.#parts.tally.warn("wrong-fleet", `${hostId} claims to belong to fleet ${hello.fleet}`, hostId);
       this.end();
     } else if (hello.host !== hostId) {
-      this.#parts.tally.warn("malformed", `${hostId} calls itself ${hello.host}`, hostId);
+      this.#parts.tally.warn("malformed", `${hostId} identifies as ${hello.host}`, hostId);
       this.end();
     } else {
       this.#hello = hello;

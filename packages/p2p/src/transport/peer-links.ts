@@ -80,7 +80,7 @@ export class PeerLinks {
     const inTurns = pauseMs > this.#parts.timing.beatMs;
     for (const [slot, link] of this.all().entries()) {
       if (link.hello === undefined && nowMs - link.openedMs > this.#parts.greetMs) {
-        link.end(new AgentError("ABORTED", `${link.member.hostId} did not greet`));
+        link.end(new AgentError("ABORTED", `${link.member.hostId} did not send a greeting`));
       }
       link.beat({ pauseMs, phase: inTurns ? slot / this.#links.size : 0 });
     }

@@ -77,7 +77,7 @@ export class StreamGuard {
 
   async #cut(member: Member, lack: string, connections: readonly Connection[]): Promise<void> {
     await this.#parts.diagnose(member);
-    this.#parts.tally.warn("guard-cut", `${member.hostId} is connected without ${lack}: dialled anew`, member.hostId);
+    this.#parts.tally.warn("guard-cut", `${member.hostId} is connected without ${lack}: reconnecting`, member.hostId);
     for (const connection of connections) connection.abort(new AgentError("ABORTED", `without ${lack}`));
   }
 }

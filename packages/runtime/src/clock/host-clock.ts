@@ -54,7 +54,7 @@ function disagreement(first: Now, second: Now): string {
   const ahead = (second.bootMs - second.monoMs).toFixed(0);
   return (
     `the clocks of this machine disagree: in the same time boot-time advanced ${boot} ms and monotonic ${mono} ms; ` +
-    `boot-time is ${ahead} ms ahead (it is never behind on a sound machine)`
+    `boot-time is ${ahead} ms ahead (it is never behind on a healthy machine)`
   );
 }
 
@@ -75,7 +75,7 @@ class CheckedClock implements HostClock {
         "CLOCK_UNUSABLE",
         `a clock went backwards: from ${before} (boot-time, monotonic) to ${after}`,
         {
-          remedy: "check the host's time source; no deadline can be kept with it",
+          remedy: "check the host's time source; lease deadlines cannot be enforced with it",
         },
       );
     }

@@ -12,7 +12,7 @@ export type PartialAgentConfig = {
 const absolutePath = z.string().startsWith("/", "an absolute path is needed");
 const address = z
   .string()
-  .regex(/^\/(ip4|ip6|dns|dns4|dns6)\/[^/]+\/tcp\/\d{1,5}$/, "an address is like /ip4/192.0.2.7/tcp/7946");
+  .regex(/^\/(ip4|ip6|dns|dns4|dns6)\/[^/]+\/tcp\/\d{1,5}$/, "an address such as /ip4/192.0.2.7/tcp/7946 is needed");
 const onIsolated = z.string().transform((text, context): OnIsolated => {
   const parsed = parseOnIsolated(text);
   if (parsed !== undefined) return parsed;
@@ -48,7 +48,7 @@ export const agentFileShape = {
   disk_fence: z.string().regex(diskFencePattern, diskFenceNeeds).optional(),
   http_listen: z
     .string()
-    .regex(/^$|^[^\s]+:\d{1,5}$/, "host:port is needed, or an empty text to turn it off")
+    .regex(/^$|^[^\s]+:\d{1,5}$/, "host:port is needed, or an empty string to turn it off")
     .optional(),
   http_names: z.array(z.string().regex(/^[\w.-]{1,253}$/, "a host name without a port is needed")).optional(),
   pass_period: z.number().min(1).max(86_400).optional(),

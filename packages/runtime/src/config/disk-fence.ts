@@ -16,10 +16,10 @@ export function diskFenceFault(setting: string): string | undefined {
   if (diskFenceOf(setting) !== "command") return undefined;
   const [file = ""] = setting.split(" ");
   try {
-    if (!statSync(file).isFile()) return `${file} is no file`;
+    if (!statSync(file).isFile()) return `${file} is not a file`;
     accessSync(file, constants.X_OK);
     return undefined;
   } catch (error) {
-    return (error as NodeJS.ErrnoException).code === "EACCES" ? `${file} may not be executed` : `${file} is not there`;
+    return (error as NodeJS.ErrnoException).code === "EACCES" ? `${file} is not executable` : `${file} does not exist`;
   }
 }

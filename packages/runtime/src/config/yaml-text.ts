@@ -19,7 +19,9 @@ export function readYaml(file: string, text: string): YamlRead {
   };
   const mistakes = document.errors.map((error) => `${at(error.pos[0])}: ${firstLine(error.message)}`);
   mistakes.push(
-    ...unknownAliases(document).map(({ offset, name }) => `${at(offset)}: no anchor &${name} stands before *${name}`),
+    ...unknownAliases(document).map(
+      ({ offset, name }) => `${at(offset)}: alias *${name} has no preceding anchor &${name}`,
+    ),
   );
   if (mistakes.length > 0) return { ok: false, findings: mistakes };
   keepKeysAsWritten(document);

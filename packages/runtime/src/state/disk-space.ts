@@ -33,11 +33,11 @@ export function spaceProblem(directory: string, space: DiskSpace): string | unde
   const { freeBytes, totalBytes, freeFiles } = space;
   const isOfFiles = freeFiles !== undefined && freeFiles < lowFiles;
   const left = isOfFiles
-    ? `${freeFiles} more files can be made`
+    ? `${freeFiles} more files can be created`
     : `${inMebibytes(freeBytes)} of ${inMebibytes(totalBytes)} are free`;
   const where = `where Berth keeps its state (${directory})`;
-  if (verdict === "low") return `the disk is nearly full ${where}: ${left}; make room there`;
-  return `the disk is full ${where}: ${left}. Guests run on, and Berth writes into room that it kept, which does not last for ever: make room there`;
+  if (verdict === "low") return `the disk is nearly full ${where}: ${left}; free space there`;
+  return `the disk is full ${where}: ${left}. Guests keep running, and Berth is using its limited reserve: free space there`;
 }
 
 function inMebibytes(bytes: number): string {

@@ -31,7 +31,7 @@ export async function acquireFileLock(path: string, waitMs = defaultWaitMs): Pro
       removeStale(path, held);
     } else if (performance.now() >= deadline) {
       throw new AgentError("STATE_FILE_LOCKED", `${path} is held by process ${holderOf(held)}`, {
-        remedy: "wait for that process to end, or end it",
+        remedy: "wait for that process to exit, or stop it",
       });
     } else {
       await delay(retryMs);

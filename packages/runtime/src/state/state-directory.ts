@@ -16,6 +16,6 @@ export function stateFileError(path: string, error: unknown): unknown {
   if (!(error instanceof Error) || error instanceof AgentError || !("syscall" in error)) return error;
   return new AgentError("STATE_FILE_UNAVAILABLE", `the state file ${path} cannot be used: ${error.message}`, {
     cause: error,
-    remedy: "name another directory with --state-dir, or run as a user who may write there",
+    remedy: "specify another directory with --state-dir, or run as a user who can write there",
   });
 }

@@ -16,7 +16,7 @@ export function noFailover({ guests }: FleetLook): Found | undefined {
       `${name} ${host === null ? "cannot start" : `cannot leave ${host}`}; ${blockedText(failover)}`,
   );
   return {
-    headline: `${listed(names)} ${verb(names, "has", "have")} no host to fail over to`,
+    headline: `${listed(names)} ${verb(names, "has", "have")} no failover host`,
     lines: atMost(lines),
     guests: names,
     command: `berth explain guest/${first.name} --on ${first.failover.obstacles[0]?.host}`,

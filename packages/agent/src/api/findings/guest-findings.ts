@@ -21,11 +21,14 @@ export function runsTwice({ status, guests }: FleetLook): Found | undefined {
   // Gossip mode promises that there is a copy, and ends the second one by itself.
   const endsItself = copies.every((same) => same.length > 0 && same.every(({ mode }) => mode === "gossip"));
   return {
-    headline: `${listed(names)} ${verb(names, "runs", "run")} twice${where}`,
+    headline: `${listed(names)} ${verb(names, "runs", "run")} on more than one host${where}`,
     lines: atMost(lines),
     guests: names,
     ...(endsItself
-      ? { level: "itself" as const, what_to_do: "Nothing: in gossip mode one of the copies ends by itself." }
+      ? {
+          level: "itself" as const,
+          what_to_do: "No action needed: in gossip mode one of the copies stops automatically.",
+        }
       : stray !== undefined && stray.host !== null && { on: stray.host, command: `virsh suspend ${stray.name}` }),
   };
 }
@@ -64,7 +67,7 @@ export function sharesUuid({ guests }: FleetLook): Found | undefined {
 export function crashes({ guests }: FleetLook): Found | undefined {
   return ailing(
     guests.filter(({ condition }) => condition === "crashing" || condition === "crashed"),
-    ["does not stay up", "do not stay up"],
+    ["keeps crashing", "keep crashing"],
   );
 }
 
@@ -126,7 +129,7 @@ export function runsNowhere(look: FleetLook): Found | undefined {
       ? {
           level: "itself" as const,
           headline: `${listed(names)} ${verb(names, "starts", "start")} on another host`,
-          what_to_do: "Nothing: other hosts start what the silent one had.",
+          what_to_do: "No action needed: the guests of the unreachable host are failing over.",
         }
       : { command: `berth explain guest/${names[0]}` }),
   };
@@ -140,14 +143,14 @@ export function mayRunNowhere(look: FleetLook): Found | undefined {
   const { free_after_seconds: freeS = 5 } = look.status.lease;
   const staysOff = look.guests.some(({ name, failover }) => isBlocked(failover) && names.includes(name));
   return {
-    headline: `${plural(names.length, "guest")} of silent hosts may run nowhere`,
+    headline: `${plural(names.length, "guest")} of unreachable hosts may be down`,
     lines: atMost(unsure.map(notRunningText)),
     guests: names,
     ...(isTakeoverDue(look) && !staysOff
       ? {
           level: "itself" as const,
-          headline: `${listed(names)} ${verb(names, "moves", "move")} to other hosts`,
-          what_to_do: `Nothing: they start elsewhere once it is certain that they are paused, ${Math.ceil(freeS)} s after the silence began.`,
+          headline: `${listed(names)} ${verb(names, "is", "are")} failing over to other hosts`,
+          what_to_do: `No action needed: they start elsewhere once their host can be fenced, ${Math.ceil(freeS)} s after it became unreachable.`,
         }
       : { command: `berth explain guest/${names[0]}` }),
   };
@@ -170,10 +173,10 @@ export function runsForWantOfAnother({ status }: FleetLook): Found | undefined {
   if (found.length === 0) return undefined;
   const names = found.map(({ name }) => name);
   return {
-    headline: `${listed(names)} ${verb(names, "stays", "stay")} where policy does not want ${verb(names, "it", "them")}: no other host could take ${verb(names, "it", "them")}`,
+    headline: `${listed(names)} ${verb(names, "stays", "stay")} outside ${verb(names, "its", "their")} host class: no other host could take ${verb(names, "it", "them")}`,
     lines: atMost(
       found.map(({ name, host, class: hostClass }) => {
-        return `${name}: class ${hostClass} does not hold on ${host}, and no other host that is heard could take it`;
+        return `${name}: class ${hostClass} is not defined on ${host}, and no other reachable host could take it`;
       }),
     ),
     guests: names,

@@ -31,11 +31,11 @@ export function endsUnheard({ status }: FleetLook): Found | undefined {
   );
   if (due.length === 0) return undefined;
   return {
-    headline: `The hold ends soon, and ${listed(due.map(({ name }) => name))} ${verb(due, "is", "are")} not heard`,
+    headline: `The hold ends soon, and ${listed(due.map(({ name }) => name))} ${verb(due, "is", "are")} unreachable`,
     lines: atMost(
       due.map(
         ({ name, held_until: until = "" }) =>
-          `at ${timeOfDay(until)} the guests of ${name} pause, and hosts with a majority take them over`,
+          `at ${timeOfDay(until)} the guests of ${name} pause and fail over to hosts that have quorum`,
       ),
     ),
   };
@@ -68,6 +68,6 @@ export function waitsForHeldHost(look: FleetLook): Found | undefined {
     const how = host.state === "up" ? `${host.name} is back without a lease:` : `if ${host.name} is dead,`;
     return `${how} ${listed(names)} ${verb(names, "waits", "wait")} until ${timeOfDay(host.held_until ?? "")}`;
   });
-  const headline = `Guests of ${listed(hosts.map(({ name }) => name))} are not seen running, and the hold keeps others from taking them`;
+  const headline = `Guests of ${listed(hosts.map(({ name }) => name))} may be down, and the hold prevents failover`;
   return { headline, lines: atMost(lines), guests: [...waiting.keys()] };
 }

@@ -14,14 +14,14 @@ export function noLease({ status }: FleetLook): Found | undefined {
   const { host, lease } = status;
   if (status.holds !== undefined && lease.voters_heard >= lease.voters_needed)
     return {
-      headline: `${host} has no lease, although the voters answer`,
+      headline: `${host} has no lease, although the voters are reachable`,
       lines: [leaseText(status)],
-      what_to_do: `If ${host} crashed in a hold, the long lease of its former self still runs. \`berth confirm-dead ${host}\` ends it.`,
+      what_to_do: `If ${host} crashed during a hold, the extended lease of its previous incarnation is still valid. \`berth confirm-dead ${host}\` ends it.`,
     };
   return {
     headline: `${host} has no lease; its guests are paused`,
-    lines: [leaseText(status), "what is protected here is paused until a majority of the voters answers"],
-    what_to_do: `${host} hears ${lease.voters_heard} of ${plural(lease.voters_total, "voter")}: look at the network between them. The other side may run these guests by now.`,
+    lines: [leaseText(status), "protected guests on this host stay paused until quorum returns"],
+    what_to_do: `${host} reaches ${lease.voters_heard} of ${plural(lease.voters_total, "voter")}: check the network between them. These guests may already have failed over.`,
   };
 }
 
@@ -34,15 +34,15 @@ export function noSpareVoter({ status }: FleetLook): Found | undefined {
   const heard = voters.length - lost.length;
   if (lost.length === 0) return oneVoter({ status, guests: [] });
   if (heard > needed) return undefined;
-  const count = `${listed(lost)} ${verb(lost, "is", "are")} silent: ${heard} of ${plural(voters.length, "voter")} ${heard === 1 ? "is" : "are"} left, and ${needed} are needed`;
+  const count = `${listed(lost)} ${verb(lost, "is", "are")} unreachable: ${heard} of ${plural(voters.length, "voter")} ${heard === 1 ? "is" : "are"} left, and ${needed} are needed`;
   if (heard < needed && status.holds?.some(({ subject }) => subject === "fleet") === true)
-    return { headline: "The voters have no majority: guests run until the hold ends", lines: [count] };
+    return { headline: "No quorum: guests run until the hold ends", lines: [count] };
   // Without a majority the hosts have no lease, and say so; a witness needs none, and says it here.
   if (heard < needed)
     return status.hypervisor_host
       ? undefined
-      : { headline: "The voters have no majority: guests are paused", lines: [count], level: "now" };
-  return { headline: "One more failure would stop the fleet", lines: [count] };
+      : { headline: "No quorum: guests are paused", lines: [count], level: "now" };
+  return { headline: "One more voter failure would lose quorum", lines: [count] };
 }
 
 /** Two hosts alone have one voter between them: always so, and so never alarming. */
@@ -53,8 +53,8 @@ function oneVoter({ status }: FleetLook): Found | undefined {
   if (status.lease.voters_total !== 1 || status.hosts.length !== 2 || others.length !== 1) return undefined;
   return {
     headline: `If ${voter} fails, the guests of ${others[0]} pause too`,
-    lines: [`${voter} has the only vote`],
-    what_to_do: "A witness on any third machine mends that: `berth token create`, then `berth witness` there.",
+    lines: [`${voter} is the only voter`],
+    what_to_do: "Add a witness on any third machine: run `berth token create`, then `berth witness` on that machine.",
     level: "note",
     isQuiet: true,
   };
@@ -65,24 +65,26 @@ const isSilent = ({ state }: HostItem): boolean => state !== "up";
 const isCutFrom = (host: HostItem): boolean =>
   isSilent(host) && host.heard_by.length > 0 && (host.age_seconds ?? 0) >= hearsaySeconds;
 
-/** Hosts that no other host hears. */
+/** Hosts that no other host can reach. */
 export function silentHosts({ status }: FleetLook): Found | undefined {
   const gone = status.hosts.filter((host) => isSilent(host) && !isCutFrom(host));
   const cut = new Set(status.hosts.filter(isCutFrom).map(({ name }) => name));
-  // Who is said to hear it said so before it fell silent.
+  // Those reports date from before it became unreachable.
   const unheard = status.unheard
     .filter(({ host }) => !cut.has(host))
-    .map(({ reason }) => reason.replace(/, .* can hear it$/, ""));
+    .map(({ reason }) => reason.replace(/, reachable from .*$/, ""));
   const lines = [...unheard, ...alone(status)];
   if (lines.length === 0) return undefined;
   const names = gone.map(({ name }) => name);
   const [first] = gone;
   return {
     headline:
-      names.length === 0 ? `${status.host} hears no other host` : `${listed(names)} ${verb(names, "is", "are")} silent`,
+      names.length === 0
+        ? `${status.host} cannot reach any other host`
+        : `${listed(names)} ${verb(names, "is", "are")} unreachable`,
     lines,
     ...(names.length > 1 && {
-      what_to_do: "Several at once: look at the network first. A host that is back joins by itself.",
+      what_to_do: "Several hosts are unreachable: check the network and firewalls first. They rejoin automatically.",
     }),
     ...(first !== undefined && { command: reachCommand(first) }),
   };
@@ -100,7 +102,7 @@ export function cutLinks({ status }: FleetLook): Found | undefined {
   if (cut.length === 0) return undefined;
   const names = cut.map(({ name }) => name);
   return {
-    headline: `${status.host} and ${listed(names)} do not hear each other`,
+    headline: `${status.host} and ${listed(names)} cannot reach each other`,
     lines: cut.map(({ state_reason: reason, name }) => reason ?? name),
     command: `berth peers`,
   };
@@ -113,9 +115,9 @@ export function cutLinks({ status }: FleetLook): Found | undefined {
 function alone({ host, peers, fleet, up_seconds }: FleetLook["status"]): readonly string[] {
   if (peers.total === 0 || peers.up > 0 || up_seconds < aloneSeconds) return [];
   return [
-    `no other host is heard: ${host} is cut off, or the hosts have new addresses, or another machine has its key, or it was removed from fleet ${fleet}`,
-    "new addresses: `peer_addresses` in the configuration of each host says where the host with the fleet key is now; the agents then learn the rest",
-    `\`berth fleet members\` on another host tells whether ${host} still belongs to the fleet; do not leave it before`,
+    `no other host is reachable: ${host} is partitioned, the hosts have new addresses, another machine uses its key, or it was removed from fleet ${fleet}`,
+    "if addresses changed, set `peer_addresses` on each host to the address of the host with the fleet key; the agents discover the others",
+    `run \`berth fleet members\` on another host to check whether ${host} is still a member before you leave the fleet`,
   ];
 }
 
@@ -140,7 +142,7 @@ export function troubledHosts({ status: { troubles = [] } }: FleetLook): Found |
   if (others.length === 0) return undefined;
   const names = [...new Set(others.map(({ host }) => host))];
   return {
-    headline: `${listed(names)} ${verb(names, "is", "are")} in trouble`,
+    headline: `${listed(names)} ${verb(names, "reports", "report")} a problem`,
     lines: [...Map.groupBy(others, ({ text }) => text)].map(([text, group]) => {
       return `${group.map(({ host }) => host).join(", ")}: ${text}`;
     }),
@@ -159,7 +161,7 @@ export function weakenedPromise({ status }: FleetLook): Found | undefined {
   if (lines.length === 0) return undefined;
   const names = [...new Set(pairs.map(({ name }) => name))];
   const where = names.length === 0 ? "" : ` on ${listed(names)}`;
-  return { headline: `"On one host only" is weaker than it could be${where}`, lines };
+  return { headline: `Split-brain protection is weakened${where}`, lines };
 }
 
 /** In gossip mode a side that is not heard may run its own copy. */
@@ -178,10 +180,10 @@ export function silentHypervisors({ status }: FleetLook): Found | undefined {
   const [first] = names;
   if (first === undefined) return undefined;
   return {
-    headline: `The hypervisor of ${listed(names)} does not answer`,
+    headline: `The hypervisor of ${listed(names)} is not responding`,
     lines: [
-      ...(isSilentHere ? [hypervisor.problem ?? "no reason is known"] : []),
-      ...others.map(({ name }) => `${name} says so of its own`),
+      ...(isSilentHere ? [hypervisor.problem ?? "reason unknown"] : []),
+      ...others.map(({ name }) => `reported by ${name}`),
     ],
     on: first,
     command: "systemctl status libvirtd",
@@ -195,7 +197,7 @@ export function deadMan({ status }: FleetLook): Found | undefined {
   const isOverdue = lease.held && sign.expired === true && status.policy.generation > 0;
   if (!runsGuests || (sign.sign === "alive" && !isOverdue)) return undefined;
   return {
-    headline: `The dead-man of ${host} ${sign.sign === "alive" ? "stops its guests" : `is ${sign.sign}`}`,
+    headline: `The dead-man of ${host} ${sign.sign === "alive" ? "is stopping its guests" : `is ${sign.sign}`}`,
     lines: [deadManText(status)],
     on: host,
     command: "systemctl status berth-dead-man",
@@ -207,8 +209,10 @@ export function draining({ status, guests: items }: FleetLook): Found | undefine
   const busy = status.hosts.filter(
     ({ draining: drains, guests, self }) => !self && drains === true && (guests ?? 0) > 0,
   );
-  const here = status.draining ? ["this host gives its guests up and takes none; `berth undrain` ends it"] : [];
-  const lines = [...here, ...busy.map(({ name, guests }) => `${name} hands its guests over; ${guests} to go`)];
+  const here = status.draining
+    ? ["this host is moving its guests away and accepts none; `berth undrain` ends the drain"]
+    : [];
+  const lines = [...here, ...busy.map(({ name, guests }) => `${name} is draining; ${guests} left`)];
   if (lines.length === 0) return undefined;
   const waiting = new Map(items.flatMap(({ name, here }) => (here?.drain_waits ? [[name, here.drain_waits]] : [])));
   if (status.draining && waiting.size > 0)
@@ -224,9 +228,7 @@ export function draining({ status, guests: items }: FleetLook): Found | undefine
   const names = [...(status.draining ? [status.host] : []), ...busy.map(({ name }) => name)];
   const isBusy = busy.length > 0 || left > 0;
   return {
-    headline: isBusy
-      ? `${listed(names)} ${verb(names, "hands its", "hand their")} guests over`
-      : `${listed(names)} is drained`,
+    headline: isBusy ? `${listed(names)} ${verb(names, "is", "are")} draining` : `${listed(names)} is drained`,
     lines,
     level: isBusy ? "itself" : "note",
     isQuiet: !status.draining,

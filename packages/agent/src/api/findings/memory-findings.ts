@@ -5,12 +5,12 @@ import { atMost, type FleetLook, type Found, listed, verb } from "./finding.ts";
 export function noSpareRoom({ status }: FleetLook): Found | undefined {
   const short = status.hosts.flatMap(({ name, no_room_for: lack }) => (lack === undefined ? [] : [{ name, ...lack }]));
   const lines = short.map(({ name, guests, largest, largest_bytes: bytes }) => {
-    return `if ${name} fails, ${largest} (${sizeText(bytes)}) ${guests === 1 ? "has" : `and ${guests - 1} more have`} no room`;
+    return `if ${name} fails, ${largest} (${sizeText(bytes)}) ${guests === 1 ? "fits" : `and ${guests - 1} more fit`} on no other host`;
   });
   const [first] = short;
   return (
     first && {
-      headline: `Memory is short: ${lines[0]}`,
+      headline: `Not enough memory: ${lines[0]}`,
       lines: atMost(lines),
       command: `berth plan --without ${first.name}`,
     }
@@ -24,10 +24,10 @@ export function promisedTwice({ status }: FleetLook): Found | undefined {
   );
   if (over.length === 0) return undefined;
   return {
-    headline: `${listed(over.map(({ name }) => name))} ${verb(over, "has", "have")} promised more memory than there is`,
+    headline: `${listed(over.map(({ name }) => name))} ${verb(over, "has", "have")} overcommitted memory`,
     lines: atMost(
       over.map(({ name, promised_bytes: promised, capacity_bytes: capacity }) => {
-        return `${name}: guests are promised ${sizeText(promised)}, and it has ${sizeText(capacity)} for them`;
+        return `${name}: guests are assigned ${sizeText(promised)}, but its capacity is ${sizeText(capacity)}`;
       }),
     ),
     command: "berth balance --dry-run",

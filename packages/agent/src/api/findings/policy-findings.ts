@@ -7,11 +7,13 @@ export function policyFindings({ status: { policy, host } }: FleetLook): Found |
   if (policy.generation === 0 || (!policy.bad && policy.findings.length === 0)) return undefined;
   const lines = findingLines(policy);
   const [file] = policy.files;
-  const title = policy.bad ? "The newest policy has errors; the one before is in force" : "The policy has findings";
+  const title = policy.bad
+    ? "The newest policy has errors; the previous policy stays in force"
+    : "The policy has warnings or errors";
   return {
     title,
     headline: title,
-    lines: atMost(lines.length === 0 ? ["it could not be loaded"] : lines),
+    lines: atMost(lines.length === 0 ? ["the policy could not be loaded"] : lines),
     on: host,
     ...(!policy.bad && { level: "note" as const }),
     ...(file !== undefined && { command: `berth check ${file}` }),
@@ -23,7 +25,7 @@ export function noPolicy({ status: { policy, hypervisor_host: runsGuests, host }
   if (policy.generation > 0 || !(runsGuests || policy.bad)) return undefined;
   return {
     headline: `No policy is in force on ${host}`,
-    lines: atMost(["nothing is promised by this host", ...findingLines(policy)]),
+    lines: atMost(["this host starts and stops no guests", ...findingLines(policy)]),
   };
 }
 
@@ -39,7 +41,7 @@ export function policiesDiffer({ status: { hosts, policy } }: FleetLook): Found 
     if (problem !== undefined) return [`${name}: ${problem}`];
     if (digest === policy.digest) return [];
     const here = policy.digest.slice(0, 8);
-    return [digest === "" ? `${name} has none in force` : `${name} has ${digest.slice(0, 8)}, this host ${here}`];
+    return [digest === "" ? `${name} has no policy in force` : `${name} has ${digest.slice(0, 8)}, this host ${here}`];
   });
   return lines.length === 0 ? undefined : { headline: "Hosts have different policies", lines };
 }

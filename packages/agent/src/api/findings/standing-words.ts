@@ -6,7 +6,7 @@ import { shortDuration } from "../views/hearing.ts";
 export function leaseText({ lease }: Pick<StatusItem, "lease">): string {
   const { held, remaining_seconds: left, incarnation, voters_heard, voters_needed, voters_total } = lease;
   const all = `${voters_total} voter${voters_total === 1 ? "" : "s"}`;
-  const voters = `${voters_heard} of ${all} answered lately, ${voters_needed} needed`;
+  const voters = `${voters_heard} of ${all} reachable, ${voters_needed} needed`;
   return held
     ? `held, ${leaseLeftText(left)} left, incarnation ${incarnation}; ${voters}`
     : `none, incarnation ${incarnation}; ${voters}`;
@@ -21,11 +21,11 @@ export function leaseLeftText(seconds: number): string {
 export function deadManText({ dead_man: deadMan }: Pick<StatusItem, "dead_man">): string {
   const { sign, expired, watchdog, hypervisor_up } = deadMan;
   if (sign !== "alive")
-    return `${sign}: no guest is started or resumed here until it answers (systemctl status berth-dead-man)`;
+    return `${sign}: no guest is started or resumed here until it responds (systemctl status berth-dead-man)`;
   const notes = [
-    ...(expired === true ? ["its deadline has passed: it stops what is protected"] : []),
+    ...(expired === true ? ["its deadline has passed: it is stopping protected guests"] : []),
     watchdog === "absent" ? "no watchdog device" : `watchdog ${watchdog ?? "unknown"}`,
-    ...(hypervisor_up === false ? ["without its hypervisor connection it can only kill"] : []),
+    ...(hypervisor_up === false ? ["no hypervisor connection, so it can only kill guests"] : []),
   ];
   return `alive, ${notes.join(", ")}`;
 }

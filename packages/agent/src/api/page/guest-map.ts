@@ -75,18 +75,18 @@ function standing(host: HostItem, { status }: PageFacts, count: number): Markup 
     ...(host.held_until === undefined ? [] : ["held"]),
     ...(host.leased === false ? ["no lease"] : []),
     ...(host.draining === true ? [count > 0 ? "draining" : "drained"] : []),
-    ...(host.hypervisor_up === false ? ["libvirt silent"] : []),
+    ...(host.hypervisor_up === false ? ["libvirt not responding"] : []),
   ];
   return html`${counted(count, "guest")}${notes.map((note) => html` <em>${note}</em>`)}`;
 }
 
 function silence(host: HostItem, status: PageFacts["status"]): Markup {
   const age = host.age_seconds;
-  if (age === null) return html`never heard`;
-  if (host.held_until !== undefined) return html`<em>silent ${span(age)}</em> held`;
+  if (age === null) return html`never reached`;
+  if (host.held_until !== undefined) return html`<em>unreachable ${span(age)}</em> held`;
   const { paused_after_seconds: pausedS = 0, free_after_seconds: freeS = 0, held } = status.lease;
-  const stage = age < pausedS ? `lease ends in ${Math.ceil(pausedS - age)} s` : age < freeS ? "lease has ended" : "";
+  const stage = age < pausedS ? `lease expires in ${Math.ceil(pausedS - age)} s` : age < freeS ? "lease expired" : "";
   // On the side that is cut off, nothing is known of the others' leases.
   const isCounted = stage !== "" && (held || !status.hypervisor_host);
-  return html`<em>silent ${span(age)}</em>${isCounted && html` <meter min="0" max="${freeS}" value="${age}">${age} of ${freeS} s</meter> ${stage}`}`;
+  return html`<em>unreachable ${span(age)}</em>${isCounted && html` <meter min="0" max="${freeS}" value="${age}">${age} of ${freeS} s</meter> ${stage}`}`;
 }

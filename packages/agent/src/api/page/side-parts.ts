@@ -17,7 +17,7 @@ export function whatHappened({ entries, status }: PageFacts): Markup {
   const [newest] = told;
   const isQuiet = newest === undefined || nowMs - newest.endMs > hourMs;
   const since = newest === undefined ? status.up_seconds : (nowMs - newest.endMs) / 1000;
-  return html`<section id="story" data-part><h2>What happened</h2>${isQuiet && html`<p>Quiet for ${span(since)}.</p>`}${told.map((one, index) => story(one, nowMs, index === 0 && !isQuiet))}</section>`;
+  return html`<section id="story" data-part><h2>Recent incidents</h2>${isQuiet && html`<p>No incidents for ${span(since)}.</p>`}${told.map((one, index) => story(one, nowMs, index === 0 && !isQuiet))}</section>`;
 }
 
 function story({ startMs, endMs, beats, main, moved }: Outage, nowMs: number, isOpen: boolean): Markup {
@@ -40,27 +40,27 @@ export function whoHearsWhom({ peers }: PageFacts): Markup {
   const table = isSmall
     ? grid(peers)
     : misses.size > 0 &&
-      html`<table class="plain"><thead><tr><th scope="col">Host<th scope="col">does not hear<tbody>${[...misses].map(([whom, who]) => html`<tr><td>${listed(who, 3)}<td>${whom}`)}</table>`;
-  return html`<section id="hears" data-part><h2>Who hears whom</h2><p>${hearingText(peers, misses.size, mute)}${isSmall && peers.length > 1 && " Each line is that host's own word."}</p>${table}</section>`;
+      html`<table class="plain"><thead><tr><th scope="col">Host<th scope="col">Cannot reach<tbody>${[...misses].map(([whom, who]) => html`<tr><td>${listed(who, 3)}<td>${whom}`)}</table>`;
+  return html`<section id="hears" data-part><h2>Connectivity</h2><p>${hearingText(peers, misses.size, mute)}${isSmall && peers.length > 1 && " Each row is reported by that host."}</p>${table}</section>`;
 }
 
 function hearingText(peers: readonly PeerItem[], missing: number, mute: readonly string[]): string {
-  if (peers.length === 1) return "This host is alone in its fleet.";
-  if (missing === 0 && mute.length === 0) return `All ${peers.length} hear each other.`;
-  if (mute.length === 0) return "Every host is heard by another one.";
-  return `No word from ${listed(mute)}: what ${mute.length === 1 ? "it hears" : "they hear"} is unknown.`;
+  if (peers.length === 1) return "This host is the only member of its fleet.";
+  if (missing === 0 && mute.length === 0) return `All ${peers.length} hosts can reach each other.`;
+  if (mute.length === 0) return "Every host is reachable from at least one other.";
+  return `No status from ${listed(mute)}: ${mute.length === 1 ? "its connectivity is" : "their connectivity is"} unknown.`;
 }
 
 function grid(peers: readonly PeerItem[]): Markup | false {
   if (peers.length < 2) return false;
   const isTight = peers.length > 6 || peers.some(({ name }) => name.length > 4);
-  return html`<table class="grid${isTight && " many"}" aria-label="Who hears whom"><thead><tr><th scope="col"><i>says</i>${peers.map(({ name }) => html`<th scope="col">${name}`)}<tbody>${peers.map((row) => html`<tr><th scope="row">${row.name}${peers.map((column) => cell(row, column))}`)}</table>`;
+  return html`<table class="grid${isTight && " many"}" aria-label="Connectivity"><thead><tr><th scope="col"><i>reported by</i>${peers.map(({ name }) => html`<th scope="col">${name}`)}<tbody>${peers.map((row) => html`<tr><th scope="row">${row.name}${peers.map((column) => cell(row, column))}`)}</table>`;
 }
 
 const words = {
   yes: ["●", "hears"],
-  no: ["✕", "does not hear"],
-  lately: ["○", "heard it lately"],
+  no: ["✕", "cannot reach"],
+  lately: ["○", "reached it recently"],
   dunno: ["?", "unknown"],
 } as const;
 
@@ -85,7 +85,7 @@ function hearing({ hears, told_age_seconds: toldAge = null }: PeerItem, column: 
 export function waitingChanges({ pending }: PageFacts): Markup {
   if (pending.length === 0) return html`<section id="pending" data-part hidden></section>`;
   const rest = pending.length - most.changes;
-  return html`<section id="pending" data-part><h2>Changes that wait</h2><table class="plain"><thead><tr><th scope="col">Guest<th scope="col">Change<th scope="col">Until<tbody>${pending
+  return html`<section id="pending" data-part><h2>Pending changes</h2><table class="plain"><thead><tr><th scope="col">Guest<th scope="col">Change<th scope="col">Until<tbody>${pending
     .slice(0, most.changes)
     .map(
       ({ name, what, why, tag }) => html`<tr><th scope="row">${name}<td>${what}<br><small>${why}</small><td>${tag}`,

@@ -48,7 +48,7 @@ function tellAge() {
   const isOld = ageMs > staleMs;
   root.classList.toggle("stale", isOld);
   const seconds = Math.round(ageMs / 1000);
-  notice.textContent = isOld ? `This agent has not answered for ${seconds} s. What you see is old.` : "";
+  notice.textContent = isOld ? `This agent has not responded for ${seconds} s. This page is out of date.` : "";
 }
 
 async function renew() {

@@ -4,10 +4,10 @@ import { counted, html, icon, type Markup, prose, span } from "./markup.ts";
 import type { PageFacts } from "./page-facts.ts";
 
 const words: Readonly<Record<FindingItem["level"] | "well", string>> = {
-  now: "Needs you now",
-  itself: "Berth is on it",
-  today: "Can wait",
-  note: "Good to know",
+  now: "Action required",
+  itself: "Recovering automatically",
+  today: "Needs attention",
+  note: "Information",
   well: "All is well",
 };
 const marks: Readonly<Record<FindingItem["level"] | "well", string>> = {

@@ -37,8 +37,8 @@ function wishStep({ snapshot, guest, known }: Question): ExplainStep | undefined
   const unmet = unmetWishes(snapshot.books(), guest);
   const text =
     unmet.length === 0
-      ? `its wishes are met on ${owner}`
-      : `not met on ${owner}: ${unmet.join(", ")}; wishes count when it is placed, and move no guest`;
+      ? `its affinity rules are met on ${owner}`
+      : `not met on ${owner}: ${unmet.join(", ")}; affinity rules apply at placement and never move a running guest`;
   return { check: "wishes", verdict: "yes", text };
 }
 

@@ -38,7 +38,7 @@ function noPromise({ known, snapshot: { policy, self }, guest, on }: Question): 
     return {
       check: "promise",
       verdict: "no",
-      text: `${what}, and no host of the fleet speaks of a guest of this name`,
+      text: `${what}, and no host in the fleet reports a guest of this name`,
     };
   }
   const others = known.said
@@ -52,13 +52,13 @@ function policyWord({ generation, guarded }: PolicyInForce, self: HostId, guest:
   if (generation === 0) return `${self} has no policy in force`;
   const promise = guarded.find(({ name }) => name === guest);
   if (promise === undefined) return `the policy of ${self} does not name ${guest}`;
-  return `policy promises ${guest} where a class guard or a condition holds that does not on ${self} (${formatPosition(promise.position)})`;
+  return `policy promises ${guest} under a class guard or condition that is false on ${self} (${formatPosition(promise.position)})`;
 }
 
 function promised(promise: EnvironmentPromise, { policy }: AgentSnapshot): ExplainStep {
   const { state, bundle, position } = promise;
   const where = `${formatPosition(position)}, bundle ${bundle}`;
-  const old = policy.bad ? "; the newest policy has errors, so the one before is in force" : "";
+  const old = policy.bad ? "; the newest policy has errors, so the previous one is in force" : "";
   if (state === "delete" || state === "down") {
     return { check: "promise", verdict: "no", text: `policy wants it ${state} everywhere (${where})${old}` };
   }
@@ -72,7 +72,7 @@ function classStep(promise: EnvironmentPromise, { on, snapshot }: Question): Exp
     return {
       check: "class",
       verdict,
-      text: `class ${hostClass} ${hostHolds ? "holds" : "does not hold"} on ${on.host}`,
+      text: `class ${hostClass} ${hostHolds ? "is defined" : "is not defined"} on ${on.host}`,
     };
   }
   if (!on.heard || on.advert === undefined)
@@ -81,20 +81,20 @@ function classStep(promise: EnvironmentPromise, { on, snapshot }: Question): Exp
     return {
       check: "class",
       verdict: "yes",
-      text: `${on.host} says that class ${hostClass} holds there and that it may run it`,
+      text: `${on.host} reports that class ${hostClass} is defined there and that it may run the guest`,
     };
   }
   const others = matchingHosts(promise, snapshot);
-  const where = others.length === 0 ? "no host that is heard may" : `${others.join(", ")} may`;
+  const where = others.length === 0 ? "no reachable host may" : `${others.join(", ")} may`;
   return {
     check: "class",
     verdict: "no",
-    text: `${on.host} does not offer itself for class ${hostClass}: it does not hold there, or hypervisor or image is missing (${where} run it)`,
+    text: `${on.host} is not eligible for class ${hostClass}: the class is not defined there, or the hypervisor or image is missing (${where} run it)`,
   };
 }
 
 function silentYet({ host }: Hearing): string {
-  return `${host} has not said anything about itself yet`;
+  return `${host} has not reported its status yet`;
 }
 
 function definitionStep(promise: EnvironmentPromise, { on, known, snapshot }: Question): ExplainStep {
@@ -105,18 +105,18 @@ function definitionStep(promise: EnvironmentPromise, { on, known, snapshot }: Qu
       [];
     if (!on.heard || waiting.length === 0)
       return { check, verdict: "unknown", text: `whether it is defined on ${on.host} is only known there` };
-    const text = `defined on ${on.host}; for its next start waits ${waiting.map(({ what }) => what).join("; ")}`;
+    const text = `defined on ${on.host}; pending until its next start: ${waiting.map(({ what }) => what).join("; ")}`;
     return { check, verdict: "yes", text };
   }
   const problem = promise.resources.spec?.problem;
   if (problem !== undefined) return { check, verdict: "no", text: problem };
   const report = snapshot.lastPass?.promises.find(({ kind, name }) => kind === "guest" && name === promise.name);
   if (report?.failure !== undefined)
-    return { check, verdict: "no", text: `the last pass failed on it: ${report.failure.message}` };
+    return { check, verdict: "no", text: `the last convergence run failed for it: ${report.failure.message}` };
   if (known?.domain !== undefined) {
     const pending = report?.pending.length ?? 0;
-    const waits = pending === 0 ? "" : `; ${pending} of its settings wait for its next start`;
-    return { check, verdict: "yes", text: `defined at the hypervisor of ${on.host}${waits}` };
+    const waits = pending === 0 ? "" : `; ${pending} of its settings are pending until its next start`;
+    return { check, verdict: "yes", text: `defined in the hypervisor of ${on.host}${waits}` };
   }
   return { check, verdict: "yes", text: "not defined here yet; a start on this host defines it first" };
 }
@@ -128,15 +128,15 @@ function hypervisorStep({ on, snapshot }: Question): ExplainStep {
   if (on.self) {
     const { hypervisorProblem } = snapshot;
     if (hypervisorProblem !== undefined)
-      return { check, verdict: "no", text: `the hypervisor does not answer: ${hypervisorProblem}` };
-    return { check, verdict: "yes", text: "the hypervisor answers" };
+      return { check, verdict: "no", text: `the hypervisor is not responding: ${hypervisorProblem}` };
+    return { check, verdict: "yes", text: "the hypervisor is responding" };
   }
   if (!on.heard || on.advert === undefined) return { check, verdict: "unknown", text: on.silence || silentYet(on) };
   const verdict = on.advert.hypervisor ? "yes" : "no";
   return {
     check,
     verdict,
-    text: `the hypervisor of ${on.host} ${on.advert.hypervisor ? "answers" : "does not answer"}`,
+    text: `the hypervisor of ${on.host} ${on.advert.hypervisor ? "is responding" : "is not responding"}`,
   };
 }
 
@@ -158,14 +158,14 @@ function roomStep(promise: EnvironmentPromise, { on, snapshot, known }: Question
   const { host } = on;
   const draining = on.self ? snapshot.draining : on.advert?.draining;
   if (draining === true) {
-    return { check, verdict: "no", text: `${host} is being drained: it gives its guests up and takes none` };
+    return { check, verdict: "no", text: `${host} is being drained and accepts no guests` };
   }
   const free = freeMemory(on);
   switch (free.kind) {
     case "unknown":
-      return { check, verdict: "unknown", text: `how much memory is free on ${host} is not known` };
+      return { check, verdict: "unknown", text: `the free memory of ${host} is unknown` };
     case "unlimited":
-      return { check, verdict: "yes", text: `memory is no limit on ${host}, and it is not being drained` };
+      return { check, verdict: "yes", text: `${host} has no memory limit and is not being drained` };
     case "known": {
       const needs = (promise.kind === "guest" ? promisedMemoryKib(promise) : undefined) ?? 0;
       const isThere = known?.claim?.claim.owner === host;
@@ -175,7 +175,7 @@ function roomStep(promise: EnvironmentPromise, { on, snapshot, known }: Question
       return {
         check,
         verdict: "no",
-        text: `it needs ${mebibytes(needs)} of memory, and ${host} has ${mebibytes(free.kib)} that is neither used nor promised (\`memory_overcommit\`)`,
+        text: `it needs ${mebibytes(needs)} of memory, and ${host} has ${mebibytes(free.kib)} that is neither used nor assigned (\`memory_overcommit\`)`,
       };
     }
   }

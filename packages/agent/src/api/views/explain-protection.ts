@@ -36,11 +36,11 @@ function claimStep({ known, on, heard }: Question): ExplainStep {
   const { owner, epoch, next } = claim.claim;
   const gossip = known?.said.some(({ advert }) => advert.mode === "gossip") === true;
   const granted = gossip
-    ? "; gossip mode: its host granted that to itself, so another side of a partition may run it too"
+    ? "; gossip mode: its host claimed it without the voters, so it may also run on the other side of a partition"
     : "";
   if (owner === on.host) return { check, verdict: "yes", text: `${on.host} owns it, epoch ${epoch}${granted}` };
   if (owner === null) {
-    const turn = next === undefined ? "" : `; it is ${next}'s turn`;
+    const turn = next === undefined ? "" : `; reserved for ${next}`;
     return { check, verdict: "no", text: `it was released at epoch ${epoch}${turn}${own}` };
   }
   const silence = heard.get(owner)?.silence ?? "";
@@ -52,18 +52,18 @@ function leaseStep({ on, snapshot }: Question): ExplainStep {
   const check = "lease";
   if (on.self) {
     const { leaseRemainingMs, votersHeard, votersNeeded } = snapshot.claims;
-    const voters = `${votersHeard} voter${votersHeard === 1 ? "" : "s"} answered lately, ${votersNeeded} needed`;
+    const voters = `${votersHeard} voter${votersHeard === 1 ? "" : "s"} reachable, ${votersNeeded} needed`;
     if (leaseRemainingMs <= 0) return { check, verdict: "no", text: `this host has no lease: ${voters}` };
     return {
       check,
       verdict: "yes",
-      text: `${leaseLeftText(Math.round(leaseRemainingMs / 100) / 10)} of lease are left; ${voters}`,
+      text: `the lease has ${leaseLeftText(Math.round(leaseRemainingMs / 100) / 10)} left; ${voters}`,
     };
   }
   if (!on.heard || on.advert === undefined)
     return { check, verdict: "unknown", text: `whether ${on.host} has a lease is not known` };
   const { leased } = on.advert;
-  return { check, verdict: leased ? "yes" : "no", text: `${on.host} says that it has ${leased ? "a" : "no"} lease` };
+  return { check, verdict: leased ? "yes" : "no", text: `${on.host} reports that it has ${leased ? "a" : "no"} lease` };
 }
 
 /** A guest moves from a silent owner only over a fence; who is fenced takes everything down before it comes back. */
@@ -76,7 +76,7 @@ function fenceStep({ on, known, snapshot, heard }: Question): ExplainStep {
     return {
       check,
       verdict: "no",
-      text: `incarnation ${claim.inc} of ${owner} must be fenced first, and the voters do that only once its lease has run out`,
+      text: `incarnation ${claim.inc} of ${owner} must be fenced first, which the voters do only after its lease has expired`,
     };
   }
   const past = known?.said.find(({ origin, advert }) => origin === on.host && advert.owner === on.host)?.advert;
@@ -90,7 +90,7 @@ function fenceStep({ on, known, snapshot, heard }: Question): ExplainStep {
     return {
       check,
       verdict: "no",
-      text: `it was claimed at epoch ${claim.epoch} after ${on.host} had it at ${past.epoch}: ${on.host} was fenced or gave it up, and its dead-man stops what is left`,
+      text: `it was claimed at epoch ${claim.epoch} after ${on.host} had it at ${past.epoch}: ${on.host} was fenced or released it, and its dead-man stops any remaining copy`,
     };
   }
   const inc = on.self ? snapshot.claims.inc : on.advert?.inc;
@@ -99,32 +99,32 @@ function fenceStep({ on, known, snapshot, heard }: Question): ExplainStep {
     return {
       check,
       verdict: "no",
-      text: `the claim belongs to incarnation ${claim.inc}; ${on.host} is ${inc} by now and must claim again`,
+      text: `the claim belongs to incarnation ${claim.inc}; ${on.host} is now at incarnation ${inc} and must claim again`,
     };
   }
-  return { check, verdict: "yes", text: `${on.host} is in its incarnation ${inc}` };
+  return { check, verdict: "yes", text: `${on.host} is at incarnation ${inc}` };
 }
 
 function deadManStep({ on, snapshot }: Question): ExplainStep {
   const check = "dead-man";
-  if (!on.self) return { check, verdict: "unknown", text: `the dead-man of ${on.host} speaks to its own agent only` };
+  if (!on.self) return { check, verdict: "unknown", text: `the dead-man of ${on.host} reports only to its own agent` };
   const { sign, heartbeat } = snapshot.deadMan;
   if (sign !== "alive")
     return { check, verdict: "no", text: `the dead-man is ${sign}: without it no guest is started or resumed` };
   if (heartbeat?.expired === true)
-    return { check, verdict: "no", text: "the dead-man's deadline has passed: it stops what is protected" };
-  return { check, verdict: "yes", text: "the dead-man watches and has a deadline ahead" };
+    return { check, verdict: "no", text: "the dead-man's deadline has passed: it is stopping protected guests" };
+  return { check, verdict: "yes", text: "the dead-man is active and its deadline has not passed" };
 }
 
 function executionStep({ known, on, snapshot, heard, guest }: Question): ExplainStep {
   const check = "execution";
   const copy = known && itemsOf(known, snapshot, heard).find(({ host }) => host === on.host);
   if (!on.heard) return { check, verdict: "unknown", text: on.silence };
-  if (copy === undefined) return { check, verdict: "no", text: `${on.host} has no copy of it that runs or is claimed` };
+  if (copy === undefined) return { check, verdict: "no", text: `${on.host} has no running or claimed copy of it` };
   if (copy.state === "unknown")
-    return { check, verdict: "unknown", text: copy.state_reason ?? "nothing was heard of it" };
+    return { check, verdict: "unknown", text: copy.state_reason ?? "no status was reported for it" };
   const twice = copy.duplicate ? "; the same UUID runs on another host as well" : "";
-  const age = on.self ? "" : `, heard ${shortDuration(on.ageMs ?? 0)} ago`;
+  const age = on.self ? "" : `, reported ${shortDuration(on.ageMs ?? 0)} ago`;
   const verdict = copy.state === "running" ? "yes" : "no";
   const why = copy.state === "running" || !on.self || copy.here === null ? "" : `: ${copy.here.reason}`;
   return { check, verdict, text: `${guest} is ${copy.state} on ${on.host}${age}${twice}${why}` };

@@ -5,7 +5,7 @@ import type { Hearing } from "./hearing.ts";
 export function ownerState(owner: HostId | null, heard: ReadonlyMap<HostId, Hearing>): string {
   if (owner === null) return "released";
   const hearing = heard.get(owner);
-  if (hearing === undefined) return `unknown (${owner} is no member)`;
+  if (hearing === undefined) return `unknown (${owner} is not a member)`;
   if (!hearing.heard) return `unknown (${hearing.silence})`;
   if (hearing.self) return "this host";
   if (hearing.advert === undefined) return "heard";

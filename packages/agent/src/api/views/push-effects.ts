@@ -67,14 +67,14 @@ function placedEffects(sources: PushSources): readonly PushEffect[] {
     if (promise === undefined) {
       if (!guest.protected || anywhere.has(guest.name)) return undefined;
       const unless = host === self ? "" : `, unless a class that only ${host} knows promises it`;
-      return { effect: "unprotect", reason: `no longer promised: it runs on without failover${unless}` };
+      return { effect: "unprotect", reason: `no longer promised: it keeps running without failover${unless}` };
     }
     if (promise.state === "suspended" && guest.state === "paused") return undefined;
     const ending = endings[promise.state];
     if (ending !== undefined || isManagedType(promise.type) || holds(host, guest.name)) return ending;
     const others = [...next.keys()].filter((other) => holds(other, guest.name));
     return others.length > 0
-      ? { effect: "move", reason: `class ${promise.hostClass} holds on ${others.join(", ")}` }
+      ? { effect: "move", reason: `class ${promise.hostClass} is defined on ${others.join(", ")}` }
       : { effect: "misplace", reason: `no host is known to have class ${promise.hostClass}: it stays unless one has` };
   };
   return guests.flatMap((guest) => {

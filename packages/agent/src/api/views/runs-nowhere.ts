@@ -36,7 +36,7 @@ export function obstaclesOf(snapshot: AgentSnapshot, guest: GuestId): readonly O
       steps.find(({ verdict }) => verdict === "no") ??
       steps.find(({ check }) => check === "ready");
     const here = on.self ? known?.view?.reason : undefined;
-    const why = step?.text ?? here ?? "nothing is known to be in its way";
+    const why = step?.text ?? here ?? "no obstacle is known";
     return { host: on.host, why: asOfAnyHost(why, on.host) };
   });
   return [...Map.groupBy(reasons, ({ why }) => why)].map(([why, group]) => ({
@@ -59,6 +59,6 @@ export function obstacleText(obstacles: readonly Obstacle[]): string {
 /** Why a promise whose guest runs nowhere is not kept. */
 export function nowhereText(snapshot: AgentSnapshot, items: readonly GuestItem[], isExplained: boolean): string {
   const name = items[0]?.name ?? "";
-  const why = isExplained ? obstacleText(obstaclesOf(snapshot, name)) : `\`berth explain guest/${name}\` says why`;
+  const why = isExplained ? obstacleText(obstaclesOf(snapshot, name)) : `\`berth explain guest/${name}\` shows why`;
   return `${items.map(copyText).join("; ")}; ${why}`;
 }

@@ -36,7 +36,7 @@ export class Arrival {
     if (refusal !== undefined) throw new AgentError("OPERATION_INVALID", refusal);
     parts.protocol.handle({ kind: "arrival", guest, from, ...(pausedByHand && { pausedByHand }) });
     const ticket = parts.ownership.guest(guest)?.arrival?.ticket;
-    if (ticket === undefined) throw new AgentError("OPERATION_INVALID", `${parts.self} does not take it now`);
+    if (ticket === undefined) throw new AgentError("OPERATION_INVALID", `${parts.self} cannot accept it now`);
     this.#parts = parts;
     this.id = id;
     this.guest = guest;
@@ -90,7 +90,9 @@ export class Arrival {
   end(failed: boolean): Promise<void> {
     if (failed) this.#tellOver(true);
     this.#ending ??= this.#end()
-      .catch((error: unknown) => this.#warn(`what came of ${this.guest} could not be cleared away: ${reasonOf(error)}`))
+      .catch((error: unknown) =>
+        this.#warn(`the incoming copy of ${this.guest} could not be removed: ${reasonOf(error)}`),
+      )
       .finally(() => {
         this.#isOver = true;
       });
@@ -118,7 +120,7 @@ export class Arrival {
     if (disks.length === 0) return;
     const paths = disks.map(({ path }) => path);
     for (const path of paths)
-      if (await imageAt(path)) throw new AgentError("OPERATION_INVALID", `${path} is there already`);
+      if (await imageAt(path)) throw new AgentError("OPERATION_INVALID", `${path} already exists`);
     const { id, guest, ticket, from: peer } = this;
     await this.#parts.ledger.put({ id, guest, peer, ticket, paths, side: "arriving", at: new Date().toISOString() });
     for (const disk of disks) {
@@ -131,7 +133,8 @@ export class Arrival {
 
   async #finish(cookie: string, run: boolean): Promise<void> {
     this.#requireOpen();
-    if (this.#receiving === undefined) throw new AgentError("OPERATION_INVALID", "nothing waits for the guest");
+    if (this.#receiving === undefined)
+      throw new AgentError("OPERATION_INVALID", "no incoming migration is waiting for the guest");
     const last = await this.#receiving.finish(cookie, run);
     // An end that has begun removes the disks: the source must not hear that they are whole.
     this.#requireOpen();
@@ -143,7 +146,7 @@ export class Arrival {
     await this.#preparing;
     await links.close(this.id);
     const isBroken = this.#mover !== undefined && this.cookie === undefined;
-    if (this.isPostCopy) this.#warn(`${this.guest} has lost the rest of its memory in post-copy, and boots anew`);
+    if (this.isPostCopy) this.#warn(`${this.guest} lost the rest of its memory in post-copy, and restarts`);
     this.#tellOver(isBroken);
     try {
       if (isBroken && this.#receiving !== undefined) await this.#mover?.destroy();

@@ -47,7 +47,8 @@ export class Arrivals {
     const arrival = this.#find(from, id);
     if (arrival === undefined) throw new AgentError("NOT_FOUND", "the migration is no longer known");
     return withMover(this.#parts, arrival.guest, ({ checkpoints }) => {
-      if (checkpoints === undefined) throw new AgentError("OPERATION_INVALID", "its hypervisor has no checkpoints");
+      if (checkpoints === undefined)
+        throw new AgentError("OPERATION_INVALID", "its hypervisor does not support checkpoints");
       return work(checkpoints);
     });
   }

@@ -44,6 +44,6 @@ export async function examine(
 /** Why this host does not take the guest at this moment. */
 export function refusalOf({ ownership, ledger, self }: MoveParts, guest: string, from: HostId): string | undefined {
   if (ledger.open.some((entry) => entry.guest === guest))
-    return `${self} is still busy with the disks of an earlier move`;
+    return `${self} is still processing the disks of an earlier migration`;
   return ownership.refusesArrival(guest, from);
 }

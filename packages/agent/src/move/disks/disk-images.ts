@@ -43,7 +43,7 @@ function hasType({ mode }: PresentPath, type: number): boolean {
 export function offeredDisks(disks: readonly RunningDisk[]): Promise<OfferedDisk[]> {
   const present = async (path: string) => {
     const image = await imageAt(path);
-    if (image === undefined) throw new AgentError("NOT_FOUND", `the agent does not find ${path}, which the guest uses`);
+    if (image === undefined) throw new AgentError("NOT_FOUND", `the agent cannot find ${path}, which the guest uses`);
     return image;
   };
   return Promise.all(
@@ -65,11 +65,12 @@ export function copyBytes({ format, capacityBytes, top, below }: OfferedDisk): n
 export async function folderObstacle(disks: readonly OfferedDisk[]): Promise<Obstacle | undefined> {
   for (const folder of disks.map(({ path }) => dirname(path))) {
     const code = await access(folder, constants.W_OK).catch((error: NodeJS.ErrnoException) => error.code);
-    if (code === "ENOENT") return { why: `there is no folder ${folder}`, remedy: "make it, or mount the storage" };
+    if (code === "ENOENT")
+      return { why: `directory ${folder} does not exist`, remedy: "create it, or mount the storage" };
     if (code === undefined) continue;
     const remedy =
-      code === "EROFS" ? `add ReadWritePaths=${folder} with \`systemctl edit berth-agent\`` : "let root own it";
-    return { why: `the agent may not write in ${folder}`, remedy };
+      code === "EROFS" ? `add ReadWritePaths=${folder} with \`systemctl edit berth-agent\`` : "make root its owner";
+    return { why: `the agent cannot write to ${folder}`, remedy };
   }
   return undefined;
 }
@@ -83,7 +84,8 @@ export async function roomObstacle(disks: readonly OfferedDisk[]): Promise<Obsta
     const bytes = (needed.get(dev) ?? 0) + copyBytes(disk);
     needed.set(dev, bytes);
     const lacksMib = Math.ceil((bytes - bavail * bsize) / 2 ** 20);
-    if (lacksMib > 0) return { why: `${folder} lacks ${lacksMib} MiB for its disks`, remedy: "make room there" };
+    if (lacksMib > 0)
+      return { why: `${folder} needs ${lacksMib} MiB more free space for its disks`, remedy: "free space there" };
   }
   return undefined;
 }

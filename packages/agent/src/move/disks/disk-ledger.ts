@@ -112,7 +112,7 @@ function readEntry(file: string): DiskEntry {
   try {
     return entrySchema.parse(JSON.parse(readFileSync(file, "utf8")));
   } catch (cause) {
-    const remedy = "see to it that only one host has the disks of the guest that moved then, and remove this file";
+    const remedy = "make sure that only one host has the disks of the guest that was migrating, then remove this file";
     throw new AgentError("STATE_FILE_CORRUPT", `${file} cannot be read: ${reasonOf(cause)}`, { cause, remedy });
   }
 }

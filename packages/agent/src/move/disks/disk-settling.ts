@@ -17,7 +17,7 @@ async function settleOriginals(parts: MoveParts, entry: DiskEntry): Promise<void
   await withMover(parts, guest, (mover) => mover.destroy());
   const stale = await setAside(entry);
   await parts.ledger.put({ ...entry, side: "left" });
-  const text = `${guest} has its disks on ${peer} now. ${parts.self} keeps the old ones until you remove them: rm ${stale.join(" ")}`;
+  const text = `the disks of ${guest} are now on ${peer}. ${parts.self} keeps the old copies until you remove them: rm ${stale.join(" ")}`;
   parts.eventLog.write({ level: "info", code: "DISK_STALE", guest, text });
 }
 
@@ -39,6 +39,6 @@ async function settleCopies(
   const unfinished = outcome.guest === "stayed" ? await setAside(entry) : [];
   await close();
   if (unfinished.length === 0) return;
-  const text = `${guest} has kept its disks on ${peer}. What was copied to ${self} is of no use: rm ${unfinished.join(" ")}`;
+  const text = `the disks of ${guest} are still on ${peer}. Remove the incomplete copies on ${self}: rm ${unfinished.join(" ")}`;
   eventLog.write({ level: "warning", code: "DISK_STALE", guest, text });
 }

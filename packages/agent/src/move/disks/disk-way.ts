@@ -11,7 +11,7 @@ export function diskWay(disk: OfferedDisk, here: (path: string) => Image | undef
   if (isSameImage(top, found)) return missingAmong(below, here) ?? "there";
   const remedy =
     top.local && found.local ? "move that file away" : "mount the storage from the same address on both hosts";
-  return { why: `${path} is another disk than the guest's`, remedy };
+  return { why: `${path} is not the guest's disk`, remedy };
 }
 
 /** The server of an NFS export has as a local file what its clients know by its name. */
@@ -24,18 +24,21 @@ function isSameImage(one: Image, other: Image): boolean {
 function missingAmong(images: readonly Image[], here: (path: string) => Image | undefined): Obstacle | undefined {
   const missing = images.find(({ path, bytes }) => here(path)?.bytes !== bytes);
   if (missing === undefined) return undefined;
-  const what = here(missing.path) === undefined ? "is missing" : "has another size";
-  return { why: `${missing.path} ${what}`, remedy: "copy it there, or eject it if it is a medium" };
+  const what = here(missing.path) === undefined ? "is missing" : "has a different size";
+  return {
+    why: `${missing.path} ${what}`,
+    remedy: "copy it there, or remove the medium from the guest's definition in the policy",
+  };
 }
 
 function whyNotCopied({ path, top, access, encrypted, format }: OfferedDisk): Obstacle | undefined {
   if (!top.local) return { why: `${path} is missing`, remedy: "attach the shared storage there" };
   const refused = (what: string) => ({
     why: `${path} is missing, and ${what} is not copied`,
-    remedy: "put it on storage that the hosts share",
+    remedy: "move it to shared storage",
   });
   if (!top.isFile) return refused("a device or link");
-  if (access === "shared") return refused("a disk of several guests");
+  if (access === "shared") return refused("a disk shared by several guests");
   if (encrypted) return refused("an encrypted disk");
   return format === "raw" || format === "qcow2" ? undefined : refused(`the format ${format}`);
 }

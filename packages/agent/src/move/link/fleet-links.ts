@@ -88,8 +88,8 @@ export class FleetLinks {
     await exchange.ask(to, "drop", { id });
     if (failure === undefined) return undefined;
     return {
-      why: `port ${door.port} of ${to} is out of reach (${failure})`,
-      remedy: `let TCP port ${door.port} pass between the hosts`,
+      why: `port ${door.port} of ${to} is unreachable (${failure})`,
+      remedy: `allow TCP port ${door.port} between the hosts in the firewall`,
     };
   }
 

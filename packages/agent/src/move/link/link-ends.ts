@@ -119,7 +119,7 @@ export class LinkEnds {
     const far = await this.#connect(passage, probe, host, port);
     far.setTimeout(handshakeMs);
     if ((await far.toArray()).length > 0) return host;
-    throw new AgentError("NOT_AUTHORISED", `${host} does not let this host in`);
+    throw new AgentError("NOT_AUTHORISED", `${host} refused the connection`);
   }
 
   async #connect(passage: Passage, name: string, host: string, port: number): Promise<Socket> {
@@ -132,11 +132,11 @@ export class LinkEnds {
       timeout: handshakeMs,
     };
     const far = this.#keep(passage, tls.connect(options));
-    far.on("timeout", () => far.destroy(new AgentError("OPERATION_FAILED", `no answer from ${host}`)));
+    far.on("timeout", () => far.destroy(new AgentError("OPERATION_FAILED", `no response from ${host}`)));
     await once(far, "secureConnect");
     if (holdsKey(far, passage.key)) return far.setTimeout(0).setNoDelay();
     far.destroy();
-    throw new AgentError("NOT_AUTHORISED", `${host} has another key than the member list says`);
+    throw new AgentError("NOT_AUTHORISED", `the key of ${host} does not match the member list`);
   }
 
   #keep<Kept extends Socket>(passage: Passage, socket: Kept): Kept {

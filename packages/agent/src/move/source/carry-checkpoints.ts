@@ -17,7 +17,9 @@ export async function readCheckpoints(
   if (checkpoints === undefined) return async () => {};
   const warn = (text: string) => parts.eventLog.write({ level: "warning", code: "CHECKPOINTS_LOST", guest, text });
   const notCarried = (error: unknown) =>
-    warn(`the backup checkpoints of ${guest} did not follow it to ${to} (${reasonOf(error)}): make a full backup next`);
+    warn(
+      `the backup checkpoints of ${guest} were not transferred to ${to} (${reasonOf(error)}): make the next backup a full one`,
+    );
   let texts: readonly string[];
   try {
     texts = await checkpoints.read();
@@ -38,7 +40,7 @@ export async function readCheckpoints(
     }
     if (broken > 0)
       warn(
-        `${broken} of ${texts.length} backup checkpoints of ${guest} have no bitmap on ${to}: make a full backup next`,
+        `${broken} of ${texts.length} backup checkpoints of ${guest} have no bitmap on ${to}: make the next backup a full one`,
       );
     // Leftovers only hinder `virsh undefine`, and are replaced when the guest returns.
     if (texts.length > 0) await checkpoints.forget().catch(() => {});

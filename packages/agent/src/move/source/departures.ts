@@ -62,13 +62,13 @@ export class Departures {
     const { guest } = question;
     const { protocol } = this.#parts;
     this.requests.requireOwned(guest);
-    if (this.of(guest) !== undefined) throw new AgentError("OPERATION_INVALID", `${guest} is moving already`);
+    if (this.of(guest) !== undefined) throw new AgentError("OPERATION_INVALID", `${guest} is already migrating`);
     const { promise, resolve: answer } = Promise.withResolvers<string | undefined>();
     this.#byHand.set(guest, { ...question, to, answer });
     protocol.handle({ kind: "operator", command: { kind: "move", guest, to, boots: false } });
     const refusal = await Promise.race([
       promise,
-      delay(followMs, "it is not its turn to move: try again", { ref: false }),
+      delay(followMs, "other migrations are ahead of it: try again", { ref: false }),
     ]);
     this.#byHand.delete(guest);
     if (refusal === undefined) return;
@@ -86,7 +86,7 @@ export class Departures {
 
   async stop(): Promise<void> {
     const all = [...this.#underWay.values()];
-    for (const departure of all) departure.cancel("the agent ends");
+    for (const departure of all) departure.cancel("the agent is stopping");
     await Promise.all(all.map(({ over }) => over));
   }
 }

@@ -24,7 +24,7 @@ export async function followByHand(
   if ((await parts.exchange.ask(to, "examine", { guest, disks }, signal)).lacksDisk)
     throw new AgentError(
       "OPERATION_INVALID",
-      `its disks are not shared: \`berth move ${guest} --to ${to}\` takes them along`,
+      `its disks are not shared: \`berth move ${guest} --to ${to}\` copies them`,
     );
   const carryCheckpoints = await readCheckpoints(departure, mover, false);
   ready();
@@ -36,7 +36,7 @@ export async function followByHand(
     progress = await mover.progress().catch(() => mover.progress());
     if (progress === undefined) break;
   }
-  if (!(await mover.hasLeft())) throw new AgentError("OPERATION_FAILED", "the migration by hand did not complete");
+  if (!(await mover.hasLeft())) throw new AgentError("OPERATION_FAILED", "the manual migration did not complete");
   await departure.handOver(ticket);
   await carryCheckpoints();
 }

@@ -70,7 +70,7 @@ export class MoveRequests {
     if (this.of(guest)?.drain === true)
       throw new AgentError("OPERATION_INVALID", `${self} is being drained: \`berth undrain ${self}\` keeps its guests`);
     if (this.of(guest) === undefined && board.underWay(guest) === undefined)
-      throw new AgentError("OPERATION_INVALID", `${guest} is not moving`);
+      throw new AgentError("OPERATION_INVALID", `${guest} is not migrating`);
     this.#withdraw(guest);
   }
 
@@ -86,8 +86,8 @@ export class MoveRequests {
     if (!request.drain) this.#requests.delete(guest);
     if (["waiting", "boot"].includes(board.get(guest)?.phase ?? "")) board.change(guest, { phase: "failed", reason });
     if (!request.drain) return;
-    const ways = `\`berth release ${guest}\` boots it elsewhere, \`berth undrain ${self}\` keeps it`;
-    board.change(guest, { reason: `${board.get(guest)?.reason}. The drain tries again; ${ways}` });
+    const ways = `\`berth release ${guest}\` restarts it elsewhere, \`berth undrain ${self}\` keeps it`;
+    board.change(guest, { reason: `${board.get(guest)?.reason}. The drain will retry; ${ways}` });
   }
 
   tick(): void {
@@ -97,13 +97,13 @@ export class MoveRequests {
       if (ownership.guest(guest)?.owned !== true) {
         this.#requests.delete(guest);
         if (board.get(guest)?.phase === "waiting")
-          board.change(guest, { phase: "boot", reason: "it left before its turn" });
+          board.change(guest, { phase: "boot", reason: "it left this host before its migration started" });
       } else if (held !== undefined) {
         if (!drain) this.failed(guest, held);
       } else if (clock.now().bootMs >= bootAtMs) {
         this.#requests.delete(guest);
-        const [reason, to] = ["the time for a live move is up", board.get(guest)?.to ?? undefined];
-        eventLog.write({ level: "info", code: "MOVE_BOOTS", guest, text: `${guest} boots anew: ${reason}` });
+        const [reason, to] = ["the live migration timed out", board.get(guest)?.to ?? undefined];
+        eventLog.write({ level: "info", code: "MOVE_BOOTS", guest, text: `${guest} restarts: ${reason}` });
         board.change(guest, { phase: "boot", reason });
         const limit = anyway ? { mayStrand: true as const } : drain && { byDrain: true as const };
         this.#submit({ kind: "release", guest, ...(to !== undefined && { to }), ...limit });
@@ -122,7 +122,7 @@ export class MoveRequests {
     const { board, ownership } = this.#parts;
     this.#requests.delete(guest);
     if (board.underWay(guest) === undefined && ownership.guest(guest)?.owned === true)
-      board.change(guest, { phase: "failed", reason: "the move is no longer wanted" });
+      board.change(guest, { phase: "failed", reason: "the migration is no longer needed" });
     this.#submit({ kind: "stay", guest });
   }
 

@@ -39,8 +39,8 @@ export class Pace {
   }
 
   #hopeless({ sent, total }: MigrationProgress["memory"], atMs: number): string | undefined {
-    if (atMs - this.#movedMs >= stalledMs) return `the link has carried nothing for ${stalledMs / 1000} s`;
+    if (atMs - this.#movedMs >= stalledMs) return `no data was transferred for ${stalledMs / 1000} s`;
     if (sent <= roundsMost * total) return undefined;
-    return "it changes its memory faster than the link carries it: allow more with --max-pause or --post-copy-after";
+    return "it changes its memory faster than the network can copy it: raise --max-pause, or use --post-copy-after";
   }
 }

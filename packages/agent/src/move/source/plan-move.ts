@@ -18,7 +18,7 @@ export async function planMove(parts: MoveParts, { guest, to, among = [] }: Ques
   const underWay = parts.board.underWay(guest);
   if (underWay !== undefined && (to ?? underWay.to) === underWay.to) return { ...underWay, how: "live", remedy: null };
   const blank = { guest, from: parts.self, reason: null, remedy: null, memory_bytes: 0, disk_bytes: 0 };
-  const reason = underWay === undefined ? whyHeld(parts, guest) : `it is moving to ${underWay.to}`;
+  const reason = underWay === undefined ? whyHeld(parts, guest) : `it is migrating to ${underWay.to}`;
   if (reason !== undefined) return { ...blank, to: null, how: "stay", reason };
   if (to !== undefined) return { ...blank, to, ...(await planTo(parts, guest, to)) };
   const all = parts.ownership.placement();
@@ -63,9 +63,9 @@ async function planTo(
 
 function whyNeverLive(parts: MoveParts, guest: GuestId): { reason: string; remedy?: string } | undefined {
   const domain = parts.domains.byName.get(guest);
-  if (!isMovable(parts.policy.promises.get(guest), parts.config)) return { reason: "only guests of KVM move live" };
+  if (!isMovable(parts.policy.promises.get(guest), parts.config)) return { reason: "only KVM guests can migrate live" };
   if (parts.policy.modeOf(guest) !== "quorum")
-    return { reason: "in gossip mode no voters hand its claim over", remedy: "give it mode=quorum" };
-  if (domain === undefined || !isActive(domain.state)) return { reason: "it does not run" };
+    return { reason: "in gossip mode there are no voters to transfer its claim", remedy: "give it mode=quorum" };
+  if (domain === undefined || !isActive(domain.state)) return { reason: "it is not running" };
   return (domain.cause ?? "job") === "job" ? undefined : { reason: `it is paused (${domain.cause})` };
 }

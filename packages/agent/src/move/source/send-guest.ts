@@ -30,7 +30,7 @@ export async function sendGuest(
   const way = await survey(parts, mover, guest, to);
   if (way.how !== "live") {
     const Failure = way.how === "boot" && boots !== false ? MustBoot : AgentError;
-    throw new Failure("OPERATION_INVALID", `${way.why}; to move it live, ${way.remedy}`);
+    throw new Failure("OPERATION_INVALID", `${way.why}; to migrate it live, ${way.remedy}`);
   }
   const { definition, memoryBytes } = way.running;
   const terms = termsOf(departure, way, tuning);
@@ -108,7 +108,7 @@ async function steer(
   const abort = () => mover.abort().catch(() => {});
   departure.signal.addEventListener("abort", abort, { signal: until });
   for (await delay(watchMs); !until.aborted; await delay(watchMs)) {
-    if (!departure.parts.links.isUp(departure.to)) departure.cancel(`${departure.to} is no longer heard`);
+    if (!departure.parts.links.isUp(departure.to)) departure.cancel(`${departure.to} became unreachable`);
     if (departure.signal.aborted) await abort();
     const progress = await mover.progress().catch(() => undefined);
     if (progress === undefined || until.aborted || departure.signal.aborted) continue;
@@ -132,5 +132,5 @@ async function landed(departure: Departure, mover: GuestMover, sending: Outgoing
     if (answer?.cookie !== undefined) return answer.cookie;
     if (answer?.over === true || reading?.hopeless !== undefined || (await sending.isPostCopyBroken())) break;
   }
-  throw new AgentError("OPERATION_FAILED", `the rest of its memory did not reach ${to} in post-copy: it boots anew`);
+  throw new AgentError("OPERATION_FAILED", `the rest of its memory did not reach ${to} in post-copy: it restarts`);
 }

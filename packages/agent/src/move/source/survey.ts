@@ -22,19 +22,24 @@ export type Way = LiveWay | ({ readonly how: "boot" | "stay" } & Obstacle);
 /** Throws where the destination does not take the guest at this moment. */
 export async function survey(parts: MoveParts, mover: GuestMover, guest: GuestId, to: HostId): Promise<Way> {
   const { links, exchange, self } = parts;
-  if (!links.isUp(to)) throw new AgentError("AGENT_UNREACHABLE", `${to} is not heard`);
+  if (!links.isUp(to)) throw new AgentError("AGENT_UNREACHABLE", `${to} is unreachable`);
   const isOlder = !links.knowsMoves(to);
   // Storage that hangs at the destination is not touched again.
   const known = isOlder || kindOn(parts, guest, to) === "unknown" ? bootObstacle(parts, guest, to) : undefined;
   if (known !== undefined) return { how: "stay", ...known };
-  if (isOlder) return { how: "boot", why: `the release on ${to} has no live moves`, remedy: `upgrade Berth on ${to}` };
+  if (isOlder)
+    return {
+      how: "boot",
+      why: `the release on ${to} does not support live migration`,
+      remedy: `upgrade Berth on ${to}`,
+    };
   const running = await mover.describe();
   const disks = await offeredDisks(running.disks);
   const there = await exchange.ask(to, "examine", { guest, xml: running.xml, disks });
   if (there.refusal !== undefined) throw new AgentError("OPERATION_INVALID", there.refusal);
   const copied = disks.filter(({ target }) => there.copied.includes(target));
   // libvirt would let the next question wait for that one.
-  if (await mover.progress()) throw new AgentError("OPERATION_INVALID", "it is migrating already");
+  if (await mover.progress()) throw new AgentError("OPERATION_INVALID", "it is already migrating");
   const reported = reportedObstacle(parts, guest, to);
   if (reported !== undefined && (kindOn(parts, guest, to) ?? "unknown") === "unknown")
     return { how: "stay", ...reported, ...(there.obstacle && { remedy: there.obstacle.remedy }) };

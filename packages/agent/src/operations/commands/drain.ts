@@ -34,7 +34,7 @@ export const drain = operation({
       if (stranded.length > 0)
         throw refusal(
           `no other host would take ${names}: draining ${host} would leave ${stranded.length === 1 ? "it" : "them"} off${blocked ?? ""}`,
-          "`berth explain GUEST --on HOST` says why; --anyway drains regardless.",
+          "`berth explain GUEST --on HOST` shows why; --anyway drains regardless.",
         );
     }
     return { steps: [{ kind }], guests: leaving.map(({ guest }) => guest) };

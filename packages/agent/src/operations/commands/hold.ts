@@ -46,10 +46,13 @@ export const hold = operation({
 
 function refuseBeyondLimits({ subject, seconds }: HoldRequest, { claims }: AgentSnapshot): void {
   if (seconds * 1_000 > holdMostMs)
-    throw refusal(`a hold lasts ${holdMostMs / 3_600_000} h at most`, "ask for less, and ask again before it ends");
+    throw refusal(
+      `a hold can last ${holdMostMs / 3_600_000} h at most`,
+      "request a shorter hold, and extend it before it expires",
+    );
   const others = claims.holds?.orders.filter((order) => order.subject !== subject) ?? [];
   if (others.length >= holdsMost)
-    throw refusal(`${holdsMost} holds are in force, and no more can be`, "end one: `berth hold` lists them");
+    throw refusal(`${holdsMost} holds are in force, which is the limit`, "end one: `berth hold` lists them");
 }
 
 /** The host that the hold cannot do without. */
@@ -62,7 +65,7 @@ function requiredHost(
   const name = subject.slice(subject.indexOf("/") + 1);
   if (subject.startsWith("host/")) {
     if (memberNamed(name, members).member?.hypervisor === true) return name;
-    throw refusal(`${name} is a witness and has no guests to hold`, "hold the fleet if its vote will be missed");
+    throw refusal(`${name} is a witness and has no guests to hold`, "hold the fleet if its vote is needed for quorum");
   }
   const known = knownGuests(snapshot).get(name);
   if (known !== undefined) return known.claim?.claim.owner ?? undefined;
@@ -81,23 +84,25 @@ function refuseUnfit(
   const voters = members.filter((on) => config.voters.some(({ host }) => host === on.host));
   const absent = voters.flatMap((on) => whyAbsent(on) ?? []);
   if (voters.length - absent.length < votersNeeded)
-    throw refusal(`no majority of the voters could grant it: ${absent.join("; ")}`, "bring them back, or upgrade them");
+    throw refusal(`no quorum could grant the hold: ${absent.join("; ")}`, "bring them back, or upgrade them");
   if (required !== undefined && without.includes(required))
     throw refusal(
       `${required} must take part in this hold, so it cannot be left out`,
-      `ask again when ${required} can take part`,
+      `try again when ${required} can take part`,
     );
   const unfit = members.filter((on) => whyUnfit(on, snapshot) !== undefined);
   if (unfit.every(({ host }) => without.includes(host))) return;
   throw refusal(
     `not every member can take part: ${unfit.map((on) => whyUnfit(on, snapshot)).join("; ")}`,
-    `--without ${unfit.map(({ host }) => host).join(",")} goes on all the same; guests there pause when the lease ends`,
+    `--without ${unfit.map(({ host }) => host).join(",")} proceeds anyway; guests there pause when their lease expires`,
   );
 }
 
 function whyAbsent({ host, self, heard, silence, peer }: Hearing): string | undefined {
   if (!heard) return silence;
-  return self || peer?.features.includes("holds") === true ? undefined : `the release on ${host} has no holds`;
+  return self || peer?.features.includes("holds") === true
+    ? undefined
+    : `the release on ${host} does not support holds`;
 }
 
 function whyUnfit(on: Hearing, { claims }: AgentSnapshot): string | undefined {

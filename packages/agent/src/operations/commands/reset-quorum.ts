@@ -22,7 +22,7 @@ export const resetQuorum = operation({
     if (strict && unnamed.length > 0)
       throw refusal(
         `${unnamed.join(", ")}: unreachable and not named by --dead; a quorum may exist there`,
-        `Make sure that it is off, and name it: ${deadOptions(unnamed)}`,
+        `Verify that it is powered off, and add: ${deadOptions(unnamed)}`,
       );
     const survivors = strict ? [...hearings(snapshot).keys()].filter((host) => !deadHosts.includes(host)) : [self];
     requireNotHeld(

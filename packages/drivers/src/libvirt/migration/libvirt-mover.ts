@@ -62,7 +62,7 @@ class LibvirtMover implements GuestMover {
   /** Without `changeProtection` the first phase only checks. Disks are judged with the destination. */
   async sourceObstacle(): Promise<Obstacle | undefined> {
     const checked = this.#libvirt.migration.begin(await this.#domain(), [], { live: true, unsafe: true });
-    return refusal(checked, "take that from the guest first");
+    return refusal(checked, "detach it from the guest first");
   }
 
   destinationObstacle(xml: string): Promise<Obstacle | undefined> {
