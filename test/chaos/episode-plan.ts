@@ -6,6 +6,7 @@ import type { Fault } from "./fault.ts";
 import { hostFaults } from "./host-faults.ts";
 import { networkFaults } from "./network-faults.ts";
 import { peopleFaults } from "./people-faults.ts";
+import { resourceFaults } from "./resource-faults.ts";
 import { SeededChoice } from "./seeded-choice.ts";
 
 /** One fault with its place in time. */
@@ -54,7 +55,12 @@ export function planEpisode(
 function everyFault(fleet: Fleet, clock: boolean): readonly Fault[] {
   const long = grantMs(fleet.profile);
   const durations = { long, short: [200, long], any: [200, 3 * long] } as const;
-  return [...hostFaults(durations), ...networkFaults(durations), ...peopleFaults(durations, clock)];
+  return [
+    ...hostFaults(durations),
+    ...networkFaults(durations),
+    ...peopleFaults(durations, clock),
+    ...resourceFaults(durations),
+  ];
 }
 
 const alone: readonly string[] = ["disk of the voter lost", "all agents restarted in turn"];

@@ -8,20 +8,24 @@ import {
   handOversOf,
   type Overlap,
   overlapsOf,
-  type ProcessLife,
   pausesOf,
   type RunRecord,
   timeToExactlyOne,
 } from "../support/fleet/run-record.ts";
+import { Conditions } from "./conditions.ts";
+import { controlOf } from "./control-guests.ts";
 import type { DataChanges } from "./data-changes.ts";
 import { type EpisodeInit, type PlannedFault, planEpisode } from "./episode-plan.ts";
 import type { FaultScene } from "./fault.ts";
 import { whileGuestsMove } from "./moves-meanwhile.ts";
+import { type Outage, outagesOf } from "./outages.ts";
 
 /** What an episode came to. */
 export interface EpisodeReport {
   readonly number: number;
   readonly plan: string;
+  /** When its faults began to count. */
+  readonly sinceMs: number;
   readonly overlaps: readonly Overlap[];
   /** Those that were made by hand past libvirt's hook, and that were over as soon as they have to be. */
   readonly overlapsByHand: readonly Overlap[];
@@ -34,8 +38,8 @@ export interface EpisodeReport {
   readonly pausesMs: readonly number[];
   /** Live moves, by libvirt's events. */
   readonly moves: { readonly begun: number; readonly completed: number };
-  /** Hypervisor processes that ended, and why that was right. */
-  readonly ended: readonly { readonly what: string; readonly why: string }[];
+  /** Every pause and every end of a guest, with its cause. */
+  readonly outages: readonly Outage[];
   /** Why this episode is a failure; empty when it is none. */
   readonly problems: readonly string[];
   readonly notes: readonly string[];
@@ -46,7 +50,6 @@ export async function runEpisode(fleet: Fleet, init: EpisodeInit, data?: DataCha
   const { number, boundMs } = init;
   const { plan, choice } = planEpisode(fleet, init, await busiestFirst(fleet));
   const before = await fleet.incarnations();
-  const said = fleet.hosts.map((host) => host.deadManLog().length);
   const problems: string[] = [];
   const notes: string[] = [];
   const planned = plan.map(describePlanned);
@@ -55,13 +58,16 @@ export async function runEpisode(fleet: Fleet, init: EpisodeInit, data?: DataCha
   const strayBefore = fleet.diskFaults();
   const sinceMs = nowMs();
   const note = (text: string) => notes.push(`${(nowMs() - sinceMs).toFixed(0)} ms ${text}`);
+  const conditions = new Conditions(fleet);
   const powerCuts = new Map<string, number>();
   const handActs: HandAct[] = [];
   const sceneOf = ({ host }: PlannedFault): FaultScene => {
     const pastHook = (guest: string) => handActs.push({ guest, host: host.name, atMs: nowMs() });
-    return { fleet, host, choice, note, pastHook };
+    return { fleet, host, choice, note, pastHook, restartAgent: (each) => conditions.restartAgent(each) };
   };
-  const faults = Promise.all(plan.map((each) => withoutError(problems, () => stage(each, sceneOf(each), powerCuts))));
+  const faults = Promise.all(
+    plan.map((each) => withoutError(problems, () => stage(each, sceneOf(each), powerCuts, conditions))),
+  );
   if (init.moves) await withoutError(problems, () => whileGuestsMove(fleet, faults, init, note));
   await faults;
   if (data !== undefined) await withoutError(problems, () => data.end());
@@ -76,17 +82,8 @@ export async function runEpisode(fleet: Fleet, init: EpisodeInit, data?: DataCha
   const now = calm ? await fleet.incarnations() : before;
   const fenced = fleet.hosts.map(({ name }) => name).filter((name) => now.get(name) !== before.get(name));
   const record = await fleet.recorder.look(sinceMs);
-  const killed = killedByDeadMen(fleet, said);
-  const figures = figuresOf({
-    record,
-    plan,
-    powerCuts,
-    handActs,
-    handMaxMs: fleet.profile.stopMs,
-    sinceMs,
-    fenced,
-    killed,
-  });
+  const figures = figuresOf({ record, powerCuts, handActs, handMaxMs: fleet.profile.stopMs, sinceMs });
+  const outages = outagesOf({ record, sinceMs, profile: fleet.profile, conditions: conditions.end(), fenced });
   problems.push(
     ...figures.overlaps.map((o) => `OVERLAP ${o.guest} on ${o.hosts.join(" and ")}: ${o.ms.toFixed(1)} ms`),
   );
@@ -98,22 +95,17 @@ export async function runEpisode(fleet: Fleet, init: EpisodeInit, data?: DataCha
     const lost = await data.faults().catch((error: unknown) => [String(error)]);
     problems.push(...lost.filter((fault) => !isByHand(fault)).map((fault) => `DATA ${fault}`));
   }
-  problems.push(
-    ...figures.ended.filter(({ why }) => why === unexplained).map(({ what }) => `${what} ended without need`),
-  );
+  for (const { kind, what, atMs, cause } of outages) {
+    const text = `${(atMs - sinceMs).toFixed(0)} ms ${kind} of ${what}`;
+    if (cause === undefined) problems.push(`OUTAGE ${text}, without a cause`);
+    else notes.push(`${text}: ${cause}`);
+  }
+  notes.sort((a, b) => Number.parseInt(a, 10) - Number.parseInt(b, 10));
   const times = fleet.guests.map((guest) => timeToExactlyOne(record, guest, healedMs));
   const isEach = times.every((time) => time !== undefined);
   const settledMs = settled && calm && isEach ? Math.max(0, ...times) : undefined;
   if (settled && calm && !isEach) problems.push(`not on exactly one host after calm:\n${fleet.describe(record)}`);
-  return { number, plan: planned.join(" + "), settledMs, ...figures, problems, notes };
-}
-
-/** `guest on host` for every kill that a dead-man told of, from these lengths of their logs on. */
-function killedByDeadMen(fleet: Fleet, said: readonly number[]): readonly string[] {
-  return fleet.hosts.flatMap((host, index) => {
-    const news = host.deadManLog().slice(said[index]);
-    return [...news.matchAll(/ KILLED (\S+):/g)].map(([, guest]) => `${guest} on ${host.name}`);
-  });
+  return { number, plan: planned.join(" + "), sinceMs, settledMs, ...figures, outages, problems, notes };
 }
 
 async function busiestFirst(fleet: Fleet): Promise<readonly FleetHost[]> {
@@ -123,18 +115,27 @@ async function busiestFirst(fleet: Fleet): Promise<readonly FleetHost[]> {
   return [...fleet.hosts].sort((a, b) => load(b) - load(a) || (a.name < b.name ? -1 : 1));
 }
 
-async function stage(planned: PlannedFault, scene: FaultScene, powerCuts: Map<string, number>): Promise<void> {
+async function stage(
+  planned: PlannedFault,
+  scene: FaultScene,
+  powerCuts: Map<string, number>,
+  conditions: Conditions,
+): Promise<void> {
   const { fault, host, afterMs, lastsMs } = planned;
   await scene.fleet.pass(afterMs);
   scene.note(`${host.name}: ${fault.name}`);
   if (fault.touches === "power") powerCuts.set(host.name, nowMs());
-  await fault.begin(scene);
-  await scene.fleet.pass(lastsMs);
-  await fault.end(scene);
+  await conditions.during(host, fault, async () => {
+    await fault.begin(scene);
+    await scene.fleet.pass(lastsMs);
+    await fault.end(scene);
+  });
   scene.note(`${host.name}: ${fault.name} is over`);
 }
 
-function figuresOf(scene: Scene): Omit<EpisodeReport, "number" | "plan" | "settledMs" | "problems" | "notes"> {
+function figuresOf(
+  scene: Scene,
+): Omit<EpisodeReport, "number" | "plan" | "sinceMs" | "settledMs" | "outages" | "problems" | "notes"> {
   const { record, sinceMs, powerCuts } = scene;
   const moves = handOversOf(record.spans).filter(({ firstMs }) => firstMs >= sinceMs);
   const overlaps = overlapsOf(record.spans, sinceMs);
@@ -144,13 +145,14 @@ function figuresOf(scene: Scene): Omit<EpisodeReport, "number" | "plan" | "settl
     moves: { begun: migrated("started").length, completed: migrated("stopped").length },
     overlaps: overlaps.filter((overlap) => !isByHand(overlap, scene)),
     overlapsByHand: overlaps.filter((overlap) => isByHand(overlap, scene)),
-    ended: record.processes.flatMap((life) => endOf(life, scene)),
     failoversMs: moves.map(({ lastMs, firstMs }) => firstMs - lastMs),
     afterPowerCutMs: moves.flatMap(({ from, firstMs }) => {
       const cutMs = powerCuts.get(from);
       return cutMs === undefined || cutMs > firstMs ? [] : [firstMs - cutMs];
     }),
-    pausesMs: pausesOf(record.spans, sinceMs).map(({ ms }) => ms),
+    pausesMs: pausesOf(record.spans, sinceMs)
+      .filter(({ guest, host }) => guest !== controlOf(host))
+      .map(({ ms }) => ms),
   };
 }
 
@@ -181,8 +183,6 @@ async function withoutError(problems: string[], run: () => Promise<unknown>): Pr
   }
 }
 
-const unexplained = "UNEXPLAINED";
-
 /** A guest that was made to execute by hand on a host. */
 interface HandAct {
   readonly guest: string;
@@ -192,16 +192,11 @@ interface HandAct {
 
 interface Scene {
   readonly record: RunRecord;
-  readonly plan: readonly PlannedFault[];
   readonly powerCuts: ReadonlyMap<string, number>;
   readonly handActs: readonly HandAct[];
   /** K: within this time the dead-man has suspended or killed what it finds executing without a lease. */
   readonly handMaxMs: number;
   readonly sinceMs: number;
-  /** Hosts that began another incarnation: nothing of the earlier one may run on. */
-  readonly fenced: readonly string[];
-  /** `guest on host` where a dead-man could not make sure in time that the guest was suspended, and killed it. */
-  readonly killed: readonly string[];
 }
 
 /** The one overlap that a person can cause: it begins with the act, on its host, and is over within K. */
@@ -209,21 +204,4 @@ function isByHand({ guest, hosts, fromMs, ms }: Overlap, { handActs, handMaxMs }
   return handActs.some((act) => {
     return act.guest === guest && hosts.includes(act.host) && fromMs >= act.atMs && fromMs + ms <= act.atMs + handMaxMs;
   });
-}
-
-/** Why a hypervisor process ended: its host lost power, its guest moved away, or it could not be suspended and was killed. */
-function endOf(life: ProcessLife, scene: Scene): readonly { what: string; why: string }[] {
-  const { guest, host, openMs, closeMs } = life;
-  if (closeMs === undefined || closeMs < scene.sinceMs) return [];
-  const what = `${guest} on ${host}`;
-  const cutMs = scene.powerCuts.get(host);
-  if (cutMs !== undefined && closeMs >= cutMs && closeMs < cutMs + 1_000) return [{ what, why: "power cut" }];
-  const own = scene.record.spans.filter((span) => span.guest === guest);
-  const lived = own.some((span) => span.host === host && span.toMs >= openMs && span.fromMs <= closeMs);
-  if (!lived) return [{ what, why: "never executed" }];
-  if (own.some((span) => span.host !== host && span.toMs >= openMs)) return [{ what, why: "the guest is elsewhere" }];
-  if (scene.killed.includes(what)) return [{ what, why: "killed by the dead-man: not suspended in time" }];
-  if (scene.fenced.includes(host)) return [{ what, why: "its host was fenced" }];
-  if (scene.plan.some(({ fault }) => fault.touches === "policy")) return [{ what, why: "policy" }];
-  return [{ what, why: unexplained }];
 }

@@ -13,6 +13,8 @@ export interface FaultScene {
   note(text: string): void;
   /** From now on this guest is made to execute on the fault's host by hand, past libvirt's hook. */
   pastHook(guest: string): void;
+  /** A planned restart, which may cost the host's guests no pause. */
+  restartAgent(host: FleetHost): Promise<void>;
 }
 
 /** One kind of fault. */
@@ -21,7 +23,19 @@ export interface Fault {
   /** How often it is chosen, beside the others. */
   readonly weight: number;
   /** What it takes away: two faults that touch one part of one host do not go together. */
-  readonly touches: "power" | "agent" | "dead-man" | "libvirtd" | "qemu" | "network" | "hand" | "policy" | "clock";
+  readonly touches:
+    | "power"
+    | "agent"
+    | "dead-man"
+    | "libvirtd"
+    | "qemu"
+    | "network"
+    | "hand"
+    | "policy"
+    | "clock"
+    | "state disk"
+    | "mount"
+    | "load";
   /** How long it may last, in ms; chosen evenly. */
   readonly lasts: readonly [minimum: number, maximum: number];
   begin(scene: FaultScene): Promise<void>;

@@ -1,4 +1,5 @@
 /** Faults of a host and of the processes on it. */
+import { boot, controlOf } from "./control-guests.ts";
 import { type Durations, type Fault, type FaultScene, nothing } from "./fault.ts";
 
 /** Power, agent, dead-man, libvirtd, QEMU. */
@@ -20,7 +21,7 @@ function powerFaults({ long }: Durations): readonly Fault[] {
         await host.powerCut();
         note(`${host.name} has no power`);
       },
-      end: ({ host }) => host.boot(),
+      end: ({ host }) => boot(host),
     },
     {
       ...{ name: "disk of the voter lost", weight: 1, touches: "power", lasts: [500, long] },
@@ -28,7 +29,7 @@ function powerFaults({ long }: Durations): readonly Fault[] {
         await host.powerCut();
         host.wipeVoter();
       },
-      end: ({ host }) => host.boot(),
+      end: ({ host }) => boot(host),
     },
   ];
 }
@@ -48,7 +49,7 @@ function agentFaults({ any }: Durations): readonly Fault[] {
     },
     {
       ...{ name: "agent restarted", weight: 2, touches: "agent", lasts: [0, 0] },
-      begin: ({ host }) => host.restart("agent"),
+      begin: ({ host, restartAgent }) => restartAgent(host),
       end: nothing,
     },
     {
@@ -63,10 +64,10 @@ function agentFaults({ any }: Durations): readonly Fault[] {
     },
     {
       ...{ name: "all agents restarted in turn", weight: 1, touches: "agent", lasts: [0, 0] },
-      begin: async ({ fleet: f }) => {
+      begin: async ({ fleet: f, restartAgent }) => {
         const names = f.hosts.map(({ name }) => name);
         for (const host of f.hosts) {
-          await host.restart("agent");
+          await restartAgent(host);
           await f.until(`${host.name} is back`, () => host.isReady(names), { withinMs: 60_000 });
         }
       },
@@ -114,5 +115,7 @@ function libvirtFaults({ any, short }: Durations): readonly Fault[] {
 
 /** Guests come and go meanwhile: a hypervisor process that is gone needs no signal. */
 async function everyGuestOn({ host, fleet }: FaultScene, signal: "STOP" | "CONT"): Promise<void> {
-  await Promise.all(fleet.guests.map((guest) => host.signalGuest(guest, signal).catch(() => {})));
+  await Promise.all(
+    [...fleet.guests, controlOf(host.name)].map((guest) => host.signalGuest(guest, signal).catch(() => {})),
+  );
 }

@@ -4,15 +4,18 @@ import type { EpisodeReport } from "./episode.ts";
 
 /** The report as lines of text. */
 export function tally(reports: readonly EpisodeReport[], windowsMs: readonly number[] = []): readonly string[] {
-  const ends = new Map<string, number>();
-  for (const { why } of reports.flatMap(({ ended }) => ended)) ends.set(why, (ends.get(why) ?? 0) + 1);
+  const causes = Map.groupBy(
+    reports.flatMap(({ outages }) => outages),
+    ({ kind, cause }) => `${kind}: ${cause ?? "WITHOUT A CAUSE"}`,
+  );
+  const failed = reports.filter(({ problems }) => problems.length > 0).map(({ number }) => number);
   const overlaps = reports.flatMap((report) => report.overlaps);
   const byHand = reports.flatMap((report) => report.overlapsByHand);
   const moved = reports.flatMap(({ failoversMs }) => failoversMs);
   const settled = reports.flatMap(({ settledMs }) => settledMs ?? []);
   const moves = (key: keyof EpisodeReport["moves"]) => reports.reduce((sum, report) => sum + report.moves[key], 0);
   return [
-    `episodes: ${reports.length}; with problems: ${reports.filter(({ problems }) => problems.length > 0).length}`,
+    `episodes: ${reports.length}; with problems: ${failed.length}${failed.length === 0 ? "" : ` (${failed.join(", ")})`}`,
     `overlap: ${overlaps.reduce((sum, { ms }) => sum + ms, 0).toFixed(0)} ms in ${overlaps.length} cases`,
     `overlap after a resume by hand: ${spread(byHand.map(({ ms }) => ms))}`,
     `live moves: ${moves("begun")} begun, ${moves("completed")} completed`,
@@ -21,7 +24,8 @@ export function tally(reports: readonly EpisodeReport[], windowsMs: readonly num
     `interruption of a guest that moved: ${spread(moved)}; the shortest ${moved.length === 0 ? "none" : `${Math.min(...moved).toFixed(0)} ms`}`,
     `pauses of guests that stayed: ${spread(reports.flatMap((r) => r.pausesMs))}`,
     `last fault over to exactly one everywhere: ${spread(settled)}`,
-    `hypervisor processes ended: ${[...ends].map(([why, count]) => `${why} ${count}`).join(", ") || "none"}`,
+    "causes of pauses and ends:",
+    ...[...causes].map(([cause, { length }]) => `  ${cause}: ${length}`).sort(),
   ];
 }
 

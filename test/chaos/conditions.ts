@@ -1,0 +1,86 @@
+/** Samples what the test has done to a fleet: which hosts can reach a quorum, and which guests Berth was told to stop. */
+import { existsSync, readFileSync } from "node:fs";
+import type { Fleet } from "../support/fleet/fleet.ts";
+import type { FleetHost } from "../support/fleet/fleet-host.ts";
+import type { HostProcess } from "../support/fleet/host-process.ts";
+import { nowMs } from "../support/fleet/recorder.ts";
+import type { Fault } from "./fault.ts";
+import type { HostCondition } from "./outages.ts";
+
+const sampleMs = 50;
+
+export class Conditions {
+  readonly #fleet: Fleet;
+  readonly #samples: (Omit<HostCondition, "hasQuorum"> & { readonly voters: number })[] = [];
+  readonly #started = new WeakSet<HostProcess>();
+  /** Agents that were stopped in order. Their hosts keep the lease until the next one has started. */
+  readonly #restarting = new Map<FleetHost, HostProcess>();
+  readonly #faults = new Set<{ readonly host: FleetHost; readonly fault: Fault }>();
+  readonly #fencedByOne = new Set<string>();
+  readonly #timer: NodeJS.Timeout;
+
+  constructor(fleet: Fleet) {
+    this.#fleet = fleet;
+    this.#noteFences();
+    this.#sample();
+    this.#timer = setInterval(() => this.#sample(), sampleMs);
+  }
+
+  async restartAgent(host: FleetHost): Promise<void> {
+    this.#restarting.set(host, host.daemon("agent"));
+    await host.restart("agent");
+  }
+
+  async during(host: FleetHost, fault: Fault, work: () => Promise<void>): Promise<void> {
+    const entry = { host, fault };
+    this.#faults.add(entry);
+    this.#sample();
+    await work().finally(() => this.#faults.delete(entry));
+  }
+
+  end(): HostCondition[] {
+    clearInterval(this.#timer);
+    this.#noteFences();
+    const { length } = this.#fleet.hosts;
+    return this.#samples.map(({ voters, ...sample }) => ({
+      ...sample,
+      hasQuorum: voters - Number(this.#fencedByOne.has(sample.host)) > length / 2,
+    }));
+  }
+
+  /** One voter's fence lasts for the host's incarnation, and leaves it one vote fewer. Only the host's log shows it. */
+  #noteFences(): void {
+    for (const host of this.#fleet.hosts) {
+      const log = readFileSync(host.daemon("agent").logFile, "utf8");
+      if (log.lastIndexOf("FENCED_BY_ONE") > log.lastIndexOf("REINCARNATED")) this.#fencedByOne.add(host.name);
+    }
+  }
+
+  #sample(): void {
+    const { hosts, fabric, promises } = this.#fleet;
+    const atMs = nowMs();
+    const voters = hosts.filter((host) => this.#isAnswering(host));
+    const isCut = (a: FleetHost, b: FleetHost) => fabric.cuts.some(({ from, to }) => from === a.name && to === b.name);
+    for (const host of hosts) {
+      const reached = voters.filter((voter) => !isCut(host, voter) && !isCut(voter, host));
+      const isUp = voters.includes(host) || (host.isUp && this.#restarting.has(host));
+      const hasClass = existsSync(host.disk("/etc/berth/class-web"));
+      this.#samples.push({
+        atMs,
+        host: host.name,
+        voters: isUp ? reached.length : 0,
+        faults: [...this.#faults].filter((each) => each.host === host).map(({ fault }) => fault.touches),
+        unwanted: promises.filter((p) => p.state === "down" || (p.host === "web" && !hasClass)).map(({ name }) => name),
+      });
+    }
+  }
+
+  #isAnswering(host: FleetHost): boolean {
+    const agent = host.isAwake ? host.runningDaemon("agent") : undefined;
+    if (agent === undefined || this.#restarting.get(host) === agent) return false;
+    if (!this.#started.has(agent) && !agent.log().includes("AGENT_STARTED")) return false;
+    this.#started.add(agent);
+    this.#restarting.delete(host);
+    return true;
+  }
+}

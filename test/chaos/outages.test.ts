@@ -1,0 +1,86 @@
+import { profiles } from "@berth/claims";
+import { expect, test } from "vitest";
+import type { LifecycleRecord, ProcessLife } from "../support/fleet/run-record.ts";
+import { type HostCondition, outagesOf } from "./outages.ts";
+
+const nowMs = 60_000;
+
+interface Story {
+  /** Of `g1` on h1; the one that lasts until now is open. */
+  readonly runs: readonly (readonly [fromMs: number, toMs: number, host?: string])[];
+  readonly control?: Story["runs"];
+  readonly processes?: readonly Omit<ProcessLife, "guest">[];
+  readonly events?: readonly Omit<LifecycleRecord, "guest" | "host">[];
+  readonly condition?: (atMs: number) => Partial<HostCondition>;
+}
+
+function causes({ runs, control = [[0, nowMs]], processes, events = [], condition = () => ({}) }: Story) {
+  const spansOf = (guest: string, each: Story["runs"]) =>
+    each.map(([fromMs, toMs, host = "h1"]) => ({ guest, host, fromMs, toMs, ticks: 1, open: toMs === nowMs }));
+  const record = {
+    nowMs,
+    lagMaxMs: 0,
+    spans: [...spansOf("g1", runs), ...spansOf("ctl-h1", control)],
+    processes: (processes ?? [{ host: "h1", openMs: 0 }]).map((life) => ({ ...life, guest: "g1" })),
+    events: events.map((event) => ({ ...event, guest: "g1", host: "h1" })),
+  };
+  const conditions = Array.from({ length: nowMs / 50 }, (_, index) => index * 50).map((atMs) => {
+    return { atMs, host: "h1", hasQuorum: true, faults: [], unwanted: [], ...condition(atMs) };
+  });
+  const outages = outagesOf({ record, conditions, sinceMs: 0, profile: profiles.lan, fenced: [] });
+  return outages.filter(({ what }) => what.startsWith("g1")).map(({ kind, cause }) => `${kind}: ${cause ?? "none"}`);
+}
+
+const cutOff = (fromMs: number, toMs: number) => (atMs: number) => ({ hasQuorum: atMs < fromMs || atMs > toMs });
+const pausedUntil = (toMs: number): Story => ({
+  runs: [
+    [0, 13_500],
+    [toMs, nowMs],
+  ],
+  events: [{ event: "suspended", detail: "paused", atMs: 13_510 }],
+});
+
+test("a pause needs a loss of the quorum that can have cost the lease", () => {
+  expect(causes({ ...pausedUntil(17_000), condition: cutOff(10_000, 16_000) })).toEqual(["pause: no quorum"]);
+  expect(causes({ ...pausedUntil(17_000), condition: cutOff(10_000, 10_500) })).toEqual(["pause: none"]);
+  expect(causes({ ...pausedUntil(17_000), condition: () => ({ faults: ["state disk"] }) })).toEqual(["pause: none"]);
+});
+
+test("a pause must end when the quorum is back", () => {
+  expect(causes({ ...pausedUntil(40_000), condition: cutOff(10_000, 16_000) })).toEqual(["pause: none"]);
+});
+
+test("the control guest excuses a stall that it shares, but neither a longer one nor a suspend", () => {
+  const control = pausedUntil(17_000).runs;
+  expect(causes({ ...pausedUntil(17_000), control, events: [] })).toEqual(["pause: the control guest paused too"]);
+  expect(causes({ ...pausedUntil(25_000), control, events: [] })).toEqual(["pause: none"]);
+  expect(causes({ ...pausedUntil(17_000), control })).toEqual(["pause: none"]);
+});
+
+test("a guest that is ended and then boots elsewhere needs an order", () => {
+  const restarted: Story = {
+    runs: [
+      [0, 10_000],
+      [12_000, nowMs, "h2"],
+    ],
+    processes: [
+      { host: "h1", openMs: 0, closeMs: 10_010 },
+      { host: "h2", openMs: 11_000 },
+    ],
+  };
+  expect(causes(restarted)).toEqual(["end: none"]);
+  expect(causes({ ...restarted, condition: () => ({ unwanted: ["g1"] }) })).toEqual(["end: told by policy"]);
+});
+
+test("the copy that a migration has delivered may not be dropped", () => {
+  const dropped: Story = {
+    runs: [[0, 10_000]],
+    processes: [
+      { host: "h1", openMs: 0, closeMs: 10_200 },
+      { host: "h2", openMs: 8_000, closeMs: 18_000 },
+    ],
+    events: [{ event: "stopped", detail: "migrated", atMs: 10_210 }],
+  };
+  expect(causes(dropped)).toEqual(["end: migration", "end: none"]);
+  expect(causes({ ...dropped, condition: cutOff(10_000, 17_000) })).toContain("end: interrupted handover");
+});

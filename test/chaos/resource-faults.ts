@@ -1,0 +1,122 @@
+/** A host that is slow, but neither down nor cut off. None of these faults excuses a pause. */
+import { spawn } from "node:child_process";
+import { once } from "node:events";
+import { existsSync, symlinkSync } from "node:fs";
+import type { FleetHost } from "../support/fleet/fleet-host.ts";
+import type { Durations, Fault, FaultScene } from "./fault.ts";
+import { confine } from "./host-cgroups.ts";
+import { setDiskDelay } from "./slow-disk.ts";
+
+/** Every host's policy asks for a file below it. */
+const policyMount = "/run/nas";
+const mib = 1 << 20;
+
+/** Without a server behind its descriptor, every request to a FUSE mount waits until that is closed. */
+const hungMount = `mkdir -p "$1" && exec 3<>/dev/fuse && mount -inc -t fuse -o fd=3,rootmode=40000,user_id=0,group_id=0,allow_other hung "$1" || exit 1
+echo; cat > /dev/null 3>&-; exec 3>&-; umount -incl "$1"`;
+
+const busyLoops =
+  'for n in 1 2 3 4 5 6; do (while :; do :; done) & loops="$loops $!"; done; echo; cat > /dev/null; kill $loops';
+
+/** Holds most of the group's memory and reads through a sparse file, so that every allocation has to reclaim. The kernel would kill it first. */
+const memoryHog = `const fs = require("node:fs");
+fs.writeFileSync("/proc/self/oom_score_adj", "1000");
+const file = fs.openSync("/var/lib/libvirt/hog", "w+");
+fs.unlinkSync("/var/lib/libvirt/hog");
+fs.ftruncateSync(file, 2 ** 30);
+let held, at = 0;
+process.stdin.once("data", () => {
+  held = Buffer.alloc(${224 * mib}, 1);
+  setInterval(() => fs.readSync(file, held, 0, ${8 * mib}, (at++ % 128) * ${8 * mib}), 50);
+}).on("end", () => process.exit());
+console.log();`;
+
+export function preparePolicyMount(host: FleetHost): void {
+  symlinkSync(`${policyMount}/mounted`, host.disk("/etc/berth/class-store"));
+}
+
+/** What this machine lacks for these faults; they are not drawn then. */
+export function missingForResourceFaults(): string[] {
+  return ["/dev/fuse", "/sys/fs/cgroup/cpu", "/sys/fs/cgroup/memory"].filter((path) => !existsSync(path));
+}
+
+export function resourceFaults({ long }: Durations): readonly Fault[] {
+  const lasts = [long, 2 * long] as const;
+  const weightWith = (path: string) => (missingForResourceFaults().includes(path) ? 0 : 3);
+  return [
+    {
+      ...{ name: "slow state disk", weight: 4, touches: "state disk", lasts },
+      begin: async ({ host, choice, note }) => {
+        const delayMs = choice.of([40, 500, 2_000, 2 * long]);
+        setDiskDelay(host, delayMs);
+        note(`each sync takes ${delayMs} ms longer`);
+      },
+      end: async ({ host }) => setDiskDelay(host, 0),
+    },
+    undoable({ name: "mount of the policy hangs", weight: weightWith("/dev/fuse"), touches: "mount", lasts }, (scene) =>
+      hangMount(scene, policyMount),
+    ),
+    undoable({ name: "mount of the disks hangs", weight: weightWith("/dev/fuse"), touches: "mount", lasts }, (scene) =>
+      hangMount(scene, scene.fleet.storage),
+    ),
+    undoable({ name: "CPU pressure", weight: weightWith("/sys/fs/cgroup/cpu"), touches: "load", lasts }, pressCpu),
+    undoable(
+      { name: "memory pressure", weight: weightWith("/sys/fs/cgroup/memory"), touches: "load", lasts },
+      pressMemory,
+    ),
+  ];
+}
+
+type Undo = () => Promise<void>;
+
+function undoable(fault: Omit<Fault, "begin" | "end">, begin: (scene: FaultScene) => Promise<Undo>): Fault {
+  const undos = new Map<FleetHost, Undo>();
+  return {
+    ...fault,
+    begin: async (scene) => void undos.set(scene.host, await begin(scene)),
+    end: async ({ host }) => undos.get(host)?.(),
+  };
+}
+
+/** Files that are open stay usable: guests run on, and whoever looks up a path waits. */
+async function hangMount({ host }: FaultScene, path: string): Promise<Undo> {
+  return (await startInside(host, "sh", "-c", hungMount, "sh", path)).stop;
+}
+
+/** The whole host gets a third of a core, and six loops compete for it. */
+async function pressCpu({ host, note }: FaultScene): Promise<Undo> {
+  const loops = await startInside(host, "sh", "-c", busyLoops);
+  const group = confine(host, "cpu", { "cpu.shares": 10_240, "cpu.cfs_period_us": 30_000, "cpu.cfs_quota_us": 10_000 });
+  return async () => {
+    note(`${host.name} was throttled ${/nr_throttled (\d+)/.exec(group.read("cpu.stat"))?.[1]} times`);
+    await Promise.all([loops.stop(), group.end()]);
+  };
+}
+
+/** The limit counts what the host allocates from now on. */
+async function pressMemory({ host, note }: FaultScene): Promise<Undo> {
+  const hog = await startInside(host, process.execPath, "-e", memoryHog);
+  const group = confine(host, "memory", { "memory.limit_in_bytes": 320 * mib });
+  hog.input.write("\n");
+  return async () => {
+    note(`${host.name} hit its memory limit ${group.read("memory.failcnt").trim()} times`);
+    await hog.stop();
+    await group.end();
+  };
+}
+
+/** Starts a command that prints a line when it is ready, and ends when its input does. */
+async function startInside(host: FleetHost, command: string, ...args: readonly string[]) {
+  const [file, ...rest] = host.libvirtd.inside(command, ...args);
+  const child = spawn(file, rest, { stdio: ["pipe", "pipe", "inherit"] });
+  const ended = once(child, "exit");
+  const isReady = await Promise.race([once(child.stdout, "data").then(() => true), ended.then(() => false)]);
+  if (!isReady) throw new Error(`${command} ended with status ${child.exitCode} on ${host.name}`);
+  // The kernel may have killed it for memory.
+  child.stdin.on("error", () => {});
+  const stop = async () => {
+    child.stdin.end();
+    await ended;
+  };
+  return { input: child.stdin, stop };
+}
