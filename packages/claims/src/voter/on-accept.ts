@@ -1,3 +1,4 @@
+import { runName } from "../claimant/unfenced.ts";
 import type { Accept, AcceptReply } from "../messages.ts";
 import type { VoterParts } from "./parts.ts";
 import { promisedFor } from "./state.ts";
@@ -12,8 +13,10 @@ export function onAccept(parts: VoterParts, accept: Accept): AcceptReply["result
     const promised = promisedFor(state, rules, guest);
     if (!rules.mayAccept(promised, accept.ballot)) return { guest, rejectedBy: promised };
     const known = value.owner === null ? undefined : state.hosts.get(value.owner);
-    if (!rules.acceptsOwner(known, value) || !rules.mayClaimHeld(state.holds.ofGuest(guest), value.owner))
-      return { guest, fenced: true };
+    // The same run continues: a migration that was complete before its source heard of the hold must not lose the guest's memory.
+    const isSameRun = runName(state.registers.get(guest)?.value?.runId ?? "") === runName(value.runId);
+    const hold = isSameRun ? undefined : state.holds.ofGuest(guest);
+    if (!rules.acceptsOwner(known, value) || !rules.mayClaimHeld(hold, value.owner)) return { guest, fenced: true };
     const register = { promised: accept.ballot, acceptedBallot: accept.ballot, value };
     state.registers.set(guest, register);
     outbox.persist({ kind: "voter-register", guest, value: register });
