@@ -172,7 +172,8 @@ export class StateRecorder implements Service {
     const isLive =
       isStart || (state !== undefined && isActive(state) && !["starting", "isolated"].includes(view.phase));
     const held = records.get(guest);
-    const epoch = view.claim?.epoch ?? 0;
+    // A fenced owner may have heard of its successor's claim. A record under that epoch could outrank the successor's.
+    const epoch = view.claim?.owner === home.self ? view.claim.epoch : 0;
     const isOwn = held?.host === versionHost(home.self);
     // Another host has recorded it under a later claim, of which this one has yet to learn.
     if (!isStart && !isOwn && Math.max(epoch, view.record?.version.epoch ?? 0) < (held?.epoch ?? 0)) return undefined;

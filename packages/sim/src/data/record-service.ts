@@ -169,7 +169,7 @@ export class RecordService {
     const claimed = view?.record?.version;
     const stored = this.#held.get(guest);
     const held = stored?.record;
-    const next = nextStateVersion(this.#machine.identity, view?.claim?.epoch ?? 0, held, claimed);
+    const next = nextStateVersion(this.#machine.identity, this.#ownEpoch(guest), held, claimed);
     const isOwn = held !== undefined && stored?.applied === true && held.host === next.host;
     const isCurrent = isOwn && held.epoch === next.epoch && isSame(held, content) && isRecordCurrent(held, claimed);
     const record = isCurrent ? held : { ...content, ...next };
@@ -201,7 +201,7 @@ export class RecordService {
     const held = stored?.record;
     const claimed = view.record?.version;
     const isOwn = held?.host === identity;
-    if (!isStart && !isOwn && Math.max(view.claim?.epoch ?? 0, claimed?.epoch ?? 0) < (held?.epoch ?? 0))
+    if (!isStart && !isOwn && Math.max(this.#ownEpoch(guest), claimed?.epoch ?? 0) < (held?.epoch ?? 0))
       return undefined;
     const process = hypervisor.processes.get(guest);
     const isLive = process !== undefined && (isStart || !["starting", "isolated"].includes(view.phase));
@@ -209,6 +209,12 @@ export class RecordService {
     const image = isLive ? data.imageOf(node, process) : isSettled ? held?.image : undefined;
     const { definition, firmware } = data.on(node);
     return image && { guest, definition, image, firmwareFile: firmware, firmware: firmware.generation };
+  }
+
+  /** A fenced owner may have heard of its successor's claim. */
+  #ownEpoch(guest: string): number {
+    const claim = this.#agent.core.guest(guest)?.claim;
+    return claim?.owner === this.#machine.identity ? claim.epoch : 0;
   }
 
   #isNews(record: StateRecord): boolean {
