@@ -40,7 +40,9 @@ export function evaluateGossipMode(parts: GuestParts, g: GuestState, promise: Pr
     evaluateAbsence(parts, g, promise, others, now);
     return;
   }
-  const stays = survivor(g.guest, promise.keep, [...others, ownCopy(parts, g, promise)]);
+  const mayRun = g.observed?.state === "running" || !parts.here.observedOnce;
+  const rivals = mayRun ? others.filter(({ host }) => isAlive(parts, host)) : others;
+  const stays = survivor(g.guest, promise.keep, [...rivals, ownCopy(parts, g, promise)]);
   if (stays !== undefined && stays.host !== parts.self) {
     yieldTo(parts, g, stays.host, now);
     return;
@@ -53,7 +55,7 @@ export function evaluateGossipMode(parts: GuestParts, g: GuestState, promise: Pr
     parts.wakeGuest(g, g.claim.untilMs);
     return;
   }
-  if (g.claim.is !== "owned") claim(parts, g, now);
+  if (g.claim.is !== "owned" || (others.length === 0 && hasOutlastedRival(g))) claim(parts, g, now);
   parts.wakeGuest(g, now.bootMs + lookMs);
   if (!isActive(g) && now.bootMs < g.nextTryMs) {
     say(g, "claiming", "claimed by gossip; waiting for competing claims");
@@ -109,18 +111,23 @@ function isPassedBy(parts: GuestParts, g: GuestState): boolean {
   return g.known.epoch > owned.epoch && g.known.owner !== parts.self;
 }
 
+/** It runs on after a later claim has gone. With the older epoch, its next pause would look like {@link isPassedBy}. */
+function hasOutlastedRival(g: GuestState): boolean {
+  return g.observed?.state === "running" && (g.known?.epoch ?? 0) > (ownedClaim(g)?.epoch ?? 0);
+}
+
 /** Claims by saying so. Durable like any claim, so that a restarted agent knows that the copy is its own. */
 function claim(parts: GuestParts, g: GuestState, now: Now): void {
   let epoch = g.known?.epoch ?? 0;
   for (const advert of parts.gossip.store.guest(g.guest).values()) epoch = Math.max(epoch, advert.epoch);
   const { inc } = parts.holder.identity;
+  const registered = g.claim.is === "released" ? g.claim.claim.registered : ownedClaim(g)?.registered;
   const value: OwnedClaim = {
     inc,
     epoch: parts.rules.nextEpoch(epoch),
     runId: parts.claimant.newRunId(),
     by: "gossip",
-    ...(g.claim.is === "released" &&
-      g.claim.claim.registered !== undefined && { registered: g.claim.claim.registered }),
+    ...(registered !== undefined && { registered }),
   };
   become(parts, g, { is: "owned", claim: value });
   g.known = { owner: parts.self, inc, epoch: value.epoch, runId: value.runId };
@@ -159,6 +166,11 @@ function otherCopies(parts: GuestParts, g: GuestState, now: Now): readonly Copy[
     copies.push({ host, holdsClaim: false, classMatch: advert.classMatch, startedAtMs, epoch: advert.epoch });
   }
   return copies;
+}
+
+/** To an agent that has just started, the last report of a dead host looks new when a peer relays it. A second sign of life proves more. */
+function isAlive({ gossip, gathering }: GuestParts, host: HostId): boolean {
+  return (gossip.heardMs(host) ?? 0) > gathering.firstHeardMs(host);
 }
 
 /** A claim of an earlier incarnation whose copy does not run: its host has begun anew, and does not know the guest any more. */

@@ -67,6 +67,11 @@ export class Gathering {
     if (leased && !this.#turnedUpMs.has(host)) this.#turnedUpMs.set(host, now.bootMs);
   }
 
+  /** When that was first, in this life. */
+  firstHeardMs(host: HostId): number {
+    return this.#heardMs.get(host) ?? Number.POSITIVE_INFINITY;
+  }
+
   /** This host holds a lease; the first time counts. */
   onLease(now: Now): void {
     this.#firstLeaseMs = Math.min(this.#firstLeaseMs, now.bootMs);
