@@ -77,3 +77,15 @@ test.each([
   const failure = runSeed(seed, { people: true });
   if (failure !== undefined) expect.fail(describeFailure(shorten(failure), `npm run sim -- --seed ${seed} --people`));
 });
+
+test.each([
+  [977, "a hold of a guest, ordered during its migration, kept the destination from claiming the complete copy"],
+  [1053, "a fenced owner recorded its guest's disks under the epoch of its successor"],
+  [1288, "a restarted agent gave up a guest in gossip mode for the copy of a dead host"],
+  [1448, "it did so before it had listed its own guests"],
+  [1594, "the oracle waited for a record that was lost with every voter"],
+  [1624, "a paused guest in gossip mode was destroyed for a later claim that had long been withdrawn"],
+])("the guarantees hold in the mixed fleet of seed %i, where once %s", (seed) => {
+  const failure = runSeed(seed, { mixed: true });
+  if (failure !== undefined) expect.fail(describeFailure(shorten(failure), `npm run sim -- --seed ${seed} --mixed`));
+});

@@ -92,6 +92,7 @@ export class DataOracle {
 
   chosen(now: ChosenClaim, before: ChosenClaim | undefined): void {
     if (now.era !== this.#era && this.#last !== undefined) this.#changedMs.push(undefined);
+    if (now.era !== this.#era) this.#forgetLostRecords();
     this.#era = now.era;
     this.#closeWindow(now);
     if (now.value.owner !== null) return;
@@ -114,6 +115,15 @@ export class DataOracle {
       return isRecordCurrent(held, newest) && held?.firmware !== undefined;
     });
     return hasRecord && this.data.at(node, image.path) === image;
+  }
+
+  /** After `reset-quorum`, versions continue from the newest record that a surviving host has. */
+  #forgetLostRecords(): void {
+    const held = this.#parts.machines
+      .filter(({ powered }) => powered)
+      .map(({ disk }) => (disk.records.get(storedKey(this.data.name)) as StoredRecord | undefined)?.record);
+    const kept = this.#records.filter((record) => held.some((each) => isRecordCurrent(each, record)));
+    this.#records.splice(0, this.#records.length, ...kept);
   }
 
   #closeWindow(chosen: ChosenClaim | undefined): void {

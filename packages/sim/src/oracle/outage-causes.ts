@@ -98,13 +98,7 @@ const exceptions: Causes = {
   },
 };
 
-/** Known faults of the product, which the first guarantee does not force. */
-const excused: Causes = {
-  "voter change": ({ kind, nowMs, oracle }) =>
-    kind !== "end" && oracle.reach.changingMs > nowMs - 3 * oracle.profile.fenceMs,
-};
-
-const causes = Object.entries({ ...allowed, ...exceptions, ...excused });
+const causes = Object.entries({ ...allowed, ...exceptions });
 
 /** The name of the first cause that holds. */
 export function causeOf(harm: Harm): string | undefined {

@@ -26,7 +26,6 @@ export interface HostHistory {
   /** The latest sample at which no order could be waiting for the disk or for a stopped agent. */
   promptMs: number;
   stalledMs: number;
-  slowDiskMs: number;
   /** The latest sample at which hypervisor, dead-man or storage would have kept a guest from resuming. */
   impairedMs: number;
   /** The latest incarnation that a voter had fenced while it was without a quorum for D_A. */
@@ -87,7 +86,7 @@ export class OutageOracle {
     return entryOf(this.#hosts, machine, () => ({
       ...{ instructions: new Instructions(), claimed: new Set<string>(), stranded: new Set<string>() },
       ...{ corneredInc: 0, contestedInc: 0 },
-      ...{ promptMs: 0, stalledMs: never, slowDiskMs: never, impairedMs: never },
+      ...{ promptMs: 0, stalledMs: never, impairedMs: never },
     }));
   }
 
@@ -199,8 +198,8 @@ export class OutageOracle {
     for (const machine of machines) {
       const host = this.host(machine);
       const { disk, hypervisor } = machine;
-      if (disk.slowMs > 0 || disk.settledAtMs(nowMs) > nowMs + decisionMs / 5) host.slowDiskMs = nowMs;
-      if (host.slowDiskMs === nowMs || machine.agent?.halted === true) host.stalledMs = nowMs;
+      const isDiskSlow = disk.slowMs > 0 || disk.settledAtMs(nowMs) > nowMs + decisionMs / 5;
+      if (isDiskSlow || machine.agent?.halted === true) host.stalledMs = nowMs;
       if (nowMs - host.stalledMs > decisionMs) host.promptMs = nowMs;
       if (!hypervisor.libvirtdUp || hypervisor.slowness > 1 || machine.deadMan?.halted !== false)
         host.impairedMs = nowMs;

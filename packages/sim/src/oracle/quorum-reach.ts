@@ -31,9 +31,6 @@ export interface Reach {
 export class QuorumReach {
   readonly #fleet: Fleet;
   readonly #reaches = new Map<Machine, Reach>();
-  /** The latest sample during a voter change. */
-  changingMs = never;
-  #configNumber = 1;
 
   constructor(fleet: Fleet) {
     this.#fleet = fleet;
@@ -61,8 +58,6 @@ export class QuorumReach {
     const latest = oracle.claims.latestConfig();
     const active = oracle.claims.configNumbered(oracle.claims.activeNumber());
     if (latest === undefined || active === undefined) return;
-    if (latest !== active || latest.number !== this.#configNumber) this.changingMs = nowMs;
-    this.#configNumber = latest.number;
     for (const machine of machines) {
       if (!machine.member || !machine.isHypervisor) continue;
       const reach = this.of(machine);
