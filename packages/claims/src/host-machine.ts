@@ -144,6 +144,7 @@ export class HostMachine implements Host {
         return;
       case "peer-connected":
         gossip.onConnected(event.host, now);
+        life.holder.onConnected(event.host, now);
         return;
       case "peers-heard":
         gossip.onHeard(event.peers, now);

@@ -203,3 +203,21 @@ test("a host is strained from when a renewal is a whole period overdue until its
   h.answer("disk-v2", attempt);
   expect([1_900, 200, 2_000].map((ms) => h.holder.isStrained(h.pass(ms).now))).toEqual([false, true, false]);
 });
+
+test("a lost renewal is repeated as soon as a voter is connected again, and a granted one is not", () => {
+  const h = new OneHolder();
+  const renewsAfterConnecting = (host: string) => {
+    h.holder.onConnected(host, h.now);
+    h.holder.tick(h.now);
+    return h.outbox.take(undefined).send.length > 0;
+  };
+  const granted = h.send();
+  h.answer("disk-v1", granted);
+  h.answer("disk-v2", granted);
+  h.pass(300);
+  expect(renewsAfterConnecting("v3")).toBe(false);
+  h.pass(700).send();
+  h.pass(300);
+  expect(renewsAfterConnecting("not-a-voter")).toBe(false);
+  expect(renewsAfterConnecting("v3")).toBe(true);
+});

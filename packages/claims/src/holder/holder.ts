@@ -221,6 +221,14 @@ export class Holder {
     this.#nextRenewMs = 0;
   }
 
+  /** A link to a voter is back: a renewal that was lost with it is repeated now. While the last one stands granted, nothing is sent. */
+  onConnected(host: HostId, now: Now): void {
+    const { voters, profile } = this.#parts.membership.config;
+    const isGranted =
+      this.#validUntil !== undefined && holderRemainingMs(this.#validUntil, now) > profile.fenceMs - profile.renewMs;
+    if (!isGranted && voters.some((voter) => voter.host === host)) this.renewSoon();
+  }
+
   #renew(now: Now): void {
     const { outbox, membership } = this.#parts;
     const { renewMs, fenceMs } = membership.config.profile;
