@@ -58,6 +58,7 @@ export class Libp2pNetwork implements PeerNetwork, NoticeChannel {
   readonly #ups = new Listeners<[PeerUp]>();
   readonly #downs = new Listeners<[PeerDown]>();
   #members: MemberList;
+  #voters: readonly HostId[] = [];
   #engine: PeerEngine | undefined;
   #ticks: WallTicks | undefined;
 
@@ -118,6 +119,7 @@ export class Libp2pNetwork implements PeerNetwork, NoticeChannel {
         internals: this.#internals,
         ...(lan !== undefined && { lan }),
         members,
+        voters: () => this.#voters,
       },
       {
         onMessage: (member, message) => this.#accept(member, message),
@@ -247,6 +249,10 @@ export class Libp2pNetwork implements PeerNetwork, NoticeChannel {
   replaceMembers(members: readonly Member[]): void {
     this.#members = this.#listOf(members, this.#members);
     this.#engine?.membersChanged();
+  }
+
+  setVoters(hosts: readonly HostId[]): void {
+    this.#voters = hosts;
   }
 
   report(counter: PeerCounter, text: string, host?: HostId): void {

@@ -1,6 +1,6 @@
 import type { HostId, Message } from "@berth/claims";
 import { AgentError } from "@berth/runtime/agent-error";
-import type { Connection, PeerId } from "@libp2p/interface";
+import type { Connection, PeerId, Stream } from "@libp2p/interface";
 import { peerIdFromString } from "@libp2p/peer-id";
 import type { Multiaddr } from "@multiformats/multiaddr";
 import type { AgentNotice } from "./agent-notice.ts";
@@ -16,6 +16,7 @@ import { GapPulls } from "./gossip/gap-pulls.ts";
 import { GossipTopic, lacksOwnStream } from "./gossip/gossip-topic.ts";
 import type { MemberList } from "./identity/member-list.ts";
 import { reopenStream } from "./patches/gossipsub.ts";
+import { PeerPaths } from "./paths/peer-paths.ts";
 import type { PeerInternals } from "./peer-internals.ts";
 import { crowding, dialMs, greetingTimeoutMs, negotiationMs } from "./peer-limits.ts";
 import type { Member, MemberStatus, PeerDown, PeerUp } from "./peer-network.ts";
@@ -26,7 +27,7 @@ import { Dialler } from "./transport/dialler.ts";
 import type { PeerNode } from "./transport/libp2p-node.ts";
 import type { PeerLink } from "./transport/peer-link.ts";
 import { PeerLinks } from "./transport/peer-links.ts";
-import type { ProtocolNames } from "./transport/protocol-names.ts";
+import { type ProtocolNames, smallPacketsRequest } from "./transport/protocol-names.ts";
 import { guardMs, StreamGuard } from "./transport/stream-guard.ts";
 
 /** Consecutive holes that only pulls filled: gossip with this peer is dead although its streams appear open. */
@@ -44,6 +45,7 @@ export interface PeerEngineParts {
   /** Absent where the local network is not asked. */
   readonly lan?: LanDiscovery;
   readonly members: () => MemberList;
+  readonly voters: () => readonly HostId[];
 }
 
 export interface PeerEngineEvents {
@@ -61,6 +63,7 @@ export class PeerEngine {
   readonly #parts: PeerEngineParts;
   readonly #events: PeerEngineEvents;
   readonly #records = new Map<HostId, PeerRecord>();
+  readonly #pathsByRecord = new WeakMap<PeerRecord, PeerPaths>();
   readonly #peerIds = new Map<string, PeerId>();
   readonly #pulls: GapPulls;
   readonly #dialler: Dialler;
@@ -79,12 +82,17 @@ export class PeerEngine {
     const { guards } = parts.internals;
     this.links = this.#createLinks();
     this.#names = new NameLookup(parts.internals);
-    this.#clones = new CloneGuard({ ...parts, links: this.links, connections: (member) => this.#connections(member) });
+    this.#clones = new CloneGuard({
+      ...parts,
+      links: this.links,
+      connections: (member) => this.#allConnections(member),
+    });
     this.#suspicions = new Suspicions({ ...parts, links: this.links, record: (host) => this.#records.get(host) });
     this.#silence = new SilenceWatch({
       ...{ clock, timing: parts.timing, links: this.links, suspicions: this.#suspicions, onDown: events.onDown },
       records: () => this.#records.values(),
       connections: (member) => this.#connections(member),
+      onBroken: (member, connection, isLarge) => this.#paths(member).broken(connection, isLarge),
     });
     this.topic = new GossipTopic(
       { ...parts, guards, commonMajor: () => Math.min(...names.majors.slice(0, 1), ...this.#linkedMajors()) },
@@ -105,7 +113,11 @@ export class PeerEngine {
     const found = (member: Member) => [...(parts.lan?.addressesOf(member) ?? []), ...this.#names.addressesOf(member)];
     const isDialled = (member: Member) => members().isDialledBySelf(member, found(member).length > 0);
     const addressesOf = (member: Member) => [...member.addresses, ...found(member)];
-    this.#dialler = new Dialler({ node, links: this.links, tally, clock, isDialled, addressesOf, diagnose });
+    this.#dialler = new Dialler({
+      ...{ node, links: this.links, tally, clock, timing: parts.timing, isDialled, addressesOf, diagnose },
+      connections: (member) => this.#connections(member),
+      standby: (member) => this.#paths(member).standby(),
+    });
     this.#guard = new StreamGuard({
       tally,
       negotiationMs: guards.negotiationMs,
@@ -121,6 +133,8 @@ export class PeerEngine {
   async start(): Promise<void> {
     await this.links.start();
     await this.#pulls.start();
+    const onPings = (stream: Stream, connection: Connection) => this.#onPings(stream, connection);
+    await this.node.handle(this.#parts.names.pings, onPings, { maxInboundStreams: 1 });
     this.node.addEventListener("connection:open", ({ detail }) => this.#onConnection(detail));
   }
 
@@ -131,6 +145,8 @@ export class PeerEngine {
 
   async stop(): Promise<void> {
     this.#silence.stop();
+    this.#dialler.stop();
+    for (const { member } of this.#records.values()) this.#paths(member).stop();
     for (const link of this.links.all()) link.end();
     this.topic.stop();
     await this.node.stop();
@@ -139,7 +155,10 @@ export class PeerEngine {
   statuses(): readonly MemberStatus[] {
     const now = this.#parts.clock.nowMs;
     return [...this.#records].map(([host, record]) => {
-      const status = record.status(now, this.#suspicions.sinceMs(record, now), this.links.get(host));
+      const status = {
+        ...record.status(now, this.#suspicions.sinceMs(record, now), this.links.get(host)),
+        ...this.#paths(record.member).status(now),
+      };
       const clones = this.#clones.clonesOf(record.member);
       return clones === undefined ? status : { ...status, twins: [clones.kept.at, clones.refused.at] };
     });
@@ -157,11 +176,12 @@ export class PeerEngine {
     for (const member of members.others) this.#record(member).member = member;
     for (const [host, record] of this.#records) {
       if (members.host(host)?.peerId === record.member.peerId) continue;
+      this.#pathsByRecord.get(record)?.stop();
       this.#records.delete(host);
       this.#peerIds.delete(record.member.peerId);
       this.#silence.tellDown(record, "removed");
       this.links.get(host)?.end(new AgentError("ABORTED", "no longer a member"));
-      cut(this.#connections(record.member), "no longer a member");
+      cut(this.#allConnections(record.member), "no longer a member");
     }
   }
 
@@ -171,6 +191,7 @@ export class PeerEngine {
     const { guards } = this.#parts.internals;
     this.links.tick(now);
     this.#silence.look(now);
+    this.#tickPaths(now);
     if (guards.pullGaps) for (const record of this.#records.values()) this.#lookAtHoles(record, now);
     const silent = others.filter(({ hostId }) => this.#records.get(hostId)?.state !== "up");
     this.#parts.lan?.look(now, { heard: others.length - silent.length, all: others.length });
@@ -182,21 +203,33 @@ export class PeerEngine {
     if (guards.cutSilent) this.#guard.look(others, now);
   }
 
+  #tickPaths(now: number): void {
+    const voters = this.#parts.voters();
+    const isVoter = voters.includes(this.#parts.self);
+    for (const [host, record] of this.#records) {
+      const link = this.links.get(host);
+      const paths = this.#paths(record.member);
+      if (paths.tick(link, isVoter || voters.includes(host), now) && link !== undefined) paths.abandon(link);
+    }
+  }
+
   #createLinks(): PeerLinks {
     return new PeerLinks(
       {
         ...this.#parts,
         greetMs: Math.max(greetingTimeoutMs, dialMs * crowding(this.#parts.members().others.length)),
         beatPeersMax: this.#parts.internals.beatPeersMax,
-        hello: () => this.#hello(),
+        hello: (member) => this.#hello(member),
       },
       {
+        onOpened: (link) => this.#onOpened(link),
         onGreeted: (link, hello) => this.#onGreeted(link, hello),
         onHeard: (link) => this.#onHeard(link),
         onMessage: ({ member }, message) => this.#events.onMessage(member, message),
         onNotice: ({ member }, notice) => this.#events.onNotice(member, notice),
         onProbe: (link, probe) => this.#suspicions.answer(link, probe, this.#parts.clock.nowMs),
         onProbed: ({ member }, reply) => this.#suspicions.take(member.hostId, reply, this.#parts.clock.nowMs),
+        onPaths: (link, report) => this.#paths(link.member).onReport(link, report),
         isAllowed: ({ member }, bytes) => this.#record(member).direct.take(bytes, performance.now()),
         onPosition: ({ member }, position) => this.#record(member).sequence.announce(position),
         onEnd: ({ member, hello }) => {
@@ -207,9 +240,24 @@ export class PeerEngine {
     );
   }
 
-  #hello(): Hello {
+  #hello(member: Member): Hello {
     const { fleet, self, internals } = this.#parts;
-    return { t: "hello", fleet, host: self, features: internals.features, ...this.topic.history.position };
+    const features = this.#paths(member).needsSmallPackets
+      ? [...internals.features, smallPacketsRequest]
+      : internals.features;
+    return { t: "hello", fleet, host: self, features, ...this.topic.history.position };
+  }
+
+  #paths(member: Member): PeerPaths {
+    const record = this.#record(member);
+    const paths = this.#pathsByRecord.get(record) ?? new PeerPaths(this.#parts, record);
+    this.#pathsByRecord.set(record, paths);
+    return paths;
+  }
+
+  /** Both this host and a peer with these features keep standby connections. */
+  #sharesPaths(features: readonly string[]): boolean {
+    return features.includes("paths") && this.#parts.internals.features.includes("paths");
   }
 
   #record(member: Member): PeerRecord {
@@ -225,7 +273,13 @@ export class PeerEngine {
     return this.links.all().map(({ major }) => major);
   }
 
+  /** Without standbys and probes. */
   #connections(member: Member): readonly Connection[] {
+    const paths = this.#paths(member);
+    return this.#allConnections(member).filter((connection) => !paths.isAuxiliary(connection));
+  }
+
+  #allConnections(member: Member): readonly Connection[] {
     return this.node.getConnections(this.#peerId(member));
   }
 
@@ -252,14 +306,40 @@ export class PeerEngine {
     const record = this.#record(member);
     this.#clones.greeted(link, hello, record);
     record.sequence.greet(hello);
+    this.#paths(member).greeted(link, hello);
+    // Frames were lost with the former link, however briefly it was gone. Both sides must know, so that each repeats what it sent.
+    if (this.#sharesPaths(hello.features)) this.#silence.tellDown(record, "closed");
     const event = record.up(this.#parts.clock.nowMs, hello.features, false);
     this.#dialler.succeeded(member);
     if (event !== undefined) this.#events.onUp(event);
   }
 
-  /** A peer that reconnects has given up its previous connection, even if that has not been noticed here. */
+  #onOpened(link: PeerLink): void {
+    const { member, connection } = link;
+    const former = this.#connections(member).filter((other) => other !== connection);
+    const wasStandby = this.#paths(member).opened(link, former);
+    // Otherwise this host dialled beside an open connection to find a clone, and the hello decides which one stays.
+    const replaces = wasStandby || connection.direction === "inbound";
+    if (replaces && this.#parts.internals.guards.endOlder) cut(former, "a newer link takes its place");
+    // Starts gossip on this connection. If it fails, the stream guard steps in.
+    this.node.services.identify.identify(connection).catch(() => {});
+  }
+
+  #onPings(stream: Stream, connection: Connection): void {
+    const member = this.#parts.members().peer(connection.remotePeer.toString());
+    if (member === undefined || this.links.get(member.hostId)?.connection === connection)
+      stream.abort(new AgentError("ABORTED", "not a standby connection"));
+    else this.#paths(member).accept(stream, connection);
+  }
+
+  /**
+   * A peer that reconnects has given up its previous connection, even if that has not been noticed here. From a peer that keeps
+   * standbys a connection proves nothing; only a new link does.
+   */
   #onConnection(connection: Connection): void {
     if (connection.direction !== "inbound" || !this.#parts.internals.guards.endOlder) return;
+    const member = this.#parts.members().peer(connection.remotePeer.toString());
+    if (member !== undefined && this.#sharesPaths(this.#record(member).features)) return;
     const older = this.node.getConnections(connection.remotePeer).filter(({ id }) => id !== connection.id);
     cut(older, "a newer connection takes its place");
   }

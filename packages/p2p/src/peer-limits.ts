@@ -1,4 +1,5 @@
 /** Limits against peers that are broken, hostile or too many. Milliseconds, bytes, pieces; each with its reason. */
+import { pathsMax } from "./schemas/path-schema.ts";
 import { frameBytesMax } from "./schemas/wire-codec.ts";
 
 /**
@@ -42,14 +43,14 @@ export const pullMs = 2_000;
 /** Members that the limits on connections allow for at least, so that a fleet may grow while it runs. */
 const membersMin = 32;
 
-/** Concurrent connections: two per member while one replaces the other, plus handshakes. */
+/** Concurrent connections: per member one for each path and one that replaces or probes it, plus handshakes. */
 export function connectionsMax(members: number): number {
-  return 2 * Math.max(members, membersMin) + pendingConnectionsMax;
+  return (pathsMax + 1) * Math.max(members, membersMin) + pendingConnectionsMax;
 }
 
 /** New connections of one address in a second. libp2p allows 5, which a fleet behind one NAT, or on loopback, needs for itself. */
 export function connectionsPerSecond(members: number): number {
-  return connectionsMax(members);
+  return 2 * Math.max(members, membersMin) + pendingConnectionsMax;
 }
 
 /** Between two pings of libp2p's own on one connection: each opens a stream. */

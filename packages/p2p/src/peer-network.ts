@@ -34,6 +34,29 @@ export interface MemberStatus {
   readonly heardBy: readonly HostId[];
   /** Set when two machines use its key: the address of the accepted one, then of the refused one. */
   readonly twins?: readonly [string, string];
+  /** Between two hosts with standby connections: the addresses of the one that is dialled. */
+  readonly paths?: readonly PathStatus[];
+  /** Addresses to which small packets pass and large ones do not. */
+  readonly blackHoles?: readonly HostAddress[];
+  /** The peer's IP addresses or names over which connections broke repeatedly. */
+  readonly flapping?: readonly ConnectionBreaks[];
+}
+
+/** A multiaddr of the peer or of this host. */
+export interface HostAddress {
+  readonly host: HostId;
+  readonly address: string;
+}
+
+export interface PathStatus extends HostAddress {
+  /** `lost`: down for several seconds, and known to have worked. */
+  readonly state: "up" | "down" | "lost";
+}
+
+export interface ConnectionBreaks {
+  readonly address: string;
+  readonly count: number;
+  readonly withinMs: number;
 }
 
 export interface PeerUp {
@@ -103,6 +126,8 @@ export type PeerCounter =
   | "suspected"
   /** A frame that was queued too long to be worth sending. */
   | "expired"
+  /** A link moved to a standby connection. */
+  | "path-switched"
   | "incompatible"
   /** A peer was disconnected and redialled because a stream or subscription was missing. */
   | "guard-cut"
@@ -170,6 +195,8 @@ export interface PeerNetwork {
   members(): readonly MemberStatus[];
   /** Removed members are disconnected at once. */
   replaceMembers(members: readonly Member[]): void;
+  /** Standby connections are kept between each voter and every other member. */
+  setVoters(hosts: readonly HostId[]): void;
   /** Counts and logs an event from outside the network, such as a join request. */
   report(counter: PeerCounter, text: string, host?: HostId): void;
   /** Totals since `start`. */

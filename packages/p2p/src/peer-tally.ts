@@ -16,6 +16,7 @@ const names: readonly PeerCounter[] = [
   "slow-reader",
   "suspected",
   "expired",
+  "path-switched",
   "incompatible",
   "guard-cut",
   "gap-pulled",

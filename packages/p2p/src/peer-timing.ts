@@ -23,6 +23,11 @@ export interface PeerTiming {
   readonly frameMs: number;
   /** Timeout for the TCP handshake; see `quick-connect.ts`. */
   readonly connectMs: number;
+  /** For this long after a link is lost, leases depend on its return, and a SYN is sent every `synMs`. */
+  readonly urgentMs: number;
+  readonly synMs: number;
+  /** Ping interval of an idle standby connection. */
+  readonly standbyMs: number;
 }
 
 export function peerTiming(fenceMs: number): PeerTiming {
@@ -35,6 +40,9 @@ export function peerTiming(fenceMs: number): PeerTiming {
     keptMs: fenceMs,
     frameMs: fenceMs / 2,
     connectMs: Math.min(1_500, Math.max(400, fenceMs / 8)),
+    urgentMs: 2 * fenceMs,
+    synMs: Math.max(100, fenceMs / 32),
+    standbyMs: fenceMs,
   };
 }
 

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { faultOfAddress, hostNetworks, reachableAddresses } from "../src/discovery/addresses.ts";
+import { faultOfAddress, hostNetworks, reachableAddresses, withoutHostInternal } from "../src/discovery/addresses.ts";
 
 const address = (on: string, text: string, internal = false) => ({
   ...{ interfaceName: on, address: text, internal },
@@ -26,6 +26,11 @@ test("a host that listens everywhere is told where others can reach it, and not 
 test("other hosts are looked for on each network but those inside the machine, and on loopback where there is none", () => {
   expect(hostNetworks([...own, address("eth0", "192.0.2.8")])).toEqual(["192.0.2.7", "198.51.100.7"]);
   expect(hostNetworks(own.slice(0, 1))).toEqual(["127.0.0.1"]);
+});
+
+test("multicast DNS neither announces nor accepts an address of a host-internal bridge", () => {
+  const addresses = ["192.168.122.1", "192.0.2.7", "172.17.0.1", "192.168.122.9"].map((ip) => `/ip4/${ip}/tcp/7946`);
+  expect(withoutHostInternal(addresses, own)).toEqual(["/ip4/192.0.2.7/tcp/7946", "/ip4/192.168.122.9/tcp/7946"]);
 });
 
 test("what was asked for by name is told as it is, any port is not", () => {

@@ -4,6 +4,7 @@ import { describe, expect, it } from "vitest";
 import { AwakeClock } from "../src/failure-detection/awake-clock.ts";
 import type { Member } from "../src/peer-network.ts";
 import { PeerTally } from "../src/peer-tally.ts";
+import { peerTiming } from "../src/peer-timing.ts";
 import { Dialler, type DiallerParts } from "../src/transport/dialler.ts";
 import { StreamGuard } from "../src/transport/stream-guard.ts";
 
@@ -39,10 +40,16 @@ function diallingHost({
       });
     });
   const parts = {
-    node: { dial },
+    node: {
+      dial,
+      services: { connect: (address: unknown, options: { signal: AbortSignal }) => dial([address], options) },
+    },
     links: { get: () => undefined },
     tally: new PeerTally(() => {}),
     clock,
+    timing: peerTiming(4_000),
+    connections: () => [],
+    standby: () => undefined,
     isDialled: () => true,
     addressesOf: ({ addresses }: Member) => addresses,
     diagnose: async () => undefined,

@@ -14,6 +14,7 @@ const table = `
    2: 0100007F:1F0A 0400000A:C350 06 00000000:00000000 03:00000014 00000000     0        0 0 3 0
    3: 0100007F:1F0A 0600000A:C350 01 0000003A:00000000 01:00000014 00000000     0        0 2 1 0 20 4 30 10 -1
    4: 0100007F:1F0B 0600000A:C350 01 00000000:00000000 00:00000000 00000000     0        0 2 1 0 20 4 30 10 -1
+   5: 0100007F:1F0A 0700000A:C350 01 00001A00:00000000 01:00000014 00000002     0        0 2 1 0 20 4 30 10 -1
   sl  local_address                         remote_address                        st tx_queue rx_queue tr tm->when
    0: 0000000000000000FFFF00000100007F:1F0A 0000000000000000FFFF00000500000A:C350 01 00000000:00000000 00:00000000
    1: B80D0120000000000000000001000000:1F0A B80D0120000000000000000002000000:C350 01 00000000:00000000 00:00000000
@@ -23,6 +24,7 @@ describe("the kernel's table", () => {
   it.each([
     ["/ip4/10.0.0.2/tcp/50000", "arrived"],
     ["/ip4/10.0.0.3/tcp/50000", "repeated"],
+    ["/ip4/10.0.0.7/tcp/50000", "repeated-large"],
     // Two connections, and on one of them something is not acknowledged yet.
     ["/ip4/10.0.0.6/tcp/50000", "under-way"],
     // Not established any more.
@@ -63,7 +65,7 @@ describe("the link of a silent peer", () => {
     const connection = { remoteAddr, abort: () => cutsMs.push(nowMs) } as unknown as Connection;
     const acks = { arrival };
     const links = new SilentLinks({
-      timing: { suspectMs: 1_000, keptMs: 4_000 },
+      timing: { confirmMs: 500, suspectMs: 1_000, keptMs: 4_000 },
       connections: () => (cutsMs.length > 0 ? [] : [connection]),
       readAcks: async () => {
         reads += 1;
@@ -79,7 +81,8 @@ describe("the link of a silent peer", () => {
         await new Promise((resolve) => setImmediate(resolve));
       }
     };
-    return { acks, cutsMs, pass, record, reads: () => reads };
+    const lookAtUnechoed = () => links.lookAtUnechoed(record, connection, nowMs);
+    return { lookAtUnechoed, acks, cutsMs, pass, record, reads: () => reads };
   }
 
   it.each<[string, Arrival | undefined]>([
@@ -107,6 +110,16 @@ describe("the link of a silent peer", () => {
     acks.arrival = "repeated";
     await pass(200);
     expect(cutsMs).toEqual([300]);
+  });
+
+  it.each<[Arrival | undefined, number]>([
+    ["repeated-large", 1],
+    ["arrived", 0],
+    [undefined, 0],
+  ])("is cut for heartbeats that are not echoed only if the kernel retransmits: %s", async (arrival, cuts) => {
+    const { cutsMs, lookAtUnechoed } = silentPeer(arrival);
+    await lookAtUnechoed();
+    expect(cutsMs).toHaveLength(cuts);
   });
 
   it("is cut when the path breaks while it is kept", async () => {

@@ -135,9 +135,9 @@ describe("a frozen peer that connects first", () => {
     try {
       const member = { hostId: "frozen", peerId: frozenKey.peerId, addresses: [], role: "member" as const };
       hub.network.replaceMembers([member, ...fleet.membersFor(0)]);
-      await hub.network.node?.dial(frozen.getMultiaddrs());
-      const knowsGossip = async () => (await hub.network.node?.peerStore.get(frozen.peerId))?.protocols.length;
-      await expect.poll(knowsGossip, { timeout: 2_000 }).toBeGreaterThan(0);
+      const { node } = hub.network;
+      // As when its link opens: this starts gossip with it.
+      await node?.services.identify.identify(await node.dial(frozen.getMultiaddrs()));
       healthy.network.replaceMembers(fleet.membersFor(1));
       const served = () => hasGossip(healthy.network, hub.network.peerId);
       return await becomesTrue(served, forEverMs + 300);

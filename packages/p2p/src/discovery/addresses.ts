@@ -3,7 +3,7 @@
  */
 import { networkInterfaces } from "node:os";
 import { AgentError, reasonOf } from "@berth/runtime/agent-error";
-import { multiaddr } from "@multiformats/multiaddr";
+import { type Multiaddr, multiaddr } from "@multiformats/multiaddr";
 
 /** The join listener uses the next port. */
 export const defaultPort = 7946;
@@ -38,6 +38,25 @@ export function reachableAddresses(listen: readonly string[], own: readonly OwnA
       .map((one) => `/ip${version}/${one.address}/tcp/${port}`);
   });
   return [...new Set(found)];
+}
+
+/** Leaves out the addresses that this machine has on a host-internal interface. */
+export function withoutHostInternal(
+  addresses: readonly string[],
+  own: readonly OwnAddress[] = ownAddresses(),
+): string[] {
+  const internal = own.filter(({ interfaceName }) => hostInternal.test(interfaceName)).map(({ address }) => address);
+  return addresses.filter((address) => !internal.includes(portPattern.exec(address)?.[2] ?? ""));
+}
+
+/** The IP address or DNS name. */
+export function hostOf(address: Multiaddr): string {
+  return address.getComponents().find(({ name }) => name !== "ip6zone")?.value ?? "";
+}
+
+/** In canonical form and without the peer id. */
+export function dialledAddress(address: Multiaddr): string {
+  return address.toString().replace(/\/p2p\/[^/]+$/, "");
 }
 
 /** An own IPv4 address on each network that other hosts may be on; loopback's where there is none. */

@@ -4,7 +4,7 @@ import type { PeerId } from "@libp2p/interface";
 import type { Multiaddr } from "@multiformats/multiaddr";
 import type { MemberList } from "../identity/member-list.ts";
 import type { PeerTally } from "../peer-tally.ts";
-import { faultOfAddress } from "./addresses.ts";
+import { dialledAddress, faultOfAddress, withoutHostInternal } from "./addresses.ts";
 import { LanQuestions } from "./lan-questions.ts";
 
 /** mDNS's own port. */
@@ -99,7 +99,7 @@ export class LanDiscovery {
       port: port ?? defaultPort,
       asks: mode === "asks",
       peerId: peerId.toString(),
-      addresses: () => addressManager.getAddresses().map((address) => address.toString().replace(/\/p2p\/[^/]+$/, "")),
+      addresses: () => withoutHostInternal(addressManager.getAddresses().map(dialledAddress)),
       onAnswer: (peer, addresses) => this.#heard(peer, addresses),
     });
     this.#running.start();
@@ -110,7 +110,8 @@ export class LanDiscovery {
     const member = members().peer(peerId);
     if (member === undefined) return;
     const known = this.#found.get(member.peerId) ?? [];
-    const told = addresses.filter((address) => faultOfAddress(address) === undefined);
+    // Earlier releases announce the address of virbr0, at which this host would dial itself.
+    const told = withoutHostInternal(addresses).filter((address) => faultOfAddress(address) === undefined);
     const news = told.filter((address) => !known.includes(address) && !member.addresses.includes(address));
     if (news.length === 0) return;
     this.#found.set(member.peerId, [...new Set([...news, ...known])].slice(0, addressesMax));

@@ -1,5 +1,6 @@
 import type { Connection } from "@libp2p/interface";
 import { type Multiaddr, multiaddr } from "@multiformats/multiaddr";
+import { hostOf } from "../discovery/addresses.ts";
 import { dialMs } from "../peer-limits.ts";
 import type { Member } from "../peer-network.ts";
 import type { PeerTally } from "../peer-tally.ts";
@@ -73,8 +74,4 @@ export class CloneGuard {
       // It has moved, as it seemed.
     }
   }
-}
-
-function hostOf(address: Multiaddr): string {
-  return address.getComponents().find(({ name }) => name !== "ip6zone")?.value ?? "";
 }

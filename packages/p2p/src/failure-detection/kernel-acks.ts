@@ -14,9 +14,13 @@ const mapped = "0000000000000000FFFF0000";
 
 /**
  * What became of the bytes that were sent: `arrived`, every one; `under-way`, some are not acknowledged yet, which a kernel may put
- * off for a moment; `repeated`, some were sent again after that, and are still not.
+ * off for a moment; `repeated`, some were sent again after that, and are still not; `repeated-large`, the same with
+ * enough bytes for a packet that a path may find too large.
  */
-export type Arrival = "arrived" | "under-way" | "repeated";
+export type Arrival = "arrived" | "under-way" | "repeated" | "repeated-large";
+
+/** Less than this fits into the smallest MTU of IPv6, 1,280 bytes. */
+const largeBytes = 1_200;
 
 /** By remote address and port. */
 export type KernelAcks = ReadonlyMap<string, Arrival>;
@@ -28,7 +32,7 @@ export async function readKernelAcks(): Promise<KernelAcks> {
 }
 
 /** From good to bad. */
-const arrivals: readonly Arrival[] = ["arrived", "under-way", "repeated"];
+const arrivals: readonly Arrival[] = ["arrived", "under-way", "repeated", "repeated-large"];
 
 /** Reads the lines of such tables. Of two connections to one address the worse one counts. */
 export function parseKernelAcks(text: string): KernelAcks {
@@ -36,12 +40,17 @@ export function parseKernelAcks(text: string): KernelAcks {
   for (const line of text.split("\n")) {
     const [, , remote, state, queues, , repeats] = line.trim().split(/\s+/);
     if (state !== established || remote === undefined || queues === undefined) continue;
-    const waits = Number.parseInt(repeats ?? "", 16) > 0 ? "repeated" : "under-way";
-    const arrival = queues.startsWith("00000000:") ? "arrived" : waits;
+    const arrival = arrivalOf(Number.parseInt(queues, 16), Number.parseInt(repeats ?? "", 16));
     const key = keyOfHex(remote);
     if (arrivals.indexOf(arrival) >= arrivals.indexOf(acks.get(key) ?? "arrived")) acks.set(key, arrival);
   }
   return acks;
+}
+
+function arrivalOf(unacknowledgedBytes: number, retransmissions: number): Arrival {
+  if (unacknowledgedBytes === 0) return "arrived";
+  if (!(retransmissions > 0)) return "under-way";
+  return unacknowledgedBytes > largeBytes ? "repeated-large" : "repeated";
 }
 
 /** Undefined where the table does not have it, as with one that was dialled by a name. */

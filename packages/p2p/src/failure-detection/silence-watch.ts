@@ -1,16 +1,16 @@
 import type { Connection } from "@libp2p/interface";
 import type { Member, PeerDown } from "../peer-network.ts";
-import type { PeerTiming } from "../peer-timing.ts";
+import { type PeerTiming, suspicionMs } from "../peer-timing.ts";
 import type { PeerLinks } from "../transport/peer-links.ts";
 import type { AwakeClock } from "./awake-clock.ts";
 import type { PeerRecord } from "./peer-record.ts";
-import { SilentLinks } from "./silent-links.ts";
+import { SilentLinks, type SilentLinksParts } from "./silent-links.ts";
 import type { Suspicions } from "./suspicions.ts";
 
 /** A link that is replaced by another within this time was never down. Milliseconds. */
 const replaceMs = 200;
 
-export interface SilenceWatchParts {
+export interface SilenceWatchParts extends Pick<SilentLinksParts, "onBroken"> {
   readonly clock: AwakeClock;
   readonly timing: PeerTiming;
   readonly links: PeerLinks;
@@ -67,6 +67,11 @@ export class SilenceWatch {
       this.#silent.look(record, now);
     } else if (record.lostMs !== undefined && now - record.lostMs > replaceMs) {
       this.tellDown(record, "closed");
+    } else if (record.suspectedMs === undefined) {
+      const link = links.get(record.member.hostId);
+      // The peer's next heartbeat echoes this host's, and is due within one interval.
+      if (link !== undefined && link.unechoedMs > suspicionMs(this.#parts.timing, links.beatPauseMs))
+        void this.#silent.lookAtUnechoed(record, link.connection, now);
     }
   }
 }

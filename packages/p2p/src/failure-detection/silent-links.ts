@@ -8,8 +8,10 @@ import type { PeerRecord } from "./peer-record.ts";
 const silence = "closed because the peer stopped responding";
 
 export interface SilentLinksParts {
-  readonly timing: Pick<PeerTiming, "suspectMs" | "keptMs">;
+  readonly timing: Pick<PeerTiming, "suspectMs" | "confirmMs" | "keptMs">;
   readonly connections: (member: Member) => readonly Connection[];
+  /** Before a connection is closed whose data the peer does not acknowledge. */
+  readonly onBroken?: (member: Member, connection: Connection, isLarge: boolean) => void;
   /** @default the kernel's own */
   readonly readAcks?: () => Promise<KernelAcks>;
 }
@@ -39,27 +41,46 @@ export class SilentLinks {
     else void this.#cutIfBroken(record);
   }
 
-  async #cutIfBroken(record: PeerRecord): Promise<void> {
-    const held = this.#parts.connections(record.member);
+  /**
+   * To be called at every tick while a peer is up but does not echo this host's heartbeats. If only this direction is blocked, as by an
+   * MTU black hole, the peer takes this host for busy and keeps the connection, so it has to be closed from here.
+   */
+  async lookAtUnechoed(record: PeerRecord, connection: Connection, nowMs: number): Promise<void> {
+    if (nowMs - record.unechoedCheckMs < this.#parts.timing.confirmMs) return;
+    record.unechoedCheckMs = nowMs;
+    const arrival = arrivalAt(await this.#acks(), connection.remoteAddr);
+    if (isRepeated(arrival)) this.#cutBroken(record, connection, arrival);
+  }
+
+  #acks(): Promise<KernelAcks> {
     // All peers of a partitioned host fall silent at once, so one read serves them all.
     this.#reading ??= (this.#parts.readAcks ?? readKernelAcks)().finally(() => {
       this.#reading = undefined;
     });
-    const acks = await this.#reading;
+    return this.#reading;
+  }
+
+  #cutBroken({ member }: PeerRecord, connection: Connection, arrival: Arrival | undefined): void {
+    if (connection.status === "open") this.#parts.onBroken?.(member, connection, arrival === "repeated-large");
+    cut([connection], silence);
+  }
+
+  async #cutIfBroken(record: PeerRecord): Promise<void> {
+    const held = this.#parts.connections(record.member);
+    const acks = await this.#acks();
     if (record.state === "up") return;
     const arrivals = held.map((connection) => ({ connection, arrival: arrivalAt(acks, connection.remoteAddr) }));
-    cut(
-      arrivals.flatMap(({ connection, arrival }) => (isBroken(arrival) ? [connection] : [])),
-      silence,
-    );
+    for (const { connection, arrival } of arrivals) {
+      if (isRepeated(arrival)) this.#cutBroken(record, connection, arrival);
+      else if (arrival === undefined) cut([connection], silence);
+    }
     // To be known in a moment: at the next tick.
     if (arrivals.some(({ arrival }) => arrival === "under-way")) record.keptMs = Number.NEGATIVE_INFINITY;
   }
 }
 
-/** Where the kernel knows nothing, too. */
-function isBroken(arrival: Arrival | undefined): boolean {
-  return arrival === undefined || arrival === "repeated";
+function isRepeated(arrival: Arrival | undefined): boolean {
+  return arrival === "repeated" || arrival === "repeated-large";
 }
 
 export function cut(connections: readonly Connection[], why: string): void {

@@ -2,7 +2,8 @@ import { BlockList, isIP } from "node:net";
 import type { HostId } from "@berth/claims";
 import { AgentError, reasonOf } from "@berth/runtime/agent-error";
 import { peerIdFromString } from "@libp2p/peer-id";
-import { faultOfAddress } from "../discovery/addresses.ts";
+import { multiaddr } from "@multiformats/multiaddr";
+import { dialledAddress, faultOfAddress } from "../discovery/addresses.ts";
 import type { Member, MemberRole } from "../peer-network.ts";
 
 /**
@@ -19,6 +20,8 @@ export class MemberList {
   readonly #byPeer: ReadonlyMap<string, Member>;
   readonly #selfPeer: string;
   readonly #selfHasAddress: boolean;
+  readonly #selfAddresses: readonly string[];
+  readonly #paths = new Map<HostId, readonly string[]>();
   #places: BlockList | undefined;
 
   /** @throws AgentError CONFIG_INVALID for a peer id that is none, or one that stands there twice. */
@@ -37,6 +40,7 @@ export class MemberList {
     const own = members.find(({ peerId }) => peerId === self.peerId);
     this.selfRole = own?.role ?? "voter";
     this.#selfHasAddress = own === undefined || own.addresses.length > 0;
+    this.#selfAddresses = own?.addresses ?? [];
   }
 
   host(host: HostId): Member | undefined {
@@ -47,6 +51,16 @@ export class MemberList {
     return this.#byPeer.get(peerId);
   }
 
+  /** A member's addresses in canonical form, without those that this host has too, such as that of a host-only bridge. */
+  pathsTo({ hostId, addresses }: Member): readonly string[] {
+    const known = this.#paths.get(hostId);
+    if (known !== undefined) return known;
+    const foreign = addresses.filter((address) => !this.#selfAddresses.includes(address));
+    const paths = [...new Set(foreign.map((address) => dialledAddress(multiaddr(address))))];
+    this.#paths.set(hostId, paths);
+    return paths;
+  }
+
   /** Whether a member is listed at this IP address. Who is listed by name, or comes through a NAT, is not recognised. */
   hasAddress(ip: string): boolean {
     this.#places ??= placesOf(this.others);
@@ -54,8 +68,8 @@ export class MemberList {
   }
 
   /**
-   * Whether this host is the one of the two that dials: the lower peer id, so that no pair is ever joined twice (two
-   * connections are how gossip goes silent); the higher one where the lower has no address to dial. Addresses that only the local
+   * Whether this host is the one of the two that dials: the lower peer id, so that no pair ever has two links (that
+   * is how gossip goes silent); the higher one where the lower has no address to dial. Addresses that only the local
    * network tells (`isFound`) count where neither has one on the list: each side must come to the same answer.
    */
   isDialledBySelf(member: Member, isFound = false): boolean {

@@ -1,4 +1,4 @@
-import type { MessageStream } from "@libp2p/interface";
+import type { Connection, MessageStream } from "@libp2p/interface";
 import { yamux } from "@libp2p/yamux";
 
 type MuxerFactory = ReturnType<typeof yamux>;
@@ -30,6 +30,20 @@ type Bytes = Parameters<MessageStream["send"]>[0];
 
 /** Buffered frames are written at once from this size on, so that senders see backpressure. */
 const flushBytes = 16 * 1024;
+
+/** With the overhead of Noise, TCP and IPv6, this stays below IPv6's smallest MTU of 1,280 bytes. */
+const smallWriteBytes = 1_100;
+const smallWriters = new WeakSet<object>();
+
+/**
+ * Makes a connection write one small piece per millisecond, so that each leaves as a packet of its own and passes an MTU black hole.
+ * Node cannot set TCP_MAXSEG. The kernel still merges pieces when it has to wait, so this is best effort.
+ */
+export function setSmallWrites(connection: Connection, isSmall: boolean): void {
+  const { muxer } = connection as unknown as { readonly muxer: object };
+  if (isSmall) smallWriters.add(muxer);
+  else smallWriters.delete(muxer);
+}
 
 interface MuxerOutput {
   send(data: Bytes): boolean;
@@ -77,9 +91,11 @@ function coalesceWrites(muxer: MuxerOutput): void {
   let waiting: Uint8Array[] = [];
   let bytes = 0;
   let scheduled: NodeJS.Immediate | undefined;
+  let paced: NodeJS.Timeout | undefined;
   const flush = (): boolean => {
     clearImmediate(scheduled);
-    scheduled = undefined;
+    clearTimeout(paced);
+    scheduled = paced = undefined;
     const [first, ...more] = waiting;
     if (first === undefined) return true;
     const all = more.length === 0 ? first : Buffer.concat(waiting, bytes);
@@ -93,10 +109,28 @@ function coalesceWrites(muxer: MuxerOutput): void {
       flush();
     } catch {}
   };
+  /** The streams' windows limit how much can be waiting. */
+  const writePiece = () => {
+    paced = undefined;
+    if (!smallWriters.has(muxer)) return flushQuietly();
+    if (bytes === 0) return;
+    const piece = takeBytes(waiting, Math.min(bytes, smallWriteBytes));
+    bytes -= piece.length;
+    try {
+      send.call(muxer, piece);
+      paced = setTimeout(writePiece, 1);
+    } catch {}
+  };
   muxer.send = (data) => {
     // Copied because the sender may reuse its buffer.
     waiting.push(data.slice());
     bytes += data.byteLength;
+    if (smallWriters.has(muxer)) {
+      clearImmediate(scheduled);
+      scheduled = undefined;
+      paced ??= setTimeout(writePiece, 1);
+      return true;
+    }
     if (bytes >= flushBytes) return flush();
     scheduled ??= setImmediate(flushQuietly);
     return true;
@@ -110,6 +144,19 @@ function coalesceWrites(muxer: MuxerOutput): void {
     abort.call(muxer, error);
     flushQuietly();
   };
+}
+
+/** Removes `count` bytes from the start of `chunks`. */
+function takeBytes(chunks: Uint8Array[], count: number): Uint8Array {
+  const taken = Buffer.allocUnsafe(count);
+  for (let at = 0; at < count; ) {
+    const chunk = chunks.shift() as Uint8Array;
+    const length = Math.min(chunk.length, count - at);
+    taken.set(chunk.subarray(0, length), at);
+    if (length < chunk.length) chunks.unshift(chunk.subarray(length));
+    at += length;
+  }
+  return taken;
 }
 
 function batchWindowUpdates(factory: StreamFactory): void {

@@ -4,6 +4,7 @@ import { z } from "zod";
 import { maxNoticeLength } from "../agent-notice.ts";
 import { counter, hostId, id } from "./common-schema.ts";
 import { messageSchema } from "./message-schema.ts";
+import { type PathReport, pathReportSchema } from "./path-schema.ts";
 
 /** A host's gossip position: batches are numbered within one run (`life`) of the sender. */
 export interface GossipPosition {
@@ -45,7 +46,7 @@ export interface ProbeReply {
   readonly heardMs?: number;
 }
 /** What follows the hello on a message stream. */
-export type LinkFrame = MessageFrame | NoticeFrame | Probe | ProbeReply;
+export type LinkFrame = MessageFrame | NoticeFrame | Probe | ProbeReply | PathReport;
 /** `seq` is the sender's gossip position; it held the receiver's heartbeat `echo` for `heldMs`. */
 export interface Heartbeat extends GossipPosition {
   readonly t: "beat";
@@ -98,6 +99,7 @@ export const linkFrameSchema: z.ZodType<LinkFrame> = z.discriminatedUnion("t", [
   notice,
   z.strictObject({ t: z.literal("probe"), host: hostId }),
   probed,
+  pathReportSchema,
 ]);
 export const heartbeatSchema: z.ZodType<Heartbeat> = z.strictObject({
   t: z.literal("beat"),

@@ -1,10 +1,15 @@
 import type { HostId } from "@berth/claims";
 import { reasonOf } from "@berth/runtime/agent-error";
+import type { Connection } from "@libp2p/interface";
 import { multiaddr } from "@multiformats/multiaddr";
+import { hostOf } from "../discovery/addresses.ts";
 import type { AwakeClock } from "../failure-detection/awake-clock.ts";
+import { cut } from "../failure-detection/silent-links.ts";
 import { crowding, dialMostMs, dialMs } from "../peer-limits.ts";
 import type { Member } from "../peer-network.ts";
 import type { PeerTally } from "../peer-tally.ts";
+import type { PeerTiming } from "../peer-timing.ts";
+import { connectRace } from "./connect-race.ts";
 import type { PeerNode } from "./libp2p-node.ts";
 import type { PeerLinks } from "./peer-links.ts";
 import { isWrongKey } from "./wrong-key.ts";
@@ -29,13 +34,16 @@ interface Attempt {
   failures: number;
   /** Its link was up in this run, and is gone. */
   isLost?: boolean;
+  /** Until then, connections are raced and failures are retried without backoff. */
+  urgentUntilMs: number;
   /** Dials in a row that were given up, though something answered. */
   timeouts: number;
   dial: Dial | undefined;
 }
 
 interface Dial {
-  readonly untilMs: number;
+  readonly waitMs: number;
+  untilMs: number;
   readonly limit: AbortController;
 }
 
@@ -45,6 +53,11 @@ export interface DiallerParts {
   readonly tally: PeerTally;
   /** Measures backoff and timeouts: time spent on other work does not count, so an overloaded host dials less often. */
   readonly clock: AwakeClock;
+  readonly timing: PeerTiming;
+  /** Open connections that are neither standbys nor probes. */
+  readonly connections: (member: Member) => readonly Connection[];
+  /** A standby connection that answers; `pending` while that is being checked. */
+  readonly standby: (member: Member) => Connection | "pending" | undefined;
   readonly isDialled: (member: Member) => boolean;
   /** The member's addresses, from the member list and from local discovery. */
   readonly addressesOf: (member: Member) => readonly string[];
@@ -75,7 +88,13 @@ export class Dialler {
   lost(member: Member): void {
     const attempt = this.#attempt(member);
     attempt.isLost = true;
-    attempt.nextMs = this.#parts.clock.nowMs + firstPauseMs * Math.random();
+    const { clock, timing, standby } = this.#parts;
+    attempt.urgentUntilMs = clock.nowMs + timing.urgentMs;
+    attempt.nextMs = clock.nowMs + (standby(member) === undefined ? firstPauseMs * Math.random() : 0);
+  }
+
+  stop(): void {
+    for (const { dial } of this.#attempts.values()) dial?.limit.abort();
   }
 
   /** Dials the peers that are due, and gives up what takes too long. */
@@ -89,10 +108,11 @@ export class Dialler {
       const attempt = this.#attempt(member);
       const takesTurn = attempt.failures > 1 && attempt.nextMs > this.#healedMs + pauseMaxMs;
       if (attempt.dial !== undefined || now < attempt.nextMs + (takesTurn ? turnMs * attempt.place : 0)) continue;
+      if (this.#parts.standby(member) === "pending") continue;
       attempt.place = 2 * Math.random();
       const waitMs = Math.min(dialMostMs, dialMs * 2 ** attempt.timeouts) * crowding(members.length);
-      attempt.dial = { untilMs: now + waitMs, limit: new AbortController() };
-      void this.#dial(member, attempt, attempt.dial);
+      attempt.dial = { waitMs, untilMs: now + waitMs, limit: new AbortController() };
+      void this.#dial(member, attempt, attempt.dial, crowding(members.length));
     }
   }
 
@@ -101,22 +121,20 @@ export class Dialler {
     const target = [peerId, ...addresses].join(" ");
     if (known?.target === target) return known;
     known?.dial?.limit.abort();
-    const made: Attempt = { target, nextMs: 0, place: 0, failures: 0, timeouts: 0, dial: undefined };
+    const made: Attempt = { target, nextMs: 0, urgentUntilMs: 0, place: 0, failures: 0, timeouts: 0, dial: undefined };
     this.#attempts.set(hostId, made);
     return made;
   }
 
-  async #dial(member: Member, attempt: Attempt, { limit }: Dial): Promise<void> {
-    const { node, links, tally, clock } = this.#parts;
-    const { signal } = limit;
+  async #dial(member: Member, attempt: Attempt, dial: Dial, crowded: number): Promise<void> {
+    const { links, tally, clock } = this.#parts;
+    const { signal } = dial.limit;
     tally.count("dialled");
-    let pauseMs = Math.min(pauseMaxMs, firstPauseMs * 2 ** attempt.failures);
+    let pauseMs = Math.min(pauseMaxMs, firstPauseMs * (this.#isUrgent(attempt) ? crowded : 2 ** attempt.failures));
     try {
-      const addresses = addressesInTurn(this.#parts.addressesOf(member), attempt).map((address) =>
-        multiaddr(`${address}/p2p/${member.peerId}`),
-      );
-      const connection = await node.dial(addresses, { signal });
-      await links.open(connection, member, signal);
+      const standby = this.#parts.standby(member);
+      if (typeof standby === "object") await this.#promote(standby, member, signal);
+      else await links.open(await this.#connect(member, attempt, dial, crowded), member, signal);
     } catch (error) {
       tally.count("dial-failed");
       if (signal.aborted) attempt.timeouts += 1;
@@ -134,6 +152,48 @@ export class Dialler {
       attempt.dial = undefined;
       attempt.nextMs = clock.nowMs + pauseMs * (0.5 + Math.random() / 2);
     }
+  }
+
+  #isUrgent({ timeouts, urgentUntilMs }: Attempt): boolean {
+    return timeouts === 0 && this.#parts.clock.nowMs < urgentUntilMs;
+  }
+
+  async #promote(standby: Connection, member: Member, signal: AbortSignal): Promise<void> {
+    const { links, tally } = this.#parts;
+    try {
+      await links.open(standby, member, signal);
+    } catch (error) {
+      cut([standby], "the link could not be opened");
+      throw error;
+    }
+    tally.warn("path-switched", `the link to ${member.hostId} moved to ${hostOf(standby.remoteAddr)}`, member.hostId);
+  }
+
+  async #connect(member: Member, attempt: Attempt, dial: Dial, crowded: number): Promise<Connection> {
+    const { node, clock, timing, connections, addressesOf } = this.#parts;
+    const { signal } = dial.limit;
+    const existing = connections(member).find(({ status }) => status === "open");
+    if (existing !== undefined) return existing;
+    const addresses = addressesInTurn(addressesOf(member), attempt).map((address) =>
+      multiaddr(`${address}/p2p/${member.peerId}`),
+    );
+    if (this.#isUrgent(attempt)) {
+      // Each SYN has a timeout of its own, so the dial's begins with the handshake.
+      dial.untilMs = Number.POSITIVE_INFINITY;
+      const onOpen = () => {
+        dial.untilMs = clock.nowMs + dial.waitMs;
+      };
+      const mayStart = () => this.#isUrgent(attempt);
+      try {
+        const intervalMs = timing.synMs * crowded;
+        return await connectRace(node.services.connect, addresses, { signal, intervalMs, mayStart, onOpen });
+      } catch (error) {
+        // If another machine answered at one address, the others are still to be tried.
+        if (signal.aborted || addresses.length === 1 || !Number.isFinite(dial.untilMs)) throw error;
+      }
+    }
+    // Without `force`, libp2p would return a standby or a probe.
+    return node.dial(addresses, { signal, force: true });
   }
 }
 

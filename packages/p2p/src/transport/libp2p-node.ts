@@ -17,7 +17,7 @@ import type { PeerTally } from "../peer-tally.ts";
 import { peerTiming } from "../peer-timing.ts";
 import { HandshakeSlots } from "./handshake-slots.ts";
 import type { ProtocolNames } from "./protocol-names.ts";
-import { quickConnect } from "./quick-connect.ts";
+import { type Connect, quickConnect } from "./quick-connect.ts";
 import { upgradeFailures } from "./upgrade-failures.ts";
 
 export type PeerNode = Libp2p<{
@@ -25,6 +25,7 @@ export type PeerNode = Libp2p<{
   readonly gossip: GossipSub;
   /** Adds a listen address to a started node. */
   readonly listen: (address: string) => Promise<void>;
+  readonly connect: Connect;
 }>;
 
 export interface PeerNodeParts {
@@ -87,11 +88,15 @@ export function createPeerNode(parts: PeerNodeParts): Promise<PeerNode> {
         maxMessageSize: 8 * 1024,
         maxInboundStreams: 2,
         maxObservedAddresses: 1,
+        // Gossip starts on the connection that is identified, which must be the link's and not a standby.
+        runOnConnectionOpen: false,
       }),
       gossip: gossipService(names, guards),
       listen:
         (components: { transportManager: { listen(addresses: Multiaddr[]): Promise<void> } }) => (address: string) =>
           components.transportManager.listen([multiaddr(address)]),
+      connect: ({ transportManager }: { transportManager: { dial: Connect } }): Connect =>
+        transportManager.dial.bind(transportManager),
       ...(lan !== undefined && {
         lan: (components: Parameters<LanDiscovery["service"]>[0]) => lan.service(components),
       }),

@@ -16,6 +16,7 @@ import {
   type Probe,
   type ProbeReply,
 } from "../schemas/frame-schema.ts";
+import type { PathReport } from "../schemas/path-schema.ts";
 import { type Decoded, decodeFrame, encodeFrame } from "../schemas/wire-codec.ts";
 import { FrameChannel } from "./frame-channel.ts";
 import { cutText, NoticeAssembly } from "./notice-parts.ts";
@@ -31,10 +32,12 @@ export interface PeerLinkParts {
   readonly timing: PeerTiming;
   readonly clock: AwakeClock;
   /** This host's hello, with its current gossip position. */
-  readonly hello: () => Hello;
+  readonly hello: (member: Member) => Hello;
 }
 
 export interface PeerLinkEvents {
+  /** The link has replaced any older one; nothing has been received over it yet. */
+  readonly onOpened: (link: PeerLink) => void;
   readonly onGreeted: (link: PeerLink, hello: Hello) => void;
   /** Anything valid came. */
   readonly onHeard: (link: PeerLink) => void;
@@ -42,6 +45,7 @@ export interface PeerLinkEvents {
   readonly onNotice: (link: PeerLink, notice: AgentNotice) => void;
   readonly onProbe: (link: PeerLink, probe: Probe) => void;
   readonly onProbed: (link: PeerLink, reply: ProbeReply) => void;
+  readonly onPaths: (link: PeerLink, report: PathReport) => void;
   /** Whether this many bytes are within the member's rate limit. */
   readonly isAllowed: (link: PeerLink, bytes: number) => boolean;
   readonly onPosition: (link: PeerLink, position: GossipPosition) => void;
@@ -69,6 +73,7 @@ export class PeerLink {
   #beats: FrameChannel | undefined;
   #hello: Hello | undefined;
   #beatNumber = 0;
+  #echoed = 0;
   #lastTurn = -1;
   #heardBeat = { n: 0, atMs: 0 };
   #malformed = 0;
@@ -83,7 +88,7 @@ export class PeerLink {
     this.#events = events;
     this.openedMs = parts.clock.nowMs;
     this.#messages = this.#channel(stream, (bytes) => this.#onMessageFrame(bytes));
-    this.#messages.offer(encodeFrame(parts.hello()), "urgent");
+    this.#messages.offer(encodeFrame(parts.hello(ends.member)), "urgent");
   }
 
   get hello(): Hello | undefined {
@@ -97,6 +102,12 @@ export class PeerLink {
 
   get roundTripMs(): number | undefined {
     return this.#roundTripMs;
+  }
+
+  /** Age of the oldest recent heartbeat that the peer has not echoed; 0 if there is none. */
+  get unechoedMs(): number {
+    const sentMs = this.#sentMs.get(Math.max(this.#echoed, this.#beatNumber - beatsRemembered) + 1);
+    return sentMs === undefined ? 0 : performance.now() - sentMs;
   }
 
   get queuedBytes(): number {
@@ -149,7 +160,7 @@ export class PeerLink {
     this.#beatNumber += 1;
     this.#sentMs.set(this.#beatNumber, now);
     this.#sentMs.delete(this.#beatNumber - beatsRemembered);
-    const { life, seq } = this.#parts.hello();
+    const { life, seq } = this.#parts.hello(this.member);
     const { n, atMs } = this.#heardBeat;
     const heldMs = n === 0 ? 0 : now - atMs;
     this.#beats.offer(encodeFrame({ t: "beat", life, seq, n: this.#beatNumber, echo: n, heldMs }), "urgent");
@@ -190,6 +201,9 @@ export class PeerLink {
         return;
       case "probed":
         this.#events.onProbed(this, frame);
+        return;
+      case "paths":
+        this.#events.onPaths(this, frame);
         return;
     }
   }
@@ -239,6 +253,7 @@ export class PeerLink {
     }
     const now = performance.now();
     this.#heardBeat = { n: beat.n, atMs: now };
+    this.#echoed = beat.echo;
     const sentMs = this.#sentMs.get(beat.echo);
     if (sentMs !== undefined) this.#roundTripMs = Math.max(0, now - sentMs - beat.heldMs);
     this.#events.onHeard(this);

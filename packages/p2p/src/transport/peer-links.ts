@@ -90,6 +90,7 @@ export class PeerLinks {
     const older = this.#links.get(link.member.hostId);
     this.#links.set(link.member.hostId, link);
     older?.end(new AgentError("ABORTED", "a newer link takes its place"));
+    this.#events.onOpened(link);
     return link;
   }
 

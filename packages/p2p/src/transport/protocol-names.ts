@@ -14,7 +14,7 @@ export const protocolMajors: readonly number[] = [1];
  * `gap-pull`: resends lost gossip batches. `probe`: answers probes. `moves`: takes part in live migration. `holds`:
  * grants and accepts long leases. The others name what a host accepts: `notices` (messages outside the protocol),
  * `orders` (remote commands), `troubles` (health conditions), `policy` (pushed policy), `journals` (events), `retry`
- * (that command) and `failed-promises` (that notice).
+ * (that command) and `failed-promises` (that notice). `paths`: accepts standby connections and reports about them.
  */
 export const protocolFeatures: readonly string[] = [
   ...["gap-pull", "notices", "probe", "orders", "troubles", "policy", "journals", "moves", "holds", "retry"],
@@ -23,7 +23,11 @@ export const protocolFeatures: readonly string[] = [
   "readiness",
   "collection",
   "lease-channel",
+  "paths",
 ];
+
+/** Added to the features of one hello, so that the peer knows before it sends anything large. See `mtu-probes.ts`. */
+export const smallPacketsRequest = "small-packets";
 
 /** Names of one fleet. Each contains the fleet's id, so that agents of two fleets share no protocol. */
 export class ProtocolNames {
@@ -56,6 +60,11 @@ export class ProtocolNames {
 
   pulls(major: number): string {
     return `/${this.#root}/pulls/${major}`;
+  }
+
+  /** On standby connections and MTU probes. */
+  get pings(): string {
+    return `/${this.#root}/pings/1`;
   }
 
   /** Notifies a host that was removed while it was unreachable. */

@@ -1,8 +1,19 @@
 import { AgentError } from "@berth/runtime/agent-error";
+import type { Connection } from "@libp2p/interface";
 import { tcp } from "@libp2p/tcp";
+import type { Multiaddr } from "@multiformats/multiaddr";
 
 type TransportMaker = ReturnType<typeof tcp>;
 type Dial = ReturnType<TransportMaker>["dial"];
+
+export interface ConnectOptions {
+  readonly signal: AbortSignal;
+  /** TCP has connected, and the handshake begins. */
+  readonly onOpen?: () => void;
+}
+
+/** Opens a new connection to exactly this address. libp2p's `dial` merges all dials of one peer, whatever their addresses. */
+export type Connect = (address: Multiaddr, options: ConnectOptions) => Promise<Connection>;
 
 /**
  * TCP with a short timeout for the SYN only.
@@ -28,6 +39,7 @@ export function quickConnect(init: Parameters<typeof tcp>[0], connectMs: number)
       const upgradeOutbound: typeof upgrader.upgradeOutbound = (connection, upgradeOptions) => {
         isOpen = true;
         clearTimeout(timer);
+        (options as ConnectOptions).onOpen?.();
         return upgrader.upgradeOutbound(connection, upgradeOptions);
       };
       const watched = Object.assign(Object.create(upgrader) as typeof upgrader, { upgradeOutbound });

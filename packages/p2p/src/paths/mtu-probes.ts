@@ -1,0 +1,124 @@
+/**
+ * Finds MTU black holes: paths that drop large packets without the ICMP message that would make TCP send smaller ones (RFC 2923).
+ *
+ * One such packet blocks its connection for good, so a probe uses a connection of its own: a small ping must be answered, and then a
+ * large one must not be, while the peer is still heard on its link. Nothing is probed until a connection has broken.
+ */
+import type { AwakeClock } from "../failure-detection/awake-clock.ts";
+import type { PeerRecord } from "../failure-detection/peer-record.ts";
+import { dialMostMs } from "../peer-limits.ts";
+import type { PeerTiming } from "../peer-timing.ts";
+import { paddingBytesMax, pathsMax } from "../schemas/path-schema.ts";
+import type { PingChannel } from "./ping-channel.ts";
+
+/** Consecutive failed probes that prove a black hole. Fewer can be ordinary packet loss. */
+const failuresMin = 3;
+const reprobeMs = 15_000;
+/** A suspicion ends after this long without new evidence. */
+const expiryMs = 60_000;
+
+export interface MtuProbesParts {
+  readonly clock: AwakeClock;
+  readonly timing: PeerTiming;
+  readonly record: PeerRecord;
+  readonly dial: (address: string, signal: AbortSignal) => Promise<PingChannel>;
+  readonly onChange: () => void;
+}
+
+interface Suspect {
+  /** This host has connected to the address before, so a failed dial means that the whole path is down. */
+  readonly wasDialled: boolean;
+  untilMs: number;
+  nextMs: number;
+  failures: number;
+}
+
+type Verdict = "passes" | "fails" | "unreachable" | "unknown";
+
+/** The suspected addresses of one peer. */
+export class MtuProbes {
+  readonly #parts: MtuProbesParts;
+  /** The key is undefined for a peer that cannot be dialled. */
+  readonly #suspects = new Map<string | undefined, Suspect>();
+  #running: { untilMs: number; readonly limit: AbortController; channel?: PingChannel } | undefined;
+
+  constructor(parts: MtuProbesParts) {
+    this.#parts = parts;
+  }
+
+  /** A black hole is suspected or proven. */
+  get needsSmallPackets(): boolean {
+    return this.#suspects.size > 0;
+  }
+
+  get blackHoles(): string[] {
+    return [...this.#suspects].flatMap(([address, { failures }]) => (failures >= failuresMin ? (address ?? []) : []));
+  }
+
+  /** The connection of the probe that is running. */
+  get connection() {
+    return this.#running?.channel?.connection;
+  }
+
+  suspect(address: string | undefined, wasDialled: boolean): void {
+    const { clock, onChange } = this.#parts;
+    const known = this.#suspects.get(address);
+    if (known !== undefined) known.untilMs = clock.nowMs + expiryMs;
+    else if (this.#suspects.size < pathsMax)
+      this.#suspects.set(address, { wasDialled, untilMs: clock.nowMs + expiryMs, nextMs: 0, failures: 0 });
+    onChange();
+  }
+
+  /** @param mayProbe the link is up, and the peer accepts further connections */
+  tick(mayProbe: boolean, nowMs: number): void {
+    if (this.#running !== undefined) {
+      if (nowMs > this.#running.untilMs) this.abort();
+      return;
+    }
+    for (const [address, suspect] of this.#suspects) {
+      if (nowMs > suspect.untilMs) {
+        this.#suspects.delete(address);
+        this.#parts.onChange();
+      } else if (mayProbe && address !== undefined && nowMs >= suspect.nextMs) {
+        void this.#probe(address).then((verdict) => this.#judge(address, suspect, verdict));
+        return;
+      }
+    }
+  }
+
+  abort(): void {
+    this.#running?.limit.abort();
+    this.#running?.channel?.close("the probe timed out");
+  }
+
+  async #probe(address: string): Promise<Verdict> {
+    const { clock, timing, record, dial } = this.#parts;
+    const limit = new AbortController();
+    this.#running = { untilMs: clock.nowMs + dialMostMs, limit };
+    const running = this.#running;
+    try {
+      running.channel = await dial(address, limit.signal);
+      if (!(await running.channel.ping())) return "unknown";
+      running.untilMs = clock.nowMs + 2 * timing.suspectMs;
+      if (await running.channel.ping(paddingBytesMax)) return "passes";
+      return limit.signal.aborted && record.silentMs(clock.nowMs) < timing.suspectMs ? "fails" : "unknown";
+    } catch {
+      return limit.signal.aborted ? "unknown" : "unreachable";
+    } finally {
+      running.channel?.close("the probe is over");
+      this.#running = undefined;
+    }
+  }
+
+  #judge(address: string, suspect: Suspect, verdict: Verdict): void {
+    const { clock, onChange } = this.#parts;
+    if (verdict === "fails") {
+      suspect.failures += 1;
+      suspect.untilMs = clock.nowMs + expiryMs;
+    }
+    const isOutage = verdict === "unreachable" && suspect.wasDialled && suspect.failures < failuresMin;
+    if (verdict === "passes" || isOutage) this.#suspects.delete(address);
+    suspect.nextMs = clock.nowMs + (verdict === "fails" && suspect.failures < failuresMin ? 0 : reprobeMs);
+    onChange();
+  }
+}

@@ -1,0 +1,205 @@
+import type { HostId } from "@berth/claims";
+import type { Connection, Stream } from "@libp2p/interface";
+import { multiaddr } from "@multiformats/multiaddr";
+import { dialledAddress, hostOf } from "../discovery/addresses.ts";
+import type { PeerRecord } from "../failure-detection/peer-record.ts";
+import { cut } from "../failure-detection/silent-links.ts";
+import type { MemberList } from "../identity/member-list.ts";
+import { setSmallWrites } from "../patches/yamux.ts";
+import { crowding } from "../peer-limits.ts";
+import type { MemberStatus } from "../peer-network.ts";
+import type { Hello } from "../schemas/frame-schema.ts";
+import { type PathReport, pathsMax } from "../schemas/path-schema.ts";
+import { encodeFrame } from "../schemas/wire-codec.ts";
+import type { PeerNode } from "../transport/libp2p-node.ts";
+import type { PeerLink } from "../transport/peer-link.ts";
+import { type ProtocolNames, smallPacketsRequest } from "../transport/protocol-names.ts";
+import { MtuProbes } from "./mtu-probes.ts";
+import { AddressStates, BreakHistory } from "./path-history.ts";
+import { PingChannel, type PingChannelParts } from "./ping-channel.ts";
+import { Standbys } from "./standbys.ts";
+
+export interface PeerPathsParts extends PingChannelParts {
+  readonly self: HostId;
+  readonly node: PeerNode;
+  readonly names: ProtocolNames;
+  readonly members: () => MemberList;
+}
+
+/**
+ * The network paths to one peer: standby connections, MTU probes, and what is known of each address. Further connections are opened
+ * only to a peer with the feature `paths`, because earlier releases take a second connection for a replacement of the first.
+ */
+export class PeerPaths {
+  readonly #parts: PeerPathsParts;
+  readonly #record: PeerRecord;
+  readonly #standbys: Standbys;
+  readonly #probes: MtuProbes;
+  /** The peer's addresses as this host dials them, and this host's as the peer reports them. */
+  readonly #remote = new AddressStates();
+  readonly #local = new AddressStates();
+  readonly #breaks = new BreakHistory();
+  #reported: Pick<PathReport, "blackHoles" | "smallPackets"> = { blackHoles: [], smallPackets: false };
+  #isReportDue = false;
+  #hasStandbys = false;
+
+  constructor(parts: PeerPathsParts, record: PeerRecord) {
+    this.#parts = parts;
+    this.#record = record;
+    const { clock, timing } = parts;
+    const common = { clock, timing, record, dial: this.#dial.bind(this) };
+    this.#standbys = new Standbys({
+      ...common,
+      hasWorked: (address) => this.#remote.hasWorked(address),
+      onState: (address, isUp) => {
+        if (this.#remote.set(address, isUp, clock.nowMs)) this.#isReportDue = true;
+      },
+      onBroken: (connection) => this.broken(connection, false),
+    });
+    this.#probes = new MtuProbes({
+      ...common,
+      onChange: () => {
+        this.#isReportDue = true;
+      },
+    });
+  }
+
+  get needsSmallPackets(): boolean {
+    return this.#probes.needsSmallPackets;
+  }
+
+  /** A standby or a probe, as opposed to the connection of the link. */
+  isAuxiliary(connection: Connection): boolean {
+    return this.#standbys.has(connection) || this.#probes.connection === connection;
+  }
+
+  standby(): Connection | "pending" | undefined {
+    return this.#standbys.candidate();
+  }
+
+  /** Takes a standby or a probe that the peer dialled. The two look alike from here. */
+  accept(stream: Stream, connection: Connection): void {
+    this.#standbys.add(new PingChannel(connection, stream, this.#parts));
+  }
+
+  /** The network broke this connection. `mayBeMtu`: possibly only for large packets. */
+  broken({ remoteAddr, direction }: Connection, mayBeMtu: boolean): void {
+    const host = hostOf(remoteAddr);
+    this.#breaks.add(host, this.#parts.clock.nowMs);
+    if (!mayBeMtu) return;
+    const { addresses } = this.#record.member;
+    const listed = addresses.find((address) => hostOf(multiaddr(address)) === host) ?? addresses[0];
+    this.#probes.suspect(direction === "outbound" ? dialledAddress(remoteAddr) : listed, direction === "outbound");
+  }
+
+  /** A link was opened. `former` are the other connections that are neither standbys nor probes. @returns whether it uses a standby */
+  opened(link: PeerLink, former: readonly Connection[]): boolean {
+    const wasStandby = this.#standbys.promote(link.connection);
+    // The former link still seemed open, so the peer's reset did not get through.
+    if (wasStandby && this.#record.lostMs === undefined)
+      for (const connection of former) this.broken(connection, false);
+    return wasStandby;
+  }
+
+  /** Call before anything is sent in answer to the hello. */
+  greeted(link: PeerLink, { life, features }: Hello): void {
+    this.#breaks.greeted(life);
+    this.#remote.reset();
+    this.#local.reset();
+    this.#reported = { blackHoles: [], smallPackets: features.includes(smallPacketsRequest) };
+    // The hello may have asked for small packets that are no longer needed.
+    this.#isReportDue ||= this.needsSmallPackets;
+    this.#sizePackets(link);
+  }
+
+  onReport(link: PeerLink, report: PathReport): void {
+    this.#local.adopt(report.paths, this.#parts.clock.nowMs);
+    this.#reported = report;
+    this.#sizePackets(link);
+  }
+
+  /**
+   * @param wantsStandbys this host or the peer is a voter
+   * @returns true if the link is silent and a standby is not, so that the link should move
+   */
+  tick(link: PeerLink | undefined, wantsStandbys: boolean, nowMs: number): boolean {
+    const { timing, members } = this.#parts;
+    // A new link has enough to do with gossip and status; more handshakes can wait.
+    const settleMs = timing.beatMs * crowding(members().others.length);
+    const isSettled = link?.isWhole === true && nowMs - link.openedMs >= settleMs && link.can("paths");
+    this.#standbys.watch(link, nowMs);
+    this.#probes.tick(isSettled && this.#record.state === "up", nowMs);
+    if (link === undefined) {
+      this.#standbys.abortDials();
+      return false;
+    }
+    if (isSettled && link.connection.direction === "outbound") this.#maintain(link, wantsStandbys, nowMs);
+    if (this.#isReportDue && link.hello !== undefined) this.#report(link);
+    return link.hello !== undefined && this.#standbys.isLinkBypassed(nowMs);
+  }
+
+  /** Ends a link that {@link tick} found silent. The host that dials then opens the next one over a standby. */
+  abandon(link: PeerLink): void {
+    this.broken(link.connection, true);
+    cut([link.connection], "silent while a standby connection answers");
+    link.end();
+  }
+
+  stop(): void {
+    this.#standbys.abortDials();
+    this.#probes.abort();
+  }
+
+  status(nowMs: number): Pick<MemberStatus, "paths" | "blackHoles" | "flapping"> {
+    const { self } = this.#parts;
+    const { member, state } = this.#record;
+    const flapping = this.#breaks.flapping(nowMs);
+    if (state !== "up") return flapping.length > 0 ? { flapping } : {};
+    const paths = [...this.#remote.statuses(member.hostId, nowMs), ...this.#local.statuses(self, nowMs)];
+    const blackHoles = [
+      ...this.#probes.blackHoles.map((address) => ({ host: member.hostId, address })),
+      ...this.#reported.blackHoles.map((address) => ({ host: self, address })),
+    ];
+    return {
+      ...(paths.length > 0 && { paths }),
+      ...(blackHoles.length > 0 && { blackHoles }),
+      ...(flapping.length > 0 && { flapping }),
+    };
+  }
+
+  #maintain(link: PeerLink, wantsStandbys: boolean, nowMs: number): void {
+    const listed = this.#record.member.addresses;
+    const isWanted = wantsStandbys && listed.length > 1;
+    if (!isWanted && !this.#hasStandbys) return;
+    this.#hasStandbys = isWanted;
+    const addresses = isWanted ? this.#parts.members().pathsTo(this.#record.member).slice(0, pathsMax) : [];
+    this.#standbys.maintain(addresses, link, nowMs);
+    if (this.#remote.retain(addresses)) this.#isReportDue = true;
+  }
+
+  #report(link: PeerLink): void {
+    this.#isReportDue = false;
+    this.#sizePackets(link);
+    if (!link.can("paths")) return;
+    const { blackHoles, needsSmallPackets: smallPackets } = this.#probes;
+    const report: PathReport = { t: "paths", paths: this.#remote.report(), blackHoles, smallPackets };
+    link.send(encodeFrame(report), "urgent");
+  }
+
+  #sizePackets({ connection }: PeerLink): void {
+    setSmallWrites(connection, this.needsSmallPackets || this.#reported.smallPackets);
+  }
+
+  async #dial(address: string, signal: AbortSignal): Promise<PingChannel> {
+    const { node, names } = this.#parts;
+    const connection = await node.services.connect(multiaddr(`${address}/p2p/${this.#record.member.peerId}`), {
+      signal,
+    });
+    try {
+      return new PingChannel(connection, await connection.newStream(names.pings, { signal }), this.#parts);
+    } catch (error) {
+      cut([connection], "no stream for pings");
+      throw error;
+    }
+  }
+}

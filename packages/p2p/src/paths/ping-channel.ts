@@ -1,0 +1,79 @@
+import type { Connection, Stream } from "@libp2p/interface";
+import type { AwakeClock } from "../failure-detection/awake-clock.ts";
+import { cut } from "../failure-detection/silent-links.ts";
+import type { PeerTally } from "../peer-tally.ts";
+import type { PeerTiming } from "../peer-timing.ts";
+import { type Ping, pingSchema } from "../schemas/path-schema.ts";
+import { decodeFrame, encodeFrame } from "../schemas/wire-codec.ts";
+import { FrameChannel } from "../transport/frame-channel.ts";
+
+export interface PingChannelParts {
+  readonly clock: AwakeClock;
+  readonly timing: PeerTiming;
+  readonly tally: PeerTally;
+}
+
+/** The only stream of a connection that carries no link. Either side may ping. Times are of the awake clock. */
+export class PingChannel {
+  readonly connection: Connection;
+  heardMs: number;
+  /** When the unanswered ping was sent. */
+  pingedMs: number | undefined;
+  readonly #parts: PingChannelParts;
+  readonly #frames: FrameChannel;
+  #answer: PromiseWithResolvers<boolean> | undefined;
+  #isOpen = true;
+
+  constructor(connection: Connection, stream: Stream, parts: PingChannelParts) {
+    this.connection = connection;
+    this.#parts = parts;
+    this.heardMs = parts.clock.nowMs;
+    const onEnd = () => {
+      this.#isOpen = false;
+      this.#answer?.resolve(false);
+    };
+    const init = { frameMs: parts.timing.frameMs, tally: parts.tally };
+    this.#frames = new FrameChannel(stream, { onFrame: (bytes) => this.#onFrame(bytes), onEnd }, init);
+  }
+
+  get isOpen(): boolean {
+    return this.#isOpen;
+  }
+
+  /** Resolves true with the answer, which has the same padding, and false if the channel ends first. One ping at a time. */
+  ping(paddingBytes = 0): Promise<boolean> {
+    if (!this.#isOpen) return Promise.resolve(false);
+    if (this.#answer === undefined) {
+      this.#answer = Promise.withResolvers();
+      this.pingedMs = this.#parts.clock.nowMs;
+      this.#send({ t: "ping", padding: " ".repeat(paddingBytes) });
+    }
+    return this.#answer.promise;
+  }
+
+  close(why: string): void {
+    cut([this.connection], why);
+    this.#frames.end();
+  }
+
+  #send(frame: Ping): void {
+    this.#frames.offer(encodeFrame(frame), "urgent");
+  }
+
+  #onFrame(bytes: Uint8Array): void {
+    const frame = decodeFrame(bytes, pingSchema);
+    if (frame.kind !== "ok") {
+      this.#parts.tally.warn(frame.kind, `invalid ping from ${this.connection.remoteAddr}`);
+      this.close("invalid ping");
+      return;
+    }
+    this.heardMs = this.#parts.clock.nowMs;
+    if (frame.value.t === "ping") {
+      this.#send({ ...frame.value, t: "pong" });
+      return;
+    }
+    this.#answer?.resolve(true);
+    this.#answer = undefined;
+    this.pingedMs = undefined;
+  }
+}

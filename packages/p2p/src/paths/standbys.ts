@@ -1,0 +1,180 @@
+import type { Connection } from "@libp2p/interface";
+import { dialledAddress } from "../discovery/addresses.ts";
+import type { AwakeClock } from "../failure-detection/awake-clock.ts";
+import type { PeerRecord } from "../failure-detection/peer-record.ts";
+import { dialMostMs } from "../peer-limits.ts";
+import type { PeerTiming } from "../peer-timing.ts";
+import { pathsMax } from "../schemas/path-schema.ts";
+import type { PeerLink } from "../transport/peer-link.ts";
+import type { PingChannel } from "./ping-channel.ts";
+
+/** The longest pause between dials of an address that has never worked. */
+const unprovenPauseMs = 30_000;
+
+export interface StandbysParts {
+  readonly clock: AwakeClock;
+  readonly timing: PeerTiming;
+  readonly record: PeerRecord;
+  readonly dial: (address: string, signal: AbortSignal) => Promise<PingChannel>;
+  readonly hasWorked: (address: string) => boolean;
+  readonly onState: (address: string, isUp: boolean) => void;
+  readonly onBroken: (connection: Connection) => void;
+}
+
+interface Standby {
+  readonly channel: PingChannel;
+  /** When the peer was seen to answer over the link but not here. */
+  overdueMs?: number | undefined;
+  /** When the peer was seen to answer here while the link was silent or gone. */
+  provenMs?: number | undefined;
+}
+
+interface Redial {
+  nextMs: number;
+  failures: number;
+  limit?: AbortController | undefined;
+}
+
+/**
+ * The idle connections to one peer, one for each of its addresses that the link does not use. The host that dials the link dials
+ * these too, and pings each once per lease. Both sides ping them as soon as the link is silent.
+ */
+export class Standbys {
+  readonly #parts: StandbysParts;
+  readonly #all = new Map<Connection, Standby>();
+  readonly #redials = new Map<string, Redial>();
+
+  constructor(parts: StandbysParts) {
+    this.#parts = parts;
+  }
+
+  has(connection: Connection): boolean {
+    return this.#all.has(connection);
+  }
+
+  add(channel: PingChannel): void {
+    const [oldest] = this.#all.values();
+    if (oldest !== undefined && this.#all.size >= 2 * pathsMax) this.#close(oldest, "too many standby connections");
+    this.#all.set(channel.connection, { channel });
+  }
+
+  /** The link now runs over this connection. @returns whether it was a standby */
+  promote(connection: Connection): boolean {
+    for (const standby of this.#all.values()) standby.provenMs = undefined;
+    for (const redial of this.#redials.values()) Object.assign(redial, { nextMs: 0, failures: 0 });
+    return this.#all.delete(connection);
+  }
+
+  /** The peer answers on a standby, and has had a tick to do so on the silent link. */
+  isLinkBypassed(nowMs: number): boolean {
+    const dueMs = nowMs - this.#parts.timing.tickMs / 2;
+    return [...this.#all.values()].some(({ provenMs }) => provenMs !== undefined && provenMs <= dueMs);
+  }
+
+  /** For a new link: a connection that works, `pending` while one may yet answer, else undefined. */
+  candidate(): Connection | "pending" | undefined {
+    const dialled = this.#dialled();
+    const proven = dialled.find(({ provenMs }) => provenMs !== undefined);
+    return proven?.channel.connection ?? (dialled.length > 0 ? "pending" : undefined);
+  }
+
+  /** Pings what is due, and closes what does not answer. */
+  watch(link: PeerLink | undefined, nowMs: number): void {
+    const { record } = this.#parts;
+    const isLinkHeard = link !== undefined && record.state === "up" && record.suspectedMs === undefined;
+    for (const standby of this.#all.values()) {
+      if (!standby.channel.isOpen) this.#close(standby, "its stream ended");
+      else if (isLinkHeard) this.#watchIdle(standby, nowMs);
+      else this.#watchNeeded(standby, link !== undefined, nowMs);
+    }
+  }
+
+  /** Keeps a standby to each of `addresses` but the link's own, and to no other. */
+  maintain(addresses: readonly string[], link: PeerLink, nowMs: number): void {
+    const inUse = dialledAddress(link.connection.remoteAddr);
+    const missing = new Set(addresses.filter((address) => address !== inUse));
+    if (addresses.includes(inUse)) this.#parts.onState(inUse, true);
+    for (const standby of this.#dialled()) {
+      const address = dialledAddress(standby.channel.connection.remoteAddr);
+      if (missing.delete(address)) this.#parts.onState(address, true);
+      else this.#close(standby, "no longer needed");
+    }
+    for (const [address, { limit }] of this.#redials) {
+      if (missing.has(address)) continue;
+      limit?.abort();
+      this.#redials.delete(address);
+    }
+    for (const address of missing) {
+      const redial = this.#redials.get(address) ?? { nextMs: 0, failures: 0 };
+      this.#redials.set(address, redial);
+      if (redial.limit === undefined && nowMs >= redial.nextMs) void this.#dial(address, redial);
+    }
+  }
+
+  abortDials(): void {
+    for (const { limit } of this.#redials.values()) limit?.abort();
+  }
+
+  #dialled(): Standby[] {
+    return [...this.#all.values()].filter(
+      ({ channel }) => channel.isOpen && channel.connection.direction === "outbound",
+    );
+  }
+
+  #watchIdle(standby: Standby, nowMs: number): void {
+    const { timing, record, onBroken, onState } = this.#parts;
+    const { channel } = standby;
+    const isDialled = channel.connection.direction === "outbound";
+    standby.provenMs = undefined;
+    if (channel.pingedMs === undefined) {
+      standby.overdueMs = undefined;
+      if (nowMs - channel.heardMs >= timing.standbyMs * (isDialled ? 1 : 3)) void channel.ping();
+      return;
+    }
+    // A busy peer answers late on both connections, in either order. So it must be heard twice on the link.
+    const linkHeardMs = nowMs - record.silentMs(nowMs);
+    if (linkHeardMs - channel.pingedMs > timing.suspectMs) standby.overdueMs ??= nowMs;
+    if (standby.overdueMs === undefined || linkHeardMs - standby.overdueMs < timing.beatMs / 2) return;
+    this.#close(standby, "no answer to a ping");
+    if (!isDialled) return;
+    onBroken(channel.connection);
+    onState(dialledAddress(channel.connection.remoteAddr), false);
+  }
+
+  #watchNeeded(standby: Standby, hasLink: boolean, nowMs: number): void {
+    const { channel } = standby;
+    if (channel.pingedMs === undefined) {
+      if (standby.provenMs === undefined) void this.#prove(standby);
+    } else if (!hasLink && nowMs - channel.pingedMs > this.#parts.timing.connectMs) {
+      this.#close(standby, "no answer to a ping");
+    }
+  }
+
+  /** Two round trips: by the second, a peer that was only busy has also read and answered the probe on its link. */
+  async #prove(standby: Standby): Promise<void> {
+    const { channel } = standby;
+    if ((await channel.ping()) && (await channel.ping())) standby.provenMs = this.#parts.clock.nowMs;
+  }
+
+  async #dial(address: string, redial: Redial): Promise<void> {
+    const { clock, timing, dial, hasWorked, onState } = this.#parts;
+    redial.limit = new AbortController();
+    const signal = AbortSignal.any([redial.limit.signal, AbortSignal.timeout(dialMostMs)]);
+    try {
+      this.add(await dial(address, signal));
+    } catch {
+      // A handshake that runs out of time shows a busy peer, not a lost network.
+      if (!signal.aborted) onState(address, false);
+    } finally {
+      const pauseMaxMs = hasWorked(address) ? timing.standbyMs / 2 : unprovenPauseMs;
+      redial.nextMs = clock.nowMs + Math.min(pauseMaxMs, timing.connectMs * 2 ** redial.failures);
+      redial.failures += 1;
+      redial.limit = undefined;
+    }
+  }
+
+  #close({ channel }: Standby, why: string): void {
+    this.#all.delete(channel.connection);
+    channel.close(why);
+  }
+}
