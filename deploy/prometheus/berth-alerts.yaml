@@ -171,6 +171,38 @@ groups:
           summary: "Broken links between hosts (fleet {{ $labels.fleet }})"
           description: "Check the network and firewalls between the two hosts. Other hosts reach both, so no guest fails over. `berth status` has the details."
           runbook: "docs/troubleshooting.md#link_cut"
+      - alert: BerthMtuBlackHole
+        expr: 'max by (fleet) (berth_finding{code="MTU_BLACK_HOLE",level!="itself"}) > 0'
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "Large packets are lost (fleet {{ $labels.fleet }})"
+          description: "Set the same MTU on both hosts and on every switch and tunnel between them. Migrations and storage traffic can hang on this path. `berth status` has the details."
+          runbook: "docs/troubleshooting.md#mtu_black_hole"
+      - alert: BerthNetworkLost
+        expr: 'max by (fleet) (berth_finding{code="NETWORK_LOST",level!="itself"}) > 0'
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "A redundant network is down (fleet {{ $labels.fleet }})"
+          description: "Check the cable, switch, interface and firewall of that network. It is used again as soon as it returns. `berth status` has the details."
+          runbook: "docs/troubleshooting.md#network_lost"
+      - alert: BerthLinkFlapping
+        expr: 'max by (fleet) (berth_finding{code="LINK_FLAPPING",level!="itself"}) > 0'
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "A link keeps failing (fleet {{ $labels.fleet }})"
+          description: "Check the cable, switch port and interface for errors. A longer interruption can pause guests. `berth status` has the details."
+          runbook: "docs/troubleshooting.md#link_flapping"
+      - alert: BerthClockSkew
+        expr: 'max by (fleet) (berth_finding{code="CLOCK_SKEW",level!="itself"}) > 0'
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: "Clocks differ (fleet {{ $labels.fleet }})"
+          description: "Synchronize the clocks with NTP. Leases do not depend on them; join tokens and event times do. `berth status` has the details."
+          runbook: "docs/troubleshooting.md#clock_skew"
       - alert: BerthNoPolicy
         expr: 'berth_finding{code="NO_POLICY",level!="itself"} > 0'
         for: 15m

@@ -35,6 +35,8 @@ export interface AgentSnapshot {
   readonly leaseChannel?: LeaseChannelState;
   readonly members: MemberDocument;
   readonly peers: readonly MemberStatus[];
+  /** Peers whose wall clock is known to differ: theirs less this host's. Not in the snapshot of an older release. */
+  readonly clockSkew?: readonly { readonly host: HostId; readonly offsetMs: number }[];
   readonly counters: Readonly<Record<PeerCounter, number>>;
   readonly facts: ReadonlyMap<HostId, Heard<HostFactsNotice> & { readonly hypervisorDownMs?: number }>;
   /** The newest word of every host about itself and its guests, own ones included. */

@@ -326,6 +326,33 @@ export interface StatusItem {
   readonly unheard: readonly Unreachable[];
   /** What hosts that are heard have to complain of, this one included. */
   readonly troubles: readonly { readonly host: string; readonly text: string }[];
+  /** Absent from an agent of an older release. */
+  readonly network?: PeerNetworkItem;
   /** The fleet's health, the most pressing first; an agent of an older release does not judge it. */
   readonly findings?: readonly FindingItem[];
+}
+
+/** A network path between this host and `peer`, named by the address that is dialled. */
+export interface PeerAddressItem {
+  readonly peer: string;
+  /** Which of the two has the address. */
+  readonly host: string;
+  readonly address: string;
+}
+
+/** The network between this host and its peers. */
+export interface PeerNetworkItem {
+  /** Where there are several. `lost`: down for some seconds, and known to have worked. */
+  readonly paths: readonly (PeerAddressItem & { readonly state: "up" | "down" | "lost" })[];
+  /** Paths that pass small packets and drop large ones. */
+  readonly black_holes: readonly PeerAddressItem[];
+  /** Connections that broke repeatedly, by the peer's IP address or name. */
+  readonly flapping: readonly {
+    readonly peer: string;
+    readonly address: string;
+    readonly count: number;
+    readonly within_seconds: number;
+  }[];
+  /** The peer's wall clock less this host's, where they differ by 5 s or more. */
+  readonly clock_skew: readonly { readonly peer: string; readonly offset_seconds: number }[];
 }

@@ -26,6 +26,7 @@ export function takeSnapshot(services: Services, startedMs: number): AgentSnapsh
     leaseChannel: services.leaseChannel.state,
     members: services.membership.members,
     peers: network.members(),
+    clockSkew: peerStatus.clockSkew.confirmed(),
     counters: network.counters(),
     facts: new Map(
       [...peerStatus.facts.all()].map(([host, { what, ageMs }]) => {

@@ -8,6 +8,7 @@ import { berthChecks } from "./berth-checks.ts";
 import { guestChecks } from "./guest-checks.ts";
 import type { CheckedHost, CheckResult, HostCheck } from "./host-check.ts";
 import { machineChecks } from "./machine-checks.ts";
+import { networkCheck } from "./network-check.ts";
 import { readinessCheck } from "./readiness-check.ts";
 
 /** A finding, and the part of the host that it is about. */
@@ -15,7 +16,7 @@ export interface Finding extends CheckResult {
   readonly part: string;
 }
 
-const checks: readonly HostCheck[] = [...machineChecks, ...guestChecks, ...berthChecks, readinessCheck];
+const checks: readonly HostCheck[] = [...machineChecks, ...guestChecks, ...berthChecks, networkCheck, readinessCheck];
 
 /** All checks side by side; the findings in the order of the table. Changes nothing. */
 export async function examine(given: CheckedHost): Promise<readonly Finding[]> {

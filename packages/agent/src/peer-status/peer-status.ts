@@ -4,6 +4,7 @@ import type { HostContext, Membership } from "../host/host-context.ts";
 import type { ProtocolLoop } from "../host/protocol-loop.ts";
 import { ReplicatedValue } from "../host/replicated-value.ts";
 import type { Service } from "../host/service.ts";
+import { ClockSkew } from "./clock-skew.ts";
 import { EventFeed } from "./event-feed.ts";
 import type { OwnStatus } from "./own-status.ts";
 
@@ -26,6 +27,7 @@ export class PeerStatus implements Service {
   readonly failedPromises: ReplicatedValue<"failed-promises">;
   readonly holds: ReplicatedValue<"holds">;
   readonly eventFeed: EventFeed;
+  readonly clockSkew = new ClockSkew();
   readonly #context: Context;
   readonly #own: OwnStatus;
   readonly #membership: Membership;
@@ -69,6 +71,7 @@ export class PeerStatus implements Service {
 
   tick(): void {
     this.#trackHypervisors();
+    this.#compareClocks();
     const period = publishPeriodTicks(this.#membership.members.members.length);
     const isDue = this.#ticks++ % period === 0;
     const { digest } = this.#context.policy.inForce;
@@ -95,6 +98,16 @@ export class PeerStatus implements Service {
         return received && isDown ? [[hostId, before.get(hostId) ?? received.bootMs]] : [];
       }),
     );
+  }
+
+  #compareClocks(): void {
+    const bootedAtMs = Date.now() - this.#context.clock.now().bootMs;
+    for (const { hostId } of this.#membership.members.members) {
+      const received = this.facts.of(hostId);
+      if (received === undefined) continue;
+      const { bootMs, value } = received;
+      this.clockSkew.add(hostId, { bootMs, offsetMs: value.facts.wallClockMs - (bootedAtMs + bootMs) });
+    }
   }
 
   #allHavePolicy(maxAgeMs: number): boolean {

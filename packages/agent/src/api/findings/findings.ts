@@ -13,6 +13,7 @@ import * as holds from "./hold-findings.ts";
 import * as hosts from "./host-findings.ts";
 import { leaseChannelBlocked } from "./lease-findings.ts";
 import * as memory from "./memory-findings.ts";
+import * as network from "./network-findings.ts";
 import * as policy from "./policy-findings.ts";
 
 /** All there are, the most pressing first. */
@@ -173,6 +174,36 @@ export const findingRules = {
     title: "Broken links between hosts",
     whatToDo: "Check the network and firewalls between the two hosts. Other hosts reach both, so no guest fails over.",
     find: hosts.cutLinks,
+  },
+  MTU_BLACK_HOLE: {
+    level: "today",
+    alert: { of: "fleet", after: "5m" },
+    title: "Large packets are lost",
+    whatToDo:
+      "Set the same MTU on both hosts and on every switch and tunnel between them. Migrations and storage traffic can hang on this path.",
+    find: network.mtuBlackHoles,
+  },
+  NETWORK_LOST: {
+    level: "today",
+    alert: { of: "fleet", after: "5m" },
+    title: "A redundant network is down",
+    whatToDo:
+      "Check the cable, switch, interface and firewall of that network. It is used again as soon as it returns.",
+    find: network.lostNetworks,
+  },
+  LINK_FLAPPING: {
+    level: "today",
+    alert: { of: "fleet", after: "5m" },
+    title: "A link keeps failing",
+    whatToDo: "Check the cable, switch port and interface for errors. A longer interruption can pause guests.",
+    find: network.flappingLinks,
+  },
+  CLOCK_SKEW: {
+    level: "today",
+    alert: { of: "fleet", after: "15m" },
+    title: "Clocks differ",
+    whatToDo: "Synchronize the clocks with NTP. Leases do not depend on them; join tokens and event times do.",
+    find: network.skewedClocks,
   },
   PROMISE_WEAKENED: {
     level: "note",

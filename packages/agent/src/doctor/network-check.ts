@@ -1,0 +1,33 @@
+import { AgentError } from "@berth/runtime/agent-error";
+import type { FindingItem } from "../api/answers.ts";
+import { agentClient } from "../api/client.ts";
+import type { FindingCode } from "../api/findings/findings.ts";
+import { type CheckedHost, type CheckResult, type HostCheck, warning } from "./host-check.ts";
+
+const codes: readonly string[] = [
+  "MTU_BLACK_HOLE",
+  "NETWORK_LOST",
+  "LINK_FLAPPING",
+  "CLOCK_SKEW",
+] satisfies FindingCode[];
+
+/** The running agent's findings about the network between this host and its peers. */
+export const networkCheck: HostCheck = { name: "peers", look };
+
+async function look({ agent: { socketPath }, isMember }: CheckedHost): Promise<readonly CheckResult[]> {
+  if (!isMember) return [];
+  try {
+    const { items } = await agentClient({ socketPath, deadlineMs: 5_000 }).status();
+    return networkResults(items[0]?.findings ?? []);
+  } catch (error) {
+    // The check of the agent reports that it does not answer.
+    if (error instanceof AgentError) return [];
+    throw error;
+  }
+}
+
+export function networkResults(findings: readonly FindingItem[]): readonly CheckResult[] {
+  return findings
+    .filter(({ code }) => codes.includes(code))
+    .flatMap(({ headline, what_to_do }) => warning(headline, what_to_do));
+}

@@ -1,0 +1,32 @@
+import type { HostId } from "@berth/claims";
+
+/** Well above what NTP leaves, and what a notice is delayed by on a busy host. */
+const skewMinMs = 5_000;
+/** A delayed notice looks like a clock that is behind, so this many must agree, and they must not have arrived in one burst. */
+const samplesMin = 3;
+const spacingMs = 5_000;
+
+interface Sample {
+  readonly bootMs: number;
+  readonly offsetMs: number;
+}
+
+/** Compares the wall-clock times in peers' status notices with this host's. */
+export class ClockSkew {
+  readonly #samples = new Map<HostId, readonly Sample[]>();
+
+  /** @param sample the boot time at which a notice arrived, and the peer's clock less this host's at that moment */
+  add(host: HostId, sample: Sample): void {
+    const known = this.#samples.get(host) ?? [];
+    const last = known.at(-1);
+    if (Math.abs(sample.offsetMs) < skewMinMs) this.#samples.delete(host);
+    else if (last === undefined || sample.bootMs - last.bootMs >= spacingMs)
+      this.#samples.set(host, [...known, sample].slice(-samplesMin));
+  }
+
+  /** How far each host's clock is ahead of this host's, or behind if negative. */
+  confirmed(): { host: HostId; offsetMs: number }[] {
+    const confirmed = [...this.#samples].filter(([, samples]) => samples.length >= samplesMin);
+    return confirmed.map(([host, samples]) => ({ host, offsetMs: samples.at(-1)?.offsetMs ?? 0 }));
+  }
+}
