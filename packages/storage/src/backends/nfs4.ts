@@ -5,7 +5,7 @@ export const nfs4: StorageBackend = {
   name: "nfs4",
   title: "NFSv4",
   notes:
-    "Failover waits for the server's lease, 90 s by default. A write of the killed guest can still land on newer data.",
+    "Failover waits for the server's lease, 90 s by default. The client refuses a frozen guest's late write, but not that of one that had to be killed.",
   shared: true,
   locksReachPeers: true,
   writesOutliveQemu: true,
