@@ -15,6 +15,8 @@ export class QemuFreezer {
 
   /** False if it must be killed instead. */
   freeze(guest: GuestId, target: ProcessIdentity): boolean {
+    // Whoever has stopped it will continue it, lease or not.
+    if ([...threadStates(target.pid).values()].some((state) => state === "T" || state === "t")) return false;
     const files = writableFiles(target.pid);
     // No storage of it can be unreachable, and a file system that looks local may be shared between hosts that are containers.
     if (files.some(({ isLocked }) => isLocked) && !this.#storage.isRemote(guest, target)) return false;
