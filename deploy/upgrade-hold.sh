@@ -29,7 +29,7 @@ hold_for_restart() {
   if [ "$(status_field voters_total)" = 1 ] || [ "$(status_field hypervisor_host)" = false ]; then subject=fleet; fi
   [ -z "$(seconds_held "$1")" ] || return 0
   if ! said=$(take_hold "$1" $hold_seconds); then
-    without=$(printf '%s\n' "$said" | sed -n 's/.*--without \([^ ]*\) goes on.*/\1/p')
+    without=$(printf '%s\n' "$said" | sed -n 's/.*--without \([^ ]*\) \(goes on\|proceeds\).*/\1/p')
     [ -z "$without" ] || subject=fleet
     [ -z "$without" ] || [ -z "$(seconds_held "$1")" ] || return 0
     if [ -z "$without" ] || ! said=$(take_hold "$1" $hold_seconds); then

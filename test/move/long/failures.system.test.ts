@@ -161,7 +161,7 @@ describe("a moving guest with a shared disk", () => {
     expect(await berth(from, "drain --yes --bandwidth 1 --boot-after 10s")).toMatchObject({ code: 0 });
     await from.restart("agent");
     const sinceRestart = () => from.daemon("agent").log().split("LIFE_BEGINS").at(-1);
-    await expect.poll(sinceRestart, patient).toContain("the time for a live move is up");
+    await expect.poll(sinceRestart, patient).toContain("the live migration timed out");
     const on = fleet.hosts.flatMap((host) => (host === from ? [] : host.name));
     await fleet.settled(["shared"], { on, withinMs: 60_000 });
     await berth(from, "undrain");
