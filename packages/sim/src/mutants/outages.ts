@@ -44,6 +44,15 @@ export const outageMutants: readonly Mutant[] = [
     },
     { builds: { ...productionBuilds, deadMan: () => buildsWith({ feedsWatchdog: starving() }).deadMan() } },
   ),
+  mutant(
+    {
+      name: "restart-without-long-lease",
+      weakens: "an agent that is stopped in order leaves its guests only the rest of the lease",
+      seeds: 0,
+      directed: [story([{ atMs: 20_000, kind: "planned-restart", host: 0, forMs: 10_000, graceMs: 60_000 }])],
+    },
+    { dropped: ({ kind }) => kind === "hold" },
+  ),
   withRules(
     {
       name: "migrated-copy-is-dropped",

@@ -29,7 +29,7 @@ const refusedMs = 100_000;
 
 /** What the guarantee itself allows. */
 const allowed: Causes = {
-  "no quorum": (harm) => harm.kind === "pause" && hasNoQuorum(harm),
+  "no quorum": (harm) => harm.kind === "pause" && hasNoQuorum(harm) && !isRestarting(harm),
   "told by policy": (harm) => harm.kind === "end" && promises(harm).some(({ wanted }) => wanted === "down"),
   "told by on_isolated": (harm) => harm.kind === "end" && promises(harm).some((promise) => goesDown(harm, promise)),
   "told while it was frozen": ({ order, copy }) => order === "kill" && copy.isEndDeferred === true,
@@ -116,6 +116,11 @@ function promises({ host, process, decidedMs }: Harm): PromisedGuest[] {
 
 function hasNoQuorum({ oracle, machine, nowMs }: Harm): boolean {
   return oracle.reach.of(machine).leaseDueMs <= nowMs;
+}
+
+function isRestarting({ host: { restart }, copy, nowMs, oracle }: Harm): boolean {
+  if (restart === undefined || restart.config !== oracle.fleet.oracle.claims.latestConfig()?.number) return false;
+  return nowMs < restart.untilMs && copy.haltedMs < restart.fromMs && copy.resumedMs > Number.NEGATIVE_INFINITY;
 }
 
 function goesDown(harm: Harm, { onIsolated }: PromisedGuest): boolean {

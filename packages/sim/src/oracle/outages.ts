@@ -36,6 +36,8 @@ export interface HostHistory {
   readonly claimed: Set<string>;
   /** Guests that no other host was ready for when its drain was ordered. */
   readonly stranded: Set<string>;
+  /** A planned stop of its agent that had the time and the quorum to take a long lease. It lasts until the next agent starts. */
+  restart?: { readonly fromMs: number; readonly untilMs: number; readonly config: number | undefined } | undefined;
 }
 
 export interface CopyHistory {
@@ -65,6 +67,7 @@ export class OutageOracle {
   readonly reach: QuorumReach;
   readonly #hosts = new Map<Machine, HostHistory>();
   readonly #copies = new WeakMap<GuestProcess, CopyHistory>();
+  #faultMs = never;
   readonly #onSample = (): void => {
     this.sample();
     this.fleet.queue.after(this.profile.renewMs / 4, this.#onSample, undefined);
@@ -117,10 +120,34 @@ export class OutageOracle {
   delivered(machine: Machine, event: HostEvent): void {
     const { instructions, stranded } = this.host(machine);
     instructions.delivered(event, this.fleet.queue.nowMs);
-    if (event.kind !== "operator" || event.command.kind !== "drain") return;
+    if (event.kind === "start") this.host(machine).restart = undefined;
+    if (event.kind !== "operator") return;
+    if (event.command.kind === "restarting") this.#beginRestart(machine, event.command.forMs);
+    if (event.command.kind !== "drain") return;
     for (const { name } of this.fleet.spec.guests)
       if (!this.fleet.machines.some((other) => other !== machine && this.#isReady(other, machine, name)))
         stranded.add(name);
+  }
+
+  #beginRestart(machine: Machine, forMs: number): void {
+    const { queue, machines, oracle } = this.fleet;
+    const sinceMs = queue.nowMs - 2 * this.profile.renewMs;
+    const config = oracle.claims.latestConfig()?.number;
+    const isPrompt = machines.every((each) => this.host(each).stalledMs < sinceMs);
+    if (!isPrompt || this.reach.of(machine).lostMs >= sinceMs || config !== oracle.claims.activeNumber()) return;
+    if (this.#faultMs >= queue.nowMs - decisionMs) return;
+    this.host(machine).restart = { fromMs: queue.nowMs, untilMs: queue.nowMs + forMs * 0.99 - decisionMs, config };
+  }
+
+  /** A fault may be over before the next regular sample, and may have kept a stopping agent from taking its long lease. */
+  faultBegan(): void {
+    const { nowMs } = this.fleet.queue;
+    for (const host of this.#hosts.values()) {
+      const fromMs = host.restart?.fromMs ?? never;
+      if (nowMs > fromMs && nowMs < fromMs + this.profile.renewMs + decisionMs) host.restart = undefined;
+    }
+    this.#faultMs = nowMs;
+    this.sample();
   }
 
   /** It has been able to take the guest for so long that `peer` must know. */

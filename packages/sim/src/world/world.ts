@@ -120,8 +120,7 @@ export class World implements Fleet {
   plan(faults: readonly Fault[]): void {
     const inject = (fault: Fault): void => {
       injectFault(this, this.operator, fault);
-      // It may be over before the next regular sample.
-      this.oracle.outages.sample();
+      this.oracle.outages.faultBegan();
     };
     for (const fault of faults) this.queue.at(fault.atMs, inject, fault);
   }
