@@ -44,6 +44,15 @@ export const outageMutants: readonly Mutant[] = [
     },
     { builds: { ...productionBuilds, deadMan: () => buildsWith({ feedsWatchdog: starving() }).deadMan() } },
   ),
+  withRules(
+    {
+      name: "stall-costs-the-lease",
+      weakens: "no lease is extended while the agent's main thread is blocked",
+      seeds: 0,
+      directed: [story([{ atMs: 20_000, kind: "agent-stall", host: 0, forMs: 10_000 }])],
+    },
+    { extendsGrant: () => false },
+  ),
   mutant(
     {
       name: "restart-without-long-lease",

@@ -10,6 +10,8 @@ import { voterOf } from "./oracle.ts";
 
 /** A round trip, with the syncs of a healthy disk at both ends. */
 const roundTripMs = 150;
+/** Lease threads carry a lease for a minute without the main thread. */
+const bridgedMs = 45_000;
 const never = Number.NEGATIVE_INFINITY;
 
 export interface Reach {
@@ -25,12 +27,18 @@ export interface Reach {
   downMs: number;
   /** The voters that it has reached in every sample since the given time. */
   readonly voters: Map<Machine, number>;
+  /** The latest sample at which even its lease thread was not running, or was a new one. */
+  stoppedMs: number;
+  /** Voters that have granted its lease and have been reachable by datagram since, and when each was last reachable in full. */
+  readonly extenders: Map<Machine, number>;
   agent: Machine["agent"];
+  inc: number;
 }
 
 export class QuorumReach {
   readonly #fleet: Fleet;
   readonly #reaches = new Map<Machine, Reach>();
+  #config: Configuration | undefined;
 
   constructor(fleet: Fleet) {
     this.#fleet = fleet;
@@ -39,8 +47,14 @@ export class QuorumReach {
   of(machine: Machine): Reach {
     let reach = this.#reaches.get(machine);
     if (reach === undefined) {
-      const times = { lostMs: never, leaseDueMs: never, upMs: never, downMs: never };
-      reach = { ...times, sinceMs: Number.POSITIVE_INFINITY, voters: new Map(), agent: undefined };
+      const times = { lostMs: never, leaseDueMs: never, upMs: never, downMs: never, stoppedMs: never };
+      reach = {
+        ...times,
+        sinceMs: Number.POSITIVE_INFINITY,
+        voters: new Map(),
+        extenders: new Map(),
+        agent: undefined,
+      };
       this.#reaches.set(machine, reach);
     }
     return reach;
@@ -53,6 +67,7 @@ export class QuorumReach {
       const reach = this.of(machine);
       if (machine.answering) reach.upMs = nowMs;
       if (!machine.answering || reach.agent !== machine.agent) reach.downMs = nowMs;
+      if (machine.agent?.stopped !== false || reach.agent !== machine.agent) reach.stoppedMs = nowMs;
       reach.agent = machine.agent;
     }
     const latest = oracle.claims.latestConfig();
@@ -67,7 +82,33 @@ export class QuorumReach {
       if (reach.sinceMs >= nowMs) reach.lostMs = nowMs;
       const renewedMs = nowMs - profile.renewMs * (1 + 2 * profile.rho) - roundTripMs;
       if (reach.sinceMs <= renewedMs) reach.leaseDueMs = renewedMs + profile.fenceMs * (1 - 2 * profile.rho);
+      if (latest !== active || latest !== this.#config || reach.leaseDueMs <= nowMs + roundTripMs)
+        reach.extenders.clear();
+      else if (this.#isExtended(machine, active, renewedMs - profile.renewMs)) {
+        const extendedMs = renewedMs - profile.renewMs / 2 + profile.fenceMs * (1 - 2 * profile.rho);
+        reach.leaseDueMs = Math.max(reach.leaseDueMs, extendedMs);
+      }
     }
+    this.#config = latest;
+  }
+
+  /** Whether datagrams reach a majority of voters that granted the lease, which then needs no main thread and no connection. */
+  #isExtended(machine: Machine, config: Configuration, grantedMs: number): boolean {
+    const { network, queue, spec, machines } = this.#fleet;
+    if (spec.blocksDatagrams === true) return false;
+    const { voters, extenders, stoppedMs } = this.of(machine);
+    for (const [peer, sinceMs] of voters) {
+      const isVoter = config.voters.some(({ voter }) => voter === voterOf(peer));
+      if (isVoter && sinceMs <= grantedMs) extenders.set(peer, queue.nowMs);
+    }
+    for (const peer of machines) {
+      const reachedMs = extenders.get(peer);
+      if (reachedMs === undefined) continue;
+      const areUp = Math.max(stoppedMs, this.of(peer).stoppedMs) < queue.nowMs;
+      const isClear = network.isClear(machine.node, peer.node, true) && network.isClear(peer.node, machine.node, true);
+      if (!areUp || !isClear || !admits(peer, machine) || queue.nowMs - reachedMs > bridgedMs) extenders.delete(peer);
+    }
+    return extenders.size > config.voters.length / 2;
   }
 
   /** Since when the host has reached one and the same majority; infinity if it reaches none. */

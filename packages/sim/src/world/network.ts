@@ -94,9 +94,9 @@ export class Network<M> {
   }
 
   /** Whether it would also arrive for certain, and without delay. */
-  isClear(from: number, to: number): boolean {
+  isClear(from: number, to: number, isDatagram = false): boolean {
     const { loss, late } = this.weather;
-    if (this.#isCut(from, to) || loss > 0) return false;
+    if (this.#isCut(from, to, isDatagram) || loss > 0) return false;
     return from === to || (late === 0 && this.#holdOut[from] === 0 && this.#holdIn[to] === 0);
   }
 
