@@ -85,6 +85,7 @@ test.each([
   [1448, "it did so before it had listed its own guests"],
   [1594, "the oracle waited for a record that was lost with every voter"],
   [1624, "a paused guest in gossip mode was destroyed for a later claim that had long been withdrawn"],
+  [3024, "the oracle expected a lease to outlast its incarnation"],
 ])("the guarantees hold in the mixed fleet of seed %i, where once %s", (seed) => {
   const failure = runSeed(seed, { mixed: true });
   if (failure !== undefined) expect.fail(describeFailure(shorten(failure), `npm run sim -- --seed ${seed} --mixed`));

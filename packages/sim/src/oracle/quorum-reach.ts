@@ -6,7 +6,7 @@ import type { Configuration, DurableRecord, Profile } from "@berth/claims";
 import type { Machine } from "../host/machine.ts";
 import type { Fleet } from "../world/fleet.ts";
 import { fencedBy } from "./claims.ts";
-import { voterOf } from "./oracle.ts";
+import { incarnationOf, voterOf } from "./oracle.ts";
 
 /** A round trip, with the syncs of a healthy disk at both ends. */
 const roundTripMs = 150;
@@ -54,6 +54,7 @@ export class QuorumReach {
         voters: new Map(),
         extenders: new Map(),
         agent: undefined,
+        inc: 0,
       };
       this.#reaches.set(machine, reach);
     }
@@ -69,6 +70,9 @@ export class QuorumReach {
       if (!machine.answering || reach.agent !== machine.agent) reach.downMs = nowMs;
       if (machine.agent?.stopped !== false || reach.agent !== machine.agent) reach.stoppedMs = nowMs;
       reach.agent = machine.agent;
+      // A lease belongs to one incarnation.
+      if (reach.inc !== incarnationOf(machine)) reach.leaseDueMs = Math.min(reach.leaseDueMs, nowMs);
+      reach.inc = incarnationOf(machine);
     }
     const latest = oracle.claims.latestConfig();
     const active = oracle.claims.configNumbered(oracle.claims.activeNumber());
