@@ -23,6 +23,13 @@ const table = {
       "python3-apt": "/usr/lib/python3/dist-packages/apt/__init__.py",
     },
   },
+  ceph: {
+    packages: {
+      "ceph-mon": "/usr/bin/ceph-mon",
+      "ceph-osd": "/usr/bin/ceph-osd",
+      "qemu-block-extra": "/usr/share/doc/qemu-block-extra",
+    },
+  },
   cfengine: { packages: { cfengine3: "/usr/bin/cf-promises" } },
   chromium: { packages: { chromium: "/usr/bin/chromium" } },
   docker: {

@@ -82,6 +82,11 @@ export const extendedSuites: Readonly<Record<string, Suite>> = {
     files: ["packages/sim/test/seeds-long-*.test.ts"],
     needs: [],
   },
+  storage: {
+    description: "a guest on Ceph through a network outage",
+    files: ["test/storage/*.test.ts"],
+    needs: ["libvirt", "ceph"],
+  },
   transcript: {
     description: "the tutorial's transcript, typed on systemd hosts with ROM guests",
     files: ["test/manual/tutorial.system.test.ts"],
