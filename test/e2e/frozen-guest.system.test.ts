@@ -39,7 +39,9 @@ beforeAll(async () => {
 
 afterAll(() => fleet?.stop());
 
-it("keeps its memory through an outage of peers and storage, and through restarts of dead-man and agent", { timeout }, async () => {
+it("keeps its memory through an outage of peers and storage, and through restarts of dead-man and agent", {
+  timeout,
+}, async () => {
   const owner = await fleet.ownerOf("db");
   const log = logOf(owner);
   await expect.poll(() => fleet.diskOf("db").boots, within).toHaveLength(1);
@@ -74,7 +76,9 @@ it("is killed and fails over if libvirtd hangs and it has locks on storage that 
   expect(fleet.diskFaults()).toEqual([]);
 });
 
-it("never continues once its host is fenced, and is killed only when its requests have ended", { timeout }, async () => {
+it("never continues once its host is fenced, and is killed only when its requests have ended", {
+  timeout,
+}, async () => {
   await fleet.calm(["db"]);
   const owner = await fleet.ownerOf("db");
   const log = logOf(owner);

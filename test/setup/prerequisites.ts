@@ -2,6 +2,7 @@
 import { spawnSync } from "node:child_process";
 import { existsSync } from "node:fs";
 import { findPromtool, unpackPromtool } from "../deploy/prometheus/promtool.ts";
+import { nfsKernelModules, unpackNfsKernel } from "../storage/nfs-kernel.ts";
 import { faketimeLibrary } from "../support/faketime.ts";
 import { buildLinuxGuestImage, linuxGuestImage } from "../support/linux-guest/guest.ts";
 import { installReleasedCheckout, releasedCheckout, releasedCommitProblem } from "../support/released-checkout.ts";
@@ -85,6 +86,10 @@ const table = {
     download: { path: linuxGuestImage, fetch: buildLinuxGuestImage },
   },
   lxc: { obstacle: () => (existsSync("/sys/fs/cgroup/freezer") ? undefined : "cgroup v1 is not mounted") },
+  "nfs-kernel": {
+    packages: { kmod: "/usr/sbin/depmod" },
+    download: { path: () => nfsKernelModules, fetch: unpackNfsKernel },
+  },
   // Unpacked from Debian's package, whose installation would enable a Prometheus server.
   promtool: { download: { path: findPromtool, fetch: unpackPromtool } },
   systemd: { packages: { systemd: "/usr/bin/systemd-analyze" } },

@@ -83,9 +83,9 @@ export const extendedSuites: Readonly<Record<string, Suite>> = {
     needs: [],
   },
   storage: {
-    description: "a guest on Ceph through a network outage",
+    description: "network outages on Ceph, and on NFSv4 in User-mode Linux",
     files: ["test/storage/*.test.ts"],
-    needs: ["libvirt", "ceph"],
+    needs: ["libvirt", "ceph", "nfs-kernel"],
   },
   transcript: {
     description: "the tutorial's transcript, typed on systemd hosts with ROM guests",

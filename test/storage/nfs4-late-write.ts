@@ -1,0 +1,72 @@
+/**
+ * Runs inside nfs-kernel.ts. A QEMU loses its server during a write, the server gives its lock away, a successor writes, and the server
+ * returns. Prints whose write is on the disk in the end.
+ */
+import { execFileSync, spawn } from "node:child_process";
+import { readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { statfs } from "node:fs/promises";
+import { setTimeout as delay } from "node:timers/promises";
+import type { ProcessIdentity } from "@berth/claims";
+import { openFiles } from "@berth/storage";
+import { isAlive, killProcess, processAt, threadStates } from "../../packages/drivers/src/libvirt/guest-process.ts";
+import { QemuFreezer } from "../../packages/drivers/src/libvirt/qemu-freezer.ts";
+
+const writes = ["none", "first", "late", "successor's"];
+const clients = "/proc/fs/nfsd/clients";
+const freezer = new QemuFreezer({ isRemote: () => true });
+
+const setLink = (state: "up" | "down") => execFileSync("ip", ["link", "set", "lo", state]);
+const onDisk = (name: string) => writes[readFileSync(`/mnt/export/${name}`).readUInt8()];
+
+async function until(condition: () => boolean): Promise<void> {
+  const deadlineMs = performance.now() + 60_000;
+  while (!condition()) {
+    if (performance.now() > deadlineMs) throw new Error(`timed out: ${condition}`);
+    await delay(100);
+  }
+}
+
+async function hungWriter(name: string): Promise<ProcessIdentity> {
+  writeFileSync(`/mnt/export/${name}`, Buffer.alloc(4096));
+  const qemu = spawn("qemu-io", ["-f", "raw", "-t", "none", `/mnt/nas/${name}`], { stdio: ["pipe", "pipe", 2] });
+  let output = "";
+  qemu.stdout?.on("data", (chunk) => {
+    output += chunk;
+  });
+  qemu.stdin?.write(`write -P ${writes.indexOf("first")} 0 4096\n`);
+  await until(() => output.includes("wrote"));
+  const writer = processAt(qemu.pid ?? 0) as ProcessIdentity;
+  setLink("down");
+  qemu.stdin?.write(`write -P ${writes.indexOf("late")} 0 4096\n`);
+  await until(() => [...threadStates(writer.pid).values()].includes("D"));
+  return writer;
+}
+
+async function failOverAndReconnect(name: string): Promise<void> {
+  for (const client of readdirSync(clients)) writeFileSync(`${clients}/${client}/ctl`, "expire\n");
+  writeFileSync(`/mnt/export/${name}`, Buffer.alloc(4096, writes.indexOf("successor's")), { flag: "r+" });
+  setLink("up");
+  await statfs("/mnt/nas");
+}
+
+function storageOf(writer: ProcessIdentity): string {
+  const state = freezer.inspect("frozen", writer);
+  return state.kind === "frozen" && state.holdsLocks ? state.storage : state.kind;
+}
+
+const frozen = await hungWriter("frozen");
+freezer.freeze("frozen", frozen);
+await until(() => storageOf(frozen) === "waits");
+await failOverAndReconnect("frozen");
+await until(() => /responds|frozen/.test(storageOf(frozen)));
+killProcess(frozen);
+await until(() => !isAlive(frozen));
+console.log(`frozen: the ${onDisk("frozen")} write`);
+
+const killed = await hungWriter("killed");
+killProcess(killed);
+// It cannot exit before the server is back, but it drops its files at once.
+await until(() => openFiles(killed.pid).length === 0);
+await failOverAndReconnect("killed");
+await until(() => !isAlive(killed) && onDisk("killed") === "late");
+console.log(`killed: the ${onDisk("killed")} write`);
