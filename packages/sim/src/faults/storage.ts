@@ -1,4 +1,4 @@
-import type { DiskSpec } from "../storage/guest-disk.ts";
+import { type DiskSpec, plainDisk } from "../storage/guest-disk.ts";
 import { Prng } from "../time/prng.ts";
 import type { FleetSpec } from "../world/fleet-spec.ts";
 import type { Fault } from "./faults.ts";
@@ -21,8 +21,10 @@ export interface StorageWindow {
 export function withStorage(spec: FleetSpec, window: StorageWindow): FleetSpec {
   const random = Prng.stream(spec.seed, "storage");
   const hasClone = spec.faults.some(({ kind }) => kind === "clone");
-  const guests = spec.guests.map((guest) => {
-    const drawn = drawDisk(random);
+  const disks = spec.guests.map(() => drawDisk(random));
+  const guests = spec.guests.map((guest, index) => {
+    // One disk under two names lies on one storage, and needs a fence under both.
+    const drawn = disks[guest.twinOf ?? index] ?? plainDisk;
     // A copy of a host takes the guests as that host, which has no old self to be kept from their disks.
     const disk: DiskSpec = hasClone ? { ...drawn, client: "process" } : drawn;
     // Such guests may run twice, by their mode or from before the fleet: locks would not let them.
