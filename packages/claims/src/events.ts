@@ -10,7 +10,16 @@ import type { ArrivalEvent, DrainTerms } from "./move/move-state.ts";
 import type { Act, DeadManFeed } from "./ready.ts";
 import type { DurableRecord } from "./records.ts";
 import type { StateVersion } from "./state-version.ts";
-import type { Configuration, FleetHost, GuestId, GuestObservation, HostId, PromisedGuest, Voter } from "./words.ts";
+import type {
+  Configuration,
+  FleetHost,
+  GuestId,
+  GuestObservation,
+  HostId,
+  Profile,
+  PromisedGuest,
+  Voter,
+} from "./words.ts";
 
 /** First event of a life, exactly once. */
 export interface StartEvent {
@@ -41,6 +50,8 @@ export type OperatorCommand =
     }
   /** Change the voter set in order: seal, copy, activate. */
   | { readonly kind: "change-voters"; readonly voters: readonly Voter[] }
+  /** The same change, to the same voters with another profile. */
+  | { readonly kind: "change-profile"; readonly profile: Profile }
   /** Stop one guest here and free its claim, for `to` when given. Never sent to a peer: `mayStrand`, even if no other host can start it, and `byDrain`, only while one can. */
   | {
       readonly kind: "release";

@@ -195,7 +195,8 @@ export class HostMachine implements Host {
         this.#confirmDead(life, command, now);
         return;
       case "change-voters":
-        change.begin(command.voters, now);
+      case "change-profile":
+        change.begin(command, now);
         return;
       case "reset-quorum":
         if (change.reset(command, now)) onConfigChange(life, now);

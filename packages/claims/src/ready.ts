@@ -78,6 +78,8 @@ export interface DeadManFeed {
   readonly guests: readonly FeedGuest[];
 }
 
+export type DeadManTimes = Pick<DeadManFeed, "killMs" | "stopMs" | "pollMs">;
+
 /** For the log, `berth events` and alarms. `code` is stable, `text` is free to change. */
 export interface Note {
   readonly level: "info" | "warning" | "alarm";

@@ -81,6 +81,8 @@ export type DurableRecord =
   | { readonly kind: "voter-disk"; readonly value: { readonly voter: VoterId } }
   /** The configuration that this voter answers for; absent until it is activated. */
   | { readonly kind: "voter-active"; readonly value: { readonly cfg: number } }
+  /** The configuration whose quarantine for a longer profile before it has been served. Releases up to 0.2.0 ignore it. */
+  | { readonly kind: "voter-quarantine-served"; readonly value: { readonly cfg: number } }
   | { readonly kind: "voter-host"; readonly host: HostId; readonly value: KnownHost }
   | { readonly kind: "voter-register"; readonly guest: GuestId; readonly value: Register | null }
   | {

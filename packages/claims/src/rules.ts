@@ -111,6 +111,13 @@ export const productionRules = Object.freeze({
   /** Copied registers take effect before the activation only on a voter that cannot answer for the old set. */
   mergesBeforeActivation: (disk: VoterId, { previous }: Configuration): boolean =>
     previous?.voters.every(({ voter }) => voter !== disk) === true,
+  /** Leases of a longer profile may still run, so no configuration is accepted whose quarantine would end before this voter's. */
+  coversQuarantine: (nextMs: number, remainingMs: number): boolean => nextMs >= remainingMs,
+  /** Until the quarantine for a longer profile has run out, a restart begins it again. */
+  hasServedQuarantine: (remainingMs: number): boolean => remainingMs === 0,
+  /** A lease covers the dead-man's times of the profile that granted it. So they shrink with a new profile at once, and grow with its first lease. */
+  deadManMs: (beforeMs: number, profileMs: number, isGranted: boolean): number =>
+    isGranted ? profileMs : Math.min(beforeMs, profileMs),
   /** A configuration that was taken and grants this host a lease is complete: the host that was completing it stops. */
   needsCompleting: (taken: boolean, leased: boolean): boolean => !(taken && leased),
   /** At a `reset-quorum` every host is fenced, the survivors too: the lost majority may have chosen claims that the founder never heard of. */

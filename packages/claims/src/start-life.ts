@@ -21,6 +21,7 @@ import type { Outbox } from "./outbox.ts";
 import { Gathering } from "./placement/gathering.ts";
 import { hashText } from "./placement/rendezvous.ts";
 import type { Random } from "./random.ts";
+import type { DeadManTimes } from "./ready.ts";
 import type { Identity } from "./records.ts";
 import type { Rules } from "./rules.ts";
 import { after, earlier, type Now } from "./time.ts";
@@ -67,7 +68,7 @@ export function startLife(components: LifeComponents, init: HostInit, event: Sta
     fencesDisks: (guest) => guests.fencesDisks(guest),
   });
   const gossip = new Gossip({ outbox, membership, random }, { self: host, life: identity.life }, now);
-  const here = circumstances(init, event, now);
+  const here = circumstances(init, event, earlierFeed ?? config.profile, now);
   const guests: Guests = new Guests({
     self: host,
     rules,
@@ -116,7 +117,7 @@ function firstLife(nonce: string): number {
   return 1 + (hashText(nonce) % 65_536) * 4_294_967_296 + hashText(`${nonce}/life`);
 }
 
-function circumstances(init: HostInit, event: StartEvent, now: Now): Circumstances {
+function circumstances(init: HostInit, event: StartEvent, deadManTimes: DeadManTimes, now: Now): Circumstances {
   const { hypervisor, balances = false, retentionMs = defaultRetentionMs } = init;
   return {
     hypervisor,
@@ -128,6 +129,7 @@ function circumstances(init: HostInit, event: StartEvent, now: Now): Circumstanc
     bootId: event.bootId,
     ...storedDrain(event),
     offeredTerms: undefined,
+    deadManTimes,
     deadManSeenMs: Number.NEGATIVE_INFINITY,
     frozen: new Set(),
     deadManStoppedMs: undefined,

@@ -26,6 +26,13 @@ export interface HostFactsNotice {
   readonly hears: readonly { readonly host: HostId; readonly up: boolean; readonly heardAgeMs?: number }[];
 }
 
+/** A host's watchdog device, as its dead-man reports it. */
+export interface WatchdogReport {
+  readonly state: "fed" | "stopped" | "failed" | "absent";
+  /** Absent where the kernel does not report it. */
+  readonly timeoutMs?: number;
+}
+
 export interface HostHealth {
   /** Problems of the host itself, one sentence each. */
   readonly host: readonly string[];
@@ -99,6 +106,7 @@ export const maxNoticeLength = 512_000;
 export type AgentNotice =
   | { readonly kind: "facts"; readonly facts: HostFactsNotice }
   | ({ readonly kind: "troubles"; readonly disk: StorePosition } & HostHealth)
+  | ({ readonly kind: "watchdog" } & WatchdogReport)
   | { readonly kind: "failed-promises"; readonly promises: readonly FailedPromise[] }
   /** The guests that the sender may run by policy, but could not start. */
   | { readonly kind: "readiness"; readonly obstacles: readonly StartObstacle[] }

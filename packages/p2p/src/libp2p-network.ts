@@ -150,11 +150,7 @@ export class Libp2pNetwork implements PeerNetwork, NoticeChannel {
     }
     engine.subscribe();
     this.#engine = engine;
-    this.#clock.tick();
-    this.#ticks = new WallTicks(this.#timing.tickMs, () => {
-      this.#clock.tick();
-      engine.tick();
-    });
+    this.#startTicks(engine);
     this.#tally.info("started", `${this.self} listens on ${this.addresses.join(", ")} as ${this.peerId}`);
     const missing = this.#init.listen.filter((address) => !listen.includes(address));
     if (missing.length === 0) return;
@@ -180,6 +176,22 @@ export class Libp2pNetwork implements PeerNetwork, NoticeChannel {
         waiting.delete(address);
       }
     }
+  }
+
+  setFenceMs(fenceMs: number): void {
+    // Every part reads its timeouts from this one object.
+    Object.assign(this.#timing, peerTiming(fenceMs));
+    this.#clock.setTickMs(this.#timing.tickMs);
+    if (this.#engine !== undefined) this.#startTicks(this.#engine);
+  }
+
+  #startTicks(engine: PeerEngine): void {
+    this.#ticks?.stop();
+    this.#clock.tick();
+    this.#ticks = new WallTicks(this.#timing.tickMs, () => {
+      this.#clock.tick();
+      engine.tick();
+    });
   }
 
   async stop(): Promise<void> {

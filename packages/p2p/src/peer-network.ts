@@ -193,6 +193,8 @@ export interface PeerNetwork {
   onPeerUp(listener: (event: PeerUp) => void): () => void;
   onPeerDown(listener: (event: PeerDown) => void): () => void;
   members(): readonly MemberStatus[];
+  /** Adapts heartbeats and failure detection to another profile. */
+  setFenceMs(fenceMs: number): void;
   /** Removed members are disconnected at once. */
   replaceMembers(members: readonly Member[]): void;
   /** Standby connections are kept between each voter and every other member. */

@@ -19,7 +19,7 @@ const usage = `usage: npm run sim -- [options]
   --rare                         a copied disk, a host confirmed dead or a reset quorum in every fleet
   --lasting                      one host of every fleet does not come back, and the others must have everything
   --people                       promises under guards, dropped and renamed guests, virsh, one host's policy broken after a power cut
-  --maintenance                  live moves and holds, with the faults in their midst
+  --maintenance                  live moves, holds and profile changes, with the faults in their midst
   --data                         snapshots, disk moves, firmware writes, stale copies and hosts that lack something
   --former                       guests that leave policy and return, with their registers deleted meanwhile
   --mixed                        each seed draws which of the six options above apply

@@ -1,6 +1,13 @@
 import type { Act, Books, GossipEntry, HostId, HostView, StartObstacle } from "@berth/claims";
 import type { GuestType, Observation } from "@berth/model";
-import type { FailedPromise, HoldReport, HostFactsNotice, HostHealth, ReportedEvent } from "@berth/p2p/agent-notice";
+import type {
+  FailedPromise,
+  HoldReport,
+  HostFactsNotice,
+  HostHealth,
+  ReportedEvent,
+  WatchdogReport,
+} from "@berth/p2p/agent-notice";
 import type { MemberDocument } from "@berth/p2p/member-document";
 import type { MemberStatus, PeerCounter } from "@berth/p2p/peer-network";
 import type { RolloutView } from "@berth/p2p/pushed-policy";
@@ -60,6 +67,8 @@ export interface AgentSnapshot {
   readonly journals?: ReadonlyMap<HostId, readonly ReportedEvent[]>;
   /** What hosts last said of holds, this one included. */
   readonly holdWords?: ReadonlyMap<HostId, HoldReport>;
+  /** The watchdog device of each host whose dead-man runs, this one included. Absent from the snapshots of releases up to 0.2.0. */
+  readonly watchdogs?: ReadonlyMap<HostId, WatchdogReport>;
   /** Hosts and guests as the plan sees them. Few answers need them, so they are made on demand, and are not in the snapshot's JSON. */
   readonly books?: () => Books;
   /** Room on the disk with Berth's own state; `problem` says what to do where there is too little. */

@@ -156,6 +156,7 @@ function subscribe(services: ReturnType<typeof withStatus> & { readonly operatio
     moves.noted(note);
   });
   events.on("persisted", (records) => {
+    for (const record of records) if (record.kind === "config") network.setFenceMs(record.value.profile.fenceMs);
     for (const record of records) if (record.kind === "owned") recorder.request(record.guest);
   });
   events.on("domain-event", (event) => {

@@ -27,6 +27,7 @@ export function holdAgainst(command: OperatorCommand, host: HostId, standing: St
       return guestHold(standing, command.guest) ?? hostHold(standing, host);
     case "retry":
       return guestHold(standing, command.guest);
+    case "change-profile":
     case "change-voters":
       return standing.holds?.orders[0];
     case "reset-quorum":

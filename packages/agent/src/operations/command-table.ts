@@ -1,5 +1,6 @@
 import type * as z from "zod";
 import { acceptData } from "./commands/accept-data.ts";
+import { changeProfile } from "./commands/change-profile.ts";
 import { claim } from "./commands/claim.ts";
 import { confirmDead } from "./commands/confirm-dead.ts";
 import { drain, undrain } from "./commands/drain.ts";
@@ -18,6 +19,7 @@ export const commandTable = {
   "accept-data": acceptData,
   "cancel-move": cancelMove,
   "change-members": changeMembers,
+  "change-profile": changeProfile,
   "change-voters": changeVoters,
   claim,
   "confirm-dead": confirmDead,

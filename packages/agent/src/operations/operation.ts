@@ -32,7 +32,7 @@ export interface Effect {
   readonly acceptsData?: { readonly guest: GuestId; readonly overlay: boolean };
   /** `confirm-dead`: the host is back, and only its previous boot is fenced. */
   readonly previous_boot?: boolean;
-  /** `hold`: the hosts that must acknowledge it, those that cannot, and whether this host reaches a quorum. */
+  /** `hold`: the hosts that must acknowledge it, those that cannot, and whether this host reaches a quorum. `change-profile`: `left_out` are unreachable. */
   readonly hosts?: readonly HostId[];
   readonly left_out?: readonly HostId[];
   readonly quorum?: boolean;

@@ -33,6 +33,8 @@ export function stepEvent(command: OperatorCommand): Note {
       return { ...note, guest: command.guest, text: `requested a takeover of ${command.guest} by this host` };
     case "confirm-dead":
       return { ...note, host: command.host, text: `${command.operator} confirms that ${command.host} is powered off` };
+    case "change-profile":
+      return { ...note, text: `requested profile ${command.profile.name}` };
     case "change-voters":
       return { ...note, text: `requested the voters ${command.voters.map(({ host }) => host).join(", ")}` };
     case "reset-quorum": {

@@ -4,6 +4,7 @@ import { driftTag } from "@berth/p2p/agent-notice";
 import { diskOwnerProblem } from "@berth/storage";
 import { KeyCopyWatch } from "../fleet/key-copies.ts";
 import type { HostHypervisors } from "../guests/host-hypervisors.ts";
+import type { DeadManMonitor } from "../health/dead-man-monitor.ts";
 import type { DiskSpaceMonitor } from "../health/disk-space-monitor.ts";
 import type { GuestHealth } from "../health/guest-health.ts";
 import type { HealthMonitor } from "../health/health-monitor.ts";
@@ -23,6 +24,7 @@ export interface StatusSources extends Pick<HostContext, "home" | "network" | "p
   readonly hypervisors: Pick<HostHypervisors, "types" | "uris">;
   readonly reconciler: Pick<Reconciler, "lastReport">;
   readonly health: Pick<HealthMonitor, "degraded">;
+  readonly deadMan: Pick<DeadManMonitor, "heartbeat">;
   readonly guestHealth: Pick<GuestHealth, "latest" | "refresh" | "startFailures">;
   readonly diskSpace: Pick<DiskSpaceMonitor, "space">;
   readonly rollbacks: Pick<RollbackDetector, "problems">;
@@ -70,6 +72,13 @@ export class OwnStatus {
       })),
     };
     return { kind: "facts", facts };
+  }
+
+  watchdog(): NoticeOf<"watchdog"> | undefined {
+    const { heartbeat } = this.#sources.deadMan;
+    if (heartbeat === undefined) return undefined;
+    const { watchdog: state, watchdogTimeoutMs: timeoutMs } = heartbeat;
+    return { kind: "watchdog", state, ...(timeoutMs !== undefined && { timeoutMs }) };
   }
 
   problems(): NoticeOf<"troubles"> {

@@ -26,6 +26,7 @@ export class PeerStatus implements Service {
   readonly problems: ReplicatedValue<"troubles">;
   readonly failedPromises: ReplicatedValue<"failed-promises">;
   readonly holds: ReplicatedValue<"holds">;
+  readonly watchdog: ReplicatedValue<"watchdog">;
   readonly eventFeed: EventFeed;
   readonly clockSkew = new ClockSkew();
   readonly #context: Context;
@@ -56,11 +57,12 @@ export class PeerStatus implements Service {
     );
     this.failedPromises = new ReplicatedValue(context, "failed-promises", () => own.failedPromises());
     this.holds = new ReplicatedValue(context, "holds", () => own.holds());
+    this.watchdog = new ReplicatedValue(context, "watchdog", () => own.watchdog());
     this.eventFeed = new EventFeed({ channel: context.network, wallMs: () => Date.now() });
   }
 
   get services(): readonly Service[] {
-    return [this.facts, this.problems, this.failedPromises, this.holds, this.eventFeed, this];
+    return [this.facts, this.problems, this.failedPromises, this.holds, this.watchdog, this.eventFeed, this];
   }
 
   /** For how long a peer has been reporting that a hypervisor does not respond; undefined if it does not. */
@@ -77,6 +79,7 @@ export class PeerStatus implements Service {
     const { digest } = this.#context.policy.inForce;
     // `berth hold` and a policy rollout wait for these, in a fleet of any size.
     this.holds.publish();
+    this.watchdog.publish();
     if (isDue || digest !== this.#publishedDigest) this.facts.publish(refreshMs * period);
     this.#publishedDigest = digest;
     if (isDue) {

@@ -19,6 +19,7 @@ function host(fleetSize = 2) {
     membership: { members: { members } },
     hypervisors: { types: ["kvm"], uris: [] },
     reconciler: { lastReport: { promises: [] as object[] } },
+    deadMan: {},
     health: { degraded: [] },
     guestHealth: { latest: {}, refresh: () => {}, startFailures: new Map<string, string>() },
     diskSpace: {},

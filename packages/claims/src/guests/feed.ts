@@ -1,5 +1,5 @@
 /** The dead-man's list: what must stop when the lease runs out (protocol, step 4). */
-import type { DeadManFeed, FeedGuest } from "../ready.ts";
+import type { DeadManFeed, DeadManTimes, FeedGuest } from "../ready.ts";
 import type { Deadline } from "../time.ts";
 import { ownedClaim } from "./claim.ts";
 import { isFrozen } from "./frozen.ts";
@@ -19,20 +19,27 @@ export function buildFeed(
   earlier: DeadManFeed | undefined,
 ): DeadManFeed | undefined {
   const deadline = parts.holder.validUntil ?? passedDeadline;
+  const times = deadManTimes(parts);
   const { inc } = parts.holder.identity;
   if (!parts.here.policySeen || !parts.here.observedOnce) {
     if (earlier === undefined) return undefined;
     // Frozen guests can keep the hypervisor from ever giving that list.
     const guests = parts.holder.isFenced ? earlier.guests.map(({ owned: _, ...guest }) => guest) : earlier.guests;
-    return { ...earlier, inc, deadline, guests };
+    return { ...earlier, ...times, inc, deadline, guests };
   }
-  const { killMs, stopMs, pollMs } = parts.membership.config.profile;
   const guests: FeedGuest[] = [];
   for (const g of parts.all.values()) {
     if (!isProtected(parts, g)) continue;
     guests.push(feedGuest(parts, g));
   }
-  return { bootId, inc, deadline, killMs, stopMs, pollMs, guests };
+  return { bootId, inc, deadline, ...times, guests };
+}
+
+function deadManTimes({ rules, holder, membership, here }: GuestParts): DeadManTimes {
+  const ms = (name: keyof DeadManTimes) =>
+    rules.deadManMs(here.deadManTimes[name], membership.config.profile[name], holder.wasGrantedByPresent);
+  here.deadManTimes = { killMs: ms("killMs"), stopMs: ms("stopMs"), pollMs: ms("pollMs") };
+  return here.deadManTimes;
 }
 
 /**

@@ -10,6 +10,7 @@ import { guestsPerMessage } from "../messages.ts";
 import type { DrainTerms } from "../move/move-state.ts";
 import type { Outbox } from "../outbox.ts";
 import type { Gathering } from "../placement/gathering.ts";
+import type { DeadManTimes } from "../ready.ts";
 import type { Rules } from "../rules.ts";
 import type { Now } from "../time.ts";
 import type { GuestId, HostId } from "../words.ts";
@@ -55,6 +56,8 @@ export function stateOf({ all }: Pick<GuestParts, "all">, guest: GuestId): Guest
 
 /** What changes on this host as a whole. */
 export interface Circumstances {
+  /** What the dead-man's file last said. */
+  deadManTimes: DeadManTimes;
   readonly hypervisor: boolean;
   hypervisorUp: boolean;
   weight: number;

@@ -125,9 +125,14 @@ export class Holder {
     return validUntil !== undefined && !this.#parts.rules.holderPassed(validUntil, now);
   }
 
+  /** Whether the present configuration has granted a renewal in this life. */
+  get wasGrantedByPresent(): boolean {
+    return this.#grantedBy === this.#parts.membership.config.number;
+  }
+
   /** Whether the present voter set has granted the lease, as opposed to the one before, whose lease runs on for a while. */
   isGrantedByPresent(now: Now): boolean {
-    return this.isLeased(now) && this.#grantedBy === this.#parts.membership.config.number;
+    return this.isLeased(now) && this.wasGrantedByPresent;
   }
 
   /**
@@ -233,7 +238,10 @@ export class Holder {
     const { outbox, membership } = this.#parts;
     const { renewMs, fenceMs } = membership.config.profile;
     this.#lastAttempt += 1;
-    this.#nextRenewMs = now.bootMs + renewMs;
+    // New voters may not be active yet, and a longer profile's renewal period can outlast the lease of the one before.
+    const isChanging = this.#grantedBy !== undefined && !this.wasGrantedByPresent && this.isLeased(now);
+    const periodMs = isChanging ? Math.min(renewMs, Math.max(50, this.remainingMs(now) / 4)) : renewMs;
+    this.#nextRenewMs = now.bootMs + periodMs;
     for (const [number, attempt] of this.#attempts)
       if (now.bootMs - attempt.sentAt.bootMs > attempt.fenceMs) this.#attempts.delete(number);
     this.#attempts.set(this.#lastAttempt, { sentAt: now, fenceMs, acks: [] });

@@ -47,6 +47,7 @@ const dependents: Readonly<Record<DurableRecord["kind"], "all" | "host" | "none"
     "voter-next": "none",
     "voter-sealed": "none",
     "voter-page": "none",
+    "voter-quarantine-served": "none",
   },
 } as const;
 

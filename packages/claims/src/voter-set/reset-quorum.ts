@@ -7,7 +7,6 @@
  */
 import { ballotAbove } from "../ballot.ts";
 import type { OperatorCommand } from "../events.ts";
-import { grantMs } from "../profile.ts";
 import { isVoterCountAllowed } from "../quorum.ts";
 import type { Rules } from "../rules.ts";
 import type { Now } from "../time.ts";
@@ -38,7 +37,7 @@ export function foundFromReset(
     number: config.number + 1,
     voters: command.voters,
     profile: config.profile,
-    quarantineMs: grantMs(config.profile),
+    quarantineMs: parts.rules.quarantineMs(config),
     reset: { deadHosts, operator, reason },
   };
   const { life } = holder.identity;

@@ -12,7 +12,7 @@ import type { VoterReply } from "../messages.ts";
 import { grantMs } from "../profile.ts";
 import { isVoterCountAllowed, majority } from "../quorum.ts";
 import type { Now } from "../time.ts";
-import type { Configuration, HostId, Voter as VoterEntry } from "../words.ts";
+import type { Configuration, HostId } from "../words.ts";
 import type { ChangeParts } from "./parts.ts";
 import { type Change, newChange, onChangeReply, onResendPeriod, sendPhase } from "./phases.ts";
 import { foundFromReset } from "./reset-quorum.ts";
@@ -38,10 +38,11 @@ export class VoterSetChange {
     if (parts.membership.config.previous !== undefined) this.watch(now);
   }
 
-  /** An operator's wish for another set. Refused, with a note, when its size is not allowed (never even, never above 7). */
-  begin(voters: readonly VoterEntry[], now: Now): void {
+  /** Begins a change of the voters or the profile. Refused, with a note, when the set's size is not allowed (never even, never above 7). */
+  begin(wanted: Partial<Pick<Configuration, "voters" | "profile">>, now: Now): void {
     const { membership, outbox } = this.#parts;
     const { config } = membership;
+    const { voters = config.voters, profile = config.profile } = wanted;
     if (this.#change !== undefined) {
       // Asked again while the first wish is still being carried out: forgetting a sealed copy half-way would leave no voter to answer.
       outbox.note({ level: "warning", code: "CHANGE_UNDER_WAY", text: "a voter change is already in progress" });
@@ -58,7 +59,7 @@ export class VoterSetChange {
     const next: Configuration = {
       number: config.number + 1,
       voters,
-      profile: config.profile,
+      profile,
       quarantineMs: grantMs(config.profile),
       previous: { number: config.number, voters: config.voters },
     };

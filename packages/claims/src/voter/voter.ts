@@ -8,6 +8,7 @@
 import type { HoldOrders } from "../hold/hold-orders.ts";
 import { LongGrants } from "../hold/long-grants.ts";
 import type { Message, VoterRequest } from "../messages.ts";
+import { grantMs } from "../profile.ts";
 import type { DurableRecord } from "../records.ts";
 import { after, type Now, voterRemainingMs } from "../time.ts";
 import type { HostId, VoterId } from "../words.ts";
@@ -38,10 +39,14 @@ export class Voter {
   readonly #parts: VoterParts;
   readonly #late: LateHosts;
   readonly #snapshots: SnapshotSource;
+  #servedCfg: number | undefined;
 
   constructor(components: Omit<VoterParts, "state">, init: VoterInit, now: Now) {
-    const quarantine = after(now, components.rules.quarantineMs(components.membership.config));
+    const { config } = components.membership;
     const { durable, life, ...own } = init;
+    this.#servedCfg = durable.find((record) => record.kind === "voter-quarantine-served")?.value.cfg;
+    const owed = this.#servedCfg === config.number ? { ...config, quarantineMs: 0 } : config;
+    const quarantine = after(now, components.rules.quarantineMs(owed));
     const state = loadVoter({ ...own, long: new LongGrants(components, durable, now) }, durable, quarantine);
     this.#parts = { ...components, state };
     this.#late = new LateHosts({ state, rules: components.rules });
@@ -66,6 +71,17 @@ export class Voter {
 
   tick(now: Now): void {
     this.#snapshots.tick(now);
+    this.#recordServedQuarantine(now);
+  }
+
+  /** Leases of a longer profile before this one have ended, so later restarts wait only the present D_A. */
+  #recordServedQuarantine(now: Now): void {
+    const { rules, membership, outbox } = this.#parts;
+    const { number: cfg, profile, quarantineMs = 0 } = membership.config;
+    if (this.#servedCfg === cfg || quarantineMs <= grantMs(profile) || !this.active) return;
+    if (!rules.hasServedQuarantine(this.quarantineMs(now))) return;
+    this.#servedCfg = cfg;
+    outbox.persist({ kind: "voter-quarantine-served", value: { cfg } });
   }
 
   /** Answers one request; silence is an answer too. */
@@ -120,8 +136,12 @@ export class Voter {
   #change(request: Exclude<VoterRequest, Served>, now: Now): Message | undefined {
     const mayEnd = this.#parts.rules.maySeal(this.state.long.holders(now).length);
     switch (request.kind) {
-      case "propose-config":
-        return mayEnd ? onProposeConfig(this.#parts, request) : undefined;
+      case "propose-config": {
+        const { rules } = this.#parts;
+        const { next } = request;
+        const covers = next === undefined || rules.coversQuarantine(rules.quarantineMs(next), this.quarantineMs(now));
+        return mayEnd && covers ? onProposeConfig(this.#parts, request) : undefined;
+      }
       case "seal":
         return mayEnd ? onSeal(this.#parts, request) : undefined;
       case "snapshot":

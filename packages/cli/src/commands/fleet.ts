@@ -4,12 +4,14 @@ import { defineEntryCommands } from "../membership/entry-commands.ts";
 import { defineKeyCommands } from "../membership/key-commands.ts";
 import { defineLeaveCommand } from "../membership/leave-command.ts";
 import { defineMemberCommands } from "../membership/member-commands.ts";
+import { defineProfileCommand } from "../membership/profile-command.ts";
 import type { Session } from "../session.ts";
 
 export function define(command: Command, session: Session): void {
   defineEntryCommands(command, session);
   defineLeaveCommand(command, session);
   defineMemberCommands(command, session);
+  defineProfileCommand(command, session);
   defineKeyCommands(command, session);
   defineBackupCommands(command, session);
 }

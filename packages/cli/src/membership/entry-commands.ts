@@ -9,6 +9,7 @@ import { version } from "../version.ts";
 import { startAgentUnit } from "./agent-unit.ts";
 import { addFleetOptions, collect, type FleetOptions, stateDirOf } from "./fleet-options.ts";
 import { givenToken, tokenSources } from "./given-token.ts";
+import { profileNames } from "./profile-command.ts";
 import { type MadeToken, noteTokens, tokenDetails } from "./token-text.ts";
 
 interface PlaceOptions extends FleetOptions, ActOptions {
@@ -59,7 +60,6 @@ export function defineEntryCommands(fleet: Command, session: Session): void {
     .action((token: string | undefined, options: JoinOptions) => joinFleet(token, options, session));
 }
 
-const profileNames = ["fast", "lan", "lan-watchdog", "standard", "wan"] as const;
 const tokensMost = 64;
 
 function addPlaceOptions(command: Command): Command {

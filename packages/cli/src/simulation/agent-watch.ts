@@ -58,6 +58,7 @@ export class AgentWatch {
         atMs: monotonicMs(),
         leaseRemainingMs: claims.leaseRemainingMs,
         voter: claims.config.voters.some(({ host }) => host === self),
+        config: { number: claims.config.number, profile: claims.config.profile.name },
         hears: peers.filter(({ state }) => state === "up").map(({ member }) => member.hostId),
         degraded,
         promised: guests.map(({ name }) => name),

@@ -19,6 +19,7 @@ export interface AgentWord {
   /** What was left of the lease when it said so, less what has passed since; 0 when there is none. */
   readonly leaseRemainingMs: number;
   readonly voter: boolean;
+  readonly config?: { readonly number: number; readonly profile: string };
   readonly hears: readonly string[];
   readonly degraded: readonly string[];
   /** Guests that its policy promises, whether or not any hypervisor knows them yet. */

@@ -87,9 +87,10 @@ export class Simulation {
     const { plan, hosts, network, watches, recorder, story } = this.#parts;
     this.#look();
     const words = [...watches.values()].flatMap(({ word }) => word ?? []);
+    const [newest] = words.flatMap(({ config }) => config ?? []).sort((a, b) => b.number - a.number);
     return {
       upMs: story.upMs,
-      profile: profileOf(plan).name,
+      profile: newest?.profile ?? profileOf(plan).name,
       folder: plan.folder,
       hosts: hosts.map((host) => {
         const said = host.powered ? watches.get(host.name)?.word : undefined;

@@ -9,7 +9,7 @@ const lagMemoryMs = 1_000;
 /** Milliseconds of a monotonic clock, less this process's own lag. */
 export class AwakeClock {
   readonly #read: () => number;
-  readonly #tickMs: number;
+  #tickMs: number;
   #lagMs = 0;
   #tickedMs: number;
   #laggedMs = Number.NEGATIVE_INFINITY;
@@ -35,6 +35,11 @@ export class AwakeClock {
   get isLagging(): boolean {
     const now = this.#read();
     return now - this.#tickedMs > 2 * this.#tickMs || now - this.#laggedMs < lagMemoryMs;
+  }
+
+  setTickMs(tickMs: number): void {
+    this.tick();
+    this.#tickMs = tickMs;
   }
 
   tick(): void {

@@ -66,6 +66,11 @@ export const noticeSchema: z.ZodType<AgentNotice> = z.discriminatedUnion("kind",
     overbooked: z.strictObject({ promisedKib: kib, capacityKib: kib }).exactOptional(),
   }),
   z.strictObject({ kind: z.literal("readiness"), obstacles: z.array(obstacle).max(16 * count) }),
+  z.strictObject({
+    kind: z.literal("watchdog"),
+    state: z.enum(["fed", "stopped", "failed", "absent"]),
+    timeoutMs: z.number().nonnegative().exactOptional(),
+  }),
   z.strictObject({ kind: z.literal("set-back"), disk }),
   z.strictObject({
     kind: z.literal("failed-promises"),

@@ -20,6 +20,8 @@ export const protocolFeatures: readonly string[] = [
   ...["gap-pull", "notices", "probe", "orders", "troubles", "policy", "journals", "moves", "holds", "retry"],
   "failed-promises",
   "state-records",
+  // Follows a profile change without a pause, and accepts the `watchdog` notice.
+  "profiles",
   "readiness",
   "collection",
   "lease-channel",

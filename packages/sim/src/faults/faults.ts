@@ -1,4 +1,5 @@
 import type { HoldSubject } from "@berth/claims";
+import type { ProfileName } from "../world/fleet-spec.ts";
 
 /**
  * What goes wrong, as data. A plan is a list of these; taking one out leaves a plan, which is how a failing run is
@@ -83,6 +84,7 @@ export interface FaultShapes {
   readonly class: { readonly guest: number; readonly hosts: readonly number[] };
   readonly "add-host": OnHost;
   readonly "replace-voter": { readonly out: number; readonly by: number };
+  readonly "change-profile": { readonly profile: ProfileName };
   readonly drain: OnHost;
   readonly undrain: OnHost;
   readonly release: { readonly guest: number; readonly to: number };

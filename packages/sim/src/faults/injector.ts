@@ -171,6 +171,7 @@ const changes = {
   },
   "replace-voter": ({ out, by }, { fleet, operator }) =>
     operator.replaceVoter(fleet.machineAt(out), fleet.machineAt(by)),
+  "change-profile": ({ profile }, { operator }) => operator.changeProfile(profile),
   drain: ({ host }, { fleet, operator }) => operator.drain(fleet.machineAt(host), "drain"),
   undrain: ({ host }, { fleet, operator }) => operator.drain(fleet.machineAt(host), "undrain"),
   release: ({ guest, to }, { fleet, operator }) => operator.release(guestName(fleet, guest), fleet.machineAt(to)),

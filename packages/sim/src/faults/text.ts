@@ -52,6 +52,7 @@ const texts: { readonly [K in FaultKind]: (fault: FaultShapes[K], names: Names) 
   class: (f, n) => `the class of ${n.guest(f.guest)} now matches ${n.hosts(f.hosts) || "no host"}`,
   "add-host": (f, n) => `${n.host(f.host)} joins the fleet`,
   "replace-voter": (f, n) => `an operator replaces voter ${n.host(f.out)} by ${n.host(f.by)}`,
+  "change-profile": (f) => `an operator changes the profile to ${f.profile}`,
   drain: (f, n) => `an operator drains ${n.host(f.host)}`,
   undrain: (f, n) => `an operator ends the drain of ${n.host(f.host)}`,
   release: (f, n) => `an operator hands ${n.guest(f.guest)} over to ${n.host(f.to)}`,

@@ -12,6 +12,7 @@ import { maintenanceMutants } from "./maintenance.ts";
 import type { Mutant } from "./mutant.ts";
 import { outageMutants } from "./outages.ts";
 import { peopleMutants } from "./people.ts";
+import { profileMutants } from "./profile.ts";
 import { quorumMutants } from "./quorum.ts";
 import { storageMutants } from "./storage.ts";
 import { storyMutants } from "./story.ts";
@@ -29,6 +30,7 @@ export const mutants: readonly Mutant[] = [
   ...changeOfMindMutants,
   ...storyMutants,
   ...voterSetMutants,
+  ...profileMutants,
   ...maintenanceMutants,
   ...collectionMutants,
   ...outageMutants,

@@ -1,4 +1,4 @@
-import { grantMs, type Profile } from "@berth/claims";
+import { grantMs, type Profile, profiles } from "@berth/claims";
 import type { Wish } from "../world/fleet.ts";
 import type { FleetSpec, GuestSpec } from "../world/fleet-spec.ts";
 import type { GuestFacts, OracleTimes } from "./oracle.ts";
@@ -6,15 +6,17 @@ import type { GuestFacts, OracleTimes } from "./oracle.ts";
 /** A host may still act on the policy of before for so long: it hears of a change within 3 s, and a destroy takes its time. */
 export const policyHeardMs = 10_000;
 
-/** The profile's times as the oracle judges by them: by true time, the worst allowed clocks included. */
-export function oracleTimes({ rho }: FleetSpec, profile: Profile): OracleTimes {
+/** The longest profile's times as the oracle judges by them: by true time, the worst allowed clocks included. */
+export function oracleTimes({ rho, faults }: FleetSpec, first: Profile): OracleTimes {
+  const later = faults.flatMap((fault) => (fault.kind === "change-profile" ? [profiles[fault.profile]] : []));
+  const profile = later.reduce<Profile>((a, b) => (b.fenceMs > a.fenceMs ? b : a), first);
   const stretch = 1 + 2 * rho;
   return {
     stretch,
     fenceMs: profile.fenceMs * stretch,
-    afterFenceMs: (profile.stopMs + profile.pollMs + 2 * profile.clockResolutionMs + 20) * stretch + profile.watchdogMs,
+    afterFenceMs: (profile.stopMs + profile.pollMs + 2 * profile.clockResolutionMs + 20) * stretch + first.watchdogMs,
     wakeGraceMs: (profile.pollMs + profile.killMs + profile.pollMs + 50) * stretch,
-    copiedFenceMs: grantMs(profile) / stretch,
+    copiedFenceMs: (config) => Math.max(grantMs(config?.profile ?? first), config?.quarantineMs ?? 0) / stretch,
   };
 }
 

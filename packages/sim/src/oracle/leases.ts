@@ -29,7 +29,7 @@ export class LeaseOracle {
   #claims: ClaimOracle;
   #fenceMs: number;
 
-  /** @param fenceMs T_fence in true time: the profile's, divided by the slowest clock rate */
+  /** @param fenceMs T_fence in true time: the longest of the fleet's profiles, divided by the slowest clock rate */
   constructor(claims: ClaimOracle, fenceMs: number, stretch = 1) {
     this.#stretch = stretch;
     this.#claims = claims;
@@ -46,12 +46,17 @@ export class LeaseOracle {
     return Math.max(this.renewedUntilMs(host), this.#held.get(host)?.untilMs ?? 0);
   }
 
+  #fenceMsOf(cfg: number): number {
+    const profile = this.#claims.configNumbered(cfg)?.profile;
+    return profile === undefined ? this.#fenceMs : profile.fenceMs * this.#stretch;
+  }
+
   /** A host that asks for less has less from then on. */
   #holdSent(from: HostId, hold: Extract<Message, { kind: "hold" }>, nowMs: number): void {
     const held = entryOf(this.#held, from, () => ({ untilMs: 0, asked: new Map() }));
     const untilMs = nowMs + hold.leaseMs * this.#stretch;
     for (const before of [held, ...held.asked.values()])
-      before.untilMs = Math.min(before.untilMs, Math.max(untilMs, nowMs + this.#fenceMs));
+      before.untilMs = Math.min(before.untilMs, Math.max(untilMs, nowMs + this.#fenceMsOf(hold.cfg)));
     entryOf(held.asked, attemptKey(hold), () => ({
       untilMs: hold.leaseMs === 0 ? 0 : untilMs,
       acks: new Set<VoterId>(),
@@ -87,7 +92,7 @@ export class LeaseOracle {
     if (attempt === undefined) return;
     attempt.acks.add(message.voter);
     if (this.#claims.majorityConfig(attempt.acks) === undefined) return;
-    const untilMs = attempt.sentAtMs + this.#fenceMs;
+    const untilMs = attempt.sentAtMs + this.#fenceMsOf(message.cfg);
     if (untilMs > nowMs) this.#validUntil.set(to, Math.max(this.renewedUntilMs(to), untilMs));
   }
 }

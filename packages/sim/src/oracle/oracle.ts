@@ -1,4 +1,4 @@
-import type { DurableRecord, Message, VoterId } from "@berth/claims";
+import type { Configuration, DurableRecord, Message, VoterId } from "@berth/claims";
 import type { GuestData } from "../data/guest-data.ts";
 import type { GuestProcess } from "../host/guest-process.ts";
 import type { Machine } from "../host/machine.ts";
@@ -28,7 +28,7 @@ export interface OracleTimes {
   /** How long after a thaw something may still execute: one poll and K1, stretched. */
   readonly wakeGraceMs: number;
   /** D_A on the fastest clock: how long a fence that came with the copy for a new voter set does not stand (the quarantine). */
-  readonly copiedFenceMs: number;
+  copiedFenceMs(config: Configuration | undefined): number;
 }
 
 /** What the fleet wants of a guest now. */
@@ -144,7 +144,7 @@ export class Oracle {
     this.claims.written(voter, record, activates);
     if (!activates || record.kind !== "voter-host" || fencedBy(record.value) === 0) return;
     const fence: CopiedFence = { voter, host: record.host, inc: fencedBy(record.value) };
-    this.#queue.after(this.#times.copiedFenceMs, this.#onQuarantineOver, fence);
+    this.#queue.after(this.#times.copiedFenceMs(this.claims.latestConfig()), this.#onQuarantineOver, fence);
   }
 
   executionChanged(machine: Machine, process: GuestProcess, executing: boolean, planted: boolean): void {

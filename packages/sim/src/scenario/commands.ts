@@ -12,7 +12,7 @@ import {
   type Timing,
 } from "../world/fleet-spec.ts";
 import { readGuest } from "./guest-line.ts";
-import { readFault, ScenarioError, Words } from "./text.ts";
+import { readFault, readProfile, ScenarioError, Words } from "./text.ts";
 
 /** The commands of a scenario, read. */
 export interface Scenario {
@@ -195,12 +195,6 @@ class Draft {
   #hypervisors(): readonly number[] {
     return Array.from({ length: this.#hosts + this.#spares }, (_, i) => (i < this.#hosts ? i : i + this.#witnesses));
   }
-}
-
-function readProfile(words: Words): ProfileName {
-  const name = words.word("a profile");
-  if (name in profiles) return name as ProfileName;
-  return words.fail(`there is no profile "${name}"`);
 }
 
 function readTiming(words: Words): Timing {

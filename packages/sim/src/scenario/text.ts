@@ -1,5 +1,7 @@
 import type { HoldSubject } from "@berth/claims";
+import { profiles } from "@berth/claims";
 import type { FaultBody } from "../faults/faults.ts";
+import type { ProfileName } from "../world/fleet-spec.ts";
 
 /**
  * The command list of a scenario, one command per line, written to be read aloud:
@@ -226,6 +228,7 @@ const readers: Readonly<Record<FaultBody["kind"], (words: Words) => FaultBody>> 
     w.expect("by");
     return { kind: "replace-voter", out, by: w.node() };
   },
+  "change-profile": (w) => ({ kind: "change-profile", profile: readProfile(w) }),
   drain: (w) => ({ kind: "drain", host: w.node() }),
   undrain: (w) => ({ kind: "undrain", host: w.node() }),
   release: (w) => {
@@ -270,4 +273,10 @@ function onHost(words: Words, make: (guest: number, host: number) => FaultBody):
   const guest = words.guest();
   words.expect("on");
   return make(guest, words.node());
+}
+
+export function readProfile(words: Words): ProfileName {
+  const name = words.word("a profile");
+  if (name in profiles) return name as ProfileName;
+  return words.fail(`there is no profile "${name}"`);
 }

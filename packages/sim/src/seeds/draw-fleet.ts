@@ -8,6 +8,7 @@ import { withMaintenance } from "../faults/maintenance.ts";
 import { withModeChange } from "../faults/mode-change.ts";
 import { withPeople } from "../faults/people.ts";
 import { drawFaults } from "../faults/plan.ts";
+import { withProfileChanges } from "../faults/profile-changes.ts";
 import { withRareFault } from "../faults/rare.ts";
 import { withStalls } from "../faults/stalls.ts";
 import { withStorage } from "../faults/storage.ts";
@@ -97,7 +98,8 @@ export function drawFleet(seed: number, given: DrawOptions = {}): FleetSpec {
     times,
   );
   const plain = stored(options.people === true ? withPeople(rare, window) : rare);
-  const maintained = options.maintenance === true ? withMaintenance(plain, window) : plain;
+  const maintained =
+    options.maintenance === true ? withProfileChanges(withMaintenance(plain, window), window.fromMs) : plain;
   const recorded = options.data === true ? withData(maintained, window) : maintained;
   const fleet = options.former === true ? withFormerGuests(recorded, window) : recorded;
   return options.lasting === true ? withLostHost(fleet, settleMs(leaseMs), 15 * fenceMs) : fleet;

@@ -1,10 +1,10 @@
-import type { OperatorCommand, Voter } from "@berth/claims";
+import { type OperatorCommand, profiles, type Voter } from "@berth/claims";
 import { endOf } from "../faults/faults.ts";
 import type { Machine } from "../host/machine.ts";
 import { voterOf } from "../oracle/oracle.ts";
 import { hasQuorum } from "../oracle/wholeness.ts";
 import type { Fleet } from "./fleet.ts";
-import { nodeCount } from "./fleet-spec.ts";
+import { nodeCount, type ProfileName } from "./fleet-spec.ts";
 
 const askAgainMs = 10_000;
 const drainAnswerMs = 200;
@@ -18,6 +18,7 @@ export class Operator {
   /** How often in a row each voter that is to come in was asked for, all faults over, without effect; by its host. */
   readonly #inVain = new Map<string, number>();
   #asked = 0;
+  #profileChanges = 0;
   #disks = new Map<string, number>();
 
   constructor(fleet: Fleet) {
@@ -56,6 +57,20 @@ export class Operator {
     this.#found(by);
     if (!by.member) by.join();
     this.#askFor(out, by);
+  }
+
+  /** Asks an agent that reaches every voter; again while faults last, until it has happened or another profile is wanted. */
+  changeProfile(name: ProfileName, change = ++this.#profileChanges): void {
+    const fleet = this.#fleet;
+    const config = fleet.oracle.claims.latestConfig();
+    if (change !== this.#profileChanges || config === undefined || config.profile.name === name) return;
+    const voters = config.voters.flatMap(({ host }) => fleet.machineNamed(host) ?? []);
+    const reachesVoters = ({ node }: Machine) =>
+      voters.every((voter) => voter.answering && (voter.node === node || fleet.network.reaches(voter.node, node)));
+    const asked = this.#anyAgent(reachesVoters);
+    if (asked !== undefined) this.tell(asked, { kind: "change-profile", profile: profiles[name] });
+    if (fleet.queue.nowMs < endOf(fleet.spec.faults, nodeCount(fleet.spec)))
+      fleet.queue.after(askAgainMs, () => this.changeProfile(name, change), undefined);
   }
 
   /** Founds a new voter set from one host's voter when no majority is left; asked again until it answers. */
@@ -148,6 +163,8 @@ function commandText(command: OperatorCommand): string {
       return `found a new voter set: ${command.voters.map(({ voter }) => voter).join(", ")}`;
     case "change-voters":
       return `the voters are to be ${command.voters.map(({ voter }) => voter).join(", ")}`;
+    case "change-profile":
+      return `the profile is to be ${command.profile.name}`;
     case "release":
       return `release ${command.guest}${command.to === undefined ? "" : ` to ${command.to}`}`;
     case "move":

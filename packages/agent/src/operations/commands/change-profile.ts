@@ -1,0 +1,78 @@
+import { type Profile, profiles } from "@berth/claims";
+import { AgentError } from "@berth/runtime/agent-error";
+import * as z from "zod";
+import type { AgentSnapshot } from "../../api/agent-snapshot.ts";
+import { type Hearing, hearings } from "../../api/views/hearing.ts";
+import { refusal } from "../host-checks.ts";
+import { operation } from "../operation.ts";
+
+export const changeProfile = operation({
+  schema: z.strictObject({
+    kind: z.literal("change-profile"),
+    profile: z.enum(Object.keys(profiles) as (keyof typeof profiles)[]),
+    ignore_watchdog: z.boolean().optional(),
+  }),
+  describe: ({ profile }) => `change-profile to ${profile}`,
+  detail: ({ ignore_watchdog }) => (ignore_watchdog === true ? "ignoring watchdog devices" : undefined),
+  validate({ kind, profile: name, ignore_watchdog }, { snapshot }) {
+    const profile = profiles[name];
+    const members = [...hearings(snapshot).values()].filter(({ member }) => member && member.role !== "observer");
+    if (!members.some(({ self }) => self))
+      throw new AgentError("NOT_AUTHORISED", `${snapshot.self} is an observer or no longer a member`, {
+        remedy: "Change the profile on a host whose role is voter or member.",
+      });
+    if (name === snapshot.claims.config.profile.name) return { steps: [], unchanged: true };
+    requireVoters(snapshot);
+    requireUpgraded(members, snapshot);
+    if (ignore_watchdog !== true) requireWatchdogs(profile, members, snapshot);
+    return { steps: [{ kind, profile }], left_out: members.filter(({ heard }) => !heard).map(({ host }) => host) };
+  },
+});
+
+/** A voter that misses the change stops voting until it gets its copy. */
+function requireVoters(snapshot: AgentSnapshot): void {
+  const hosts = snapshot.claims.config.voters.map(({ host }) => host);
+  const absent = hosts.filter((host) => hearings(snapshot).get(host)?.heard !== true);
+  if (absent.length === 0) return;
+  throw refusal(
+    `the profile can change only while every voter is reachable; unreachable: ${absent.join(", ")}`,
+    "Start the missing voters, or replace them with `berth fleet voters --set`.",
+  );
+}
+
+/** Releases up to 0.2.0 follow a new profile, but could pause their guests, and their voters do not protect the old leases. */
+function requireUpgraded(members: readonly Hearing[], { watchdogs }: AgentSnapshot): void {
+  const isOld = ({ self, heard, peer }: Hearing) =>
+    self ? watchdogs === undefined : heard && peer?.features.includes("profiles") !== true;
+  const old = members.filter(isOld).map(({ host }) => host);
+  if (old.length === 0) return;
+  throw refusal(
+    `the agent on ${old.join(", ")} runs a release that cannot change profiles`,
+    "Finish the upgrade on every host, then try again.",
+  );
+}
+
+function requireWatchdogs(profile: Profile, members: readonly Hearing[], snapshot: AgentSnapshot): void {
+  if (profile.watchdogMs === 0 && snapshot.claims.config.profile.watchdogMs === 0) return;
+  const hypervisors = members.filter(({ member }) => member?.hypervisor === true);
+  const problems = hypervisors.flatMap((host) => watchdogProblem(profile, host, snapshot) ?? []);
+  if (problems.length === 0) return;
+  const need =
+    profile.watchdogMs === 0
+      ? "allows no time for a watchdog device"
+      : `needs a watchdog device that resets each host within ${profile.watchdogMs / 1000} s`;
+  throw refusal(
+    `profile ${profile.name} ${need}: ${problems.join("; ")}`,
+    "Choose another profile, or see `watchdog` in the configuration. With --ignore-watchdog, a guest that cannot be killed may run on after its failover.",
+  );
+}
+
+function watchdogProblem({ watchdogMs }: Profile, { host, heard }: Hearing, { watchdogs }: AgentSnapshot) {
+  const report = heard ? watchdogs?.get(host) : undefined;
+  if (report === undefined) return `the device of ${host} is unknown`;
+  if (watchdogMs === 0) return report.state === "absent" ? undefined : `${host} has one`;
+  if (report.state === "absent") return `${host} has none`;
+  if (report.state !== "fed") return `the device of ${host} does not work`;
+  const { timeoutMs = 0 } = report;
+  return timeoutMs > watchdogMs ? `the device of ${host} waits ${timeoutMs / 1000} s` : undefined;
+}

@@ -1,0 +1,33 @@
+import { grantMs, profiles } from "@berth/claims";
+import { Prng } from "../time/prng.ts";
+import type { FleetSpec, ProfileName } from "../world/fleet-spec.ts";
+import type { Fault } from "./faults.ts";
+
+/** The profiles that a fleet may change to. A host's watchdog device keeps its timeout, which the new profile must allow for. */
+const targets: Readonly<Record<ProfileName, readonly ProfileName[]>> = {
+  fast: ["fast", "lan", "standard"],
+  lan: ["fast", "lan", "standard"],
+  "lan-watchdog": ["lan-watchdog", "standard"],
+  standard: ["lan-watchdog", "standard"],
+  wan: [],
+};
+
+/** In one fleet of four the profile changes up to three times, each time close to a fault or right after the change before. */
+export function withProfileChanges(spec: FleetSpec, fromMs: number): FleetSpec {
+  const random = Prng.stream(spec.seed, "profile");
+  const isReset = spec.faults.some(({ kind }) => kind === "reset-quorum");
+  if (!random.chance(0.25) || isReset || targets[spec.profile].length === 0) return spec;
+  const moments = [fromMs + 5_000, ...spec.faults.map(({ atMs }) => atMs)];
+  const faults: Fault[] = [];
+  let [atMs, profile, longestMs] = [fromMs, spec.profile, 0];
+  for (let count = 1 + random.below(3); count > 0; count -= 1) {
+    const before = profile;
+    profile = random.pick(targets[spec.profile].filter((name) => name !== before));
+    atMs = Math.round(Math.max(atMs + random.between(50, 3_000), random.pick(moments) + random.between(-2_000, 2_000)));
+    longestMs = Math.max(longestMs, grantMs(profiles[profile]));
+    faults.push({ atMs, kind: "change-profile", profile });
+  }
+  // Recovery takes as long as under the slowest profile, and a change may have to wait for the quarantine of the one before.
+  const tailMs = spec.tailMs + 5 * Math.max(0, longestMs - grantMs(profiles[spec.profile])) + longestMs;
+  return { ...spec, tailMs, faults: [...spec.faults, ...faults].sort((a, b) => a.atMs - b.atMs) };
+}
