@@ -92,6 +92,7 @@ export class PeerEngine {
       ...{ clock, timing: parts.timing, links: this.links, suspicions: this.#suspicions, onDown: events.onDown },
       records: () => this.#records.values(),
       connections: (member) => this.#connections(member),
+      hasUntriedAddress: (member) => this.#paths(member).lacksStandby,
       onBroken: (member, connection, isLarge) => this.#paths(member).broken(connection, isLarge),
     });
     this.topic = new GossipTopic(

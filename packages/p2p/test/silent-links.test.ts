@@ -65,7 +65,7 @@ describe("the link of a silent peer", () => {
     const connection = { remoteAddr, abort: () => cutsMs.push(nowMs) } as unknown as Connection;
     const acks = { arrival };
     const links = new SilentLinks({
-      timing: { confirmMs: 500, suspectMs: 1_000, keptMs: 4_000 },
+      timing: { suspectMs: 1_000, keptMs: 4_000 },
       connections: () => (cutsMs.length > 0 ? [] : [connection]),
       readAcks: async () => {
         reads += 1;
@@ -81,8 +81,8 @@ describe("the link of a silent peer", () => {
         await new Promise((resolve) => setImmediate(resolve));
       }
     };
-    const lookAtUnechoed = () => links.lookAtUnechoed(record, connection, nowMs);
-    return { lookAtUnechoed, acks, cutsMs, pass, record, reads: () => reads };
+    const cutEarly = () => links.cutIfRetransmitting(record, connection, nowMs, 500);
+    return { cutEarly, acks, cutsMs, pass, record, reads: () => reads };
   }
 
   it.each<[string, Arrival | undefined]>([
@@ -116,9 +116,9 @@ describe("the link of a silent peer", () => {
     ["repeated-large", 1],
     ["arrived", 0],
     [undefined, 0],
-  ])("is cut for heartbeats that are not echoed only if the kernel retransmits: %s", async (arrival, cuts) => {
-    const { cutsMs, lookAtUnechoed } = silentPeer(arrival);
-    await lookAtUnechoed();
+  ])("is cut before the peer is down only if the kernel retransmits: %s", async (arrival, cuts) => {
+    const { cutsMs, cutEarly } = silentPeer(arrival);
+    await cutEarly();
     expect(cutsMs).toHaveLength(cuts);
   });
 

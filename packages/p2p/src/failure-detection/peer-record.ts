@@ -16,8 +16,8 @@ export class PeerRecord {
   askedMs = Number.NEGATIVE_INFINITY;
   /** When it was last decided to keep the link although nothing arrives over it. */
   keptMs = Number.NEGATIVE_INFINITY;
-  /** When the kernel was last asked why heartbeats are not echoed. */
-  unechoedCheckMs = Number.NEGATIVE_INFINITY;
+  /** When the kernel was last asked about the link of a peer that is still up. */
+  kernelAskedMs = Number.NEGATIVE_INFINITY;
   /** When the link was lost; undefined while there is one, and before the first. */
   lostMs: number | undefined;
   #member: Member;

@@ -17,6 +17,8 @@ export interface SilenceWatchParts extends Pick<SilentLinksParts, "onBroken"> {
   readonly suspicions: Suspicions;
   readonly records: () => Iterable<PeerRecord>;
   readonly connections: (member: Member) => readonly Connection[];
+  /** The member has another address that a redial may reach, and no standby connection. */
+  readonly hasUntriedAddress: (member: Member) => boolean;
   readonly onDown: (event: PeerDown) => void;
 }
 
@@ -67,11 +69,22 @@ export class SilenceWatch {
       this.#silent.look(record, now);
     } else if (record.lostMs !== undefined && now - record.lostMs > replaceMs) {
       this.tellDown(record, "closed");
-    } else if (record.suspectedMs === undefined) {
-      const link = links.get(record.member.hostId);
-      // The peer's next heartbeat echoes this host's, and is due within one interval.
-      if (link !== undefined && link.unechoedMs > suspicionMs(this.#parts.timing, links.beatPauseMs))
-        void this.#silent.lookAtUnechoed(record, link.connection, now);
+    } else {
+      this.#lookAtLink(record, now);
+    }
+  }
+
+  /** Closes a broken link before its peer is down, where waiting would only cost lease time. */
+  #lookAtLink(record: PeerRecord, now: number): void {
+    const { links, timing, hasUntriedAddress } = this.#parts;
+    const link = links.get(record.member.hostId);
+    if (link === undefined) return;
+    if (record.suspectedMs !== undefined) {
+      if (hasUntriedAddress(record.member))
+        void this.#silent.cutIfRetransmitting(record, link.connection, now, timing.tickMs / 2);
+    } else if (link.unechoedMs > suspicionMs(timing, links.beatPauseMs)) {
+      // Only this direction may be blocked, as by an MTU black hole. The peer then takes this host for busy and keeps the connection.
+      void this.#silent.cutIfRetransmitting(record, link.connection, now, timing.confirmMs);
     }
   }
 }

@@ -8,7 +8,7 @@ import type { PeerRecord } from "./peer-record.ts";
 const silence = "closed because the peer stopped responding";
 
 export interface SilentLinksParts {
-  readonly timing: Pick<PeerTiming, "suspectMs" | "confirmMs" | "keptMs">;
+  readonly timing: Pick<PeerTiming, "suspectMs" | "keptMs">;
   readonly connections: (member: Member) => readonly Connection[];
   /** Before a connection is closed whose data the peer does not acknowledge. */
   readonly onBroken?: (member: Member, connection: Connection, isLarge: boolean) => void;
@@ -42,12 +42,17 @@ export class SilentLinks {
   }
 
   /**
-   * To be called at every tick while a peer is up but does not echo this host's heartbeats. If only this direction is blocked, as by an
-   * MTU black hole, the peer takes this host for busy and keeps the connection, so it has to be closed from here.
+   * Closes the connection of a peer that is still up, if the kernel is retransmitting on it. The kernel is asked at most once in
+   * `intervalMs`.
    */
-  async lookAtUnechoed(record: PeerRecord, connection: Connection, nowMs: number): Promise<void> {
-    if (nowMs - record.unechoedCheckMs < this.#parts.timing.confirmMs) return;
-    record.unechoedCheckMs = nowMs;
+  async cutIfRetransmitting(
+    record: PeerRecord,
+    connection: Connection,
+    nowMs: number,
+    intervalMs: number,
+  ): Promise<void> {
+    if (nowMs - record.kernelAskedMs < intervalMs) return;
+    record.kernelAskedMs = nowMs;
     const arrival = arrivalAt(await this.#acks(), connection.remoteAddr);
     if (isRepeated(arrival)) this.#cutBroken(record, connection, arrival);
   }

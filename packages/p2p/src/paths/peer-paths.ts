@@ -41,7 +41,7 @@ export class PeerPaths {
   readonly #breaks = new BreakHistory();
   #reported: Pick<PathReport, "blackHoles" | "smallPackets"> = { blackHoles: [], smallPackets: false };
   #isReportDue = false;
-  #hasStandbys = false;
+  #keepsStandbys = false;
 
   constructor(parts: PeerPathsParts, record: PeerRecord) {
     this.#parts = parts;
@@ -66,6 +66,10 @@ export class PeerPaths {
 
   get needsSmallPackets(): boolean {
     return this.#probes.needsSmallPackets;
+  }
+
+  get lacksStandby(): boolean {
+    return this.#keepsStandbys && this.standby() === undefined;
   }
 
   /** A standby or a probe, as opposed to the connection of the link. */
@@ -125,7 +129,7 @@ export class PeerPaths {
   tick(link: PeerLink | undefined, wantsStandbys: boolean, nowMs: number): boolean {
     const { timing, members } = this.#parts;
     // A new link has enough to do with gossip and status; more handshakes can wait.
-    const settleMs = timing.beatMs * crowding(members().others.length);
+    const settleMs = Math.min(timing.beatMs, 1_000) * crowding(members().others.length);
     const isSettled = link?.isWhole === true && nowMs - link.openedMs >= settleMs && link.can("paths");
     this.#standbys.watch(link, nowMs);
     this.#probes.tick(isSettled && this.#record.state === "up", nowMs);
@@ -170,8 +174,8 @@ export class PeerPaths {
   #maintain(link: PeerLink, wantsStandbys: boolean, nowMs: number): void {
     const listed = this.#record.member.addresses;
     const isWanted = wantsStandbys && listed.length > 1;
-    if (!isWanted && !this.#hasStandbys) return;
-    this.#hasStandbys = isWanted;
+    if (!isWanted && !this.#keepsStandbys) return;
+    this.#keepsStandbys = isWanted;
     const addresses = isWanted ? this.#parts.members().pathsTo(this.#record.member).slice(0, pathsMax) : [];
     this.#standbys.maintain(addresses, link, nowMs);
     if (this.#remote.retain(addresses)) this.#isReportDue = true;
