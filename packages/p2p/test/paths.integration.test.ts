@@ -1,6 +1,7 @@
+import { multiaddr } from "@multiformats/multiaddr";
 import { expect, it } from "vitest";
 import { Fleet, type FleetInit, gossipHeard, hasGossip } from "../../../test/support/peer-fleet.ts";
-import { protocolFeatures } from "../src/transport/protocol-names.ts";
+import { ProtocolNames, protocolFeatures } from "../src/transport/protocol-names.ts";
 import { startBlackHole } from "./black-hole.ts";
 import { push, renewal } from "./peer-messages.ts";
 
@@ -68,6 +69,17 @@ it("reports the loss of the idle network on both hosts without disturbing the li
   expect(link()).toBe(before);
   expect(hasGossip(dialler.network, listener.network.peerId)).toBe(true);
 }, 60_000);
+
+it("keeps a connection when the signal of its dial fires afterwards", async () => {
+  await using pair = await twoNetworks({}, []);
+  const { dialler, listener } = pair;
+  const limit = new AbortController();
+  const address = multiaddr(`${listener.network.addresses[0]}/p2p/${listener.network.peerId}`);
+  const connection = await dialler.network.node?.services.connect(address, { signal: limit.signal });
+  limit.abort();
+  const stream = await connection?.newStream(new ProtocolNames("test").pings);
+  expect(stream?.status).toBe("open");
+});
 
 const released = { features: protocolFeatures.filter((feature) => feature !== "paths") };
 

@@ -43,10 +43,14 @@ export function quickConnect(init: Parameters<typeof tcp>[0], connectMs: number)
         return upgrader.upgradeOutbound(connection, upgradeOptions);
       };
       const watched = Object.assign(Object.create(upgrader) as typeof upgrader, { upgradeOutbound });
+      // The socket keeps its signal for life, so the caller's must not reach it once the dial is over.
+      const abort = () => limit.abort(options.signal.reason);
+      options.signal.addEventListener("abort", abort);
       try {
-        const signal = AbortSignal.any([options.signal, limit.signal]);
-        return await dial(address, { ...options, signal, upgrader: watched });
+        options.signal.throwIfAborted();
+        return await dial(address, { ...options, signal: limit.signal, upgrader: watched });
       } finally {
+        options.signal.removeEventListener("abort", abort);
         isOpen = true;
         clearTimeout(timer);
       }
