@@ -266,7 +266,9 @@ export const productionRules = Object.freeze({
   /** A deleted register's promise stays in force. */
   keepsFloor: (): boolean => true,
   /** Nothing is deleted once a voter change is proposed: a copy in progress would bring it back. */
-  collectsDuringChange: (): boolean => false,
+  mayCollect: (isChanging: boolean): boolean => !isChanging,
+  /** A voter that was not active in the set before has missed its deletions, so the copy replaces its registers. */
+  replacesOwnRegisters: (wasActive: boolean): boolean => !wasActive,
 
   // Where guests go and when they start: docs/placement.md. No second copy comes of weakening these, and each has its story in the simulator.
 

@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import type { CollectStep } from "../src/collection/collect-messages.ts";
 import type { Message } from "../src/index.ts";
 import { SmallFleet, type SmallFleetInit } from "./small-fleet.ts";
-import { promised } from "./small-machine.ts";
+import { configuration, promised } from "./small-machine.ts";
 
 const voters = ["h1", "h2", "h3"];
 const hosts = [...voters, "h4"];
@@ -183,4 +183,43 @@ test("nothing is deleted while a change of the voters is in progress, and the ne
   fleet.drop = () => false;
   expectRegisters(fleet, collected);
   expect(fleet.view("h4")?.config.number).toBe(2);
+});
+
+function changeVoters(fleet: SmallFleet, to: readonly string[]): void {
+  fleet.give("h1", { kind: "operator", command: { kind: "change-voters", voters: configuration(to).voters } });
+}
+
+test("a change that was abandoned after copying suspends deletion for ten minutes, and its proposal is then refused", () => {
+  const fleet = retired();
+  const proposals: Message[] = [];
+  fleet.drop = (_from, _to, message) => {
+    if (message.kind === "propose-config" && message.phase === "prepare") proposals.push(message);
+    if (message.kind === "install") fleet.at(0, () => fleet.view("h4") && fleet.stopAgent("h4"));
+    return false;
+  };
+  fleet.give("h4", { kind: "operator", command: { kind: "change-voters", voters: fleet.config.voters } });
+  fleet.passUntil(() => fleet.view("h4") === undefined, 1_000);
+  fleet.startAgent("h4");
+  reportRemains(fleet);
+  expectRegisters(fleet, all);
+  fleet.pass(600_000);
+  expectRegisters(fleet, collected);
+  const [proposal] = proposals;
+  if (proposal?.kind !== "propose-config") throw new Error("nothing was proposed");
+  const next = { ...fleet.config, number: 2 };
+  fleet.give("h1", { kind: "message", from: "h4", message: { ...proposal, phase: "accept", next } });
+  expect(fleet.messages.at(-1)?.message).toMatchObject({ kind: "propose-config-reply", rejectedBy: { host: "h4" } });
+});
+
+test("a voter that left the set and returns does not bring back what was deleted meanwhile", () => {
+  const fleet = retired();
+  changeVoters(fleet, ["h1"]);
+  fleet.pass(ampleMs);
+  reportRemains(fleet);
+  fleet.pass(ampleMs);
+  expect([registers(fleet, "h1"), registers(fleet, "h2")]).toEqual([collected, all]);
+  reportRemains(fleet, hosts, ["g"]);
+  changeVoters(fleet, voters);
+  expectRegisters(fleet, collected);
+  expect(fleet.view("h2")).toMatchObject({ config: { number: 3 }, voter: { active: true } });
 });

@@ -10,6 +10,7 @@ import type { GuestParts } from "../guests/parts.ts";
 import { hashText } from "../placement/rendezvous.ts";
 import type { Random } from "../random.ts";
 import type { Now } from "../time.ts";
+import { ChangeGuard } from "../voter/change-guard.ts";
 import { isObsolete, onCollect } from "../voter/on-collect.ts";
 import { floorRegister } from "../voter/state.ts";
 import type { Voter } from "../voter/voter.ts";
@@ -50,6 +51,7 @@ const pauseMs = 50;
 
 export class Collection {
   readonly #parts: CollectionParts;
+  readonly #guard: ChangeGuard | undefined;
   #members: readonly HostId[] | undefined;
   #remains: ReadonlySet<GuestId> | undefined;
   /** What the search in progress has yet to look at, the next one last. */
@@ -59,6 +61,7 @@ export class Collection {
 
   constructor(parts: CollectionParts, now: Now) {
     this.#parts = parts;
+    this.#guard = parts.voter && new ChangeGuard({ state: parts.voter.state, outbox: parts.outbox });
     this.#nextMs = now.bootMs + sweepPeriodMs(parts.here.retentionMs);
   }
 
@@ -78,6 +81,7 @@ export class Collection {
     if (now.bootMs < this.#nextMs) return;
     const { voter, claimant, membership } = this.#parts;
     const members = this.#members;
+    this.#guard?.revokeAbandoned(now);
     // A round that is still there has timed out, and the next would fare no better.
     if (this.#round !== undefined || members === undefined || voter === undefined || !this.#isServing) {
       this.#endSearch(now);
@@ -194,8 +198,7 @@ export class Collection {
 
   get #isServing(): boolean {
     const { voter, rules } = this.#parts;
-    if (voter?.active !== true || voter.state.sealed !== undefined) return false;
-    return voter.state.next.promised.n === 0 || rules.collectsDuringChange();
+    return voter?.active === true && rules.mayCollect(this.#guard?.isChanging === true);
   }
 
   /** A host that has not seen its policy, its hypervisor or its state records does not know. */

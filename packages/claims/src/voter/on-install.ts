@@ -4,7 +4,7 @@
  */
 import type { Activate, ActivateReply, Install, InstallReply, SnapshotPage } from "../messages.ts";
 import { after, type Now } from "../time.ts";
-import type { Configuration } from "../words.ts";
+import type { Configuration, GuestId } from "../words.ts";
 import { addsTo, mergeHost, mergeRegister } from "./merge.ts";
 import type { VoterParts } from "./parts.ts";
 import { pageKey, type VoterState } from "./state.ts";
@@ -21,7 +21,7 @@ export function onInstall(parts: VoterParts, request: Install): InstallReply | u
     const registers = page.registers.filter(({ guest, register }) => addsTo(state.registers.get(guest), register));
     const mergesNow = rules.mergesBeforeActivation(state.disk, next);
     if (mergesNow) applyPage(parts, { hosts: [], registers });
-    const value = { ...page, registers: mergesNow ? [] : registers };
+    const value = takesCopyAlone(parts, next) ? page : { ...page, registers: mergesNow ? [] : registers };
     state.pages.set(pageKey(copy, pageNumber), value);
     outbox.persist({ kind: "voter-page", copy, pageNumber, value });
   }
@@ -37,6 +37,7 @@ export function onActivate(parts: VoterParts, request: Activate, now: Now): Acti
   if (isActiveFor(state, next)) return { ...head, active: true };
   const pages = collectPages(state, copy, pageCount);
   if (pages === undefined) return { ...head, active: false };
+  if (takesCopyAlone(parts, next)) dropUncopied(parts, pages);
   for (const page of pages) applyPage(parts, page);
   state.activeCfg = next.number;
   outbox.persist({ kind: "voter-active", value: { cfg: next.number } });
@@ -52,6 +53,24 @@ export function onActivate(parts: VoterParts, request: Activate, now: Now): Acti
     text: `voting in configuration ${next.number} after quarantine`,
   });
   return { ...head, active: true };
+}
+
+/** Such a voter stages whole pages. After a `reset-quorum` the copy may lack chosen values, so every voter keeps its own. */
+function takesCopyAlone({ state, rules }: VoterParts, next: Configuration): boolean {
+  return next.reset === undefined && rules.replacesOwnRegisters(state.activeCfg === next.number - 1);
+}
+
+/** What is left from an earlier membership, or from the copy of an abandoned change, may have been deleted since (protocol, step 17). */
+function dropUncopied({ state, outbox }: VoterParts, pages: readonly SnapshotPage[]): void {
+  const hasValue = new Map<GuestId, boolean>();
+  for (const { registers } of pages)
+    for (const { guest, register } of registers)
+      hasValue.set(guest, hasValue.get(guest) === true || register.value !== undefined);
+  for (const [guest, own] of state.registers) {
+    if (hasValue.has(guest) && (hasValue.get(guest) === true || own.value === undefined)) continue;
+    state.registers.delete(guest);
+    outbox.persist({ kind: "voter-register", guest, value: null });
+  }
 }
 
 function isForMe({ state, rules }: VoterParts, next: Configuration): boolean {
@@ -79,6 +98,7 @@ function applyPage({ state, outbox }: VoterParts, page: SnapshotPage): void {
     outbox.persist({ kind: "voter-host", host, value });
   }
   for (const { guest, register } of page.registers) {
+    if (!addsTo(state.registers.get(guest), register)) continue;
     const value = mergeRegister(state.registers.get(guest), register);
     state.registers.set(guest, value);
     outbox.persist({ kind: "voter-register", guest, value });

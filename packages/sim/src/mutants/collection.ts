@@ -69,4 +69,21 @@ export const collectionMutants: readonly Mutant[] = [
     },
     { isMarkObsolete: () => true },
   ),
+  withRules(
+    {
+      name: "returning-voter-keeps-registers",
+      weakens: "a voter that rejoins the set keeps the registers that were deleted without it",
+      seeds: 0,
+      // The state of h4 is from before the deletion, and it answers a PREPARE before it could delete anything itself.
+      directed: [
+        retired([
+          { atMs: 10_000, kind: "replace-voter", out: 3, by: 0 },
+          { atMs: 70_000, kind: "promise", guest: 0, promised: true },
+          { atMs: 75_000, kind: "replace-voter", out: 0, by: 3 },
+          { atMs: 95_000, kind: "policy", guest: 0, wanted: "running" },
+        ]),
+      ],
+    },
+    { replacesOwnRegisters: () => false },
+  ),
 ];

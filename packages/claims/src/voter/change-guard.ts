@@ -1,0 +1,37 @@
+/**
+ * Suspends the deletion of registers from the first proposal of a voter change on, because a copy in progress would bring them back
+ * (protocol, step 17).
+ */
+import type { Now } from "../time.ts";
+import type { Ballot } from "../words.ts";
+import type { VoterParts } from "./parts.ts";
+
+/** A proposal that is not accepted within this time has been given up. */
+const abandonedMs = 600_000;
+
+export class ChangeGuard {
+  readonly #parts: Pick<VoterParts, "state" | "outbox">;
+  #seen: { readonly promised: Ballot; readonly sinceMs: number } | undefined;
+  #revoked: Ballot | undefined;
+
+  constructor(parts: Pick<VoterParts, "state" | "outbox">) {
+    this.#parts = parts;
+  }
+
+  get isChanging(): boolean {
+    const { sealed, next } = this.#parts.state;
+    return sealed !== undefined || next.next !== undefined || (next.promised.n > 0 && next.promised !== this.#revoked);
+  }
+
+  /** Outbids an abandoned proposal, so that its coordinator cannot continue with an outdated copy. */
+  revokeAbandoned(now: Now): void {
+    const { state, outbox } = this.#parts;
+    const { promised, next } = state.next;
+    if (!this.isChanging || next !== undefined || state.sealed !== undefined) return;
+    if (this.#seen?.promised !== promised) this.#seen = { promised, sinceMs: now.bootMs };
+    if (now.bootMs - this.#seen.sinceMs < abandonedMs) return;
+    this.#revoked = { ...promised, life: promised.life + 1 };
+    state.next = { promised: this.#revoked };
+    outbox.persist({ kind: "voter-next", value: state.next });
+  }
+}
