@@ -77,5 +77,6 @@ export function hostStanding(life: Life, now: Now): HostStanding {
   const live = [...voter.state.leases.values()].filter((lease) => !bothPassed(lease.expires, now)).length;
   const { active } = voter;
   const sealed = voter.state.sealed !== undefined;
-  return { ...view, voter: { active, liveHosts: live, quarantineMs: voter.quarantineMs(now), sealed } };
+  const registers = voter.state.registers.size;
+  return { ...view, voter: { active, liveHosts: live, quarantineMs: voter.quarantineMs(now), sealed, registers } };
 }

@@ -40,6 +40,7 @@ import { ReadinessCheck } from "../readiness/readiness-check.ts";
 import { PolicyService } from "../reconcile/policy-service.ts";
 import { Reconciler } from "../reconcile/reconciler.ts";
 import { StartPreparer } from "../reconcile/start-preparer.ts";
+import { FormerGuests } from "../records/former-guests.ts";
 import { RecordExchange } from "../records/record-exchange.ts";
 import { StartCheck } from "../records/start-check.ts";
 import { StateRecordStore } from "../records/state-record-store.ts";
@@ -76,6 +77,7 @@ export function createServices(resources: Resources, source: SnapshotSource) {
     ...working,
     services.readiness,
     services.leaseChannel,
+    new FormerGuests(services),
     lag,
     health,
     diskSpace,

@@ -1,5 +1,7 @@
 import { mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import { readdir, readFile, rm } from "node:fs/promises";
 import { join } from "node:path";
+import { descend, parseXml, textOf } from "@berth/domain-xml";
 import type { AppliedDefinition } from "@berth/planner";
 import { AgentError, reasonOf } from "@berth/runtime/agent-error";
 import { checksummedLine, readChecksummedLine } from "@berth/runtime/state/checksummed-line";
@@ -66,6 +68,24 @@ export class AppliedDefinitions {
   forget(uuid: string): void {
     this.#quiet.delete(uuid);
     rmSync(this.#fileOf(uuid), { force: true });
+  }
+
+  /** Drops from memory what is no longer defined. */
+  retain(uuids: ReadonlySet<string>): void {
+    for (const uuid of this.#quiet.keys()) if (!uuids.has(uuid)) this.#quiet.delete(uuid);
+  }
+
+  async uuids(): Promise<readonly string[]> {
+    const names = await readdir(this.#folder).catch(() => []);
+    return names.flatMap((name) => /^([\w-]+)\.definition$/.exec(name)?.[1] ?? []);
+  }
+
+  /** Removes the file of a guest that was undefined by hand, and leaves a network's. */
+  async discardGuest(uuid: string, isFormer: (guest: string) => boolean): Promise<void> {
+    const text = readChecksummedLine((await readFile(this.#fileOf(uuid), "utf8").catch(() => "")).trimEnd());
+    const parse = text === undefined ? undefined : parseXml((JSON.parse(text) as AppliedDefinition).applied);
+    const name = parse?.ok === true && parse.root.name === "domain" ? descend(parse.root, "name") : undefined;
+    if (name !== undefined && isFormer(textOf(name))) await rm(this.#fileOf(uuid), { force: true });
   }
 
   #fileOf(uuid: string): string {

@@ -28,8 +28,9 @@ export class Ownership {
     return this.#machine.view(this.#clock.now());
   }
 
+  /** Without withdrawn entries, of which there can be thousands. */
   gossip() {
-    return this.#machine.heard(this.#clock.now());
+    return this.#machine.heard(this.#clock.now()).filter(({ entry }) => entry.body !== null);
   }
 
   /** Hosts and guests as placement sees them. */

@@ -29,6 +29,10 @@ export class MoveBoard {
 
   begin(guest: GuestId, to: HostId | undefined, phase: MoveItem["phase"]): void {
     this.#items.delete(guest);
+    for (const [name, item] of this.#items) {
+      if (this.#items.size < keptMost) break;
+      if (["arrived", "boot", "failed"].includes(item.phase)) this.#items.delete(name);
+    }
     this.#items.set(guest, {
       ...{ guest, from: this.#self, to: to ?? null, phase, reason: null },
       ...{ memory_bytes: 0, memory_left_bytes: 0, disk_bytes: 0, disk_left_bytes: 0 },

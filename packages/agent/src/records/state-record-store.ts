@@ -1,6 +1,7 @@
 import { mkdirSync, readdirSync, readFileSync } from "node:fs";
 import { type FileHandle, open, rename, rm } from "node:fs/promises";
-import { join } from "node:path";
+import { basename, join } from "node:path";
+import { unescape as unescapeName } from "node:querystring";
 import { compareStateVersions, type GuestId } from "@berth/claims";
 import type { StateRecord } from "@berth/p2p/state-record";
 import { AgentError, reasonOf } from "@berth/runtime/agent-error";
@@ -24,8 +25,8 @@ export interface DamagedRecord {
 }
 
 /**
- * The newest state record of each guest, one file each. This host may be the last one that has a record, so none expires. Writes are
- * serial, which leaves the other I/O threads to the voter. A record that cannot be written is still kept in memory.
+ * The newest state record of each guest, one file each. This host may be the last one that has a record, so only `former-guests.ts`
+ * discards one. Writes are serial, which leaves the other I/O threads to the voter. A record that cannot be written is still kept in memory.
  */
 export class StateRecordStore {
   readonly damaged: readonly DamagedRecord[];
@@ -42,6 +43,11 @@ export class StateRecordStore {
 
   get(guest: GuestId): StoredRecord | undefined {
     return this.#kept.get(guest);
+  }
+
+  /** Every guest that has a record here, even a damaged one. */
+  get guests(): readonly GuestId[] {
+    return [...this.#kept.keys(), ...this.damaged.map(({ file }) => unescapeName(basename(file, ".definition")))];
   }
 
   /** The disks that all other guests write. */
@@ -66,6 +72,19 @@ export class StateRecordStore {
     this.#changes = written.catch(() => {});
     await written;
     return true;
+  }
+
+  /** Each counts until its removal is durable. One that has been replaced meanwhile stays. Rejects as the file system does. */
+  async discard(records: readonly StoredRecord[]): Promise<void> {
+    if (records.length === 0) return;
+    const removed = this.#changes.then(async () => {
+      const current = records.filter((record) => this.#kept.get(record.guest) === record);
+      for (const { guest } of current) await rm(this.#fileOf(guest), { force: true });
+      await withFile(await open(this.#directory, "r"), (directory) => directory.sync());
+      for (const { guest } of current) if (!this.#unwritten.has(guest)) this.#kept.delete(guest);
+    });
+    this.#changes = removed.catch(() => {});
+    await removed;
   }
 
   /** In memory only: the record of the start that follows is written, and without one the definition is merely restored again. */

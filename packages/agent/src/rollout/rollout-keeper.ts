@@ -73,9 +73,14 @@ export class RolloutKeeper implements Service {
     return { newest, hosts };
   }
 
-  tick(): void {
+  /** Takes up a policy that was pushed on this host. */
+  refresh(): void {
     if (this.#watch.hasChanged()) this.#readShelf();
     this.#settle();
+  }
+
+  tick(): void {
+    this.refresh();
     this.#ticks += 1;
     if (this.#ticks % ticksPerResend !== 0) return;
     const { network } = this.#deps;
@@ -208,6 +213,7 @@ export class RolloutKeeper implements Service {
     if (this.#refusal?.mark === target.signature && performance.now() < this.#refusal.untilMs) return;
     this.#settling = this.#tryOut(target).finally(() => {
       this.#settling = undefined;
+      if (this.#target()?.signature !== target.signature) this.#settle();
     });
   }
 

@@ -10,6 +10,7 @@ import type { Observation } from "@berth/model";
 import { defaultConfig } from "@berth/runtime/config/berth-config";
 import { type StepInit, stepOf } from "../../../../test/support/drivers/contract-host.ts";
 import { PolicyState } from "../../src/host/current-policy.ts";
+import { DomainState } from "../../src/host/observed-domains.ts";
 import { FleetPass } from "../../src/pass/fleet-pass.ts";
 import type { PromiseReport } from "../../src/pass/pass-report.ts";
 import { loadPolicy } from "../../src/policy/policy-load.ts";
@@ -50,6 +51,7 @@ export class PassGround {
         connections: new HypervisorConnections({ config: this.#config, open: async () => this.hypervisor }),
       },
       policy: this.#policy,
+      domains: new DomainState(),
       ownership: { view, owns: () => this.owned, guest: () => undefined },
       startCheck: { recordOf: () => undefined, waiver: () => undefined, awaitsRestore: () => false },
       managed: { run: async () => new Map() },

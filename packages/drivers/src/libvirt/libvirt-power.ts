@@ -93,6 +93,7 @@ class ManyConnections implements LibvirtPower {
         { deadlineMs: lookDeadlineMs },
       );
       this.#answered = true;
+      this.#handles.clear();
       return stats.map(({ domain, state }) => {
         this.#handles.set(domain.name, domain);
         const paused = passingPauses.has(state?.reason ?? "") ? "unknown" : "paused";

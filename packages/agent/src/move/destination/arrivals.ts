@@ -6,6 +6,9 @@ import type { Answer, Question } from "../move-calls.ts";
 import { type MoveParts, withMover } from "../move-parts.ts";
 import { Arrival } from "./arrival.ts";
 
+/** Finished arrivals are dropped, oldest first, beyond this many. */
+const keptMost = 1_000;
+
 /** The guests that come to this host. The last arrival of each is kept, for its source may still ask. */
 export class Arrivals {
   readonly #parts: MoveParts;
@@ -87,6 +90,8 @@ export class Arrivals {
   async #expect(id: string, guest: GuestId, from: HostId, pausedByHand = false): Promise<Arrival> {
     await this.of(guest)?.look();
     const arrival = new Arrival(this.#parts, { id, guest, from }, pausedByHand);
+    this.#last.delete(guest);
+    for (const [name, { isOver }] of this.#last) if (isOver && this.#last.size >= keptMost) this.#last.delete(name);
     this.#last.set(guest, arrival);
     return arrival;
   }
