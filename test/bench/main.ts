@@ -22,6 +22,7 @@ import { measure, measureInTurns, type Program, requireTools } from "./process.t
 import { berthConverge, cfAgent, type RunPlace, virshList, virshStates } from "./programs.ts";
 import { measureReadiness } from "./readiness.ts";
 import { benchRecordWindow } from "./record-window.ts";
+import { benchSoak } from "./soak.ts";
 import { measureViews } from "./views.ts";
 import { measureWarmPass } from "./warm-pass.ts";
 
@@ -39,7 +40,7 @@ if (!/^(host|checks|kvm|installed|views|readiness|fleet|host installed views rea
   throw new Error(`--only is host, checks, kvm, installed, views, readiness or fleet, not ${values.only}`);
 }
 // These have tables of their own, and run alone.
-if (["move", "record-window"].includes(values.case.join())) values.only = values.case.join();
+if (["move", "record-window", "soak"].includes(values.case.join())) values.only = values.case.join();
 const folder = mkdtempSync(join(tmpdir(), "berth-bench-"));
 const figures: Figure[] = [];
 const targets: Target[] = [];
@@ -68,6 +69,7 @@ try {
     process.stdout.write(`${renderFigures(figures, targets)}\n${machine}\n`);
   }
   if (values.only === "record-window") await benchRecordWindow(3 * runs);
+  if (values.only === "soak" && !(await benchSoak(values.quick))) process.exitCode = 1;
   if (values.only === "move" && !(await benchMove(runs))) process.exitCode = 1;
   if (!targets.every(isMet)) process.exitCode = 1;
   keep();

@@ -1,0 +1,123 @@
+/** Guests come and go through pushed policy: each is promised until it runs, then promised `delete` until no host defines it, then dropped. */
+import { setTimeout as delay } from "node:timers/promises";
+import { EmbeddedHypervisor } from "@berth/drivers/embedded/embedded-hypervisor";
+import type { Step } from "@berth/planner";
+import type { SoakFleet } from "./soak-fleet.ts";
+
+/** Pushes wait while this many pushes' guests are in policy. */
+const backlogMost = 12;
+const patienceMs = 120_000;
+
+export class Churn {
+  names = 0;
+  pushes = 0;
+  readonly #fleet: SoakFleet;
+  readonly #perPush: number;
+  readonly #promised = new Map<string, "create" | "delete">();
+  #pushed = "";
+
+  constructor(fleet: SoakFleet, perPush: number) {
+    this.#fleet = fleet;
+    this.#perPush = perPush;
+  }
+
+  async start(): Promise<void> {
+    await this.#fleet.start(policyOf(this.#promised));
+    await this.until("the guest that stays to run", () => this.#look().running.has("stays"));
+  }
+
+  /** One push with new guests. One of them has no definition in policy, so that its state record is replicated. */
+  async addGuests(): Promise<void> {
+    await this.#retire(() => this.#promised.size < backlogMost * this.#perPush);
+    const own = `own-${this.names++}`;
+    const step = { kind: "define-domain", domain: own, xml: domainXml(own), reason: "by hand", tag: "live" };
+    await new EmbeddedHypervisor({ store: this.#fleet.first.hypervisor }).perform(step as Step);
+    this.#promised.set(own, "create");
+    for (let n = 1; n < this.#perPush; n += 1) this.#promised.set(`guest-${this.names++}`, "create");
+    await this.#push();
+  }
+
+  /** Leaves only the guest that stays. */
+  async drain(): Promise<void> {
+    await this.#retire(() => this.#promised.size === 0);
+    await this.#push();
+  }
+
+  async until(what: string, holds: () => boolean | Promise<boolean>, pollMs = 20): Promise<void> {
+    const { hosts } = this.#fleet;
+    for (const beganMs = performance.now(); !(await holds()); await delay(pollMs)) {
+      for (const host of hosts) host.requireAlive();
+      if (performance.now() - beganMs > patienceMs)
+        throw new Error(`waited in vain for ${what}\n${hosts.map((host) => host.logTail()).join("\n\n")}`);
+    }
+  }
+
+  async #retire(isEnough: () => boolean): Promise<void> {
+    const advance = async () => {
+      const { running, defined } = this.#look();
+      for (const [name, state] of this.#promised) {
+        if (state === "create" && running.has(name)) this.#promised.set(name, "delete");
+        if (state === "delete" && !defined.has(name)) this.#promised.delete(name);
+      }
+      if (isEnough()) return true;
+      await this.#push();
+      return false;
+    };
+    await this.until("guests to start and be deleted", advance, 250);
+  }
+
+  /** Returns when every host follows it. */
+  async #push(): Promise<void> {
+    const policy = policyOf(this.#promised);
+    if (policy === this.#pushed) return;
+    this.#pushed = policy;
+    const number = await this.#fleet.push(policy);
+    this.pushes += 1;
+    await this.until(`policy ${number}`, () => this.#fleet.hosts.every((host) => host.policyNumber === number));
+  }
+
+  #look() {
+    const domains = this.#fleet.hosts.flatMap(({ hypervisor }) => [...hypervisor.read().domains]);
+    return {
+      defined: new Set(domains.map(([name]) => name)),
+      running: new Set(domains.flatMap(([name, { state }]) => (state === "running" ? [name] : []))),
+    };
+  }
+}
+
+function domainXml(name: string): string {
+  return `<domain type='test'><name>${name}</name><memory unit='MiB'>1</memory><vcpu>1</vcpu><os><type>hvm</type></os></domain>`;
+}
+
+function policyOf(promised: ReadonlyMap<string, string>): string {
+  const promises = [["stays", "create"] as const, ...promised].map(([name, state]) => {
+    const resources = name.startsWith("own-") ? "" : `, environment_resources => spec("${name}")`;
+    return `  "${name}" environment_type => "test", environment_host => "any", environment_state => "${state}"${resources};`;
+  });
+  return `body common control { bundlesequence => { "soak" }; }
+body environment_resources spec(name) { env_spec => "${domainXml("$(name)")}"; }
+bundle agent soak
+{
+guest_environments:
+${promises.join("\n")}
+}
+`;
+}
+
+/** What the hosts still keep of former guests: registers, files named after guests, and the guests that the snapshot lists. */
+export async function leftOvers({ hosts }: SoakFleet): Promise<readonly string[]> {
+  const found = hosts.map(async (host) => {
+    const { claims, gossip } = JSON.parse(await host.snapshotText());
+    const files = [...host.stateFiles().keys()];
+    const count = (what: string, seen: number, most: number) => (seen <= most ? [] : [`${host.name}: ${seen} ${what}`]);
+    return [
+      // The guest that stays, its UUID, and the floor.
+      ...count("registers", claims.voter.registers, 3),
+      ...count("guests", claims.guests.length, 1),
+      ...count("gossip entries", gossip.length, 2 * hosts.length),
+      ...count("state records", files.filter((path) => path.startsWith("definitions/")).length, 0),
+      ...count("applied definitions", files.filter((path) => path.startsWith("applied/")).length, 1),
+    ];
+  });
+  return (await Promise.all(found)).flat();
+}

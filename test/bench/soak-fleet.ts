@@ -1,0 +1,173 @@
+/** Three hosts for the soak: `berth agent` and `berth dead-man` as processes, with the embedded hypervisor and short retention. */
+import { type ChildProcess, spawn } from "node:child_process";
+import { once } from "node:events";
+import {
+  closeSync,
+  mkdirSync,
+  mkdtempSync,
+  openSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { fileURLToPath } from "node:url";
+import { profiles } from "@berth/claims";
+import { embeddedOptionsPath, StateStore } from "@berth/drivers/embedded/index";
+import { textRequest } from "../../packages/agent/src/api/socket-request.ts";
+import { recordAct } from "../../packages/agent/src/fleet/audit-trail.ts";
+import { makeFleet } from "../../packages/agent/src/fleet/make-fleet.ts";
+import { readFollowed } from "../../packages/agent/src/rollout/followed-policy.ts";
+import { packPolicy } from "../../packages/agent/src/rollout/policy-bundle.ts";
+import { pushPolicy } from "../../packages/agent/src/rollout/policy-push.ts";
+import { ownLoopback } from "../support/loopback.ts";
+
+const launcher = fileURLToPath(new URL("../../packages/cli/bin/berth.js", import.meta.url));
+const probe = new URL("./soak-probe.ts", import.meta.url).href;
+const retentionSeconds = 2;
+
+type Role = "agent" | "dead-man";
+
+export class SoakHost {
+  readonly name: string;
+  readonly stateDir: string;
+  readonly hypervisor: StateStore;
+  readonly #directory: string;
+  readonly #processes = new Map<Role, ChildProcess>();
+
+  constructor(parent: string, name: string) {
+    this.name = name;
+    this.#directory = join(parent, name);
+    this.stateDir = join(this.#directory, "state");
+    mkdirSync(this.stateDir, { recursive: true, mode: 0o700 });
+    mkdirSync(join(this.#directory, "run"), { mode: 0o700 });
+    this.hypervisor = new StateStore(join(this.stateDir, "embedded.json"));
+    writeFileSync(embeddedOptionsPath(this.hypervisor.path), JSON.stringify({ startMs: 0 }));
+  }
+
+  start(policy: string): void {
+    const config = join(this.#directory, "config.yaml");
+    const places = { state_dir: this.stateDir, run_dir: join(this.#directory, "run"), policy };
+    writeFileSync(config, JSON.stringify({ ...places, embedded: true, http_listen: "", mdns: false, pass_period: 5 }));
+    const env = {
+      ...process.env,
+      BERTH_TEST_RETENTION: String(retentionSeconds),
+      NODE_OPTIONS: `--expose-gc --import=${probe}`,
+    };
+    for (const role of ["dead-man", "agent"] as const) {
+      const log = openSync(this.#logOf(role), "a");
+      this.#processes.set(
+        role,
+        spawn(launcher, [role, "--config", config], { stdio: ["ignore", log, log, "ipc"], env }),
+      );
+      closeSync(log);
+    }
+  }
+
+  /** @throws where a process has ended, since a restart would hide a leak */
+  requireAlive(): void {
+    for (const [role, { exitCode, signalCode }] of this.#processes)
+      if (exitCode !== null || signalCode !== null)
+        throw new Error(`the ${role} of ${this.name} has ended:\n${this.logTail(role)}`);
+  }
+
+  logTail(role: Role = "agent"): string {
+    return readFileSync(this.#logOf(role), "utf8").slice(-2_000);
+  }
+
+  get policyNumber(): number {
+    return readFollowed(this.stateDir)?.number ?? 0;
+  }
+
+  reload(): void {
+    this.#processes.get("agent")?.kill("SIGHUP");
+  }
+
+  async heapBytes(role: Role): Promise<number> {
+    const child = this.#processes.get(role) as ChildProcess;
+    child.send("heap");
+    const [bytes] = (await once(child, "message", { signal: AbortSignal.timeout(60_000) })) as [number];
+    return bytes;
+  }
+
+  snapshotText(): Promise<string> {
+    return textRequest({ socketPath: join(this.#directory, "run", "agent.sock"), deadlineMs: 60_000 }, "/v1/snapshot");
+  }
+
+  /** Paths below the state directory, with their sizes. */
+  stateFiles(): ReadonlyMap<string, number> {
+    const files = new Map<string, number>();
+    const walk = (directory: string): void => {
+      for (const name of namesIn(join(this.stateDir, directory))) {
+        const path = join(directory, name);
+        const found = statSync(join(this.stateDir, path), { throwIfNoEntry: false });
+        if (found?.isDirectory() === true) walk(path);
+        else if (found !== undefined) files.set(path, found.size);
+      }
+    };
+    walk("");
+    return files;
+  }
+
+  async stop(): Promise<void> {
+    for (const child of this.#processes.values())
+      if (child.exitCode === null && child.signalCode === null && child.kill("SIGKILL")) await once(child, "exit");
+  }
+
+  #logOf(role: Role): string {
+    return join(this.#directory, `${role}.log`);
+  }
+}
+
+export class SoakFleet {
+  readonly #directory = mkdtempSync(join(tmpdir(), "berth-soak-"));
+  readonly #policyFile = join(this.#directory, "promises.cf");
+  /** It has the fleet key. */
+  readonly first = new SoakHost(this.#directory, "h1");
+  readonly hosts = [this.first, ...["h2", "h3"].map((name) => new SoakHost(this.#directory, name))];
+
+  async start(policy: string): Promise<void> {
+    const own = join(this.#directory, "own.cf");
+    writeFileSync(own, policy);
+    const members = this.hosts.map(({ name, stateDir }) => ({
+      ...{ host: name, stateDir },
+      listen: [`/ip4/${ownLoopback()}/tcp/7946`],
+    }));
+    // The long lease survives a machine that the soak itself keeps busy.
+    await makeFleet(members, { profile: profiles.standard });
+    for (const host of this.hosts) host.start(own);
+  }
+
+  /** What `berth policy push` does after its preview. @returns the policy's number */
+  async push(policy: string): Promise<number> {
+    const { stateDir } = this.first;
+    writeFileSync(this.#policyFile, policy);
+    const pusher = { by: "soak", nowMs: Date.now() };
+    const { at, number, digest } = await pushPolicy(stateDir, pusher, () => packPolicy(this.#policyFile, []));
+    recordAct(stateDir, {
+      at,
+      operator: "soak",
+      act: `policy push ${number}`,
+      reason: `digest ${digest.slice(0, 16)}`,
+    });
+    this.first.reload();
+    return number;
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await Promise.all(this.hosts.map((host) => host.stop()));
+    rmSync(this.#directory, { recursive: true, force: true });
+  }
+}
+
+/** The agent may remove a directory at any moment. */
+function namesIn(directory: string): readonly string[] {
+  try {
+    return readdirSync(directory);
+  } catch {
+    return [];
+  }
+}

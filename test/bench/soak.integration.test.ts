@@ -1,0 +1,20 @@
+import { expect, test } from "vitest";
+import { Churn, leftOvers } from "./soak-churn.ts";
+import { SoakFleet } from "./soak-fleet.ts";
+
+test("nothing is left of a hundred guests that came and went, and the one that stays keeps running", {
+  timeout: 300_000,
+}, async () => {
+  await using fleet = new SoakFleet();
+  const churn = new Churn(fleet, 20);
+  await churn.start();
+  const stays = () => fleet.hosts.map(({ hypervisor }) => hypervisor.read().domains.get("stays"));
+  const before = stays();
+  for (let round = 0; round < 5; round += 1) await churn.addGuests();
+  await expect
+    .poll(() => leftOvers(fleet), { timeout: 60_000 })
+    .toContainEqual(expect.stringMatching(/h2: \d+ state records/));
+  await churn.drain();
+  await expect.poll(() => leftOvers(fleet), { timeout: 90_000, interval: 500 }).toEqual([]);
+  expect(stays()).toEqual(before);
+});
