@@ -74,8 +74,12 @@ export class SoakHost {
         throw new Error(`the ${role} of ${this.name} has ended:\n${this.logTail(role)}`);
   }
 
+  log(role: Role): readonly string[] {
+    return readFileSync(this.#logOf(role), "utf8").split("\n");
+  }
+
   logTail(role: Role = "agent"): string {
-    return readFileSync(this.#logOf(role), "utf8").slice(-2_000);
+    return this.log(role).slice(-15).join("\n");
   }
 
   get policyNumber(): number {

@@ -16,5 +16,6 @@ test("nothing is left of a hundred guests that came and went, and the one that s
     .toContainEqual(expect.stringMatching(/h2: \d+ state records/));
   await churn.drain();
   await expect.poll(() => leftOvers(fleet), { timeout: 90_000, interval: 500 }).toEqual([]);
-  expect(stays()).toEqual(before);
+  const logged = fleet.hosts.flatMap((host) => [...host.log("agent"), ...host.log("dead-man")]);
+  expect(stays(), logged.filter((line) => /stays|LEASE|STALLED/.test(line)).join("\n")).toEqual(before);
 });

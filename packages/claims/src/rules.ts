@@ -248,7 +248,7 @@ export const productionRules = Object.freeze({
   /** A voter whose restart costs the quorum has every host take a long lease first. */
   coversLostQuorum: (isVoter: boolean): boolean => isVoter,
 
-  // Registers of former guests: protocol, step 17.
+  // Registers of former guests: protocol, step 18.
 
   /** Each step needs everyone who was asked: a silent member may have a copy, and a silent voter an old claim. */
   isUnanimous: (asked: readonly HostId[], answered: readonly HostId[]): boolean =>

@@ -24,7 +24,7 @@ export interface ClaimValue {
   readonly owner: HostId | null;
   /** Incarnation of the owner that this claim belongs to; 0 when released. */
   readonly inc: number;
-  /** Grows by one with every change of ownership; starts again only with a deleted register (protocol, step 17). */
+  /** Grows by one with every change of ownership; starts again only with a deleted register (protocol, step 18). */
   readonly epoch: number;
   /** Names the run: `host/life/count` of the claimant; behind it the hosts that may still reach the guest's disks (`claimant/unfenced.ts`). */
   readonly runId: string;

@@ -1,4 +1,4 @@
-/** The messages with which the registers of former guests are deleted (protocol, step 17). */
+/** The messages with which the registers of former guests are deleted (protocol, step 18). */
 import type { Ballot, ClaimValue, GuestId } from "../words.ts";
 
 /**

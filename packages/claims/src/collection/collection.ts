@@ -1,5 +1,5 @@
 /**
- * Deletes the registers of guests of which nothing is left anywhere (protocol, step 17). Every voter searches its own registers
+ * Deletes the registers of guests of which nothing is left anywhere (protocol, step 18). Every voter searches its own registers
  * now and then, and every member answers. Nothing is repeated: a round that fails leaves its registers to the next search.
  */
 

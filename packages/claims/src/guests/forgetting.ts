@@ -3,7 +3,7 @@
  *
  * Everything that a host knows of a guest without owning it or seeing it is hearsay: the registers have it too, and a host that wants the
  * guest asks them. So it can be dropped; not at once, for policy reaches hosts one by one, and who promises the guest still is
- * told meanwhile that it is free. The registers outlast it (protocol, step 17).
+ * told meanwhile that it is free. The registers outlast it (protocol, step 18).
  */
 import { forgetAfterMs } from "../collection/retention.ts";
 import type { Now } from "../time.ts";

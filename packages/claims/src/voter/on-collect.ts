@@ -1,4 +1,4 @@
-/** A voter's part in deleting registers (protocol, step 17). */
+/** A voter's part in deleting registers (protocol, step 18). */
 import { compareBallots } from "../ballot.ts";
 import { markHolder } from "../claimant/marks.ts";
 import { unfencedOf } from "../claimant/unfenced.ts";

@@ -60,7 +60,7 @@ function takesCopyAlone({ state, rules }: VoterParts, next: Configuration): bool
   return next.reset === undefined && rules.replacesOwnRegisters(state.activeCfg === next.number - 1);
 }
 
-/** What is left from an earlier membership, or from the copy of an abandoned change, may have been deleted since (protocol, step 17). */
+/** What is left from an earlier membership, or from the copy of an abandoned change, may have been deleted since (protocol, step 18). */
 function dropUncopied({ state, outbox }: VoterParts, pages: readonly SnapshotPage[]): void {
   const hasValue = new Map<GuestId, boolean>();
   for (const { registers } of pages)
