@@ -12,7 +12,6 @@ import {
   statSync,
   writeFileSync,
 } from "node:fs";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { profiles } from "@berth/claims";
@@ -127,7 +126,8 @@ export class SoakHost {
 }
 
 export class SoakFleet {
-  readonly #directory = mkdtempSync(join(tmpdir(), "berth-soak-"));
+  /** In memory: the soak measures sizes, and syncs would take most of its time. */
+  readonly #directory = mkdtempSync("/dev/shm/berth-soak-");
   readonly #policyFile = join(this.#directory, "promises.cf");
   /** It has the fleet key. */
   readonly first = new SoakHost(this.#directory, "h1");
