@@ -59,6 +59,7 @@ export interface Resources extends Pick<HostContext, "config" | "agent" | "home"
   readonly eventLog: EventLog;
   readonly log: Logger;
   readonly bootId: string;
+  readonly retentionMs: number;
   readonly openHypervisor?: HypervisorOpener;
 }
 

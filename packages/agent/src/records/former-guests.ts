@@ -14,7 +14,7 @@ import type { StateRecordStore, StoredRecord } from "./state-record-store.ts";
 
 interface Dependencies extends Pick<HostContext, "home" | "clock" | "policy" | "domains" | "eventLog"> {
   readonly config: Pick<HostContext["config"], "stateDir">;
-  readonly agent: Pick<HostContext["agent"], "retentionSeconds">;
+  readonly retentionMs: number;
   readonly network: Pick<HostContext["network"], "members">;
   readonly ownership: Pick<HostContext["ownership"], "gossip" | "guest">;
   readonly protocol: Pick<ProtocolLoop, "handle">;
@@ -39,7 +39,7 @@ export class FormerGuests implements Service {
   constructor(dependencies: Dependencies) {
     this.#deps = dependencies;
     this.#applied = new AppliedDefinitions(dependencies.config);
-    this.#retentionMs = dependencies.agent.retentionSeconds * 1_000;
+    this.#retentionMs = dependencies.retentionMs;
     this.tickMs = Math.ceil(Math.min(60_000, this.#retentionMs / 2));
   }
 

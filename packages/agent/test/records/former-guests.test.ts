@@ -6,6 +6,7 @@ import type { Observation, ObservedDomain } from "@berth/model";
 import { expect, onTestFinished, test } from "vitest";
 import { AppliedDefinitions } from "../../src/definitions/applied-definitions.ts";
 import { FormerGuests } from "../../src/records/former-guests.ts";
+import { retentionMsOf } from "../../src/records/retention.ts";
 import { StateRecordStore, type StoredRecord } from "../../src/records/state-record-store.ts";
 import { hostContext, peer } from "../daemon/host-context.ts";
 import { disk, record, tpm, uuid } from "./records.ts";
@@ -23,7 +24,7 @@ function host() {
   const gossip: HeardEntry[] = [];
   const handled: HostEvent[] = [];
   const service = new FormerGuests({
-    ...{ ...context, records, config: { stateDir }, agent: { retentionSeconds: dayMs / 1_000 } },
+    ...{ ...context, records, config: { stateDir }, retentionMs: dayMs },
     ownership: { gossip: () => gossip, guest: () => undefined },
     protocol: { handle: (event) => void handled.push(event) },
   });
@@ -144,4 +145,9 @@ test("the applied definition of a guest that was undefined by hand goes after a 
   expect(readdirSync(join(h.stateDir, "applied")).sort()).toEqual(
     ["defined", "net", "promised"].map((id) => `${id}.definition`),
   );
+});
+
+test("retention is a day unless a test sets it in seconds", () => {
+  expect([retentionMsOf({}), retentionMsOf({ BERTH_TEST_RETENTION: "2" })]).toEqual([dayMs, 2_000]);
+  expect(() => retentionMsOf({ BERTH_TEST_RETENTION: "0" })).toThrow("BERTH_TEST_RETENTION");
 });

@@ -44,7 +44,6 @@ const variables: Readonly<Record<string, Reader>> = {
   BERTH_POWER_UP_WAIT: (text, name) => ({ powerUpWaitSeconds: text === "0" ? 0 : positive(name, text) }),
   BERTH_BALANCE: (text, name) => ({ balance: oneOf(name, text, ["manual", "auto"]) }),
   BERTH_WEIGHT: (text, name) => ({ weight: positive(name, text) }),
-  BERTH_TEST_RETENTION: (text, name) => ({ retentionSeconds: positive(name, text) }),
   BERTH_MEMORY_OVERCOMMIT: (text, name) => ({ memoryOvercommit: positive(name, text) }),
 };
 

@@ -1,4 +1,4 @@
-import { defaultRetentionMs, type HostId, type Mode, type OnIsolated } from "@berth/claims";
+import type { HostId, Mode, OnIsolated } from "@berth/claims";
 import { defaultMoveSettings, type MoveSettings } from "./move-settings.ts";
 
 /** What the daemon needs beside {@link BerthConfig}; same sources, same ranks. */
@@ -52,8 +52,6 @@ export interface AgentConfig {
   /** `auto`: an overloaded host migrates guests away. @default manual */
   readonly balance: "manual" | "auto";
   readonly moves: MoveSettings;
-  /** For tests, through `BERTH_TEST_RETENTION`: the longest that anything of a former guest is kept. @default a day */
-  readonly retentionSeconds: number;
 }
 
 /** How a guest is protected. `meta` of a promise may say it too: `mode=gossip`, `on_isolated=pause_then_down:60`, `keep=newest_epoch`. */
@@ -98,6 +96,5 @@ export function defaultAgentConfig(runDir = "/run/berth"): AgentConfig {
     restartGraceSeconds: 60,
     balance: "manual",
     moves: defaultMoveSettings,
-    retentionSeconds: defaultRetentionMs / 1_000,
   };
 }
