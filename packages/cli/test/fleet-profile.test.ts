@@ -86,6 +86,6 @@ it.each<[string, AgentSnapshot]>([
 ])("asks for profile %s, and reports a change that is not done in time", async (words, snapshot) => {
   agent.show(snapshot);
   const result = await berth(`fleet profile ${words} --timeout 0s`);
-  expect(result).toMatchObject({ exitCode: 1, stderr: expect.stringContaining("the change goes on") });
+  expect(result).toMatchObject({ exitCode: 1, stderr: expect.stringContaining("the change continues") });
   expect(agent.operated).toEqual([{ kind: "change-profile", profile: profiles.standard }]);
 });
