@@ -64,7 +64,9 @@ async function killAgent(host: FleetHost): Promise<void> {
   await host.start("agent");
 }
 
-const told = async (host: FleetHost) => (await agentOf(host).events()).items.map(({ text }) => text).join("\n");
+/** A host that lacks a guest's data does not claim it, and gives this reason once the owner is late. */
+const whyNotOn = async (host: FleetHost) =>
+  (await host.snapshot()).claims.guests.find(({ guest }) => guest === "local")?.reason;
 
 function commonCases(guest: string): void {
   it("runs on when the link is cut", async () => {
@@ -195,7 +197,7 @@ describe("a moving guest with a local disk", () => {
     const { from, to, endsOn } = await underWay("local", "both die");
     await Promise.all([from.powerCut(), to.powerCut()]);
     await to.boot();
-    await expect.poll(() => told(to), patient).toContain("its disks here may be incomplete");
+    await expect.poll(() => whyNotOn(to), patient).toContain("local.img");
     await from.boot();
     expect(await endsOn(from)).toBe(1);
     expect(localFiles(to)).not.toContain("local.img");
@@ -217,7 +219,7 @@ describe("a moving guest with a local disk", () => {
     const [from, to] = await route(fleet, "local");
     expect(await berth(from, `move local --to ${to.name}`)).toMatchObject({ code: 0 });
     const cutMs = await to.powerCut();
-    await expect.poll(() => told(from), patient).toMatch(/local\.img.*No such file/);
+    await expect.poll(() => whyNotOn(from), patient).toContain("local.img");
     await to.boot();
     expect(await fleet.ownerOf("local")).toBe(to);
     expect((await fleet.recorder.look()).spans.filter(({ host, toMs }) => host !== to.name && toMs > cutMs)).toEqual(
