@@ -24,8 +24,12 @@ export function withFormerGuests(
     };
     for (let lives = 1 + random.below(2); lives > 0; lives -= 1) {
       faults.push({ atMs: after(window.forMs / 3), kind: "policy", guest, wanted: "down" });
+      // A guest that leaves policy before it is down runs on, and keeps its registers.
+      atMs += 3_000;
       faults.push({ atMs: after(10_000), kind: "promise", guest, promised: false });
       if (random.chance(0.15)) break;
+      // Hosts take about this long to forget it.
+      atMs += 15_000;
       faults.push({ atMs: after(40_000), kind: "promise", guest, promised: true });
       faults.push({ atMs, kind: "policy", guest, wanted: "running" });
       atMs += 5_000;
