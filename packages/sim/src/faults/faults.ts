@@ -1,5 +1,4 @@
-import type { HoldSubject } from "@berth/claims";
-import type { ProfileName } from "../world/fleet-spec.ts";
+import type { HoldSubject, profiles } from "@berth/claims";
 
 /**
  * What goes wrong, as data. A plan is a list of these; taking one out leaves a plan, which is how a failing run is
@@ -84,7 +83,7 @@ export interface FaultShapes {
   readonly class: { readonly guest: number; readonly hosts: readonly number[] };
   readonly "add-host": OnHost;
   readonly "replace-voter": { readonly out: number; readonly by: number };
-  readonly "change-profile": { readonly profile: ProfileName };
+  readonly "change-profile": { readonly profile: keyof typeof profiles };
   readonly drain: OnHost;
   readonly undrain: OnHost;
   readonly release: { readonly guest: number; readonly to: number };
