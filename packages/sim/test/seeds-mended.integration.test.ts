@@ -86,6 +86,7 @@ test.each([
   [1594, "the oracle waited for a record that was lost with every voter"],
   [1624, "a paused guest in gossip mode was destroyed for a later claim that had long been withdrawn"],
   [3024, "the oracle expected a lease to outlast its incarnation"],
+  [4673, "the oracle expected a voter to extend a grant that had run out"],
 ])("the guarantees hold in the mixed fleet of seed %i, where once %s", (seed) => {
   const failure = runSeed(seed, { mixed: true });
   if (failure !== undefined) expect.fail(describeFailure(shorten(failure), `npm run sim -- --seed ${seed} --mixed`));

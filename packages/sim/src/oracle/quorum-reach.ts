@@ -100,7 +100,9 @@ export class QuorumReach {
   #isExtended(machine: Machine, config: Configuration, grantedMs: number): boolean {
     const { network, queue, spec, machines } = this.#fleet;
     if (spec.blocksDatagrams === true) return false;
-    const { voters, extenders, stoppedMs } = this.of(machine);
+    const { voters, extenders, stoppedMs, lostMs } = this.of(machine);
+    // While renewals succeed no extension is requested, so the grant of a voter that misses them runs out.
+    const keptMs = lostMs < queue.nowMs ? config.profile.renewMs : bridgedMs;
     for (const [peer, sinceMs] of voters) {
       const isVoter = config.voters.some(({ voter }) => voter === voterOf(peer));
       if (isVoter && sinceMs <= grantedMs) extenders.set(peer, queue.nowMs);
@@ -110,7 +112,7 @@ export class QuorumReach {
       if (reachedMs === undefined) continue;
       const areUp = Math.max(stoppedMs, this.of(peer).stoppedMs) < queue.nowMs;
       const isClear = network.isClear(machine.node, peer.node, true) && network.isClear(peer.node, machine.node, true);
-      if (!areUp || !isClear || !admits(peer, machine) || queue.nowMs - reachedMs > bridgedMs) extenders.delete(peer);
+      if (!areUp || !isClear || !admits(peer, machine) || queue.nowMs - reachedMs > keptMs) extenders.delete(peer);
     }
     return extenders.size > config.voters.length / 2;
   }
