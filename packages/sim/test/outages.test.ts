@@ -1,5 +1,6 @@
 import { expect, test } from "vitest";
 import { outageMutants } from "../src/mutants/outages.ts";
+import { story } from "../src/mutants/story-fleet.ts";
 import { whatIsMissing } from "../src/oracle/wholeness.ts";
 import { endOfRun } from "../src/seeds/draw-fleet.ts";
 import { World } from "../src/world/world.ts";
@@ -13,4 +14,21 @@ test.each(outageMutants)("only the third guarantee's oracle catches $name", ({ d
     expect(codes.filter((code) => !code.endsWith("_WITHOUT_CAUSE"))).toEqual([]);
     expect(whatIsMissing(world)).toEqual([]);
   }
+});
+
+test.each([
+  ["source", [0], 10_000],
+  ["voters", [1, 2, 3], 3_000],
+])("a migration keeps the guest's memory although the disks of the %s are slow", (_, hosts, slowMs) => {
+  const spec = story([
+    { atMs: 10_000, kind: "class", guest: 0, hosts: [0, 1, 2] },
+    { atMs: 20_000, kind: "move", guest: 0, to: 1 },
+    ...hosts.map((host) => ({ atMs: 21_000, kind: "slow-disk" as const, host, slowMs, forMs: 25_000 })),
+  ]);
+  const guests = spec.guests.map((guest) => ({ ...guest, promise: { movable: true } }));
+  const world = new World({ ...spec, guests, timing: "steady" });
+  world.runUntil(endOfRun(spec));
+  expect(world.oracle.violations).toEqual([]);
+  expect(world.oracle.executions.copiesOf("web1").map(({ node }) => node)).toEqual([1]);
+  expect(world.oracle.writes.boots("web1")).toBe(1);
 });

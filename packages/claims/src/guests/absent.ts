@@ -1,10 +1,12 @@
 /** A promised guest that is off here and not this host's: whose turn is it to claim it, and when? */
 
 import { reservedMs } from "../claimant/on-prepare-reply.ts";
+import { runName } from "../claimant/unfenced.ts";
 import { heldAway } from "../hold/held-guests.ts";
+import { slowHandoverMs } from "../move/move-state.ts";
 import { settleMs } from "../placement/gathering.ts";
 import type { Now } from "../time.ts";
-import type { PromisedGuest } from "../words.ts";
+import type { HostId, PromisedGuest } from "../words.ts";
 import { avoidsUntilMs, mayClaim } from "./candidates.ts";
 import { become } from "./claim-change.ts";
 import { runsElsewhere } from "./copies.ts";
@@ -12,6 +14,7 @@ import { askRegisters, doubtDueMs, silenceDueMs } from "./doubt.ts";
 import { type GuestParts, memoryLeftKib, memoryUnusedKib, roomLeft } from "./parts.ts";
 import { isOwnTurn, noteOccupied, noteVacant } from "./planning.ts";
 import { ownObstacle } from "./readiness.ts";
+import { crashWord } from "./runs.ts";
 import { type GuestState, ownerOf, say } from "./state.ts";
 
 /** How often it looks whether a copy that another host runs without a claim is still heard of. */
@@ -139,7 +142,14 @@ export function claimDueMs(parts: GuestParts, g: GuestState): number {
     return Math.max(fenceableMs, leftToOwnerMs(parts, g));
   }
   if (known.next === self) return 0;
-  return known.next === undefined ? g.knownSinceMs : g.knownSinceMs + reservedMs;
+  return known.next === undefined ? g.knownSinceMs : reservedUntilMs(parts, g, known.next);
+}
+
+/** The destination of a migration has the guest's only memory. Slow disks may delay its claim, so it is waited for while it responds. */
+function reservedUntilMs({ gossip }: GuestParts, { known, knownSinceMs }: GuestState, next: HostId): number {
+  const hasTicket = !["", crashWord].includes(runName(known?.runId ?? ""));
+  const heardMs = hasTicket ? Math.min(gossip.heardMs(next) ?? 0, knownSinceMs + slowHandoverMs) : 0;
+  return Math.max(knownSinceMs, heardMs) + reservedMs;
 }
 
 /** The registers name this host, but it does not own the guest and may not have it: a claim cut short by a crash. */

@@ -6,10 +6,10 @@ import { force } from "../guests/acts.ts";
 import { mayAdopt } from "../guests/candidates.ts";
 import { type GuestParts, memoryLeftKib } from "../guests/parts.ts";
 import { obstacleOn } from "../guests/readiness.ts";
-import { type GuestState, isActive, ownerOf, say } from "../guests/state.ts";
+import { type GuestState, guestKey, isActive, ownerOf, say } from "../guests/state.ts";
 import type { Now } from "../time.ts";
 import type { GuestId, HostId } from "../words.ts";
-import type { Arrival, ArrivalEvent } from "./move-state.ts";
+import { type Arrival, type ArrivalEvent, slowHandoverMs } from "./move-state.ts";
 
 /** The owner's word comes by gossip within milliseconds; after this long, and as often, the registers are asked for it. */
 const askMs = 1_000;
@@ -62,6 +62,7 @@ export function onArrival(parts: GuestParts, event: ArrivalEvent, now: Now): voi
     from: event.from,
     pausedByHand: event.pausedByHand === true,
     ticket: parts.claimant.newRunId(),
+    sourceLife: parts.gossip.store.get(event.from, "host")?.life,
     inc,
     overMs: undefined,
     dropped: undefined,
@@ -107,10 +108,19 @@ function reasonToDrop(parts: GuestParts, g: GuestState, arrival: Arrival, now: N
   const taken = parts.claimant.takenBy(g.guest);
   if (hasWord(g, arrival)) return taken;
   if (g.known?.owner !== arrival.from) return "its claim went to another host";
-  const isLate = arrival.overMs !== undefined && now.bootMs - arrival.overMs >= wordMs;
+  const isLate = arrival.overMs !== undefined && now.bootMs - arrival.overMs >= patienceMs(parts, g, arrival);
   return isLate && parts.rules.dropsUnvouched()
     ? `${arrival.from} never confirmed that the migration completed`
     : undefined;
+}
+
+/** A source that has neither restarted nor reported the guest since may still be writing its release to a slow disk. */
+function patienceMs({ gossip }: GuestParts, g: GuestState, { from, sourceLife, overMs }: Arrival): number {
+  if (!isActive(g)) return wordMs;
+  const { guest } = g;
+  const isReported = (gossip.arrivedMs(from, guestKey(guest)) ?? 0) > (overMs ?? 0);
+  const continues = isReported && gossip.store.guest(guest).get(from)?.state === "running";
+  return continues || gossip.store.get(from, "host")?.life !== sourceLife ? wordMs : slowHandoverMs;
 }
 
 function drop({ outbox }: GuestParts, { guest }: GuestState, arrival: Arrival, why: string, now: Now): void {

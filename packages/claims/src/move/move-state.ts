@@ -18,6 +18,8 @@ export type ArrivalEvent =
 export interface Arrival {
   readonly from: HostId;
   readonly ticket: string;
+  /** The source's agent run at the offer. */
+  readonly sourceLife: number | undefined;
   /** An operator had suspended it there, and that stands. */
   readonly pausedByHand: boolean;
   /** This host's incarnation when it gave the ticket. */
@@ -50,3 +52,6 @@ export interface DrainTerms {
   /** When guests that have not migrated are to restart elsewhere; boot-time. The agent acts on it. */
   readonly bootAtMs?: number;
 }
+
+/** How long a complete copy is kept for a handover that is only slow: it takes several syncs on the source, the voters and the destination. */
+export const slowHandoverMs = 30_000;
