@@ -2,7 +2,7 @@ import { grantMs } from "@berth/claims";
 import type { Machine } from "../host/machine.ts";
 import type { Fleet } from "../world/fleet.ts";
 import type { GuestSpec } from "../world/fleet-spec.ts";
-import { incarnationOf } from "./oracle.ts";
+import { incarnationOf } from "./stored-identity.ts";
 import { isPausedByHand, twinOf, votersThere } from "./wholeness.ts";
 
 /**

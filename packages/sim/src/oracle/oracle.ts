@@ -3,14 +3,15 @@ import type { GuestData } from "../data/guest-data.ts";
 import type { GuestProcess } from "../host/guest-process.ts";
 import type { Machine } from "../host/machine.ts";
 import type { EventQueue } from "../time/event-queue.ts";
-import type { Fleet } from "../world/fleet.ts";
 import { type ChosenClaim, ClaimOracle, fencedBy } from "./claims.ts";
 import { CollectionOracle } from "./collection.ts";
 import { type DataFigures, DataOracle } from "./data.ts";
 import { type Copy, type Excuse, ExecutionOracle } from "./executions.ts";
 import { LeaseOracle } from "./leases.ts";
+import type { ObservedFleet } from "./observed-fleet.ts";
 import { ObstacleOracle } from "./obstacles.ts";
 import { OutageOracle } from "./outages.ts";
+import { incarnationOf, voterOf } from "./stored-identity.ts";
 import type { Violation, ViolationCode } from "./violation.ts";
 import { WriteOracle } from "./writes.ts";
 
@@ -78,7 +79,7 @@ export class Oracle {
   #onWakeOver = (copy: Copy): void => this.#wakeOver(copy);
   #onQuarantineOver = ({ voter, host, inc }: CopiedFence): void => this.claims.fenceStands(voter, host, inc);
 
-  constructor(fleet: Fleet, times: OracleTimes, facts: ReadonlyMap<string, GuestFacts>) {
+  constructor(fleet: ObservedFleet, times: OracleTimes, facts: ReadonlyMap<string, GuestFacts>) {
     const { queue, machines } = fleet;
     this.outages = new OutageOracle(fleet);
     this.#queue = queue;
@@ -312,16 +313,4 @@ export class Oracle {
     const facts = this.#facts.get(process.guest);
     if (facts !== undefined) this.writes.began(process, facts.disk, facts.gossip || excuse !== undefined);
   }
-}
-
-/** The incarnation on a machine's disk; 0 when there is none. */
-export function incarnationOf(machine: Machine): number {
-  const record = machine.disk.records.get("identity") as DurableRecord | undefined;
-  return record?.kind === "identity" ? record.value.inc : 0;
-}
-
-/** The voter id of a machine's disk. */
-export function voterOf(machine: Machine): VoterId | undefined {
-  const record = machine.disk.records.get("voter-disk") as DurableRecord | undefined;
-  return record?.kind === "voter-disk" ? record.value.voter : undefined;
 }

@@ -3,8 +3,8 @@ import { type DurableRecord, grantMs, type PromisedGuest } from "@berth/claims";
 import type { GuestProcess } from "../host/guest-process.ts";
 import type { Order } from "../host/hypervisor.ts";
 import type { Machine } from "../host/machine.ts";
-import { incarnationOf } from "./oracle.ts";
-import type { CopyHistory, HostHistory, OutageOracle } from "./outages.ts";
+import type { CopyHistory, HostHistory, OutageEvidence } from "./outage-evidence.ts";
+import { incarnationOf } from "./stored-identity.ts";
 
 export interface Harm {
   /** `long pause`: the guest is still paused, although its host has had a quorum and the time to resume it. */
@@ -17,7 +17,7 @@ export interface Harm {
   readonly nowMs: number;
   /** The earliest time at which the order can have been decided. */
   readonly decidedMs: number;
-  readonly oracle: OutageOracle;
+  readonly oracle: OutageEvidence;
 }
 
 type Causes = Readonly<Record<string, (harm: Harm) => boolean>>;
@@ -158,7 +158,7 @@ function isClaimedElsewhere({ oracle, machine, process }: Harm): boolean {
   });
 }
 
-function isGossip(oracle: OutageOracle, machine: Machine, guest: string): boolean {
+function isGossip(oracle: OutageEvidence, machine: Machine, guest: string): boolean {
   const { instructions, promptMs } = oracle.host(machine);
   return instructions.promises(guest, promptMs).every(({ mode }) => mode === "gossip");
 }
@@ -171,6 +171,6 @@ function isDuplicate(harm: Harm): boolean {
   return hasNoClaim && copy.rivalMs >= Math.min(decidedMs, copy.haltedMs) - knownMs(oracle);
 }
 
-function knownMs({ profile }: OutageOracle): number {
+function knownMs({ profile }: OutageEvidence): number {
   return Math.max(grantMs(profile), reportMs);
 }

@@ -9,11 +9,12 @@ import type { GuestProcess } from "../host/guest-process.ts";
 import type { Order } from "../host/hypervisor.ts";
 import type { Machine } from "../host/machine.ts";
 import { entryOf } from "../time/map-entry.ts";
-import type { Fleet } from "../world/fleet.ts";
 import { Instructions } from "./instructions.ts";
-import { incarnationOf } from "./oracle.ts";
+import type { ObservedFleet } from "./observed-fleet.ts";
 import { causeOf, type Harm, isToldDown } from "./outage-causes.ts";
+import type { CopyHistory, HostHistory, OutageEvidence } from "./outage-evidence.ts";
 import { QuorumReach } from "./quorum-reach.ts";
+import { incarnationOf } from "./stored-identity.ts";
 
 /** From a decision to its order, on a host with a healthy disk. */
 const decisionMs = 500;
@@ -21,49 +22,10 @@ const decisionMs = 500;
 const resumeMs = 6_000;
 const never = Number.NEGATIVE_INFINITY;
 
-export interface HostHistory {
-  readonly instructions: Instructions;
-  /** The latest sample at which no order could be waiting for the disk or for a stopped agent. */
-  promptMs: number;
-  stalledMs: number;
-  /** The latest sample at which hypervisor, dead-man or storage would have kept a guest from resuming. */
-  impairedMs: number;
-  /** The latest incarnation that a voter had fenced while it was without a quorum for D_A. */
-  corneredInc: number;
-  /** The latest incarnation that was fenced by an operator, or by a host that may run one of its guests. */
-  contestedInc: number;
-  /** Guests that it has tried to claim. */
-  readonly claimed: Set<string>;
-  /** Guests that no other host was ready for when its drain was ordered. */
-  readonly stranded: Set<string>;
-  /** A planned stop of its agent that had the time and the quorum to take a long lease. It lasts until the next agent starts. */
-  restart?: { readonly fromMs: number; readonly untilMs: number; readonly config: number | undefined } | undefined;
-}
-
-export interface CopyHistory {
-  readonly machine: Machine;
-  /** When it was first seen. */
-  readonly seenMs: number;
-  /** When Berth last ordered it to resume. */
-  resumedMs: number;
-  /** When it last stopped executing. */
-  haltedMs: number;
-  /** The latest sample at which it executed, or was kept from it by something other than Berth. */
-  excusedMs: number;
-  /** The latest time at which another host had a process or a claim for its disk. */
-  rivalMs: number;
-  /** Another process has executed on its disk since it last did. */
-  isOvertaken: boolean;
-  /** An order to end it had a cause. */
-  isEnding: boolean;
-  /** Policy asked for its end while it was frozen: the kill waits for its storage. */
-  isEndDeferred?: boolean;
-}
-
-export class OutageOracle {
+export class OutageOracle implements OutageEvidence {
   /** How often each cause explained a pause or an end. */
   readonly causes: Record<string, number> = {};
-  readonly fleet: Fleet;
+  readonly fleet: ObservedFleet;
   readonly reach: QuorumReach;
   readonly #hosts = new Map<Machine, HostHistory>();
   readonly #copies = new WeakMap<GuestProcess, CopyHistory>();
@@ -73,7 +35,7 @@ export class OutageOracle {
     this.fleet.queue.after(this.profile.renewMs / 4, this.#onSample, undefined);
   };
 
-  constructor(fleet: Fleet) {
+  constructor(fleet: ObservedFleet) {
     this.fleet = fleet;
     this.reach = new QuorumReach(fleet);
     fleet.queue.after(0, this.#onSample, undefined);

@@ -4,9 +4,9 @@
  */
 import type { Configuration, DurableRecord, Profile } from "@berth/claims";
 import type { Machine } from "../host/machine.ts";
-import type { Fleet } from "../world/fleet.ts";
 import { fencedBy } from "./claims.ts";
-import { incarnationOf, voterOf } from "./oracle.ts";
+import type { ObservedFleet } from "./observed-fleet.ts";
+import { incarnationOf, voterOf } from "./stored-identity.ts";
 
 /** A round trip, with the syncs of a healthy disk at both ends. */
 const roundTripMs = 150;
@@ -36,11 +36,11 @@ export interface Reach {
 }
 
 export class QuorumReach {
-  readonly #fleet: Fleet;
+  readonly #fleet: ObservedFleet;
   readonly #reaches = new Map<Machine, Reach>();
   #config: Configuration | undefined;
 
-  constructor(fleet: Fleet) {
+  constructor(fleet: ObservedFleet) {
     this.#fleet = fleet;
   }
 

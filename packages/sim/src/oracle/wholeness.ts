@@ -1,7 +1,7 @@
 import type { Machine } from "../host/machine.ts";
 import type { Fleet } from "../world/fleet.ts";
 import type { GuestSpec } from "../world/fleet-spec.ts";
-import { voterOf } from "./oracle.ts";
+import { voterOf } from "./stored-identity.ts";
 
 /** A change of voters is asked for every ten seconds, of another agent each time: in a calm fleet one of so many times is enough. */
 const unheardMost = 4;

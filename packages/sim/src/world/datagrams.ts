@@ -1,6 +1,6 @@
 import type { Extension, Message } from "@berth/claims";
 import type { Machine } from "../host/machine.ts";
-import { voterOf } from "../oracle/oracle.ts";
+import { voterOf } from "../oracle/stored-identity.ts";
 
 export function isExtension(message: { readonly kind: string }): message is Extension {
   return message.kind === "extend" || message.kind === "extended";

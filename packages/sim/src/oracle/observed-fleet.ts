@@ -1,0 +1,21 @@
+import type { Machine } from "../host/machine.ts";
+import type { EventQueue } from "../time/event-queue.ts";
+import type { FleetSpec } from "../world/fleet-spec.ts";
+import type { Network } from "../world/network.ts";
+import type { ClaimOracle } from "./claims.ts";
+import type { ViolationCode } from "./violation.ts";
+
+/** The part of the world that the oracles read. */
+export interface ObservedFleet {
+  readonly spec: FleetSpec;
+  readonly queue: EventQueue;
+  readonly network: Pick<Network<unknown>, "isClear">;
+  readonly machines: readonly Machine[];
+  readonly clones: readonly Machine[];
+  readonly oracle: {
+    readonly claims: ClaimOracle;
+    readonly data: ReadonlyMap<string, unknown>;
+    report(code: ViolationCode, text: string): void;
+  };
+  machineNamed(name: string): Machine | undefined;
+}

@@ -1,0 +1,14 @@
+import type { DurableRecord, VoterId } from "@berth/claims";
+import type { Machine } from "../host/machine.ts";
+
+/** The incarnation on a machine's disk; 0 when there is none. */
+export function incarnationOf(machine: Machine): number {
+  const record = machine.disk.records.get("identity") as DurableRecord | undefined;
+  return record?.kind === "identity" ? record.value.inc : 0;
+}
+
+/** The voter id of a machine's disk. */
+export function voterOf(machine: Machine): VoterId | undefined {
+  const record = machine.disk.records.get("voter-disk") as DurableRecord | undefined;
+  return record?.kind === "voter-disk" ? record.value.voter : undefined;
+}
