@@ -58,12 +58,12 @@ export class Outbox {
   take(nextWakeMs: number | undefined): Ready {
     const ready: Ready = {
       persist: this.#persist,
-      ...(this.#feed === undefined ? {} : { feed: this.#feed }),
+      feed: this.#feed,
       send: this.#send,
       act: this.#act,
-      ...(this.#keeper === undefined ? {} : { keeper: this.#keeper }),
+      keeper: this.#keeper,
       notes: this.#notes,
-      ...(nextWakeMs === undefined ? {} : { nextWakeMs }),
+      nextWakeMs,
     };
     this.#persist = [];
     this.#send = [];

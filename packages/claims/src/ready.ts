@@ -93,11 +93,11 @@ export interface Note {
 export interface Ready {
   readonly persist: readonly DurableRecord[];
   /** Present when the dead-man's file must be replaced. */
-  readonly feed?: DeadManFeed;
+  readonly feed?: DeadManFeed | undefined;
   readonly send: readonly Send[];
   readonly act: readonly Act[];
-  readonly keeper?: readonly KeeperOrder[];
+  readonly keeper?: readonly KeeperOrder[] | undefined;
   readonly notes: readonly Note[];
   /** Boot-time moment of the next `wake` at the latest; absent before `start`. */
-  readonly nextWakeMs?: number;
+  readonly nextWakeMs?: number | undefined;
 }

@@ -91,3 +91,7 @@ test.each([
   const failure = runSeed(seed, { mixed: true });
   if (failure !== undefined) expect.fail(describeFailure(shorten(failure), `npm run sim -- --seed ${seed} --mixed`));
 });
+
+test("a claim made in gossip mode does not pass for the one at the voters, which was then repeated without end", () => {
+  expect(runSeed(5081, { people: true, maintenance: true })).toBeUndefined();
+});

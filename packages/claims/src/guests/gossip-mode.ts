@@ -118,10 +118,11 @@ function hasOutlastedRival(g: GuestState): boolean {
 
 /** Claims by saying so. Durable like any claim, so that a restarted agent knows that the copy is its own. */
 function claim(parts: GuestParts, g: GuestState, now: Now): void {
-  let epoch = g.known?.epoch ?? 0;
-  for (const advert of parts.gossip.store.guest(g.guest).values()) epoch = Math.max(epoch, advert.epoch);
   const { inc } = parts.holder.identity;
   const registered = g.claim.is === "released" ? g.claim.claim.registered : ownedClaim(g)?.registered;
+  // With the registered epoch, this claim would pass for the one at the voters when quorum mode returns.
+  let epoch = Math.max(g.known?.epoch ?? 0, registered ?? 0);
+  for (const advert of parts.gossip.store.guest(g.guest).values()) epoch = Math.max(epoch, advert.epoch);
   const value: OwnedClaim = {
     inc,
     epoch: parts.rules.nextEpoch(epoch),

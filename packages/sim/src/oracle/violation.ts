@@ -36,6 +36,8 @@ export type ViolationCode =
   | "ENDED_WITHOUT_CAUSE"
   /** Berth paused a guest, or left it paused, although its host can reach a quorum. */
   | "PAUSED_WITHOUT_CAUSE"
+  /** Claims are written in an endless loop. */
+  | "LIVELOCK"
   /** The faults are over, the bound has passed, and the fleet is not whole. */
   | "NOT_RECOVERED"
   /** A host is lost or cut off, and D_A and ten seconds later a guest does not run where it could. */

@@ -22,6 +22,20 @@ export interface FleetResult {
   readonly overlaps: readonly { readonly cause: string; readonly forMs: number }[];
 }
 
+const sliceMs = 10_000;
+/** Per slice. A host that repeats a claim as fast as the voters answer sends about 5,000. */
+const acceptsMost = 2_500;
+
+/** A loop of claims breaks no guarantee, but would keep the run from ending. */
+function runUntil(world: World, untilMs: number): void {
+  const accepts = () => world.sentByKind.get("accept") ?? 0;
+  while (world.queue.nowMs < untilMs && world.oracle.violations.length === 0) {
+    const before = accepts();
+    world.runUntil(Math.min(untilMs, world.queue.nowMs + sliceMs));
+    if (accepts() - before > acceptsMost) world.oracle.report("LIVELOCK", `${accepts() - before} ACCEPTs within 10 s`);
+  }
+}
+
 /** What the oracle saw on the way, or what is missing at the end of it. */
 function firstViolation(world: World, missingNow: () => string[], code: ViolationCode): Violation | undefined {
   const [seen] = world.oracle.violations;
@@ -35,7 +49,7 @@ function lastBlow(world: World, { last = [] }: FleetSpec): Violation | undefined
   const { nowMs } = world.queue;
   const faults = last.map((fault) => ({ ...fault, atMs: nowMs + fault.atMs }));
   world.plan(faults);
-  world.runUntil(Math.max(...faults.map(({ atMs }) => atMs)) + inTimeMs(world));
+  runUntil(world, Math.max(...faults.map(({ atMs }) => atMs)) + inTimeMs(world));
   return firstViolation(world, () => whatIsLate(world), "NOT_IN_TIME");
 }
 
@@ -43,7 +57,7 @@ function lastBlow(world: World, { last = [] }: FleetSpec): Violation | undefined
 export function runFleet(spec: FleetSpec, options: WorldOptions = {}): FleetResult {
   const world = new World(spec, options);
   const untilMs = endOfRun(spec);
-  world.runUntil(untilMs);
+  runUntil(world, untilMs);
   const violation = firstViolation(world, () => whatIsMissing(world), "NOT_RECOVERED") ?? lastBlow(world, spec);
   if (violation !== undefined) world.say("fleet", `VIOLATION ${violation.code}: ${violation.text}`);
   return {
