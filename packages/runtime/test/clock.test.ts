@@ -18,6 +18,23 @@ describe("the clocks of the host", () => {
     expect(clock.now().monoMs).toBeGreaterThan(now.monoMs);
   });
 
+  it("are read again when the process was preempted between the two", async () => {
+    let preemptedMs = 0;
+    let isDue = false;
+    const clock = await openHostClock({
+      monoMs: () => monoMs() + preemptedMs,
+      bootMs: () => {
+        const bootMs = monoMs() + preemptedMs;
+        if (isDue) preemptedMs += 500;
+        isDue = false;
+        return bootMs;
+      },
+    });
+    isDue = true;
+    const now = clock.now();
+    expect(now.monoMs - now.bootMs).toBeLessThan(20);
+  });
+
   it("are taken on a machine that has slept since boot: boot-time is ahead by the sleep", async () => {
     const clock = await openHostClock(bootFrom((mono) => mono + 3_600_000));
     const { bootMs, monoMs: mono } = clock.now();

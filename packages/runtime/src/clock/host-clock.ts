@@ -30,10 +30,11 @@ export interface ClockReadings {
 const checkMs = 100;
 /** A sleep, or a stall of this process between its two readings, spoils a comparison; it hardly does so every time. */
 const attempts = 5;
+const togetherMs = 4;
 
 /** Verifies the clocks first, which takes 100 ms. @throws AgentError CLOCK_UNUSABLE */
 export async function openHostClock(readings: ClockReadings = kernelReadings): Promise<HostClock> {
-  const read = (): Now => ({ bootMs: readings.bootMs(), monoMs: readings.monoMs() });
+  const read = () => readTogether(readings);
   let first = read();
   let second = first;
   for (let attempt = 0; attempt < attempts; attempt += 1) {
@@ -46,6 +47,15 @@ export async function openHostClock(readings: ClockReadings = kernelReadings): P
   throw new AgentError("CLOCK_UNUSABLE", disagreement(first, second), {
     remedy: "run the agent and its dead-man outside time namespaces, with the host's own /proc/uptime",
   });
+}
+
+/** A process that is preempted between the two readings would take the gap for a difference between its clocks and the dead-man's. */
+function readTogether(readings: ClockReadings): Now {
+  for (let attempt = 1; ; attempt += 1) {
+    const beforeMs = readings.monoMs();
+    const now = { bootMs: readings.bootMs(), monoMs: readings.monoMs() };
+    if (now.monoMs - beforeMs < togetherMs || attempt === attempts) return now;
+  }
 }
 
 function disagreement(first: Now, second: Now): string {

@@ -115,7 +115,7 @@ export const storyMutants: readonly Mutant[] = [
         story([
           anyHost,
           { atMs: 19_000, kind: "slow-disk", host: 0, slowMs: 4000, forMs: 20_000 },
-          { atMs: 20_000, kind: "mute", host: 0, forMs: 3300 },
+          { atMs: 20_000, kind: "mute", host: 0, forMs: 4300 },
           { atMs: 20_000, kind: "delay", host: 0, outMs: 0, inMs: 300, forMs: 8000 },
           { atMs, kind: "undrain", host: 0 },
           { atMs: atMs + 1500, kind: "agent-stop", host: 0, forMs: 30_000 },

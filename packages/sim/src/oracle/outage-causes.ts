@@ -59,7 +59,7 @@ const exceptions: Causes = {
   },
   "unclaimed copy": ({ machine, process, copy, oracle }) => {
     const isFromGossip = oracle.fleet.spec.guests.some(
-      ({ name, changesMode }) => name === process.guest && changesMode,
+      ({ name, mode, changesMode }) => name === process.guest && (changesMode === true || mode === "gossip"),
     );
     const isUnclaimed = !machine.disk.records.has(`owned/${process.guest}`) || copy.resumedMs < copy.haltedMs;
     return isUnclaimed && (process.handMade || process.byHand || (isFromGossip && process.paused));

@@ -232,7 +232,9 @@ export class OutageOracle implements OutageEvidence {
     const source = this.seen(process.restoredFrom);
     const isLeftAtSource = source?.machine.hypervisor.processes.get(process.guest) === process.restoredFrom;
     const hasMemory = process.executions > 0 || (process.copiedAfter !== undefined && !isLeftAtSource);
-    if (hasMemory && !process.isDying) this.#judge("end", order, machine, process);
+    // A stuck process cannot be resumed: the fault has ended that guest.
+    const isLost = process.isDying || (process.unkillable && process.paused && order === "destroy");
+    if (hasMemory && !isLost) this.#judge("end", order, machine, process);
   }
 
   #harm(kind: Harm["kind"], order: Harm["order"], machine: Machine, process: GuestProcess): Harm {
