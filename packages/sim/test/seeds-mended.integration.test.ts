@@ -87,6 +87,10 @@ test.each([
   [1624, "a paused guest in gossip mode was destroyed for a later claim that had long been withdrawn"],
   [3024, "the oracle expected a lease to outlast its incarnation"],
   [4673, "the oracle expected a voter to extend a grant that had run out"],
+  [101306, "the oracle heard too late that a host had become ready"],
+  [102279, "an agent that restarted as policy left gossip mode suspended its own copy"],
+  [103004, "a guest that had just failed over yielded in gossip mode to its dead host's last report"],
+  [102848, "an interrupted profile change was completed only after the leases had expired"],
 ])("the guarantees hold in the mixed fleet of seed %i, where once %s", (seed) => {
   const failure = runSeed(seed, { mixed: true });
   if (failure !== undefined) expect.fail(describeFailure(shorten(failure), `npm run sim -- --seed ${seed} --mixed`));

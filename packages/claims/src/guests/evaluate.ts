@@ -39,6 +39,8 @@ function evaluateClaim(parts: GuestParts, g: GuestState, now: Now): void {
     return;
   }
   meetNew(parts, g, now);
+  // Whether a copy from gossip mode is to be adopted depends on the first observation.
+  if (!parts.here.observedOnce && promise.mode === "quorum" && ownedClaim(g)?.by === "gossip") return;
   changeMode(parts, g, promise, now);
   if (promise.mode === "gossip" && g.promise !== undefined) {
     evaluateGossipMode(parts, g, promise, now);

@@ -19,7 +19,7 @@ import { evaluateOwned } from "./owned.ts";
 import { deadManAlive, type GuestParts, memoryLeftKib } from "./parts.ts";
 import { isOwnTurn, noteOccupied, noteVacant } from "./planning.ts";
 import { ownObstacle } from "./readiness.ts";
-import { type GuestState, isActive, say } from "./state.ts";
+import { type GuestState, guestKey, isActive, say } from "./state.ts";
 import { tell } from "./stopping.ts";
 import { type Copy, survivor } from "./survivor-order.ts";
 
@@ -27,6 +27,8 @@ import { type Copy, survivor } from "./survivor-order.ts";
 const bidMs = 500;
 /** How often the absence of a better copy is checked again. */
 const lookMs = 1_000;
+/** From the first sign of life of a host that returns until its reports have been exchanged. */
+const updateMs = 1_500;
 
 /** One look at a guest in gossip mode. */
 export function evaluateGossipMode(parts: GuestParts, g: GuestState, promise: PromisedGuest, now: Now): void {
@@ -41,12 +43,13 @@ export function evaluateGossipMode(parts: GuestParts, g: GuestState, promise: Pr
     return;
   }
   const mayRun = g.observed?.state === "running" || !parts.here.observedOnce;
-  const rivals = mayRun ? others.filter(({ host }) => isAlive(parts, host)) : others;
+  const rivals = mayRun ? others.filter(({ host }) => isAlive(parts, g, host)) : others;
   const stays = survivor(g.guest, promise.keep, [...rivals, ownCopy(parts, g, promise)]);
   if (stays !== undefined && stays.host !== parts.self) {
-    yieldTo(parts, g, stays.host, now);
+    if (!awaitsUpdate(parts, g, stays.host, now)) yieldTo(parts, g, stays.host, now);
     return;
   }
+  g.outrankedSinceMs = undefined;
   if (isPassedBy(parts, g)) {
     yieldTo(parts, g, g.known?.owner ?? "", now);
     return;
@@ -102,6 +105,16 @@ function evaluateAbsence(
   g.nextTryMs = now.bootMs + bidMs;
   say(g, "claiming", "no reachable host runs it; claimed by gossip");
   parts.wakeGuest(g, g.nextTryMs);
+}
+
+/** A host that returns is heard before its reports are up to date: the copy that it last reported may be long gone. */
+function awaitsUpdate(parts: GuestParts, g: GuestState, host: HostId, now: Now): boolean {
+  const isRecent = now.bootMs - (parts.gossip.arrivedMs(host, guestKey(g.guest)) ?? 0) < updateMs;
+  if (g.observed?.state !== "running" || isRecent) return false;
+  g.outrankedSinceMs ??= now.bootMs;
+  if (now.bootMs >= g.outrankedSinceMs + updateMs) return false;
+  parts.wakeGuest(g, g.outrankedSinceMs + updateMs);
+  return true;
 }
 
 /** A paused copy past which another host ran the guest: its memory is old, and it must not be resumed on newer disks. */
@@ -169,9 +182,13 @@ function otherCopies(parts: GuestParts, g: GuestState, now: Now): readonly Copy[
   return copies;
 }
 
-/** To an agent that has just started, the last report of a dead host looks new when a peer relays it. A second sign of life proves more. */
-function isAlive({ gossip, gathering }: GuestParts, host: HostId): boolean {
-  return (gossip.heardMs(host) ?? 0) > gathering.firstHeardMs(host);
+/**
+ * To an agent that has just started, the last report of a dead host looks new when a peer relays it. A second sign of life proves more.
+ * It must also be newer than this host's claim, which may have been a failover from that very host.
+ */
+function isAlive({ gossip, gathering, self }: GuestParts, g: GuestState, host: HostId): boolean {
+  const claimedMs = g.known?.owner === self ? g.knownSinceMs : 0;
+  return (gossip.heardMs(host) ?? 0) > Math.max(gathering.firstHeardMs(host), claimedMs);
 }
 
 /** A claim of an earlier incarnation whose copy does not run: its host has begun anew, and does not know the guest any more. */

@@ -27,6 +27,8 @@ export interface GuestState {
   /** The newest claim heard of, by gossip or from the registers. */
   known: ClaimValue | undefined;
   knownSinceMs: number;
+  /** In gossip mode: since when another host's copy has outranked the one that runs here. */
+  outrankedSinceMs: number | undefined;
   /** Since when policy does not promise it any more (boot-time). */
   droppedMs: number;
   /** What it adds to the load of this host, as last counted (`load.ts`). */
@@ -115,6 +117,7 @@ export function newGuestState(guest: GuestId): GuestState {
     claim: free,
     known: undefined,
     knownSinceMs: 0,
+    outrankedSinceMs: undefined,
     droppedMs: 0,
     counted: nothingCounted,
     nextTryMs: 0,

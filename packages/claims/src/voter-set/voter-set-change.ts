@@ -175,7 +175,10 @@ export class VoterSetChange {
   /** This configuration was taken, and too few of its voters answer: perhaps the registers were never copied to them. */
   #isStuck(now: Now): boolean {
     const { membership, holder, hypervisor } = this.#parts;
-    return hypervisor && !holder.isLeased(now) && holder.votersHeard(now) < majority(membership.config.voters.length);
+    if (!hypervisor) return false;
+    // What the old set granted is about to run out: waiting for that would pause the guests.
+    if (holder.isLeased(now)) return !holder.isGrantedByPresent(now);
+    return holder.votersHeard(now) < majority(membership.config.voters.length);
   }
 }
 

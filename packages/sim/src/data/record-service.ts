@@ -266,8 +266,8 @@ export class RecordService {
     );
     if (JSON.stringify(obstacles) === JSON.stringify(this.#obstacles)) return;
     this.#obstacles = obstacles;
-    this.#agent.handle({ kind: "readiness", host: identity, obstacles });
     this.#report("*");
+    this.#agent.handle({ kind: "readiness", host: identity, obstacles });
   }
 
   #report(to: string): void {

@@ -26,6 +26,8 @@ type Causes = Readonly<Record<string, (harm: Harm) => boolean>>;
 const reportMs = 30_000;
 /** The product tries to resume a copy for two minutes. */
 const refusedMs = 100_000;
+/** Another host begins to complete a voter change within 4 s. */
+const completionMs = 5_000;
 
 /** What the guarantee itself allows. */
 const allowed: Causes = {
@@ -71,6 +73,8 @@ const exceptions: Causes = {
       return Math.max(oracle.reach.of(each).lostMs, oracle.host(each).stalledMs) >= copy.seenMs;
     });
   },
+  "interrupted voter change": ({ kind, nowMs, oracle }) =>
+    kind === "pause" && nowMs - oracle.reach.interruptedMs < completionMs,
   "locked out of its disk": ({ kind, process, nowMs }) =>
     kind === "end" && nowMs - (process.refusedSinceMs ?? nowMs) > refusedMs,
   "cannot be frozen": (harm) => {

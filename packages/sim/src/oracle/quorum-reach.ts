@@ -39,6 +39,8 @@ export class QuorumReach {
   readonly #fleet: ObservedFleet;
   readonly #reaches = new Map<Machine, Reach>();
   #config: Configuration | undefined;
+  /** The latest sample at which a voter change was incomplete while a member was unreachable. */
+  interruptedMs = never;
 
   constructor(fleet: ObservedFleet) {
     this.#fleet = fleet;
@@ -80,6 +82,8 @@ export class QuorumReach {
     for (const machine of machines) {
       if (!machine.member || !machine.isHypervisor) continue;
       const reach = this.of(machine);
+      if (latest !== active && machines.some((peer) => peer.member && !this.isLinked(machine, peer)))
+        this.interruptedMs = nowMs;
       // A voter change needs both sets.
       const nextMs = latest === active ? never : this.#majoritySinceMs(machine, latest, false);
       reach.sinceMs = Math.max(this.#majoritySinceMs(machine, active, true), nextMs);
