@@ -204,6 +204,8 @@ export const productionRules = Object.freeze({
   isPausedByHand: (stoppedMs: number, runningMs: number): boolean => stoppedMs < runningMs - 5_000,
   /** A copy that is being claimed stops with the lease if it ran under Berth before, in gossip mode; production from before Berth does not. */
   protectsAdopted: (ours: boolean): boolean => ours,
+  /** So does any copy once its claim is proposed: the claim may be chosen, and taken over, without this host ever learning of it. */
+  protectsFromProposal: (): boolean => true,
   /** A copy found paused is kept for a first claim only: later ones may have been run past it elsewhere, disks and all. */
   keepsFoundCopy: (epoch: number): boolean => epoch <= 1,
   /** Release: told only when the process is confirmed gone. */

@@ -43,17 +43,15 @@ export function adopt(
     parts.outbox.note({ level: "alarm", code: "DUPLICATE_YIELDS", guest: g.guest, text });
     return false;
   }
-  say(
-    g,
-    "adopting",
-    ours ? "runs here since gossip mode; being claimed" : "found running; claiming it without interrupting it",
-  );
+  say(g, "adopting", ours ? "runs here; being claimed" : "found running; claiming it without interrupting it");
   if (ours && g.observed?.state === "running" && parts.rules.mustSuspend(parts.holder.isLeased(now)))
     force(parts, g, "suspend", "this host has no lease", now);
   const atMs = Math.max(untilMs, g.nextTryMs);
   if (now.bootMs >= atMs) {
-    if (mayAdopt(parts, now) && (ours || parts.holder.isSteady(now)))
+    if (mayAdopt(parts, now) && (ours || parts.holder.isSteady(now))) {
+      if (!ours && parts.rules.protectsFromProposal()) become(parts, g, { is: "adopting", untilMs, ours: true });
       parts.claimant.propose(g.guest, { kind: "claim", evenIfReserved: true }, ownerOf(g));
+    }
     g.nextTryMs = now.bootMs + tryAgainMs;
   }
   parts.wakeGuest(g, Math.max(atMs, g.nextTryMs));

@@ -6,8 +6,8 @@ import type { HostId } from "../words.ts";
 export type Claim =
   | { readonly is: "free" }
   /**
-   * Runs here unclaimed: left alone until this moment (boot-time), then claimed. `ours`: it ran under Berth already, in gossip mode, so it
-   * stays on the dead-man's list; production from before Berth is not touched before it is claimed.
+   * Runs here unclaimed: left alone until this moment (boot-time), then claimed. `ours`: it ran in gossip mode, or its claim has been proposed, so it
+   * is on the dead-man's list. Until then a guest from before Berth is not touched.
    */
   | { readonly is: "adopting"; readonly untilMs: number; readonly ours: boolean }
   | { readonly is: "owned"; readonly claim: OwnedClaim }

@@ -21,6 +21,22 @@ export const changeOfMindMutants: readonly Mutant[] = [
   ),
   withRules(
     {
+      name: "adoption-unprotected",
+      weakens: "a guest that is being adopted is on no dead-man's list until its host learns that the claim was chosen",
+      seeds: 0,
+      // The voters accept the claim, and their replies take longer than the lease.
+      directed: [4_500, 5_000, 5_500].map((atMs) => {
+        const fleet = story([
+          ...[1, 2, 3].map((host) => ({ atMs: 3_000, kind: "slow-disk", host, slowMs: 700, forMs: 9_000 }) as const),
+          { atMs: atMs + 1_000, kind: "deaf", host: 0, forMs: 20_000 },
+        ]);
+        return { ...fleet, guests: fleet.guests.map((guest) => ({ ...guest, runsAlreadyOn: [0] })) };
+      }),
+    },
+    { protectsFromProposal: () => false },
+  ),
+  withRules(
+    {
       name: "dropped-stays-paused",
       weakens: "a guest that policy no longer names is not resumed when its host has a lease again",
       seeds: 0,

@@ -60,11 +60,13 @@ const exceptions: Causes = {
     return machine.wipedAtMs > copy.resumedMs || (isCloned && hasNoQuorum(harm));
   },
   "unclaimed copy": ({ machine, process, copy, oracle }) => {
-    const isFromGossip = oracle.fleet.spec.guests.some(
-      ({ name, mode, changesMode }) => name === process.guest && (changesMode === true || mode === "gossip"),
+    const isAdopted = oracle.fleet.spec.guests.some(
+      ({ name, mode, changesMode, runsAlreadyOn }) =>
+        name === process.guest &&
+        (changesMode === true || mode === "gossip" || (copy.seenMs === 0 && runsAlreadyOn.includes(machine.node))),
     );
     const isUnclaimed = !machine.disk.records.has(`owned/${process.guest}`) || copy.resumedMs < copy.haltedMs;
-    return isUnclaimed && (process.handMade || process.byHand || (isFromGossip && process.paused));
+    return isUnclaimed && (process.handMade || process.byHand || (isAdopted && process.paused));
   },
   "interrupted handover": ({ kind, machine, process, copy, oracle }) => {
     const source = oracle.seen(process.restoredFrom)?.machine;
