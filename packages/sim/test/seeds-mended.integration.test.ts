@@ -90,6 +90,8 @@ test.each([
   [101306, "the oracle heard too late that a host had become ready"],
   [102279, "an agent that restarted as policy left gossip mode suspended its own copy"],
   [103004, "a guest that had just failed over yielded in gossip mode to its dead host's last report"],
+  [104507, "a guest ran past the lease of a host that had not learned of its adoption"],
+  [105531, "the oracle expected a start without the record that the register named"],
   [102848, "an interrupted profile change was completed only after the leases had expired"],
 ])("the guarantees hold in the mixed fleet of seed %i, where once %s", (seed) => {
   const failure = runSeed(seed, { mixed: true });

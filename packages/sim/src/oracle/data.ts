@@ -6,7 +6,14 @@
  * local disk, an adoption) until a majority has the version of a record of it. `reset-quorum` loses what the majority had, and opens the
  * window again. A start on older data inside the window is counted and is no violation.
  */
-import { compareStateVersions, type DurableRecord, isRecordCurrent, recordKey, stateVersionOf } from "@berth/claims";
+import {
+  compareStateVersions,
+  type DurableRecord,
+  isRecordCurrent,
+  recordKey,
+  type StateVersion,
+  stateVersionOf,
+} from "@berth/claims";
 import type { GuestData, Image } from "../data/guest-data.ts";
 import { type StateRecord, type StoredRecord, storedKey } from "../data/state-record.ts";
 import type { GuestProcess } from "../host/guest-process.ts";
@@ -41,6 +48,7 @@ export class DataOracle {
   /** Changes that no majority has a record of. `undefined` stands for one whose window is not measured. */
   #changedMs: (number | undefined)[] = [];
   #era = 0;
+  #required: StateVersion | undefined;
 
   constructor(data: GuestData, parts: Parts, figures: DataFigures) {
     this.data = data;
@@ -94,6 +102,7 @@ export class DataOracle {
     if (now.era !== this.#era && this.#last !== undefined) this.#changedMs.push(undefined);
     if (now.era !== this.#era) this.#forgetLostRecords();
     this.#era = now.era;
+    this.#required = stateVersionOf(now.value.runId);
     this.#closeWindow(now);
     if (now.value.owner !== null) return;
     // A release carries the owner's last version, so it closes the window even if the version is missing from it.
@@ -112,7 +121,9 @@ export class DataOracle {
     const image = this.#last?.image ?? newest.image;
     const hasRecord = peers.some(({ disk }) => {
       const held = (disk.records.get(storedKey(this.data.name)) as StoredRecord | undefined)?.record;
-      return isRecordCurrent(held, newest) && held?.firmware !== undefined;
+      if (held?.firmware === undefined || !isRecordCurrent(held, newest)) return false;
+      // A register that survived `reset-quorum` may name a record that did not.
+      return this.#required === undefined || compareStateVersions(held, this.#required) >= 0;
     });
     return hasRecord && this.data.at(node, image.path) === image;
   }
