@@ -92,6 +92,9 @@ test.each([
   [103004, "a guest that had just failed over yielded in gossip mode to its dead host's last report"],
   [104507, "a guest ran past the lease of a host that had not learned of its adoption"],
   [105531, "the oracle expected a start without the record that the register named"],
+  [107303, "the oracle expected a renewal before the new agent's run number was durable"],
+  [109164, "the oracle took a stale copy for a current one because a hung resume had landed"],
+  [109652, "the oracle forgot that the dead-man was stopped while it should have confirmed an end"],
   [102848, "an interrupted profile change was completed only after the leases had expired"],
 ])("the guarantees hold in the mixed fleet of seed %i, where once %s", (seed) => {
   const failure = runSeed(seed, { mixed: true });

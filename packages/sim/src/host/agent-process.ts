@@ -45,6 +45,8 @@ export class AgentProcess {
   /** Only in fleets whose guests have data. */
   readonly records: RecordService | undefined;
   readonly keeper: KeeperThread;
+  /** Its run number is durable, so it may speak. */
+  hasStarted = false;
   readonly #ports: HostPorts;
   readonly #core: Host;
   readonly #loop: HostLoop;
@@ -212,7 +214,9 @@ export class AgentProcess {
         machine.disk.write(writes, flaws.sendsBeforePersist === true ? () => {} : () => this.whenAwake(done));
         if (flaws.sendsBeforePersist === true) done();
       },
-      stored: () => {},
+      stored: () => {
+        this.hasStarted = true;
+      },
       feed: (feed) => {
         if (flaws.actsBeforeFeed === true) queue.after(feedLateMs, () => this.#writeFeed(feed), undefined);
         else this.#writeFeed(feed);

@@ -65,6 +65,8 @@ const exceptions: Causes = {
         name === process.guest &&
         (changesMode === true || mode === "gossip" || (copy.seenMs === 0 && runsAlreadyOn.includes(machine.node))),
     );
+    const owned = machine.disk.records.get(`owned/${process.guest}`) as DurableRecord | undefined;
+    if (isAdopted && owned?.kind === "owned" && owned.value?.staleCopy === true) return true;
     const isUnclaimed = !machine.disk.records.has(`owned/${process.guest}`) || copy.resumedMs < copy.haltedMs;
     return isUnclaimed && (process.handMade || process.byHand || (isAdopted && process.paused));
   },
@@ -100,7 +102,7 @@ const exceptions: Causes = {
       ({ unkillable, isDying, isFrozen, guest }) =>
         unkillable || isDying || (isFrozen && machine.storage.isKernels(guest)),
     );
-    return isStuck || harm.host.impairedMs > harm.nowMs - oracle.profile.watchdogMs;
+    return isStuck || harm.host.impairedMs > harm.nowMs - oracle.profile.watchdogMs - oracle.profile.stopMs;
   },
 };
 

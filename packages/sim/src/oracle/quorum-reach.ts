@@ -69,8 +69,9 @@ export class QuorumReach {
     for (const machine of machines) {
       const reach = this.of(machine);
       if (machine.answering) reach.upMs = nowMs;
-      if (!machine.answering || reach.agent !== machine.agent) reach.downMs = nowMs;
-      if (machine.agent?.stopped !== false || reach.agent !== machine.agent) reach.stoppedMs = nowMs;
+      const isNew = reach.agent !== machine.agent || machine.agent?.hasStarted === false;
+      if (!machine.answering || isNew) reach.downMs = nowMs;
+      if (machine.agent?.stopped !== false || isNew) reach.stoppedMs = nowMs;
       reach.agent = machine.agent;
       // A lease belongs to one incarnation.
       if (reach.inc !== incarnationOf(machine)) reach.leaseDueMs = Math.min(reach.leaseDueMs, nowMs);
