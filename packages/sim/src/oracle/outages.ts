@@ -141,7 +141,8 @@ export class OutageOracle implements OutageEvidence {
     for (const machine of this.fleet.machines) {
       const target = this.host(machine);
       if (machine.identity !== message.host || target.contestedInc >= message.inc) continue;
-      const isWanted = [...target.claimed].some((guest) => this.namesOf(guest).some(mayRun));
+      const guests = [...target.claimed, ...machine.hypervisor.processes.keys()];
+      const isWanted = guests.some((guest) => this.namesOf(guest).some(mayRun));
       if (isWanted || message.confirmedBy !== undefined) target.contestedInc = message.inc;
     }
   }
