@@ -1,11 +1,7 @@
 import {
-  type Act,
-  type ActOutcome,
   commonWake,
-  type Deadline,
   type DeadManFeed,
   type DurableRecord,
-  eitherPassed,
   GossipHold,
   type HoldTimer,
   type Host,
@@ -20,6 +16,7 @@ import {
 import { RecordService } from "../data/record-service.ts";
 import { type Notice, type StoredRecord, storedKey } from "../data/state-record.ts";
 import type { Scheduled } from "../time/event-queue.ts";
+import { ActPerformer } from "./act-performer.ts";
 import type { HostPorts, ProcessHost } from "./host-ports.ts";
 import { KeeperThread } from "./keeper-thread.ts";
 
@@ -57,7 +54,7 @@ export class AgentProcess {
   #held: (() => void)[] = [];
   #wake: Scheduled | undefined;
   readonly #looks = new LookOrder();
-  readonly #moves = new Map<string, { cancel(): void }>();
+  readonly #performer: ActPerformer;
   readonly #gossip: GossipHold;
   #sinceObserved = 0;
   #sinceHeard = 0;
@@ -88,6 +85,7 @@ export class AgentProcess {
       hypervisor: machine.isHypervisor,
     });
     this.#gossip = new GossipHold((push) => ports.send(machine.node, "*", push), this.#timer());
+    this.#performer = new ActPerformer(this, ports, (end) => this.#actEnded(end));
     this.keeper = new KeeperThread(this, ports);
     this.#loop = new HostLoop({ machine: this.#core, ports: this.#loopPorts() });
     this.records = ports.data.size === 0 ? undefined : new RecordService(this, ports);
@@ -225,7 +223,7 @@ export class AgentProcess {
         if (to === "*" && message.kind === "gossip-push") this.#gossip.take(message);
         else this.#ports.send(machine.node, to, message);
       },
-      act: (act) => this.#act(act),
+      act: (act) => this.#performer.perform(act),
       note: (note) => this.#note(note),
       order: (order) => this.keeper.order(order),
       takeReports: () => this.keeper.takeReports(),
@@ -261,104 +259,9 @@ export class AgentProcess {
     if (this.#alive && !this.halted) this.machine.feed = feed;
   }
 
-  #act(act: Act): void {
-    const { hypervisor } = this.machine;
-    const { flaws } = this.#ports;
-    const answered = (answer: ActOutcome | "held"): void => {
-      if (act.kind === "destroy" && flaws.leavesWrites !== true) this.machine.storage.sever(act.guest);
-      const end: HostEvent =
-        answer === "held"
-          ? { kind: "act-done", act, outcome: "failed", ...(flaws.heldIsFailed !== true && { awaits: "disk" }) }
-          : { kind: "act-done", act, outcome: answer };
-      this.#actEnded(end);
-    };
-    if (this.#ports.verbose && act.kind !== "clear-autostart") {
-      this.#ports.say(this.machine.name, `${actWords[act.kind]} ${act.guest}: ${act.why}`);
-    }
-    switch (act.kind) {
-      case "start-paused":
-        this.#start(act, answered);
-        return;
-      case "resume":
-        this.#resume(act, answered);
-        return;
-      case "suspend":
-      case "destroy":
-        hypervisor.call(act.kind, act.guest, false, answered);
-        return;
-      case "shutdown":
-        hypervisor.shutdown(act.guest);
-        this.#ports.queue.after(1, answered, "done" as const);
-        return;
-      case "fence-disk":
-        this.#fenceDisk(act, answered);
-        return;
-      case "move":
-        this.#moves.set(
-          act.guest,
-          this.#ports.move(this.machine.node, act, (end) => this.#actEnded({ kind: "act-done", act, ...end })),
-        );
-        return;
-      case "cancel-move":
-        this.#moves.get(act.guest)?.cancel();
-        this.#ports.queue.after(1, answered, "done" as const);
-        return;
-      case "clear-autostart":
-        this.machine.autostart.delete(act.guest);
-        this.#ports.queue.after(1, answered, "done" as const);
-        return;
-    }
-  }
-
-  #start(act: Extract<Act, { kind: "start-paused" }>, answered: (answer: ActOutcome | "held") => void): void {
-    const { records, machine } = this;
-    const operation = act.restores === true ? "restore" : "start";
-    if (records === undefined) {
-      machine.hypervisor.call(operation, act.guest, false, answered);
-      return;
-    }
-    const started = (answer: ActOutcome | "held"): void => {
-      if (answer === "done") this.whenAwake(() => records.onStarted(act.guest, () => answered(answer)));
-      else answered(answer);
-    };
-    records.prepareStart(act, (reason) => {
-      if (reason === undefined) {
-        machine.hypervisor.call(operation, act.guest, false, started);
-        return;
-      }
-      this.#ports.say(machine.name, `does not start ${act.guest}: ${reason}`);
-      this.#ports.queue.after(1, () => this.#actEnded({ kind: "act-done", act, outcome: "failed", reason }), undefined);
-    });
-  }
-
   #actEnded(end: HostEvent): void {
     this.#looks.actEnded(() => this.handle(end));
     this.observe();
-  }
-
-  /** The operator's command reaches the storage, and fails where this host does not. */
-  #fenceDisk(act: Extract<Act, { kind: "fence-disk" }>, answered: (answer: ActOutcome) => void): void {
-    const { queue, random } = this.#ports;
-    queue.after(
-      random.between(50, 1_000),
-      () => {
-        const reached = this.machine.storage.lostMs === undefined;
-        if (reached) this.#ports.fenceDisk(act.host, act.guest);
-        answered(reached ? "done" : "failed");
-      },
-      undefined,
-    );
-  }
-
-  #resume(act: Extract<Act, { kind: "resume" }>, answered: (answer: ActOutcome | "held") => void): void {
-    const denied = this.#ports.flaws.deniesResume === true;
-    const isBegun = !this.#tooLate(act.notAfter);
-    if (isBegun) this.machine.hypervisor.call("resume", act.guest, false, denied ? () => {} : answered);
-    if (!isBegun || denied) this.#ports.queue.after(0, answered, "too-late" as const);
-  }
-
-  #tooLate(notAfter: Deadline): boolean {
-    return this.#ports.flaws.ignoresNotAfter !== true && eitherPassed(notAfter, this.machine.now());
   }
 
   #scheduleWake(nextWakeMs: number): void {
@@ -430,15 +333,3 @@ export class AgentProcess {
     });
   }
 }
-
-const actWords: Readonly<Record<Act["kind"], string>> = {
-  "start-paused": "starts (paused)",
-  resume: "resumes",
-  move: "moves",
-  "cancel-move": "calls off the move of",
-  suspend: "suspends",
-  shutdown: "asks to stop",
-  destroy: "destroys",
-  "fence-disk": "fences the disk of",
-  "clear-autostart": "clears autostart of",
-};
