@@ -9,7 +9,7 @@ const reportMs = 60_000;
 
 type Context = Pick<HostContext, "home" | "clock" | "eventLog" | "ownership">;
 
-/** Reports stalls of the event loop that last a quarter of the lease: they alone can cost the lease. */
+/** Reports stalls of the event loop that last a quarter of the lease: where the lease thread reaches no quorum, they can cost the lease. */
 export class LagMonitor implements Service {
   readonly #context: Context;
   readonly #lag: LoopLag;

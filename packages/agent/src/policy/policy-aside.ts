@@ -1,5 +1,5 @@
 /**
- * A policy may take its time: commands that wait for something, lists that multiply. The agent's thread keeps the leases of guests meanwhile, so
+ * A policy may take its time: commands that wait for something, lists that multiply. The agent's main thread must run the protocol meanwhile, so
  * there it evaluates only what is done at once, and leaves the rest to a thread that exists for that one evaluation.
  */
 import type { HostFacts, PolicyWorld } from "@berth/policy";
