@@ -138,6 +138,8 @@ export class PeerPaths {
       return false;
     }
     if (isSettled && link.connection.direction === "outbound") this.#maintain(link, wantsStandbys, nowMs);
+    // Only the side that dialled the link refreshes these states: on the other, one left from an earlier link would stay lost.
+    else if (isSettled && this.#remote.retain([])) this.#isReportDue = true;
     if (this.#isReportDue && link.hello !== undefined) this.#report(link);
     return link.hello !== undefined && this.#standbys.isLinkBypassed(nowMs);
   }
