@@ -29,7 +29,7 @@ describe("by hand on the wrong host", () => {
     await fleet?.stop();
   });
 
-  it("a start is refused by the hook with a sentence that names the owner; without the hook it is suspended", async () => {
+  it("a start is refused by the hook with a sentence that names the owner; without the hook the copy is destroyed", async () => {
     const owner = await fleet.ownerOf("g1");
     const wrong = anotherThan(owner);
     const refused = await Incident.begin(fleet, `start by hand on ${wrong.name}, hook there`);
@@ -44,9 +44,12 @@ describe("by hand on the wrong host", () => {
     await wrong.libvirtd.stopDaemon();
     await wrong.libvirtd.startDaemon();
     const bare = await Incident.begin(fleet, `start by hand on ${wrong.name}, no hook there`);
-    await wrong.createByHand(fleet.xmlOf("g1"));
+    const logged = wrong.daemon("agent").log().length;
+    // An agent that lists its guests during the start destroys the copy at once, and virsh fails.
+    await wrong.createByHand(fleet.xmlOf("g1")).catch(() => undefined);
     bare.fault();
-    await bare.finish({ undisturbed: ["g1"], on: [owner.name], ended: [`g1 on ${wrong.name}`], overlapMaxMs: 3_000 });
+    await expect.poll(() => wrong.daemon("agent").log().slice(logged)).toContain("GUEST_DESTROYED");
+    await bare.finish({ undisturbed: ["g1"], on: [owner.name], mayEnd: [`g1 on ${wrong.name}`], overlapMaxMs: 3_000 });
     wrong.setHook(true);
   });
 

@@ -99,14 +99,28 @@ function status(hostId: string, isUp = true): MemberStatus {
   return { member, state: isUp ? "up" : "down", ...rest };
 }
 
-/** Looks on all hosts until they follow these numbers. */
+function tickAll(): void {
+  for (const [host, keeper] of keepers) if (!away.has(host)) keeper.tick();
+}
+
+/** Ticks all hosts until they follow these numbers. */
 async function follows(...numbers: readonly (number | undefined)[]): Promise<void> {
   await expect
     .poll(() => {
-      for (const [host, keeper] of keepers) if (!away.has(host)) keeper.tick();
+      tickAll();
       return hosts.map((host) => readFollowed(stateDir(host))?.number);
     })
     .toEqual(numbers);
+}
+
+/** A host asks for a newer policy once a second at most, and only a later tick makes up for a question that it left out. */
+async function receives(host: Name, number: number): Promise<void> {
+  await expect
+    .poll(() => {
+      tickAll();
+      return standing(host)?.newest;
+    })
+    .toBe(number);
 }
 
 function packed(guest: string) {
@@ -141,7 +155,7 @@ describe("a pushed policy", () => {
     const content = packed("web1");
     await pushPolicy(stateDir("h1"), ada, () => ({ ...content, first: "h2" }));
     await follows(undefined, 1, undefined);
-    await expect.poll(() => standing("h3")?.newest).toBe(1);
+    await receives("h3", 1);
     await pushPolicy(stateDir("h1"), ada, () => ({ ...content, number: 1 }));
     await follows(1, 1, 1);
   });
@@ -179,7 +193,7 @@ describe("a pushed policy", () => {
     await follows(1, 2, 1);
     await pushPolicy(stateDir("h1"), ada, () => ({ ...packed("web3"), first: "h3" }));
     await follows(1, 2, 3);
-    await expect.poll(() => standing("h2")?.newest).toBe(3);
+    await receives("h2", 3);
     keepers.get("h2")?.tick();
     await keepers.get("h2")?.stop();
     expect(standing("h2")?.inForce).toBe(2);
