@@ -63,9 +63,12 @@ export class CollectionOracle {
     if (holder !== undefined) return claim?.runId.split("\t", 1)[0] === run ? `${holder} holds it` : undefined;
     if (owner !== null && inc > claims.fencedInc(owner)) return `${owner} owns it`;
     if (hasData(name) && runId.includes("\t#")) return "its data exists";
-    const keeper = machines.find(
-      ({ hypervisor }) => hypervisor.saved.has(name) || hypervisor.processes.get(name)?.handMade === false,
-    );
+    const keeper = machines.find((machine) => {
+      const { saved, processes } = machine.hypervisor;
+      // Of two machines with one identity, only one is asked.
+      const isCloned = machines.some((other) => other !== machine && other.identity === machine.identity);
+      return !isCloned && (saved.has(name) || processes.get(name)?.handMade === false);
+    });
     return keeper && `${keeper.name} has its memory`;
   }
 }
