@@ -2,9 +2,10 @@
  * What the fleet's part of the bench measures, one case after the other. A case yields everything it has so far whenever
  * it has more, so that what was measured before a failure or the end of its time is kept.
  */
+import { installReleasedCheckout, releases } from "../support/released-checkout.ts";
 import type { Target } from "./figures.ts";
 import { claimMs, measureClaims } from "./fleet-claim.ts";
-import { measureDuplicate, measureFailover, measureIsolation } from "./fleet-failover.ts";
+import { compareFailover, measureDuplicate, measureFailover, measureIsolation } from "./fleet-failover.ts";
 import { type FleetFigure, middle } from "./fleet-figures.ts";
 import { type IdleCase, type IdleCost, measureAsking, measureGrowth, measureIdle } from "./fleet-idle.ts";
 import { install, type Peer, peers } from "./fleet-peers.ts";
@@ -51,6 +52,7 @@ export const fleetCases: readonly FleetCase[] = [
   { name: "duplicate", limitSeconds: 240, measure: duplicateCase },
   failoverCase("lan"),
   failoverCase("fast"),
+  { name: "failover-release", limitSeconds: 600, measure: releaseCase },
   { name: "isolated", limitSeconds: 300, measure: isolationCase },
   ...idleSizes.slice(0, 1).map(idleCase),
   sizedCase("growth", 31, 1000, measureGrowth),
@@ -140,6 +142,22 @@ function failoverCase(profile: "lan" | "fast"): FleetCase {
       }
     },
   };
+}
+
+/** Medians of two runs of one program differ by about as much. */
+const noise = 1.03;
+
+async function* releaseCase({ quick }: CaseInit): AsyncGenerator<CaseResult> {
+  const name = `release ${releases.latest.slice(0, 7)}`;
+  for await (const { current, other } of compareFailover(installReleasedCheckout(releases.latest), quick ? 1 : 7)) {
+    yield {
+      figures: [
+        { group: "release", program: "berth", ms: current },
+        { group: "release", program: name, ms: other },
+      ],
+      targets: [{ what: "failover", limit: noise, seen: middle(current) / middle(other), unit: `x ${name}` }],
+    };
+  }
 }
 
 function peerCase(peer: Peer): FleetCase {

@@ -17,26 +17,56 @@ export interface FailoverTimes {
   readonly startsAlone: readonly number[];
 }
 
+const guests = ["web1", "web2", "db1"];
+
 /** Cuts the power of the host that executes a guest, `runs` times; each host is booted again afterwards. Yields after each run. */
 export async function* measureFailover(profile: "fast" | "lan", runs: number): AsyncGenerator<FailoverTimes> {
-  const guests = ["web1", "web2", "db1"];
   await using fleet = await Fleet.start({ profile, guests: guests.map((name) => ({ name })) });
   await fleet.settled(guests, { withinMs: 60_000 });
   const startsAlone = await timeStarts(await fleet.ownerOf("web1"), "web1");
   const takeovers: number[] = [];
-  for (let round = 0; round < runs; round += 1) {
-    await fleet.until("every voter is past its quarantine", () => isWhole(fleet), { withinMs: 60_000 });
-    const victim = await fleet.ownerOf("web1");
-    const cutMs = await victim.powerCut();
-    const isElsewhere = (record: RunRecord) => executingOn(record, "web1").some((host) => host !== victim.name);
-    const record = await fleet.until("web1 executes elsewhere", isElsewhere, { withinMs: 60_000 });
-    const first = record.spans.filter(({ guest, host, open }) => guest === "web1" && host !== victim.name && open);
-    takeovers.push(Math.min(...first.map(({ fromMs }) => fromMs)) - cutMs);
-    await victim.boot();
-    await fleet.calm(guests, 60_000);
+  for (let run = 0; run < runs; run += 1) {
+    takeovers.push(await timeFailover(fleet, (run + 0.5) / runs));
     const { spans } = await fleet.recorder.look();
     yield { takeovers, startsAlone, overlapMs: overlapsOf(spans).reduce((sum, { ms }) => sum + ms, 0) };
   }
+}
+
+/** The same power cuts in a fleet of this checkout and in one of another, in turns. Yields after each pair. */
+export async function* compareFailover(
+  checkout: string,
+  runs: number,
+): AsyncGenerator<Readonly<Record<"current" | "other", readonly number[]>>> {
+  const init = { profile: "lan", guests: guests.map((name) => ({ name })) } as const;
+  await using current = await Fleet.start(init);
+  await using other = await Fleet.start({ ...init, checkout });
+  for (const fleet of [current, other]) await fleet.calm(guests, 60_000);
+  const times = { current: [] as number[], other: [] as number[] };
+  for (let run = 0; run < runs; run += 1) {
+    times.current.push(await timeFailover(current, (run + 0.5) / runs));
+    times.other.push(await timeFailover(other, (run + 0.5) / runs));
+    yield times;
+  }
+}
+
+/**
+ * Leases are renewed on whole periods of the wall clock, so a cut that simply follows the previous failover always falls into the same part
+ * of the period. That would shift the result by up to half a period.
+ *
+ * @param phase where in the renewal period the power is cut, from 0 to 1
+ */
+async function timeFailover(fleet: Fleet, phase: number): Promise<number> {
+  await fleet.until("every voter is past its quarantine", () => isWhole(fleet), { withinMs: 60_000 });
+  const victim = await fleet.ownerOf("web1");
+  const { renewMs } = fleet.profile;
+  await fleet.pass(((1 + phase) * renewMs - (Date.now() % renewMs)) % renewMs);
+  const cutMs = await victim.powerCut();
+  const isElsewhere = (record: RunRecord) => executingOn(record, "web1").some((host) => host !== victim.name);
+  const record = await fleet.until("web1 executes elsewhere", isElsewhere, { withinMs: 60_000 });
+  const first = record.spans.filter(({ guest, host, open }) => guest === "web1" && host !== victim.name && open);
+  await victim.boot();
+  await fleet.calm(guests, 60_000);
+  return Math.min(...first.map(({ fromMs }) => fromMs)) - cutMs;
 }
 
 /** Starts a twin of the guest under another name and without Berth's hook in the way, and destroys it, five times. */
@@ -67,8 +97,7 @@ export interface IsolationTimes {
 
 /** Cuts the owner of a guest off from the other hosts, `runs` times each for one with a shared disk and one without. Yields after each pair. */
 export async function* measureIsolation(profile: "fast" | "lan", runs: number): AsyncGenerator<IsolationTimes> {
-  const guests = [{ name: "db1", disk: "locked" }, { name: "web1" }] as const;
-  await using fleet = await Fleet.start({ profile, guests });
+  await using fleet = await Fleet.start({ profile, guests: [{ name: "db1", disk: "locked" }, { name: "web1" }] });
   const times = { withDisk: [] as number[], without: [] as number[] };
   for (let round = 0; round < runs; round += 1) {
     times.withDisk.push(await isolate(fleet, "db1"));

@@ -3,7 +3,7 @@ import { isMet, type Target } from "./figures.ts";
 import { markdown } from "./markdown.ts";
 
 /** What is compared with what. */
-export type FigureGroup = "failover" | "start" | "isolated" | "claim" | "duplicate";
+export type FigureGroup = "failover" | "release" | "start" | "isolated" | "claim" | "duplicate";
 
 /** One program's times for one thing. */
 export interface FleetFigure {
@@ -14,6 +14,7 @@ export interface FleetFigure {
 
 const titles: Readonly<Record<FigureGroup, string>> = {
   failover: "power cut to takeover",
+  release: "the same, in turns with the last release",
   start: "start of one such guest, without Berth",
   isolated: "owner cut off from its peers, not from the storage",
   claim: "durable at a majority",

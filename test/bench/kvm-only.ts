@@ -1,12 +1,12 @@
 /** What a host with nothing but KVM pays for the other hypervisors: this checkout beside the release that had no adapters for them. */
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { existsSync, readFileSync, writeFileSync } from "node:fs";
+import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { fleetPolicy } from "../../packages/agent/test/fleet-policy.ts";
 import { startLibvirtd } from "../support/libvirtd.ts";
-import { installReleasedCheckout, releasedCheckout } from "../support/released-checkout.ts";
+import { installReleasedCheckout } from "../support/released-checkout.ts";
 import { tinyGuestXml } from "../support/tiny-guest.ts";
 import type { Figure, Target } from "./figures.ts";
 import { measureInTurns, type Program } from "./process.ts";
@@ -20,7 +20,7 @@ export async function measureKvmOnly(
   folder: string,
   runs: number,
 ): Promise<{ readonly figures: readonly Figure[]; readonly targets: readonly Target[] }> {
-  if (!existsSync(releasedCheckout)) installReleasedCheckout();
+  const releasedCheckout = installReleasedCheckout();
   const policy = join(folder, "kvm-only.cf");
   const names = Array.from({ length: guests }, (_, index) => `guest-${index}`);
   const lines = names.map((name) => ({

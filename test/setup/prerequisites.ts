@@ -48,7 +48,7 @@ const table = {
   faketime: { packages: { libfaketime: faketimeLibrary } },
   "first-release": {
     obstacle: releasedCommitProblem,
-    download: { path: () => releasedCheckout, fetch: installReleasedCheckout },
+    download: { path: () => releasedCheckout, fetch: () => void installReleasedCheckout() },
   },
   fuse: {
     obstacle: () => (existsSync("/dev/fuse") ? undefined : "there is no /dev/fuse"),

@@ -1,29 +1,40 @@
-/** The first release, as a checkout of its own beside this one. */
+/** Released versions, each as a checkout of its own beside this one. */
 import { execFileSync, spawnSync } from "node:child_process";
-import { mkdtempSync, renameSync, rmSync } from "node:fs";
+import { existsSync, mkdtempSync, renameSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 
 const checkout = fileURLToPath(new URL("../..", import.meta.url));
-const released = "26da7e084d488f104e926d78c9a569aaefce6604";
 
-/** Its directory, once `npm run test:setup -- upgrade` has installed it. */
-export const releasedCheckout = join(tmpdir(), `berth-released-${released.slice(0, 10)}-${process.getuid?.()}`);
+export const releases = {
+  first: "26da7e084d488f104e926d78c9a569aaefce6604",
+  latest: "500fbbe4637b3fed58c432c0df14d2ee9e552cd8",
+} as const;
+
+const directoryOf = (commit: string) => join(tmpdir(), `berth-released-${commit.slice(0, 10)}-${process.getuid?.()}`);
+
+/** The first release's directory, once `npm run test:setup -- upgrade` has installed it. */
+export const releasedCheckout = directoryOf(releases.first);
 
 export function releasedCommitProblem(): string | undefined {
-  const { status } = spawnSync("git", ["-C", checkout, "cat-file", "-e", `${released}^{commit}`]);
-  return status === 0 ? undefined : `needs git and the history back to ${released.slice(0, 7)} (git fetch --unshallow)`;
+  const { first } = releases;
+  const { status } = spawnSync("git", ["-C", checkout, "cat-file", "-e", `${first}^{commit}`]);
+  return status === 0 ? undefined : `needs git and the history back to ${first.slice(0, 7)} (git fetch --unshallow)`;
 }
 
-export function installReleasedCheckout(): void {
+/** Installs it unless it is there. @returns its directory */
+export function installReleasedCheckout(commit: string = releases.first): string {
+  const directory = directoryOf(commit);
+  if (existsSync(directory)) return directory;
   const draft = mkdtempSync(join(tmpdir(), "berth-released-"));
   try {
-    const archive = execFileSync("git", ["-C", checkout, "archive", released], { maxBuffer: 1 << 28 });
+    const archive = execFileSync("git", ["-C", checkout, "archive", commit], { maxBuffer: 1 << 28 });
     execFileSync("tar", ["-x", "-C", draft], { input: archive });
     execFileSync("npm", ["ci", "--omit=dev", "--prefer-offline", "--no-audit", "--no-fund"], { cwd: draft });
-    renameSync(draft, releasedCheckout);
+    renameSync(draft, directory);
   } finally {
     rmSync(draft, { recursive: true, force: true });
   }
+  return directory;
 }

@@ -44,6 +44,8 @@ export interface FleetInit {
   readonly containers?: boolean;
   /** Starts dead-men and agents; else only the hosts. @default true */
   readonly berth?: boolean;
+  /** The checkout whose daemons and hook the hosts run. @default this one */
+  readonly checkout?: string;
 }
 
 const prefix = "berth-fleet-";
@@ -88,6 +90,7 @@ export class Fleet {
         hostUuid: randomUUID(),
         containers,
         qemuSettings,
+        checkout: init.checkout,
       });
     });
     const profile = profiles[init.profile ?? "fast"];
