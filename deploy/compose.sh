@@ -4,14 +4,14 @@
 #   deploy/compose.sh up [--witness] [--no-build]
 #                                      build, start, and wait until the fleet has three voters (--witness: h1, h2 and the witness w)
 #   deploy/compose.sh watch [--once]   where each guest runs, node by node, every two seconds
-#   deploy/compose.sh partition NODE   pull its cable
+#   deploy/compose.sh partition NODE   disconnect it from the network
 #   deploy/compose.sh kill NODE        cut its power
-#   deploy/compose.sh heal             plug every cable in again and power every node on
+#   deploy/compose.sh heal             reconnect and power on every node
 #   deploy/compose.sh exec NODE ...    run a command there, such as: berth status
 #   deploy/compose.sh logs [NODE]
-#   deploy/compose.sh down             take everything away, the fleet's state included
-#   deploy/compose.sh build            make or refresh the nodes' image, which up does too
-#   deploy/compose.sh base             make the base image debian:12-slim on a machine that cannot pull one
+#   deploy/compose.sh down             remove everything, including the fleet's state
+#   deploy/compose.sh build            build the node image (up also does this)
+#   deploy/compose.sh base             build the base image debian:12-slim on a machine that cannot pull one
 #
 # Two fleets side by side need COMPOSE_PROJECT_NAME and BERTH_NET (such as 10.79.0) to differ.
 set -euo pipefail
@@ -36,7 +36,7 @@ container() {
 existing() {
   local id
   id=$(container "${1:?name a node}")
-  [ -n "$id" ] || { say "there is no node $1: deploy/compose.sh up starts h1, h2 and h3"; exit 4; }
+  [ -n "$id" ] || { say "node $1 does not exist: deploy/compose.sh up starts h1, h2 and h3"; exit 4; }
   echo "$id"
 }
 is_running() { [ "$(docker inspect -f '{{.State.Running}}' "$1")" = true ]; }
@@ -68,7 +68,7 @@ up() {
       docker exec "$(container "$node")" berth status -o json 2> /dev/null | grep -q '"voters_total": 3' && continue 2
       sleep 0.5
     done
-    say "$node does not answer, or does not know of three voters: deploy/compose.sh logs $node"
+    say "$node is not responding, or does not report three voters: see deploy/compose.sh logs $node"
     exit 1
   done
   watch_once
@@ -88,8 +88,8 @@ watch_once() {
   for node in $nodes; do
     id=$(container "$node")
     [ -n "$id" ] || continue
-    if ! is_running "$id"; then echo "$node  no power"; continue; fi
-    cable=; is_plugged "$id" || cable="cable pulled  "
+    if ! is_running "$id"; then echo "$node  powered off"; continue; fi
+    cable=; is_plugged "$id" || cable="disconnected  "
     guests=$(docker exec "$id" virsh -q -c qemu:///system list --all 2>/dev/null | awk '{ n = $2; $1 = $2 = ""; sub(/^ +/, ""); printf "%s: %s  ", n, $0 }' || true)
     echo "$node  $cable${guests:-no guest}"
   done

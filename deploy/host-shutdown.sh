@@ -38,7 +38,7 @@ leave() {
 switch_off() {
   virsh -q -c "$1" list --name 2> /dev/null | while read -r guest; do
     [ -n "$guest" ] && grep -qF "\"$guest\"" "$state/owned-guests" || continue
-    echo "host-shutdown: $guest is switched off"
+    echo "host-shutdown: powering off $guest, which was not moved to another host"
     virsh -q -c "$1" destroy ${2:-} "$guest"
   done
 }

@@ -34,7 +34,7 @@ try_release() {
 # One that does not run must never become the one in use.
 refuse_release() {
   rm -rf "$1"
-  fail "this release does not run here: nothing was changed"
+  fail "this release failed to run on this host (see above): nothing was changed"
   exit 3
 }
 
@@ -80,15 +80,15 @@ restart_running() {
 
 leave_release() {
   logs="journalctl -u berth-dead-man -u berth-agent"
-  [ -n "$before" ] || { fail "Berth does not start: $logs"; exit 3; }
+  [ -n "$before" ] || { fail "Berth failed to start: see $logs"; exit 3; }
   failed=$(readlink "$current")
   point current "$before"
   point previous "$earlier"
   install_its_parts
-  restart_running || fail "$before does not start again either"
+  restart_running || fail "the previous release $before also failed to start: see $logs"
   end_restart_hold
   rm -rf "${releases:?}/$failed"
-  fail "$failed does not start ($logs): $before is in use again"
+  fail "release $failed failed to start and was rolled back to $before: see $logs"
   exit 3
 }
 
@@ -101,9 +101,9 @@ install_its_parts() {
 
 # Back to the release before, and with a second call forth again.
 go_back() {
-  [ -d "$root$releases/previous/" ] || { fail "there is no earlier release on this host"; exit 1; }
+  [ -d "$root$releases/previous/" ] || { fail "cannot roll back: no earlier release is installed on this host"; exit 1; }
   use_release "$(readlink "$root$releases/previous")"
   install_its_parts
   restart_both
-  say "$(readlink "$root$current") is in use"
+  say "release $(readlink "$root$current") is now active"
 }

@@ -6,13 +6,13 @@ is_in_fleet() { [ -e "$root/var/lib/berth/fleet.json" ]; }
 
 # Said before anything happens: a package manager asks no questions.
 tell_what_stays() {
-  say "Berth is taken away. Configuration and policy (/etc/berth) stay, and so does what makes this host a member of its fleet (/var/lib/berth)."
-  say "A purge (dpkg -P berth) takes both: this host's key and vote, and its policy."
+  say "Removing Berth. Configuration and policy (/etc/berth) are kept, as is this host's fleet state (/var/lib/berth)."
+  say "A purge (dpkg -P berth) deletes both, including this host's key and vote."
   if is_in_fleet; then
-    say "This host still belongs to a fleet. If it does not come back: berth fleet remove $(uname -n) on the host with the fleet key."
+    say "This host still belongs to a fleet. To remove it permanently, run on the host with the fleet key: berth fleet remove $(uname -n)"
   fi
   if [ -e "$root/var/lib/berth/fleet.key" ]; then
-    say "It has the fleet's key, without which no host can join or leave: copy /var/lib/berth/fleet.key before a purge."
+    say "This host has the fleet key, without which no host can join or leave: back up /var/lib/berth/fleet.key before a purge."
   fi
 }
 
@@ -21,9 +21,9 @@ refuse_owner() {
   [ -L "$root$current" ] && owns_guests || return 0
   [ "${1:-}" = --force ] && return 0
   fail "this host still owns guests: $(sed 's/.*\[\(.*\)\].*/\1/' "$owned")
-  berth drain --wait          hands them to other hosts
-  berth fleet leave           where this is the fleet's last host: they run on
-  $current/deploy/set-up.sh uninstall --force    switches them off here; other hosts start them"
+  berth drain --wait          moves them to other hosts
+  berth fleet leave           on the fleet's last host: leaves them running
+  $current/deploy/set-up.sh uninstall --force    powers them off here; they fail over to other hosts"
   exit 1
 }
 
@@ -38,7 +38,7 @@ living_guests() {
 switch_off_at() {
   for guest in $(living_guests "$1"); do
     left="$left $guest"
-    say "switches $guest off"
+    say "powering off $guest"
     virsh -q -c "$1" destroy ${2:-} "$guest" || true
   done
 }
@@ -55,7 +55,7 @@ switch_off() {
     [ -n "$left" ] || return 0
     sleep 1
   done
-  fail "${left# } cannot be switched off: the dead-man stays (systemctl status berth-dead-man)"
+  fail "could not power off ${left# }, so the dead-man keeps running: stop each with virsh destroy, then uninstall again"
   exit 1
 }
 
@@ -66,7 +66,7 @@ end_other_dead_man() {
   for _ in 1 2 3 4 5; do
     pid=$(sed -n 's/.*"pid":\([0-9]*\).*/\1/p' /run/berth/dead-man-heartbeat 2> /dev/null || true)
     if [ -n "$pid" ] && [ "$pid" != "$unit_pid" ] && grep -qs dead-man "/proc/$pid/cmdline"; then
-      say "ends a dead-man that an agent had started (pid $pid)"
+      say "stopping a dead-man that was started outside systemd (pid $pid)"
       kill "$pid"
     fi
     sleep 0.1
@@ -80,7 +80,7 @@ uninstall_all() {
   if live; then
     # Without another host in the fleet there is none that could start them too.
     if owns_guests && "$current/packages/cli/bin/berth.js" fleet leave --operator set-up 2> /dev/null; then
-      say "this was the last host of its fleet: its guests run on"
+      say "this was the last host of its fleet: its guests keep running"
     fi
     # No agent follows, so this one takes no long lease for a restart.
     [ ! -d /run/berth ] || touch /run/berth/final-stop

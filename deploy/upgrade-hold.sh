@@ -33,12 +33,12 @@ hold_for_restart() {
     [ -z "$without" ] || subject=fleet
     [ -z "$without" ] || [ -z "$(seconds_held "$1")" ] || return 0
     if [ -z "$without" ] || ! said=$(take_hold "$1" $hold_seconds); then
-      say "no hold for the restart, so guests may pause if it is slow: $said"
+      say "could not set a hold, so guests may pause if the restart is slow: $said"
       return 0
     fi
   fi
   is_held=yes
-  say "holds $subject during the restart"
+  say "holding $subject during the restart"
 }
 
 end_restart_hold() {
@@ -51,5 +51,5 @@ end_restart_hold() {
     if take_hold current 30 > /dev/null && berth_of current hold "$subject" --end --operator set-up; then return 0; fi
     sleep 1
   done
-  say "the hold of $subject ends by itself within $hold_seconds s"
+  say "could not end the hold on $subject: it expires within $hold_seconds s"
 }

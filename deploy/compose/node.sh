@@ -39,7 +39,7 @@ CONF
 configure() {
   classes=
   if [ -r /dev/kvm ] && [ -w /dev/kvm ]; then classes=kvm_here; elif [ -z "${BERTH_WITNESS:-}" ]; then
-    say "no /dev/kvm here: QEMU emulates the guests' processors"
+    say "/dev/kvm is not available: QEMU emulates the guests' CPUs"
   fi
   printf 'classes: [%s]\n' "$classes" > /etc/berth/conf.d/node.yaml
 }
@@ -56,16 +56,16 @@ found_or_join() {
       berth token create > "$tokens/.$other"
       mv "$tokens/.$other" "$tokens/$other.token"
     done
-    say "founded; tokens for $BERTH_FOUNDS"
+    say "fleet created; wrote tokens for $BERTH_FOUNDS"
     return
   fi
-  say "waiting for a token"
+  say "waiting for a join token"
   until [ -s "$tokens/$name.token" ]; do sleep 0.2; done
   until berth fleet join - --listen "$listen" ${BERTH_WITNESS:+--witness} < "$tokens/$name.token"; do
     # The founder's agent may not listen yet.
     sleep 1
   done
-  say "joined"
+  say "joined the fleet"
 }
 
 # keep NAME COMMAND...: as Restart=always
@@ -73,13 +73,13 @@ keep() {
   what=$1; shift
   while :; do
     "$@" && status=0 || status=$?
-    say "$what ended with $status"
+    say "$what exited with status $status; restarting it"
     sleep 0.5
   done
 }
 
 stop() {
-  say "stops"
+  say "stopping"
   trap '' TERM INT
   # In order: the agent first, so that it can say farewell while all the rest still works.
   # The guests end with the container: no long lease for a restart.

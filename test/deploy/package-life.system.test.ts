@@ -136,7 +136,7 @@ describe("the Debian package on a host with systemd and running guests", () => {
     host.must(asReleased);
     host.must("berth hold guest/web1 --for 1h");
     await withSlowStart(() =>
-      undisturbed(() => expect(host.must("dpkg -i /share/second.deb")).toContain("holds fleet during the restart")),
+      undisturbed(() => expect(host.must("dpkg -i /share/second.deb")).toContain("holding fleet during the restart")),
     );
     expect(host.must("berth hold -o name")).toBe("guest/web1\n");
     expect(leaseSeconds()).toBeLessThanOrEqual(leaseOfProfile);
@@ -149,7 +149,7 @@ describe("the Debian package on a host with systemd and running guests", () => {
       const before = release();
       await undisturbed(() => {
         const { status, output } = host.run(`dpkg -i /share/${name}.deb`);
-        expect(output).toMatch(name === "broken" ? /does not run here: nothing was changed/ : /is in use again/);
+        expect(output).toMatch(name === "broken" ? /failed to run .*: nothing was changed/ : /was rolled back/);
         expect(status).toBe(1);
       });
       expect(release()).toBe(before);
@@ -174,7 +174,7 @@ describe("the Debian package on a host with systemd and running guests", () => {
     expect(refused).toMatchObject({ status: 1, output: expect.stringMatching(/"web1"[\s\S]*berth fleet leave/) });
     const before = processes();
     host.must("berth fleet leave --operator test");
-    expect(host.must("dpkg -r berth")).toMatch(/policy \(\/etc\/berth\) stay[\s\S]*A purge/);
+    expect(host.must("dpkg -r berth")).toMatch(/policy \(\/etc\/berth\) are kept[\s\S]*A purge/);
     await executing();
     expect(processes()).toEqual(before);
     expect(host.run("pgrep -f 'berth.js (agent|dead-man)'").output).toBe("");
@@ -187,9 +187,9 @@ describe("the Debian package on a host with systemd and running guests", () => {
     await expect.poll(() => host.run("virsh domstate web1").output, patient).toContain("running");
     const witness = "--witness --host w --state-dir /var/lib/witness --listen /ip4/127.0.0.2/tcp/7946";
     host.must(`berth fleet join $(cat /run/token) ${witness}`);
-    expect(host.must("/usr/lib/berth/current/deploy/set-up.sh uninstall --force")).toContain("switches web1 off");
+    expect(host.must("/usr/lib/berth/current/deploy/set-up.sh uninstall --force")).toContain("powering off web1");
     expect(host.must("virsh list --name")).toBe("stray\n\n");
-    expect(host.must("dpkg -P berth")).toContain("removes /var/lib/berth");
+    expect(host.must("dpkg -P berth")).toContain("removing /var/lib/berth");
     expect(host.must("ls -d /etc/berth /var/lib/berth /run/berth /usr/lib/berth 2> /dev/null || true")).toBe("");
   }, 300_000);
 });

@@ -61,7 +61,7 @@ describe("deploy/set-up.sh", () => {
     writeFileSync(join(root, "/etc/berth/config.yaml"), "classes: [rack_b]\n");
     const { status, output } = setUp();
     expect(status).toBe(0);
-    expect(output).not.toMatch(/^(wrote|made)/m);
+    expect(output).not.toMatch(/^(wrote|created)/m);
     expect(read("/etc/berth/config.yaml")).toBe("classes: [rack_b]\n");
   });
 
@@ -77,7 +77,7 @@ describe("deploy/set-up.sh", () => {
     expect(read(hookAlone)).toContain(`berth="${launcher}"`);
     write(hookAlone, "#!/bin/sh\nexit 0\n");
     const { status, output } = setUp({ BERTH_LIBVIRT_VERSION: "6.4.0" });
-    expect({ status, output }).toMatchObject({ status: 1, output: expect.stringContaining("is not ours") });
+    expect({ status, output }).toMatchObject({ status: 1, output: expect.stringContaining("was not installed by Berth") });
     expect(read(hookAlone)).toBe("#!/bin/sh\nexit 0\n");
   });
 

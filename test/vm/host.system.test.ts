@@ -44,7 +44,7 @@ describe("a Debian host", { timeout: minutes(60) }, () => {
     await host.must("rmmod i6300esb && modprobe i6300esb");
     expect(await host.must("dpkg -i /var/tmp/berth.deb")).toContain("berth fleet init");
     const again = await host.must("/usr/lib/berth/package/deploy/set-up.sh");
-    expect(again).not.toMatch(/^(wrote|made|linked)|[Ff]ailed/m);
+    expect(again).not.toMatch(/^(wrote|created|linked)|[Ff]ailed/m);
     expect(await show("berth-agent", "ActiveState")).toBe("inactive");
   });
 

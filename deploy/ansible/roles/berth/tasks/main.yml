@@ -1,4 +1,4 @@
-- name: Name the package
+- name: Check that berth_package is set
   ansible.builtin.assert:
     that: berth_package | length > 0
     fail_msg: "Set berth_package to the file that deploy/deb.sh has built."
@@ -25,7 +25,7 @@
   when: berth_config | length > 0
 
 # Both read it when they start. Guests run on, and where neither runs yet, nothing happens.
-- name: Take a changed configuration into use
+- name: Restart Berth to apply the configuration
   ansible.builtin.command:
     cmd: systemctl try-restart {{ item }}
   loop: [berth-dead-man.service, berth-agent.service]
@@ -40,18 +40,18 @@
     directory_mode: "0755"
   when: berth_policy | length > 0
 
-- name: Found the fleet
+- name: Create the fleet
   ansible.builtin.command:
     cmd: berth fleet init --profile {{ berth_profile }}
     creates: /var/lib/berth/fleet.json
   when: inventory_hostname == berth_founder
 
-- name: See whether this host belongs to a fleet
+- name: Check whether this host belongs to a fleet
   ansible.builtin.stat:
     path: /var/lib/berth/fleet.json
   register: berth_fleet
 
-- name: Invite this host
+- name: Create a join token
   ansible.builtin.command:
     cmd: berth token create --ttl 10m
   delegate_to: "{{ berth_founder }}"
