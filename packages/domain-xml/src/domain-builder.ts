@@ -56,7 +56,7 @@ export function buildDomain(request: BuildRequest): BuildResult {
     return { ok: true, domain: builtMachine(request), warnings: buildWarnings(request, "vmware") };
   const types = buildable[request.type];
   if (types === undefined) {
-    const message = `A guest of type ${request.type} cannot be built from resources alone; state its XML with env_spec.`;
+    const message = `A guest of type ${request.type} cannot be built from resources alone; provide its XML with env_spec.`;
     return { ok: false, code: "NEEDS_SPEC", message };
   }
   for (const type of types) {

@@ -61,7 +61,7 @@ export function checkSpec(
 /** libvirt makes file names of it, and lets `..` lead out of its folders. */
 function promiserMistakes({ name, type, position }: EnvironmentPromise): Diagnostic[] {
   if (type === "xen" && name === "Domain-0") {
-    const message = '"Domain-0" is the host itself, and no guest of it.';
+    const message = '"Domain-0" is the host itself, not a guest.';
     return [{ severity: "error", code: "PROMISER_NAME_UNUSABLE", message, position }];
   }
   if (name !== "" && name !== "." && name !== ".." && !/[/\n]/.test(name)) return [];
@@ -106,7 +106,7 @@ function nameMistakes(promiser: string, root: XmlElement): SpecMistake[] {
   if (name === promiser) return [];
   const isAlike = name.normalize("NFC") === promiser.normalize("NFC");
   const message = isAlike
-    ? `The XML names "${name}", which looks like the promise's "${promiser}" and is not the same: its letters are composed in another way (ä as one character, or as a and two dots). Copy the name.`
+    ? `The XML names "${name}", which looks like the promise's "${promiser}" and is not the same: they differ in Unicode normalization (ä as one character, or as a and a combining mark). Copy the name from one to the other.`
     : `The XML names "${name}", but the promise is about "${promiser}".`;
   return [error("SPEC_NAME_DIFFERS", message, element, `<name>${promiser}</name>`)];
 }
@@ -123,8 +123,8 @@ function typeMistakes(type: GuestType, root: XmlElement): SpecMistake[] {
   const accepted = domainTypesOf[type];
   if (stated !== undefined && accepted.includes(stated)) return [];
   const hint = `<domain type='${accepted[0]}'>`;
-  if (stated === undefined) return [error("SPEC_TYPE_MISSING", "<domain> states no type.", root, hint)];
-  const message = `<domain type='${stated}'> does not fit environment_type "${type}".`;
+  if (stated === undefined) return [error("SPEC_TYPE_MISSING", "<domain> has no type attribute.", root, hint)];
+  const message = `<domain type='${stated}'> does not match environment_type "${type}".`;
   return [error("SPEC_TYPE_DIFFERS", message, root, hint)];
 }
 

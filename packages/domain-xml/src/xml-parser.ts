@@ -53,9 +53,9 @@ export function parseDocument(text: string, onAside: AsideVisitor = () => {}): X
   const nodes = parseNodes(text);
   const roots = nodes.filter((node) => kindOf(node) === "element");
   const [root, second] = roots;
-  if (root === undefined) throw new XmlMistake("XML_EMPTY", "There is no XML here.", 0);
+  if (root === undefined) throw new XmlMistake("XML_EMPTY", "No XML element was found.", 0);
   if (second !== undefined) {
-    const message = `A second element follows <${nameOf(root)}>; one document has one.`;
+    const message = `A second element follows <${nameOf(root)}>; a document has only one root element.`;
     throw new XmlMistake("XML_SECOND_ROOT", message, startOf(second));
   }
   for (const node of nodes) if (node !== root) visitAside(node, onAside);
@@ -71,10 +71,10 @@ function guard(text: string): void {
   }
   const declaration = text.search(/<!(?:DOCTYPE|ENTITY|ELEMENT|ATTLIST|NOTATION)/i);
   if (declaration >= 0) {
-    const message = "A document type is not accepted: libvirt's XML needs none.";
+    const message = "A DOCTYPE is not allowed in libvirt XML; remove it.";
     throw new XmlMistake("XML_DOCUMENT_TYPE", message, declaration);
   }
-  if (/^[\s\ufeff]*$/.test(text)) throw new XmlMistake("XML_EMPTY", "There is no XML here.", 0);
+  if (/^[\s\ufeff]*$/.test(text)) throw new XmlMistake("XML_EMPTY", "No XML element was found.", 0);
 }
 
 function parseNodes(text: string): readonly RawNode[] {
@@ -95,7 +95,7 @@ function parseNodes(text: string): readonly RawNode[] {
 function asMistake(text: string, error: { msg: string; line: number; col?: number }): XmlMistake {
   const open = error.msg.includes("found") ? lastOpen(parseNodes(text)) : undefined;
   if (open !== undefined) return new XmlMistake("XML_MALFORMED", `<${nameOf(open)}> is never closed.`, startOf(open));
-  if (error.msg === "Start tag expected.") return new XmlMistake("XML_EMPTY", "There is no XML here.", 0);
+  if (error.msg === "Start tag expected.") return new XmlMistake("XML_EMPTY", "No XML element was found.", 0);
   const offset = offsetOf(text, error.line, error.col ?? 1);
   if (!error.msg.includes("'&'")) return new XmlMistake("XML_MALFORMED", error.msg, offset);
   return new XmlMistake("XML_BAD_ENTITY", '"&" must be written "&amp;".', text.indexOf("&", offset - 2));
@@ -112,7 +112,7 @@ function checkBehind(text: string, root: RawNode): void {
   const end = placeIn(root).endIndex ?? text.length;
   const rest = text.slice(end).replace(/<!--[\s\S]*?-->|<\?[\s\S]*?\?>/g, (aside) => " ".repeat(aside.length));
   const at = rest.search(/\S/);
-  if (at >= 0) throw new XmlMistake("XML_MALFORMED", `Text stands after </${nameOf(root)}>.`, end + at);
+  if (at >= 0) throw new XmlMistake("XML_MALFORMED", `Unexpected text after </${nameOf(root)}>.`, end + at);
 }
 
 /** What stands before an attribute's value, and before a text; the same, or its mirror image, stands behind. */

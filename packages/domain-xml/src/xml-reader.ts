@@ -33,7 +33,7 @@ export function parseXml(text: string): XmlParse {
 export function parseXmlWithPlaces(text: string): XmlParse {
   try {
     if (text.length > xmlLengthMax) {
-      const message = `The XML has ${text.length} characters; ${xmlLengthMax} are accepted.`;
+      const message = `The XML has ${text.length} characters; the limit is ${xmlLengthMax}.`;
       throw new XmlMistake("XML_TOO_LARGE", message, 0);
     }
     return { ok: true, root: parseDocument(text) };

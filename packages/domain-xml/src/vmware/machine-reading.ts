@@ -62,7 +62,7 @@ class MachineReader {
     for (const element of elementsOf(root)) this.#checkPart(element);
     const [memory, current] = [childNamed(root, "memory"), childNamed(root, "currentMemory")];
     if (memory !== undefined && current !== undefined && sizeKib(memory) !== sizeKib(current))
-      this.#lacks(current, "A guest of vSphere has all of its memory from the start.");
+      this.#lacks(current, "A vSphere guest cannot start with less than its maximum memory.");
     const devices = childNamed(root, "devices");
     const parts = devices === undefined ? [] : elementsOf(devices);
     const [uuid, vcpu] = [uuidElement(root), childNamed(root, "vcpu")];
@@ -85,16 +85,17 @@ class MachineReader {
 
   #checkPart(part: XmlElement): void {
     const isFixed = fixed[part.name];
-    if (isFixed === undefined && !known.has(part.name)) this.#lacks(part, `A guest of vSphere has no <${part.name}>.`);
-    else if (isFixed?.(part) === false) this.#lacks(part, `<${part.name}> of a guest of vSphere cannot be changed.`);
+    if (isFixed === undefined && !known.has(part.name))
+      this.#lacks(part, `A vSphere guest does not support <${part.name}>.`);
+    else if (isFixed?.(part) === false) this.#lacks(part, `<${part.name}> of a vSphere guest cannot be changed.`);
     if (part.name === "vcpu" && attributeOf(part, "current") !== undefined)
-      this.#lacks(part, "A guest of vSphere has no maximum of processors beside their number.", "<vcpu>2</vcpu>");
+      this.#lacks(part, "A vSphere guest cannot start with fewer than its maximum number of vCPUs.", "<vcpu>2</vcpu>");
     if (part.name === "os") this.#checkSystem(part);
     if (part.name !== "devices") return;
     for (const device of elementsOf(part)) {
       const parts = deviceParts[device.name];
       if (parts === undefined)
-        this.#lacks(device, `<${device.name}> is not given to a guest of vSphere by policy; add it there.`);
+        this.#lacks(device, `<${device.name}> cannot be added to a vSphere guest by policy; add it in vSphere.`);
       const others = parts === undefined ? [] : elementsOf(device).filter(({ name }) => !parts.includes(name));
       for (const other of others) this.#lacks(other, `<${other.name}> of a ${device.name} is set in vSphere.`);
     }
@@ -103,7 +104,7 @@ class MachineReader {
   #checkSystem(os: XmlElement): void {
     const type = childNamed(os, "type");
     if (type !== undefined && textOf(type) !== "hvm")
-      this.#lacks(type, "vSphere virtualises whole machines only.", "<type arch='x86_64'>hvm</type>");
+      this.#lacks(type, "vSphere supports full virtualization (hvm) only.", "<type arch='x86_64'>hvm</type>");
     for (const part of elementsOf(os)) {
       if (part.name !== "type") this.#lacks(part, `<${part.name}> of a guest is set in vSphere.`);
     }
@@ -127,7 +128,7 @@ class MachineReader {
     const name = attributeOf(target, "dev") ?? "";
     const bus = attributeOf(target, "bus") ?? (name.startsWith("hd") ? "ide" : "scsi");
     if ((kind !== "disk" && kind !== "cdrom") || (attributeOf(disk, "type") ?? "file") !== "file")
-      return this.#lacks(disk, "A disk of vSphere is a file in a datastore.", "<disk type='file' device='disk'>");
+      return this.#lacks(disk, "A vSphere disk must be a file in a datastore.", "<disk type='file' device='disk'>");
     const place = isOneOf(["scsi", "ide", "sata"] as const, bus) ? drivePlace(bus, name) : undefined;
     if (place === undefined) {
       const message = `vSphere has no drive "${name}" on bus "${bus}"; names are sda (scsi), hda (ide), sata0 (sata).`;
@@ -136,7 +137,7 @@ class MachineReader {
     const file = attributeOf(childNamed(disk, "source") ?? disk, "file");
     if (file === undefined && kind === "cdrom") return [{ bus: bus as DriveBus, ...place, kind }];
     if (file === undefined || !/^\[[^\]]+\] \S/.test(file)) {
-      const message = `"${file ?? ""}" names no file in a datastore.`;
+      const message = `"${file ?? ""}" is not a datastore path.`;
       const at = childNamed(disk, "source") ?? disk;
       return this.#lacks(at, message, "<source file='[datastore1] web1/web1.vmdk'/>");
     }
@@ -147,13 +148,16 @@ class MachineReader {
     const source = childNamed(card, "source") ?? card;
     const network = attributeOf(source, "bridge");
     if (attributeOf(card, "type") !== "bridge" || network === undefined) {
-      const message = "A card of vSphere is plugged into a port group.";
+      const message = "A vSphere NIC must be connected to a port group.";
       return this.#lacks(card, message, "<interface type='bridge'><source bridge='VM Network'/>");
     }
     const [modelElement, mac] = [childNamed(card, "model"), childrenNamed(card, "mac")[0]];
     const model = modelElement === undefined ? "vmxnet3" : (attributeOf(modelElement, "type") ?? "");
     if (!isOneOf(cardModels, model))
-      return this.#lacks(modelElement ?? card, `vSphere has no card "${model}", but ${cardModels.join(", ")}.`);
+      return this.#lacks(
+        modelElement ?? card,
+        `vSphere has no NIC model "${model}"; use one of ${cardModels.join(", ")}.`,
+      );
     const address = mac === undefined ? undefined : attributeOf(mac, "address")?.toLowerCase();
     return [{ model: model satisfies CardModel, network, ...(address === undefined ? {} : { mac: address }) }];
   }

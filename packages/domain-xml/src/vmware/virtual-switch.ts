@@ -39,11 +39,11 @@ export function readSwitch(root: XmlElement): {
     void mistakes.push(mistakeAt("SPEC_NOT_IN_VSPHERE", message, at, hint));
   for (const part of elementsOf(root)) {
     if (!["name", "uuid", "forward", "portgroup"].includes(part.name))
-      lacks(part, `A switch of vSphere has no <${part.name}>: it hands out no addresses.`);
+      lacks(part, `A vSphere switch does not support <${part.name}>: it does not assign addresses.`);
   }
   const forward = childNamed(root, "forward");
   if (forward !== undefined && attributeOf(forward, "mode") !== "bridge")
-    lacks(forward, "A switch of vSphere forwards frames and nothing else.", "<forward mode='bridge'>");
+    lacks(forward, "A vSphere switch supports only bridging.", "<forward mode='bridge'>");
   const virtualSwitch = {
     name: textOf(childNamed(root, "name") ?? newElement("name")),
     uplinks: (forward === undefined ? [] : childrenNamed(forward, "interface")).flatMap(
@@ -67,7 +67,7 @@ function vlanOf(group: XmlElement, lacks: (at: XmlElement, message: string, hint
   if (vlan === undefined) return 0;
   const id = Number(attributeOf(tags[0] ?? vlan, "id"));
   if (tags.length === 1 && Number.isInteger(id) && id > 0 && id < 4095) return id;
-  lacks(vlan, "A port group of vSphere has one VLAN from 1 to 4094.", "<vlan><tag id='7'/></vlan>");
+  lacks(vlan, "A vSphere port group must have one VLAN from 1 to 4094.", "<vlan><tag id='7'/></vlan>");
   return 0;
 }
 

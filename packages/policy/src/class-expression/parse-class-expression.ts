@@ -5,7 +5,7 @@
 import type { Diagnostic, SourcePosition } from "@berth/model";
 import type { ClassExpression } from "./class-expression.ts";
 
-/** Why a text is no class expression. */
+/** Why a text is not a class expression. */
 export interface ClassExpressionError {
   /** Starts with `CLASS_EXPRESSION_`. */
   readonly code: string;
@@ -68,7 +68,7 @@ class ClassExpressionParser {
   parse(): ClassExpression | undefined {
     this.#skipBlanks();
     if (this.#at === this.#text.length)
-      return this.#fail("EMPTY", "a class expression is missing here; any always holds", 0, 1, "any");
+      return this.#fail("EMPTY", "a class expression is missing here; use any to match every host", 0, 1, "any");
     const expression = this.#parseOr(0);
     if (expression === undefined) return undefined;
     if (this.#at < this.#text.length) return this.#failAfterOperand();
@@ -96,7 +96,7 @@ class ClassExpressionParser {
       const operator = this.#peek();
       if (operator !== "." && operator !== "&") return operands.length === 1 ? operand : { kind: "and", operands };
       if (operator === "&" && this.#text[this.#at + 1] === "&") {
-        return this.#fail("DOUBLE_AND", "&& is no operator; `and` is a single & or a full stop", this.#at, 2, "&");
+        return this.#fail("DOUBLE_AND", "&& is not an operator; write `&` or `.` for and", this.#at, 2, "&");
       }
       this.#at++;
       this.#skipBlanks();
@@ -108,7 +108,7 @@ class ClassExpressionParser {
     const start = this.#at++;
     this.#skipBlanks();
     if (this.#peek() === "!")
-      return this.#fail("DOUBLE_NOT", "!! is not possible; write no ! for `is set`, one ! for `is not set`", start, 2);
+      return this.#fail("DOUBLE_NOT", "!! is not allowed; write no ! for `is set`, one ! for `is not set`", start, 2);
     const operand = this.#parsePrimary(depth);
     return operand === undefined ? undefined : { kind: "not", operand };
   }
@@ -187,8 +187,8 @@ class ClassExpressionParser {
     const before = /[a-zA-Z0-9_]*$/.exec(this.#text.slice(Math.max(0, at - 64), at))?.[0] ?? "";
     const after = /^[^\s.|&!()]*/.exec(this.#text.slice(at, at + 64))?.[0] ?? "";
     if (found === ",")
-      return this.#fail("BAD_CHARACTER", "a comma is no operator; write `|` for or, `.` for and", at, 1, "|");
-    const message = `\`${found}\` cannot stand in a class name; names are letters, digits and _`;
+      return this.#fail("BAD_CHARACTER", "a comma is not an operator; write `|` for or, `.` for and", at, 1, "|");
+    const message = `\`${found}\` is not allowed in a class name; names are letters, digits and _`;
     const canonified = (before + after).replaceAll(/[^a-zA-Z0-9_]/g, "_");
     return this.#fail("BAD_CHARACTER", message, at, 1, canonified);
   }

@@ -182,7 +182,7 @@ function wordMeaning(place: PolicyPlace, known: PolicyKnowledge): Meaning | unde
 
 function functionMeaning(name: string, { absent }: PolicyFunction): string {
   const doc = functionDoc(name) ?? "";
-  return absent === undefined ? doc : `${doc} Not carried out here: ${absent}.`;
+  return absent === undefined ? doc : `${doc} Not implemented: ${absent}.`;
 }
 
 function valueShape(name: string, known: KnownAttribute): string {

@@ -30,7 +30,7 @@ export function heedAborts(name: string, position: SourcePosition, { state, outc
 function abortRun(name: string, position: SourcePosition, state: EvaluationState): void {
   if (state.isAborted) return;
   state.isAborted = true;
-  const message = `${name} holds and is one of abortclasses: guests and networks from here on are only warned of, as with dryrun`;
+  const message = `${name} is defined and listed in abortclasses: later guest and network promises only warn, as with dryrun`;
   state.findings.add("POLICY_ABORTED", position, message, { severity: "warning" });
 }
 

@@ -48,11 +48,11 @@ function attributeOf(
   return attribute === undefined ? undefined : { attribute, context };
 }
 
-const noOutcome = "it defines no class, so what waits for one is not promised";
+const noOutcome = "it defines no class, so promises that depend on one are skipped";
 
 /** By kind of body, or by type of promise: what is not done, and what that means. */
 const ignored: Readonly<Record<string, Readonly<Record<string, string>>>> = {
-  "common control": { domain: "names and classes of this host are those that it has itself" },
+  "common control": { domain: "this host's own names and classes are used" },
   classes: { persistence: "the class holds only as long as its condition does", classes: noOutcome },
 };
 

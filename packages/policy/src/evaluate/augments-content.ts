@@ -104,7 +104,7 @@ function qualified(name: string): string {
 
 function expressionHolds(text: string, state: EvaluationState, tell: Teller): boolean {
   const holds = evaluateClass(text.replace(/::$/, ""), state, "default", new ClassScope());
-  if (holds === undefined) tell(`${JSON.stringify(text)} is no class expression`);
+  if (holds === undefined) tell(`${JSON.stringify(text)} is not a class expression`);
   return holds ?? false;
 }
 

@@ -104,8 +104,7 @@ function missing({ mayBePart }: EvaluationState): "error" | "warning" {
 function findMain(start: SourcePosition, state: EvaluationState): readonly SequencedBundle[] {
   const bundle = state.bundles.get("default:main");
   if (bundle !== undefined) return [{ bundle, args: [] }];
-  const message =
-    "nothing says which bundles to run: add bundle agent main, or body common control with a bundlesequence";
+  const message = "no bundles to run: add bundle agent main, or body common control with a bundlesequence";
   state.findings.add("POLICY_NO_BUNDLESEQUENCE", start, message, { severity: missing(state) });
   return [];
 }

@@ -50,7 +50,7 @@ function gives({ returns }: PolicyFunction, { shape, rule }: AttributeType): boo
 }
 
 const resultNames: Readonly<Record<PolicyFunction["returns"], string>> = {
-  any: "a text",
+  any: "a string",
   class: "yes or no",
   data: "a container",
   ilist: "a list of whole numbers",
@@ -59,12 +59,12 @@ const resultNames: Readonly<Record<PolicyFunction["returns"], string>> = {
   real: "a number",
   rlist: "a list of numbers",
   slist: "a list",
-  string: "a text",
+  string: "a string",
 };
 
 function reportResult(call: Call, { returns }: PolicyFunction, findings: FindingList): void {
   const name = call.name.text;
-  const message = `${name} gives ${resultNames[returns]}, which this attribute does not take; put it into a variable, and use that here`;
+  const message = `${name} returns ${resultNames[returns]}, which this attribute does not accept; assign it to a variable and use that here`;
   findings.add("POLICY_TYPE_MISMATCH", call.position, message, { length: name.length });
 }
 
@@ -80,7 +80,7 @@ function reportUnknown(call: Call, findings: FindingList, severity: Severity): v
 
 function reportAbsent(call: Call, why: string, findings: FindingList): void {
   const name = call.name.text;
-  const message = `the function ${name} is CFEngine's and not available here (${why}): what depends on it stays unknown`;
+  const message = `the function ${name} is not implemented by Berth (${why}): what depends on it stays unknown`;
   findings.add("POLICY_FUNCTION_NOT_AVAILABLE", call.position, message, { severity: "warning", length: name.length });
 }
 

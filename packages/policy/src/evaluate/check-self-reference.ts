@@ -100,8 +100,8 @@ function report(
   if (definition === undefined) return;
   const message =
     from === to
-      ? `the variable ${from} is made of itself and can never have a value`
-      : `the variable ${from} is made of ${to}, which is made of ${from}: neither can ever have a value`;
+      ? `the variable ${from} refers to itself and cannot be resolved`
+      : `the variable ${from} refers to ${to}, which refers back to ${from}: neither can be resolved`;
   findings.add("POLICY_VARIABLE_CIRCLE", definition.promise.position, message);
 }
 

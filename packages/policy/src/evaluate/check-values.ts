@@ -180,10 +180,10 @@ const misplacedDot = /\..*\.|^\.|\.$/;
 function checkVariablePromise(promise: PolicyPromise, findings: FindingList): void {
   const { text } = promise.promiser;
   if (takenNames.test(text)) {
-    const message = `${text} is a variable that every promise has; choose another name`;
+    const message = `${text} is a reserved variable name; choose another name`;
     findings.add("POLICY_INVALID_VARIABLE_NAME", promise.position, message);
   } else if (misplacedDot.test(text.replaceAll(/\[[^\]]*\]|\$[({][^)}]*[)}]/g, ""))) {
-    const message = `${text} cannot be a variable's name: one dot at most parts a bundle from its variable`;
+    const message = `${text} cannot be a variable's name: only one dot is allowed, between bundle and variable`;
     findings.add("POLICY_INVALID_VARIABLE_NAME", promise.position, message);
   }
   const typed = promise.attributes.filter((attribute) => variableTypes.has(attribute.name.text));
@@ -197,7 +197,7 @@ function checkVariablePromise(promise: PolicyPromise, findings: FindingList): vo
   }
   for (const { value } of typed) {
     if (value.kind !== "name" || /^[-+]?\d+[kmgKMG]?$/.test(value.text)) continue;
-    const message = "a text is written in quotes; without them this is the name of a body or a bundle";
+    const message = "a string must be quoted; without quotes this is the name of a body or a bundle";
     findings.add("POLICY_UNQUOTED_VALUE", value.position, message, { severity: "warning", hint: `"${value.text}"` });
   }
 }

@@ -25,7 +25,7 @@ function isCutShort({ code, index }: ClassExpressionError, text: string): boolea
   return /_(?:MISSING_OPERATOR|BAD_CHARACTER|EXTRA_PARENTHESIS)$/.test(code) && /[\w)]/.test(before);
 }
 
-/** The same outside of bundles; `undefined` for a text that is no class expression. */
+/** The same outside of bundles; `undefined` for a text that is not a class expression. */
 export function evaluateClass(
   text: string,
   state: EvaluationState,

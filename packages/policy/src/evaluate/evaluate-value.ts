@@ -80,8 +80,8 @@ function elementTexts(element: Value, context: EvaluationContext, depth: number)
 function notList(name: string, found: PolicyValue, element: Value, context: EvaluationContext): readonly string[] {
   const isOfContainer = found.kind === "data" || resolveName(name.replace(/\[.*$/s, ""), context)?.kind === "data";
   const items = found.kind === "scalar" && !isOfContainer ? [found.text] : [];
-  const kind = found.kind === "data" ? "a container" : "a text";
-  const message = `@(${name}) is no list but ${kind}: it adds ${items.length === 0 ? "nothing here" : "one item"}`;
+  const kind = found.kind === "data" ? "a container" : "a string";
+  const message = `@(${name}) is ${kind}, not a list: it adds ${items.length === 0 ? "nothing here" : "one item"}`;
   const hint = found.kind === "data" ? `getvalues("${name}")` : `"$(${name})"`;
   context.state.findings.add("POLICY_NOT_A_LIST", element.position, message, { severity: "warning", hint });
   return items;

@@ -37,7 +37,7 @@ function expandReference(reference: TemplateReference, context: EvaluationContex
   if (value?.kind !== "scalar") return reference.name.plain ? reference.raw : `$${bracketed(reference, name)}`;
   if (!hasReference(value.text)) return value.text;
   if (depth >= evaluationLimits.referenceDepth) {
-    const message = `the variables that ${reference.raw} leads to nest deeper than ${evaluationLimits.referenceDepth}; they lead in a circle`;
+    const message = `${reference.raw} expands more than ${evaluationLimits.referenceDepth} levels deep; check for a circular reference`;
     context.state.findings.add("POLICY_EXPANSION_TOO_DEEP", context.bundle.position, message);
     return value.text;
   }
@@ -56,7 +56,7 @@ function withoutParameters(context: EvaluationContext): EvaluationContext {
 }
 
 function reportTooLong(template: Template, context: EvaluationContext): string {
-  const message = `a text grows beyond ${evaluationLimits.textLength} characters when its variables are filled in`;
+  const message = `a string exceeds ${evaluationLimits.textLength} characters when its variables are expanded`;
   context.state.findings.addFinal("POLICY_TEXT_TOO_LONG", context.bundle.position, message);
   context.state.budget.exhaust();
   return template.text;

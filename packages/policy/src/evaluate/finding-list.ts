@@ -60,7 +60,7 @@ export class FindingList {
   all(): readonly Diagnostic[] {
     const last = this.#findings.at(-1);
     if (this.#dropped === 0 || last === undefined) return this.#findings;
-    const message = `${this.#dropped} more findings are not shown; mend these first`;
+    const message = `${this.#dropped} more findings are not shown; fix these first`;
     const severity = this.#droppedErrors ? "error" : "warning";
     return [...this.#findings, { severity, code: "POLICY_TOO_MANY_FINDINGS", message, position: last.position }];
   }

@@ -74,7 +74,7 @@ export function iterate(plan: IterationPlan, context: EvaluationContext, positio
   const count = plan.lists.reduce((product, { items }) => product * items.length, 1);
   if (count > evaluationLimits.iterationsPerPromise) {
     const names = plan.lists.map(({ name }) => `$(${name})`).join(" x ");
-    const message = `${names} makes ${count} promises of this one; at most ${evaluationLimits.iterationsPerPromise} are evaluated`;
+    const message = `${names} expands this promise ${count} times; the limit is ${evaluationLimits.iterationsPerPromise}`;
     context.state.findings.add("POLICY_TOO_MANY_ITERATIONS", position, message);
     return;
   }

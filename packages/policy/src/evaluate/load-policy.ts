@@ -96,7 +96,7 @@ class PolicyLoader implements LoadedPolicy {
       .filter((body) => !this.#settled.has(body))
       .flatMap((body) => [...inputsOf(body, this.#state)])
       .filter(({ unknown }) => unknown)) {
-      const message = `the input ${path} holds a variable that no file gives a value: nothing is read for it`;
+      const message = `the input ${path} contains an undefined variable and is skipped`;
       this.diagnostics.push({ severity: "warning", code: "POLICY_INPUT_UNKNOWN", message, position });
     }
     if (this.#missing.length === 0 || isControlSet("ignore_missing_inputs", this.files, this.#state)) return;

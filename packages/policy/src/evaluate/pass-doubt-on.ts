@@ -26,7 +26,7 @@ export function passDoubtOn(doubt: Doubt, type: string, promise: PolicyPromise, 
 }
 
 function warnOfDoubt(doubt: Doubt, position: Doubt["position"], { findings }: EvaluationState): void {
-  const message = `this depends on ${doubt.what}${doubt.fault ? "" : ": cf-agent may come to other guests than Berth"}`;
+  const message = `this depends on ${doubt.what}${doubt.fault ? "" : ": cf-agent and Berth may disagree on which guests are promised"}`;
   const { code, severity } = doubt.fault ?? { code: "POLICY_OUTCOME_UNKNOWN", severity: "warning" };
   const related = [{ position: doubt.position, message: "what it depends on" }];
   findings.add(code, position, message, { severity, related });

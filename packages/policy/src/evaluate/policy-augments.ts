@@ -53,7 +53,7 @@ class AugmentsLoader implements LoadedAugments {
       const isThere = this.#state.world.fileStatus(path)?.kind === "file";
       const position = asked ?? { file: path, line: 1, column: 1 };
       if (isThere) this.#tell(this.#severity, position, `${path} cannot be read: ${file.error}`);
-      else if (asked !== undefined) this.#tell("warning", position, `the augments ${path} are not there`);
+      else if (asked !== undefined) this.#tell("warning", position, `the augments file ${path} does not exist`);
       return;
     }
     // The sources are what hosts compare; what one host alone has is no part of the policy.

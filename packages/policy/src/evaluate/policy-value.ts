@@ -63,7 +63,7 @@ export function itemsOf(value: PolicyValue): readonly string[] | undefined {
   return jsonEntries(value.json).flatMap(([, item]) => jsonScalarText(item) ?? []);
 }
 
-/** Whether a value still holds an unknown variable, so that it is worth waiting for a later pass. */
+/** Whether a value still contains an unknown variable, so that it is worth waiting for a later pass. */
 export function isUnresolved(value: PolicyValue): boolean {
   if (value.kind === "data") return false;
   return value.kind === "scalar" ? isUnresolvedText(value.text) : value.items.some(isUnresolvedText);

@@ -88,7 +88,7 @@ function inherited(
   );
   if (parent === undefined) return none;
   if (depth >= evaluationLimits.inheritDepth) {
-    const message = `body ${type} ${body.name.text} inherits through more than ${evaluationLimits.inheritDepth} bodies; the bodies lead in a circle`;
+    const message = `body ${type} ${body.name.text} inherits through more than ${evaluationLimits.inheritDepth} bodies; check for circular inheritance`;
     context.state.findings.add("POLICY_INHERITANCE_TOO_DEEP", parent.position, message);
     return new Map();
   }

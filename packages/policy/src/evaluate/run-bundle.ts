@@ -71,7 +71,7 @@ export function runBundle(state: EvaluationState, sink: RunSink, call: BundleCal
   const { bundle, depth } = call;
   const run = newRun(state, sink, call);
   if (depth >= evaluationLimits.bundleDepth) {
-    const message = `bundles call each other deeper than ${evaluationLimits.bundleDepth}; ${bundle.name.text} leads back to itself`;
+    const message = `bundles call each other deeper than ${evaluationLimits.bundleDepth}; ${bundle.name.text} is recursive`;
     state.findings.addFinal("POLICY_BUNDLES_TOO_DEEP", bundle.name.position, message);
     // Each of them would go down as deep again.
     state.budget.exhaust();

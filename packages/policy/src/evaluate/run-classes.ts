@@ -97,7 +97,10 @@ function chooseByShare(attribute: Attribute, round: PromiseRound, name: string):
 
 function chooseOne(attribute: Attribute, round: PromiseRound, name: string): readonly string[] {
   const choices = texts(attribute.value, round).filter((item) => !item.startsWith("@"));
-  const doubt = { what: "select_class, which chooses in another way than cf-agent's", position: attribute.position };
+  const doubt = {
+    what: "select_class, which may choose a different class than in cf-agent",
+    position: attribute.position,
+  };
   if (choices.length > 1) for (const choice of choices) round.context.state.doubts.classes.set(canonify(choice), doubt);
   const chosen = choices[hostNumber(round, name) % Math.max(1, choices.length)];
   return chosen === undefined || hasReference(chosen) ? [] : [name, canonify(chosen)];

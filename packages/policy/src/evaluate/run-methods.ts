@@ -61,7 +61,7 @@ export function runCall(
 }
 
 function tellNotRun(name: string, { promise, context }: PromiseRound): void {
-  const message = `the bundle ${name} is not run, for this promise's action_policy says to warn only: guests in it are not promised`;
+  const message = `the bundle ${name} is not run, because this promise's action_policy is warn-only: its guests are not promised`;
   context.state.findings.add("POLICY_BUNDLE_NOT_RUN", promise.position, message, { severity: "info" });
 }
 

@@ -84,13 +84,13 @@ function typedValue(type: PolicyType, attribute: Attribute, round: PromiseRound)
 }
 
 function mismatch(type: PolicyType, attribute: Attribute, round: PromiseRound): undefined {
-  const message = `${round.promiser} is promised to be a ${type}, and this gives ${isListType(type) ? "no list" : "a list or container"}`;
+  const message = `${round.promiser} is declared as ${type}, but this value is ${isListType(type) ? "not a list" : "a list or container"}`;
   return withoutValue("POLICY_TYPE_MISMATCH", message, attribute, round);
 }
 
 /** As in CFEngine, a variable that cannot get its value has none, and the policy goes on. */
 function withoutValue(code: string, message: string, { value }: Attribute, { context }: PromiseRound): undefined {
-  context.state.findings.add(code, value.position, `${message}: it gets no value`, { severity: "warning" });
+  context.state.findings.add(code, value.position, `${message}: it stays undefined`, { severity: "warning" });
   return undefined;
 }
 
@@ -112,7 +112,7 @@ function scalarOf(
     if (!Number.isFinite(number)) return scalar("999999999", type);
     return scalar(type === "int" ? printInteger(number) : printReal(number), type);
   }
-  const message = `${round.promiser} is promised to be ${type === "int" ? "a whole number" : "a number"}, not ${JSON.stringify(text)}`;
+  const message = `${round.promiser} must be ${type === "int" ? "a whole number" : "a number"}, not ${JSON.stringify(text)}`;
   return withoutValue("POLICY_TYPE_MISMATCH", message, attribute, round);
 }
 

@@ -10,7 +10,7 @@ const ldapScope = parameter("scope", "string", ["subtree", "onelevel", "base"]);
 const ldapSecurity = parameter("security", "string", ["none", "ssl", "sasl"]);
 const packagePatterns = ["name", "version", "architecture", "method"].map((name) => parameter(name, "regex"));
 
-const enterprise = "only CFEngine Enterprise answers it";
+const enterprise = "it requires CFEngine Enterprise";
 const packages = "cf-agent keeps the list of packages";
 
 /** Functions that are not carried out. */
@@ -35,7 +35,7 @@ export const absentFunctions = {
   network_connections: absent("data", "the state of connections is out of date before a guest could depend on it", []),
   packagesmatching: absent("data", packages, packagePatterns),
   packageupdatesmatching: absent("data", packages, packagePatterns),
-  registryvalue: absent("string", "it is there on Windows only", [parameter("key"), parameter("value")]),
+  registryvalue: absent("string", "it exists only on Windows", [parameter("key"), parameter("value")]),
   remoteclassesmatching: absent("class", enterprise, [
     parameter("pattern", "regex"),
     parameter("host"),
@@ -51,8 +51,8 @@ export const absentFunctions = {
     parameter("URL"),
     parameter("options", "list"),
   ]),
-  callstack_callers: absent("data", "it is for those who look for mistakes in CFEngine itself", []),
-  callstack_promisers: absent("slist", "it is for those who look for mistakes in CFEngine itself", []),
+  callstack_callers: absent("data", "it is for debugging CFEngine itself", []),
+  callstack_promisers: absent("slist", "it is for debugging CFEngine itself", []),
 } satisfies FunctionFamily;
 
 function absent(returns: PolicyFunction["returns"], why: string, parameters: readonly Parameter[]): PolicyFunction {

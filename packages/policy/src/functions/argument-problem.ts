@@ -6,7 +6,7 @@ import { parseLenientInteger } from "./number-text.ts";
 /** What is wrong with a value for a parameter; `undefined` where nothing is. */
 export function argumentProblem(parameter: Parameter, value: PolicyValue): string | undefined {
   if (value.kind !== "scalar") {
-    return takesCollections(parameter) ? undefined : `${parameter.name} must be a text, not a list`;
+    return takesCollections(parameter) ? undefined : `${parameter.name} must be a string, not a list`;
   }
   if (parameter.options !== undefined && !parameter.options.includes(value.text)) {
     return `${parameter.name} must be one of ${parameter.options.join(", ")}, not ${JSON.stringify(value.text)}`;

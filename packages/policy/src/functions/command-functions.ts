@@ -51,7 +51,7 @@ export function runCommand(
 ): CommandResult | undefined {
   const { allowCommands, world } = context;
   if (!allowCommands || world.runCommand === undefined) {
-    const message = `${name} runs a command while policy is only being read; it is off unless the configuration allows it`;
+    const message = `${name} runs a command during policy evaluation; it is disabled unless the configuration sets allow_execresult`;
     context.doubt(`${name}, which runs no command without allow_execresult`, position);
     context.fail("POLICY_COMMANDS_NOT_ALLOWED", message, position, "warning");
     return undefined;
@@ -60,7 +60,7 @@ export function runCommand(
   const stream: CommandStream = streams.find((each) => each === args[2]?.text) ?? "both";
   const text = args[0]?.text ?? "";
   if (shell === "noshell" && !/^\s*["']?\//.test(text)) {
-    const message = `${name}: without a shell a command is named by its whole path, not ${JSON.stringify(text)}`;
+    const message = `${name}: without a shell, the command must be an absolute path, not ${JSON.stringify(text)}`;
     context.fail("POLICY_COMMAND_PATH", message, position, "warning");
     return { ok: false, output: "" };
   }

@@ -132,11 +132,11 @@ function readJson(text: string): JsonParse {
 /** A text or number alone is no container. */
 function onlyContainer(parsed: JsonParse): JsonParse {
   if (!parsed.ok || isJsonArray(parsed.value) || isJsonObject(parsed.value)) return parsed;
-  return { ok: false, error: "it is one text and no container", index: 0 };
+  return { ok: false, error: "it is a single value, not a container", index: 0 };
 }
 
 function readYaml(text: string, { world }: FunctionContext): JsonParse {
-  return onlyContainer(world.parseYaml?.(text) ?? { ok: false, error: "YAML is not read here", index: 0 });
+  return onlyContainer(world.parseYaml?.(text) ?? { ok: false, error: "YAML is not supported here", index: 0 });
 }
 
 /** Lines of `NAME=value`, the value in quotes or not, as os-release has them; lines without `=` and comments count for nothing. */
@@ -170,7 +170,7 @@ function rowsOfClasses(args: readonly Argument[], context: FunctionContext, posi
   const column = numberAt(args, 2);
   const odd = rows.find((row) => row.length !== width && row.join("") !== "");
   if (odd !== undefined) {
-    const message = `rows of ${textAt(args, 0)} that have not ${width} fields are left out, such as ${odd.join(",")}`;
+    const message = `rows of ${textAt(args, 0)} that do not have ${width} fields are skipped, such as ${odd.join(",")}`;
     context.fail("POLICY_CSV_ROW", message, position, "warning");
   }
   const chosen = rows.filter(

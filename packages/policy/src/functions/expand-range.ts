@@ -27,7 +27,7 @@ export function expandRange(text: string, step: number): RangeExpansion {
   }
   const count = Math.floor(length / step) + 1;
   if (count > rangeItemsMax) {
-    return { ok: false, error: `the range gives ${count} names; at most ${rangeItemsMax} are made` };
+    return { ok: false, error: `the range gives ${count} names; at most ${rangeItemsMax} are allowed` };
   }
   const signedStep = to < from ? -step : step;
   const before = text.slice(0, match.index);

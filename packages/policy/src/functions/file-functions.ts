@@ -18,7 +18,7 @@ export const fileFunctions = {
       const read = withoutOnlyLineEnd(upTo(text, args, 1).split("\0", 1)[0] ?? "");
       // XML and JSON mean the same with any line end.
       if (read.includes("\r") && !/^\s*[<{[]/.test(read)) {
-        const message = `${textAt(args, 0)} has the line ends of Windows or an old Mac, which stay in the text; save it with those of Unix, or use readstringlist`;
+        const message = `${textAt(args, 0)} has CRLF or CR line endings, which are kept in the string; convert it to LF, or use readstringlist`;
         context.fail("POLICY_LINE_ENDS", message, position, "warning");
       }
       return scalar(read);

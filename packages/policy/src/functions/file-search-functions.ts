@@ -37,7 +37,7 @@ export const fileSearchFunctions = {
       const folder = textAt(args, 0);
       const names = context.world.folderNames?.(folder);
       if (names === undefined) {
-        context.fail("POLICY_FILE_UNREADABLE", `lsdir: cannot read the folder ${folder}`, position, "warning");
+        context.fail("POLICY_FILE_UNREADABLE", `lsdir: cannot read the directory ${folder}`, position, "warning");
         return undefined;
       }
       const all = [".", "..", ...names].sort();

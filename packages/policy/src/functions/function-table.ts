@@ -53,7 +53,7 @@ const groups = {
   "other hosts": serverFunctions,
   commands: commandFunctions,
   modules: moduleFunctions,
-  "not carried out": absentFunctions,
+  "not implemented": absentFunctions,
 } satisfies Readonly<Record<string, FunctionFamily>>;
 
 /** The same for those who go through them. */

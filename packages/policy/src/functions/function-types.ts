@@ -78,7 +78,7 @@ export interface PolicyFunction {
   readonly returns: PolicyType | "class" | "any" | "range";
   /** CFEngine's function is not carried out here, for this reason: the call is checked, and its result stays unknown. */
   readonly absent?: string;
-  /** Called although an argument still holds an unknown variable. @default false: the call waits, as in CFEngine */
+  /** Called although an argument still contains an unknown variable. @default false: the call waits, as in CFEngine */
   readonly takesUnresolved?: boolean;
   apply(args: readonly Argument[], context: FunctionContext, position: SourcePosition): FunctionResult;
 }

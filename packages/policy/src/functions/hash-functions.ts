@@ -38,7 +38,7 @@ export const hashFunctions = {
     returns: "slist",
     // Each seed gives an order that lasts; it is another one than cf-agent's.
     apply: (args, context, position) => {
-      context.doubt("shuffle, whose order in cf-agent is another one", position);
+      context.doubt("shuffle, whose order differs from cf-agent's", position);
       const keyed = itemsOfArgument(args[0], context)?.map((item, index) => ({
         item,
         key: context.world.digest?.("sha256", { text: `${textAt(args, 1)} ${index} ${item}` }) ?? "",

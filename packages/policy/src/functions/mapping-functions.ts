@@ -107,7 +107,7 @@ function mapData(args: readonly Argument[], context: FunctionContext, position: 
   if (conversion === "json_pipe") {
     context.fail(
       "POLICY_COMMANDS_NOT_ALLOWED",
-      "mapdata: json_pipe runs commands, which is off here",
+      "mapdata: json_pipe runs commands and is disabled",
       position,
       "warning",
     );

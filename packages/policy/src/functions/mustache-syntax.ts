@@ -77,7 +77,7 @@ function nextTag(reader: Reader): Tag | Extract<MustacheParse, { ok: false }> | 
   const sign = signs.includes(first) ? first : "";
   const ending = sign === "{" ? `}${close}` : sign === "=" ? `=${close}` : close;
   const end = text.indexOf(ending, start + open.length + sign.length);
-  if (end < 0) return { ok: false, error: `${JSON.stringify(text.slice(start, start + 20))} is a tag that never ends` };
+  if (end < 0) return { ok: false, error: `${JSON.stringify(text.slice(start, start + 20))} is an unclosed tag` };
   const name = text.slice(start + open.length + sign.length, end).trim();
   const before = text.slice(reader.at, start);
   const after = end + ending.length;
@@ -102,7 +102,7 @@ function takeTag({ sign, name }: Tag, stack: OpenSection[], reader: Reader): str
   const top = stack.at(-1);
   if (top === undefined || sign === "!" || sign === ">") return undefined;
   if (sign === "#" || sign === "^") {
-    if (stack.length > depthMax) return `sections stand more than ${depthMax} deep in each other`;
+    if (stack.length > depthMax) return `sections nest deeper than ${depthMax}`;
     stack.push({ name, inverted: sign === "^", usesKey: false, parts: [] });
   } else if (sign === "/") {
     if (stack.length === 1 || top.name !== name) return `{{/${name}}} closes no section; {{#${top.name}}} is open`;

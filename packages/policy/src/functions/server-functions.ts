@@ -56,8 +56,8 @@ export const serverFunctions = {
 function ask(name: string, asked: ServerQuestion, context: FunctionContext, position: Argument["position"]) {
   const answers = context.world.askServers?.(asked);
   if (answers !== undefined) return answers;
-  const message = `${name} asks other hosts; it is off unless the configuration says allow_network`;
+  const message = `${name} contacts other hosts; it is disabled unless the configuration sets allow_network`;
   context.fail("POLICY_NETWORK_NOT_ALLOWED", message, position, "warning");
-  context.doubt(`${name}, which asks no host without allow_network`, position);
+  context.doubt(`${name}, which contacts no host without allow_network`, position);
   return undefined;
 }

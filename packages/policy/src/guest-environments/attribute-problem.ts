@@ -52,7 +52,7 @@ function optionProblems(attribute: GuestAttribute, text: string): readonly Attri
   }
   if (attribute.name !== "environment_type" || text !== "vbox") return [];
   const message =
-    "guests of VirtualBox belong to the session of one user, which the agent of a host is not in: the promise fails unless uris.vbox names a libvirt that has them";
+    "VirtualBox guests belong to a user's session, which the agent cannot access: the promise fails unless uris.vbox names a libvirt that has them";
   return [{ code: "GUEST_TYPE_NOT_SUPPORTED", severity: "warning", message, hint: "kvm" }];
 }
 

@@ -64,12 +64,12 @@ function faultOf({ on, isCircle }: Dependency, elsewhere: ReadonlySet<Environmen
     return [
       "warning",
       "POLICY_DEPENDS_IN_CIRCLE",
-      "depends on it in turn: a fleet starts them in any order, a host alone never; take one depends_on out",
+      "depends on it in turn: a fleet starts them in any order, and a single host never starts them; remove one depends_on",
     ] as const;
   if (!on.every((other) => elsewhere.has(other))) return undefined;
   return [
     "info",
     "POLICY_UNKNOWN_HANDLE",
-    "is promised on other hosts only: a fleet waits for it, a host alone skips this promise",
+    "is promised on other hosts only: a fleet waits for it, and a single host skips this promise",
   ] as const;
 }

@@ -46,7 +46,7 @@ export class AttributeReader {
       this.fail(
         "POLICY_UNRESOLVED_VARIABLE",
         position,
-        `${name} of ${this.#name()} holds an unknown variable: ${value.text}`,
+        `${name} of ${this.#name()} contains an unknown variable: ${value.text}`,
       );
       return undefined;
     }

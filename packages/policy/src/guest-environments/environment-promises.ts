@@ -96,7 +96,7 @@ function checkName(round: PromiseRound, reader: AttributeReader): void {
     reader.fail(
       "POLICY_UNRESOLVED_VARIABLE",
       promise.position,
-      `the guest's name holds an unknown variable: ${promiser}`,
+      `the guest's name contains an unknown variable: ${promiser}`,
     );
   } else if (promiser.trim() === "") {
     reader.fail("POLICY_EMPTY_PROMISER", promise.position, "a guest needs a name");
@@ -110,7 +110,7 @@ function checkName(round: PromiseRound, reader: AttributeReader): void {
     reader.fail(
       "GUEST_INVALID_NAME",
       promise.position,
-      `${JSON.stringify(promiser)} cannot be a guest's name: it begins or ends with a blank`,
+      `${JSON.stringify(promiser)} cannot be a guest's name: it begins or ends with whitespace`,
     );
   }
 }
@@ -201,7 +201,7 @@ function checkNetwork(round: PromiseRound, type: string, state: EnvironmentState
   for (const name of ["env_cpus", "env_memory", "env_disk", "env_baseline"]) {
     const found = reader.raw("environment_resources", name);
     if (found === undefined) continue;
-    const message = `${name} means nothing for a network and is ignored`;
+    const message = `${name} does not apply to a network and is ignored`;
     reader.fail("GUEST_IGNORED_ATTRIBUTE", found.attribute.position, message, { severity: "warning" });
   }
 }
@@ -231,7 +231,7 @@ function warnOfTwin(promise: EnvironmentPromise, reader: AttributeReader, { envi
   const other = known.get(look);
   known.set(look, promise);
   if (other === undefined || other.name === promise.name) return;
-  const message = `${promise.name} looks like another guest's name and is not the same: their letters are composed in two ways`;
-  const related = [{ position: other.position, message: "the name that it looks like" }];
+  const message = `${promise.name} looks like another guest's name and is not the same: they differ in Unicode normalization`;
+  const related = [{ position: other.position, message: "the similar name" }];
   reader.fail("GUEST_NAMES_ALIKE", promise.position, message, { severity: "warning", related });
 }

@@ -18,7 +18,7 @@ export const sizeAttributes = ["env_cpus", "env_memory", "env_disk"] as const;
 
 /** A definition and a size exclude each other; CFEngine skips such a promise and calls it kept. */
 export function definitionAndSize(size: Attribute, definition: Attribute): CombinationProblem {
-  const message = `${size.name.text} and a definition exclude each other: the definition already says it; remove one of them`;
+  const message = `${size.name.text} and a definition are mutually exclusive: the definition already sets this; remove one of them`;
   const related = [{ position: definition.value.position, message: "the definition is given here" }];
   return { code: "GUEST_SPEC_AND_SIZE", message, extras: { related } };
 }

@@ -10,12 +10,12 @@ export function warnOfLacks(type: GuestType, state: EnvironmentState, reader: At
   };
   if (type === "esx") {
     for (const name of ["env_addresses", "env_name"])
-      warn("environment_interface", name, `${name} has no effect for type esx: the guest itself has to know it`);
+      warn("environment_interface", name, `${name} has no effect for type esx: configure it inside the guest`);
   }
   if ((type !== "zone" && type !== "vbox") || state !== "create") return;
   const isSpecified = ["env_spec", "env_spec_file"].some((name) => reader.raw("environment_resources", name));
   if (isSpecified) return;
-  const why = `makes no ${type === "zone" ? "container" : "guest of VirtualBox"}: one that is not there needs env_spec`;
+  const why = `cannot create a ${type === "zone" ? "container" : "VirtualBox guest"}: a new one needs env_spec`;
   for (const name of ["env_network", "env_addresses"]) warn("environment_interface", name, `${name} ${why}`);
   for (const name of ["env_cpus", "env_memory", "env_disk", "env_baseline"])
     warn("environment_resources", name, `${name} ${why}`);

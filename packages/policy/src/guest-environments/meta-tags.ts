@@ -37,7 +37,7 @@ export function readPlacement(round: PromiseRound, meta: readonly string[]): { r
     const read = readTag(tag, value, placement, round);
     if (read !== false) placement = { ...placement, ...read };
     else {
-      const message = `meta: ${tag} is ${metaTags.get(tag)?.[0]}, not ${JSON.stringify(value)}; the tag is left out`;
+      const message = `meta: ${tag} must be ${metaTags.get(tag)?.[0]}, not ${JSON.stringify(value)}; the tag is ignored`;
       const { position } = round.attributes.get("meta")?.value ?? round.promise;
       round.context.state.findings.add("GUEST_META_INVALID", position, message, { severity: "warning" });
     }

@@ -84,7 +84,7 @@ function readSpec(reader: AttributeReader, world: PolicyWorld): EnvironmentSpec 
 /** XML may hold `$(...)` of its own, so an unknown variable in it is not an error. */
 function warnOfUnknown(reader: AttributeReader, name: string, text: string, position: SourcePosition): void {
   const reference = /\$[({][^\s(){}]*[)}]/.exec(text)?.[0] ?? "$(...)";
-  const message = `${name} holds the unknown variable ${reference}, which stays in the definition as it is`;
+  const message = `${name} contains the unknown variable ${reference}, which stays in the definition as it is`;
   reader.fail("POLICY_UNRESOLVED_VARIABLE", position, message, { severity: "warning" });
 }
 
@@ -108,7 +108,7 @@ function readSpecFile(
     return { xml: "", path, problem, position };
   }
   if (/^\s*[<{]/.test(file.text)) return { xml: file.text, path, position };
-  const problem = `${path} is no libvirt XML: it does not start with <`;
+  const problem = `${path} is not libvirt XML: it does not start with <`;
   reader.fail("GUEST_SPEC_FILE_UNREADABLE", position, problem, { severity: "warning" });
   return { xml: "", path, problem, position };
 }

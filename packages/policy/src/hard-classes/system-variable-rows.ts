@@ -59,7 +59,7 @@ const program = (name: string): AbsentRow => ({
   doc: `The program ${name}.`,
   absent: "Berth runs none of CFEngine's programs",
 });
-const windows = (doc: string): AbsentRow => ({ doc, absent: "it is there on Windows only" });
+const windows = (doc: string): AbsentRow => ({ doc, absent: "it exists only on Windows" });
 const enterprise = (doc: string): AbsentRow => ({ doc, absent: "only CFEngine Enterprise has it" });
 const hub = (doc: string): AbsentRow => ({ doc, absent: "Berth gets its policy from no hub" });
 const restless = (doc: string): AbsentRow => ({ doc, absent: "it changes from one moment to the next" });

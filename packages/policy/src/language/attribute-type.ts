@@ -93,7 +93,7 @@ export function listOf({ rule }: AttributeType): AttributeType {
 /** An absolute path; CFEngine takes a quote before it, for programs with blanks in their names. */
 export const path = like(/^"?\/.*$/, "an absolute path");
 /** Text that is there. */
-export const filled = like(/^.+$/, "a text that is not empty");
+export const filled = like(/^.+$/, "a non-empty string");
 /** What may name a class or a variable, with variables in it. */
 export const name = like(/^[\w$(){}[\].:]+$/, "a name of letters, digits and _");
 /** Exit codes of commands. */
@@ -106,7 +106,7 @@ export const mode = like(
   'a mode such as "640" or "u=rw,g=r"',
 );
 /** An address of mail. */
-export const mail = like(/^.*@.*$/, "an address with an @");
+export const mail = like(/^.*@.*$/, "an email address");
 /** One of syslog's facilities. */
 export const facility = oneOf(
   "LOG_USER",

@@ -44,8 +44,8 @@ export function takeUnquoted(context: ParseContext, start: number): StringLitera
   const mended = isVariable ? undefined : takeMissingOpeningQuote(context, start);
   if (mended !== undefined) return mended;
   const message = isVariable
-    ? "this is no variable: it lacks its closing bracket, or holds a character that a name cannot hold"
-    : "only a name or a whole number may stand without quotes; quote this value";
+    ? "invalid variable reference: its closing bracket is missing, or its name contains an invalid character"
+    : "only a name or a whole number may be unquoted; quote this value";
   sink.report(
     "POLICY_UNQUOTED_VALUE",
     start,
@@ -60,8 +60,7 @@ export function takeUnquoted(context: ParseContext, start: number): StringLitera
 export function takeUnquotedXml(context: ParseContext): StringLiteral {
   const { lexer, sink, source } = context;
   const { start } = lexer;
-  const message =
-    "XML is text and stands in quotes: put one before it and one behind it, of a kind that the XML does not hold";
+  const message = "XML must be quoted; use a kind of quote that the XML does not contain";
   sink.report("POLICY_XML_WITHOUT_QUOTES", start, source.lineEnd(start), message);
   const close = context.maySearch() ? closingAngle(lexer.text, start) : -1;
   const end = close === -1 ? source.lineEnd(start) : close + 1;
@@ -103,7 +102,7 @@ export function takeUnquotedPromiser(context: ParseContext): StringLiteral | und
   const written = promiserPattern.exec(lexer.text.slice(start, start + promiserLengthMax))?.[0];
   if (written === undefined) return undefined;
   const end = start + written.length;
-  sink.report("POLICY_UNQUOTED_PROMISER", start, end, "a promiser stands in quotes", { hint: `"${written}"` });
+  sink.report("POLICY_UNQUOTED_PROMISER", start, end, "a promiser must be quoted", { hint: `"${written}"` });
   lexer.moveTo(end);
   return stringNode(context, start, end, written);
 }

@@ -42,7 +42,7 @@ function unknownAttribute(attribute: Attribute, table: AttributeTable, where: st
     severity: "error",
     code: "POLICY_UNKNOWN_ATTRIBUTE",
     message: oddBlanks.test(text)
-      ? "this word holds a no-break space or its like, which counts as a letter: type a plain one there"
+      ? "this word contains a no-break space or similar character: replace it with a plain space"
       : `a ${where} has no attribute ${text}${list}`,
     position: attribute.position,
     length: text.length,

@@ -103,7 +103,7 @@ function checkSection(
     return;
   }
   if (!allowed.has(type.text)) {
-    const message = `a bundle ${bundle.bundleType.text} holds no ${type.text} promises; move them into ${homeOf(type.text)}`;
+    const message = `a bundle ${bundle.bundleType.text} cannot contain ${type.text} promises; move them into ${homeOf(type.text)}`;
     found.add(errorAt("POLICY_MISPLACED_PROMISE_TYPE", type, message));
   }
   for (const promise of section.promises) checkAttributes(promise.attributes, table, `${type.text} promise`, found);

@@ -50,6 +50,6 @@ function addRepeated(handle: StringLiteral, first: StringLiteral, findings: Chec
     message: `another promise has the handle ${JSON.stringify(handle.text)} too; give each one its own`,
     position: handle.position,
     length: handle.raw.length,
-    related: [{ position: first.position, message: "it stands here first" }],
+    related: [{ position: first.position, message: "it first appears here" }],
   });
 }

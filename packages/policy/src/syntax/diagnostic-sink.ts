@@ -56,7 +56,9 @@ export class DiagnosticSink {
   #oddBlank(offset: number): string {
     const line = this.#source.text.slice(this.#source.lineStart(offset), this.#source.lineEnd(offset));
     const at = line.replace(/"[^"]*"|'[^']*'/g, (text) => "x".repeat(text.length)).search(oddBlanks);
-    return at < 0 ? "" : ` (column ${at + 1} of this line holds a no-break space or its like: type a plain one there)`;
+    return at < 0
+      ? ""
+      : ` (column ${at + 1} of this line contains a no-break space or similar character: replace it with a plain space)`;
   }
 
   /** Everything found, first in the text first. */
@@ -68,7 +70,7 @@ export class DiagnosticSink {
       sorted.push({
         severity: this.#droppedSeverity,
         code: "POLICY_TOO_MANY_FINDINGS",
-        message: `${this.#dropped} more findings are not shown; mend these first`,
+        message: `${this.#dropped} more findings are not shown; fix these first`,
         position: sorted.at(-1)?.position ?? this.#source.positionAt(0),
       });
     }

@@ -25,7 +25,7 @@ export function reportDuplicates(
     const first = seen.get(key);
     seen.set(key, attribute);
     if (first === undefined || isChosen(first, context) || isChosen(attribute, context)) continue;
-    const related = [{ position: first.position, message: "it stands here first" }];
+    const related = [{ position: first.position, message: "it first appears here" }];
     const severity = /^(?:guest_)?environment/.test(holder.type) ? "error" : "warning";
     const message = duplicateMessage(attribute, holder);
     context.sink.reportAt("POLICY_DUPLICATE_ATTRIBUTE", attribute.position, name.length, message, {
@@ -46,5 +46,5 @@ function duplicateMessage(attribute: Attribute, { what }: AttributeHolder): stri
       : attribute.guard === undefined
         ? "this body"
         : `this body under ${attribute.guard.text}::`;
-  return `${attribute.name.text} is already given in ${place}, and the last one holds; remove one of the two`;
+  return `${attribute.name.text} is already given in ${place}, and the last one wins; remove one of the two`;
 }

@@ -35,7 +35,7 @@ export class MacroState {
         "POLICY_MACRO_COLUMN",
         at,
         macro,
-        `${macroName(macro)} must start at column 1: remove what stands before it on its line`,
+        `${macroName(macro)} must start at column 1: remove what precedes it on the line`,
       );
     }
     const end = this.#act(macro, at);
@@ -93,7 +93,7 @@ export class MacroState {
         "POLICY_MACRO_NESTED",
         at,
         end,
-        "@if inside @if is not possible; close the first one with @endif before this line",
+        "@if cannot be nested; close the first one with @endif before this line",
         {
           related: [{ position, message: "the @if that is still open" }],
         },
@@ -106,7 +106,7 @@ export class MacroState {
   }
 
   #malformed(macro: Macro, at: number): number {
-    const message = `this @if has no condition that is known; write @if NAME(...) with one blank after @if and none inside, NAME one of ${macroConditions.join(", ")}`;
+    const message = `this @if has no known condition; write @if NAME(...) with one space after @if and none inside, NAME one of ${macroConditions.join(", ")}`;
     this.#report("POLICY_MACRO_CONDITION", at, macro, message, "@if minimum_version(3.18)");
     this.#open ??= { start: at, length: macro.length, elseSeen: false };
     return this.#source.lineEnd(at);

@@ -13,7 +13,10 @@ import { closingQuote } from "./text-search.ts";
 export function parseAttribute(context: ParseContext, guard: Guard | undefined): Attribute | undefined {
   const { lexer } = context;
   if (lexer.end - lexer.start <= "promise".length && blockWords.has(lexer.tokenText())) {
-    context.reportHere("POLICY_RESERVED_WORD", `\`${lexer.tokenText()}\` starts a block and names no attribute`);
+    context.reportHere(
+      "POLICY_RESERVED_WORD",
+      `\`${lexer.tokenText()}\` starts a block and cannot be an attribute name`,
+    );
   }
   const name = takeName(context);
   if (!takeArrow(context, name.text)) return undefined;
@@ -121,7 +124,7 @@ function isNextPromiser(context: ParseContext): boolean {
 /** `attribute => " " <text> "`: an empty string, then the text that was meant, up to the next such quote. */
 function takeTextAfterStray(context: ParseContext, name: string, stray: StringLiteral, start: number): Value {
   const { lexer, sink } = context;
-  const message = `the value of ${name} ends here: ${stray.raw} is a whole string, and the text after it stands outside the quotes; remove this ${stray.raw} and open the quote right before the text`;
+  const message = `the value of ${name} ends here: ${stray.raw} is a whole string, and the text after it is outside the quotes; remove this ${stray.raw} and open the quote right before the text`;
   sink.report("POLICY_STRAY_STRING", start, lexer.previousEnd, message);
   const from = lexer.start;
   const close = context.maySearch() ? lexer.text.indexOf(stray.raw[0] ?? '"', from) : -1;
@@ -151,7 +154,7 @@ function takeAdjacent(context: ParseContext, name: string, first: StringLiteral,
     const message = `the value of ${name} ends here: ${first.raw} is a whole string, and another follows; remove this ${first.raw}`;
     sink.report("POLICY_STRAY_STRING", start, firstEnd, message);
   } else {
-    const message = "strings that stand side by side are not joined; write one string, or concat(...)";
+    const message = "adjacent strings are not concatenated; write one string, or concat(...)";
     context.reportHere("POLICY_ADJACENT_STRINGS", message, { hint: "concat(...)" });
   }
   let last: Value = first;

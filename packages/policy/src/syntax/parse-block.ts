@@ -140,7 +140,7 @@ function parseParameters(context: ParseContext): Identifier[] {
       context.reportMissing("POLICY_MISSING_COMMA", "a comma is missing here, between two parameters");
   }
   if (context.take(")")) return names;
-  const message = `${context.found()} is no parameter; parameters are plain names, divided by commas, ended by )`;
+  const message = `${context.found()} is not a parameter; parameters are plain names, separated by commas and closed by )`;
   context.reportHere("POLICY_BAD_PARAMETER", message);
   while (lexer.kind !== ")" && lexer.kind !== "{" && lexer.kind !== "}" && lexer.kind !== "end" && !context.atBlock()) {
     if (lexer.kind === "unterminated") context.leaveUnterminated();

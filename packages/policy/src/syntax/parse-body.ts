@@ -38,7 +38,7 @@ function takeBodyGuard(context: ParseContext): Guard | undefined {
 
 function skipHeading(context: ParseContext): void {
   const name = context.lexer.tokenText();
-  const message = `a body holds attributes, not promises; \`${name}:\` belongs into a bundle`;
+  const message = `a body holds attributes, not promises; \`${name}:\` belongs in a bundle`;
   context.reportHere("POLICY_HEADING_IN_BODY", message);
   context.lexer.advance();
   context.take(":");
@@ -47,13 +47,16 @@ function skipHeading(context: ParseContext): void {
 function parseBodyStatement(context: ParseContext, attributes: Attribute[], guard: Guard | undefined): void {
   const { lexer } = context;
   if (lexer.kind === ";") {
-    context.reportHere("POLICY_EXTRA_SEMICOLON", "nothing stands before this `;`; remove it");
+    context.reportHere("POLICY_EXTRA_SEMICOLON", "unexpected `;`; remove it");
     lexer.advance();
     return;
   }
   if (takeForeignComment(context)) return;
   if (lexer.kind !== "word") {
-    context.reportHere("POLICY_UNEXPECTED", `${context.found()} starts no attribute; a body holds name => value;`);
+    context.reportHere(
+      "POLICY_UNEXPECTED",
+      `${context.found()} cannot start an attribute; a body contains name => value;`,
+    );
     skipStatement(context);
     return;
   }

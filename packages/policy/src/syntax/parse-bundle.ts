@@ -61,7 +61,7 @@ function parseStatement(state: BundleState): void {
     return;
   }
   if (lexer.kind === ";") {
-    context.reportHere("POLICY_EXTRA_SEMICOLON", "nothing stands before this `;`; remove it");
+    context.reportHere("POLICY_EXTRA_SEMICOLON", "unexpected `;`; remove it");
     lexer.advance();
     return;
   }
@@ -82,7 +82,7 @@ function takeUnquotedPromise(state: BundleState): boolean {
 
 function reportUnexpected(context: ParseContext): void {
   const { lexer } = context;
-  const message = `${context.found()} starts no promise; a promise starts with a quoted promiser`;
+  const message = `${context.found()} cannot start a promise; a promise starts with a quoted promiser`;
   context.reportHere("POLICY_UNEXPECTED", message, lexer.kind === "word" ? { hint: `"${lexer.tokenText()}"` } : {});
 }
 
@@ -102,8 +102,8 @@ function takeBrokenHeading(state: BundleState): boolean {
   if (!colon && !(promiseTypes.includes(text) && /^\s*(?:#|$|["'])/.test(rest.slice(written.length)))) return false;
   const end = lexer.start + written.length;
   const message = colon
-    ? "a promise type is letters, digits and _, with its colon right behind it"
-    : `a colon is missing behind the promise type ${text}`;
+    ? "a promise type is letters, digits and _, directly followed by a colon"
+    : `a colon is missing after the promise type ${text}`;
   context.sink.report("POLICY_BAD_PROMISE_TYPE", lexer.start, end, message, { hint: `${text}:` });
   closeSection(state);
   state.heading = { kind: "identifier", position: context.here(), text };
@@ -120,7 +120,7 @@ function openSection(state: BundleState): void {
   if (blockWords.has(context.lexer.tokenText())) {
     context.reportHere(
       "POLICY_RESERVED_WORD",
-      `\`${context.lexer.tokenText()}\` starts a block and names no promise type`,
+      `\`${context.lexer.tokenText()}\` starts a block and cannot be a promise type`,
     );
   }
   state.heading = context.takeIdentifier();
@@ -189,12 +189,12 @@ function parseLateAttributes(state: BundleState): void {
   if (draft === undefined || draft.semicolon === -1) {
     context.reportHere(
       "POLICY_ATTRIBUTE_WITHOUT_PROMISER",
-      `the attribute \`${name}\` belongs to no promise; a quoted promiser must stand before it`,
+      `the attribute \`${name}\` belongs to no promise; a quoted promiser must precede it`,
     );
     skipStatement(context);
     return;
   }
-  const related = [{ position: context.here(), message: `\`${name}\` stands outside the promise` }];
+  const related = [{ position: context.here(), message: `\`${name}\` is outside the promise` }];
   const message = `the promise ends at this semicolon, but its attribute \`${name}\` follows; write a comma here, and the semicolon after the last attribute`;
   context.sink.report("POLICY_PROMISE_ENDED", draft.semicolon, draft.semicolon + 1, message, { related });
   draft.semicolon = -1;

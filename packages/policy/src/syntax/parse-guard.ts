@@ -44,7 +44,7 @@ function takeQuotedGuard(context: ParseContext): Guard {
       "a guard is quoted with \" or ', not with backticks",
     );
   } else if (lexer.start > lexer.previousEnd) {
-    context.reportMissing("POLICY_BLANK_BEFORE_GUARD_MARK", "the :: stands right behind the quote; remove the blank");
+    context.reportMissing("POLICY_BLANK_BEFORE_GUARD_MARK", ":: must directly follow the quote; remove the space");
   }
   context.take("::");
   if (!holdsVariable(literal.text)) checkExpression(context, literal.text, start + 1, "warning");
@@ -89,7 +89,7 @@ function takeJunkGuard(context: ParseContext, end: number): Guard {
   const position = context.here();
   const text = lexer.text.slice(start, end - 2).trimEnd();
   if (holdsVariable(text)) {
-    sink.report("POLICY_UNQUOTED_GUARD", start, end, "a guard that holds variables stands in quotes", {
+    sink.report("POLICY_UNQUOTED_GUARD", start, end, "a guard that contains variables must be quoted", {
       hint: `"${text}"::`,
     });
   } else {

@@ -44,14 +44,14 @@ export function parsePolicy(text: string, file: string): ParseResult {
 /** A text that is not worth a look: too long, or not a text at all. */
 function findUnreadable(text: string): Omit<Diagnostic, "position"> | undefined {
   if (text.length > policyLengthMax) {
-    const message = `this file is longer than ${policyLengthMax} characters; divide it with inputs`;
+    const message = `this file is longer than ${policyLengthMax} characters; split it using inputs`;
     return { severity: "error", code: "POLICY_TOO_LONG", message };
   }
   if (text.includes("\0")) {
     return {
       severity: "error",
       code: "POLICY_NOT_TEXT",
-      message: "this file holds NUL characters, so it is no policy text",
+      message: "this file contains NUL characters, so it is not a policy file",
     };
   }
   if (text.startsWith("\uFEFF")) {
@@ -60,7 +60,7 @@ function findUnreadable(text: string): Omit<Diagnostic, "position"> | undefined 
   }
   if (text.includes("\r") && !text.includes("\n")) {
     // The first comment would hold all that follows it.
-    const message = "this file has the line ends of an old Mac; save it with those of Unix or Windows";
+    const message = "this file has CR line endings; convert it to LF or CRLF";
     return { severity: "error", code: "POLICY_LINE_ENDS", message };
   }
   return undefined;
@@ -74,13 +74,13 @@ function parseTopLevel(context: ParseContext): Block | undefined {
   if (lexer.kind === "}" || lexer.kind === ";") {
     context.reportHere(
       "POLICY_EXTRA_BRACE",
-      `this \`${lexer.kind}\` closes nothing; remove it, or look for a } too many above`,
+      `this \`${lexer.kind}\` closes nothing; remove it, or look for an extra } above`,
     );
     lexer.advance();
     return undefined;
   }
   if (lexer.atHeading() && promiseTypes.includes(text)) {
-    context.reportHere("POLICY_EXPECTED_BLOCK", `\`${text}:\` stands outside a bundle; look for a } too many above`);
+    context.reportHere("POLICY_EXPECTED_BLOCK", `\`${text}:\` is outside a bundle; look for an extra } above`);
     skipToBlock(context);
     return undefined;
   }
@@ -89,7 +89,7 @@ function parseTopLevel(context: ParseContext): Block | undefined {
     return parseBlockAfterWord(context, "bundle");
   }
   const meant = text !== "" && context.source.twoWordsFollow(lexer.end) ? closestWord(text, blockWords) : undefined;
-  const message = `${context.found()} starts no block; at the top of a file stand bundle, body and promise blocks`;
+  const message = `${context.found()} cannot start a block; only bundle, body and promise blocks are allowed at the top level`;
   context.reportHere("POLICY_EXPECTED_BLOCK", message, meant === undefined ? {} : { hint: meant });
   if (meant !== undefined) return parseBlock(context, meant as BlockWord);
   skipToBlock(context);

@@ -26,7 +26,7 @@ export function parsePromiseRest(
   const { lexer } = context;
   const promisee = lexer.kind === "->" ? parsePromisee(context) : undefined;
   if (lexer.kind === ",") {
-    context.reportHere("POLICY_COMMA_AFTER_PROMISER", "no comma stands before the first attribute; remove it");
+    context.reportHere("POLICY_COMMA_AFTER_PROMISER", "a comma is not allowed before the first attribute; remove it");
     lexer.advance();
   }
   const draft: PromiseDraft = { guard, promiser, promisee, attributes: [], semicolon: -1 };
@@ -124,7 +124,7 @@ function atStatementEnd(context: ParseContext): boolean {
 function takeBareList(context: ParseContext, first: StringLiteral): void {
   const { lexer, sink } = context;
   const { line, column } = first.position;
-  const message = "several values stand in braces, divided by commas";
+  const message = "multiple values must be in braces, separated by commas";
   const oneLine = first.raw.length <= shownMax && context.here().line === line;
   const hint = `{ ${first.raw}, ${lexer.tokenText()}${context.nextIs(",") ? ", ..." : ""} }`;
   const details = oneLine && hint.length <= shownMax ? { hint } : {};
@@ -152,7 +152,7 @@ function endPromise(context: ParseContext, draft: PromiseDraft): void {
   const message =
     lexer.kind === "=>"
       ? "the attribute's name is missing before =>"
-      : `${context.found()} is not expected here; a promise goes on with a comma and an attribute, or ends with a semicolon`;
+      : `${context.found()} is not expected here; a promise continues with a comma and an attribute, or ends with a semicolon`;
   context.reportHere("POLICY_UNEXPECTED", message);
   skipStatement(context);
 }

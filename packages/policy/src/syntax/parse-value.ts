@@ -55,7 +55,7 @@ function parseUnknown(context: ParseContext, depth: number): Value {
 /** `[ ... ]` or `( ... )` where a list was meant. */
 function parseWrongList(context: ParseContext, close: "]" | ")", depth: number): ListLiteral {
   const position = context.here();
-  context.reportHere("POLICY_LIST_BRACKETS", "a list stands in braces", { hint: "{ ... }" });
+  context.reportHere("POLICY_LIST_BRACKETS", "a list must be in braces", { hint: "{ ... }" });
   const elements = parseElements(context, close, "element", depth);
   return { kind: "list", position, elements };
 }
@@ -110,7 +110,7 @@ function parseVariable(context: ParseContext, depth: number): Value {
 function reportMisplacedList(context: ParseContext, place: ValuePlace): void {
   const message =
     place === "element"
-      ? "a list cannot stand in a list; give each element its own string, or name a list with @(name)"
+      ? "lists cannot be nested; give each element its own string, or name a list with @(name)"
       : "a list cannot be an argument; put it into a variable and pass @(name)";
   context.reportHere("POLICY_MISPLACED_LIST", message);
 }
@@ -192,7 +192,7 @@ function reportUnclosed(context: ParseContext, open: number, close: Closer): voi
   const what = close === ")" ? "argument list" : "list";
   const related = [{ position: source.positionAt(open), message: `the ${what} opens here` }];
   if (lexer.kind === ":" && close === "}") {
-    context.reportHere("POLICY_UNQUOTED_JSON", 'inline JSON stands in quotes: data => \'{ "key": "value" }\'', {
+    context.reportHere("POLICY_UNQUOTED_JSON", 'inline JSON must be quoted: data => \'{ "key": "value" }\'', {
       related,
     });
     skipToClose(context, close);
