@@ -77,7 +77,10 @@ describe("deploy/set-up.sh", () => {
     expect(read(hookAlone)).toContain(`berth="${launcher}"`);
     write(hookAlone, "#!/bin/sh\nexit 0\n");
     const { status, output } = setUp({ BERTH_LIBVIRT_VERSION: "6.4.0" });
-    expect({ status, output }).toMatchObject({ status: 1, output: expect.stringContaining("was not installed by Berth") });
+    expect({ status, output }).toMatchObject({
+      status: 1,
+      output: expect.stringContaining("was not installed by Berth"),
+    });
     expect(read(hookAlone)).toBe("#!/bin/sh\nexit 0\n");
   });
 
