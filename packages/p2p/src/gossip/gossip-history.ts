@@ -23,7 +23,8 @@ export class GossipHistory {
 
   add(bytes: Uint8Array): void {
     this.#seq += 1;
-    this.#batches.set(this.#seq, bytes);
+    // The encoder returns a view of a buffer shared with other frames, and a view would keep all of it.
+    this.#batches.set(this.#seq, new Uint8Array(bytes));
     this.#bytes += bytes.length;
     for (const [seq, old] of this.#batches) {
       if (this.#batches.size <= historyBatches && this.#bytes <= historyBytes) break;
