@@ -60,8 +60,8 @@ export class EventLog {
     const event: KeptEvent = { ...note, id: this.#lastId, life: this.#run, at, boot, bootMs: this.#init.bootMs() };
     const entry = this.#entryOf(event);
     this.#events.push(entry);
-    // Cut in blocks: one array copy per thousand events.
-    if (this.#events.length > keptMax + 1_000) this.#events = this.#events.slice(-keptMax);
+    // Cut in blocks: one array copy per hundred events.
+    if (this.#events.length > keptMax + 100) this.#events = this.#events.slice(-keptMax);
     this.#file.append(event);
     const { level, code, text, guest, host } = note;
     const fields = { ...(guest === undefined ? {} : { guest }), ...(host === undefined ? {} : { host }) };

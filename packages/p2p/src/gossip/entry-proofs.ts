@@ -6,6 +6,7 @@ import { publicKeyOf } from "../identity/ed25519.ts";
 import type { HostKey } from "../identity/host-key.ts";
 import type { MemberList } from "../identity/member-list.ts";
 import type { PeerTally } from "../peer-tally.ts";
+import { RecentMap } from "./recent-map.ts";
 
 /** Others' entries that are known to be signed: after a re-connect each peer sends the same ones again. */
 const provedMax = 16_384;
@@ -21,10 +22,10 @@ export class EntryProofs {
   readonly #self: HostId;
   readonly #key: HostKey;
   readonly #tally: PeerTally;
-  readonly #made = new Map<string, { readonly life: number; readonly seq: number; readonly proof: string }>();
+  readonly #made = new RecentMap<string, Pick<GossipEntry, "life" | "seq"> & { readonly proof: string }>(rememberedMax);
   readonly #publicKeys = new Map<string, KeyObject>();
   /** The last entry of each origin and key whose signature was good, as a digest of all that was signed and the signature. */
-  readonly #proved = new Map<string, string>();
+  readonly #proved = new RecentMap<string, string>(provedMax);
 
   constructor(init: { readonly fleet: string; readonly self: HostId; readonly key: HostKey }, tally: PeerTally) {
     this.#fleet = init.fleet;
@@ -54,7 +55,6 @@ export class EntryProofs {
     const known = this.#made.get(entry.key);
     if (known?.life === entry.life && known.seq === entry.seq) return { ...entry, proof: known.proof };
     const proof = sign(null, this.#signedBytes(entry), this.#key.signer).toString("base64");
-    if (this.#made.size >= rememberedMax) this.#made.clear();
     this.#made.set(entry.key, { life: entry.life, seq: entry.seq, proof });
     return { ...entry, proof };
   }
@@ -69,7 +69,6 @@ export class EntryProofs {
     const digest = hash("sha256", Buffer.concat([bytes, proof]), "base64");
     if (proof.length === 64 && this.#proved.get(id) === digest) return true;
     if (proof.length === 64 && verify(null, bytes, this.#publicKey(peerId), proof)) {
-      if (this.#proved.size >= provedMax) this.#proved.clear();
       this.#proved.set(id, digest);
       return true;
     }
