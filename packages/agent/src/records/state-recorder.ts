@@ -80,7 +80,8 @@ export class StateRecorder implements Service {
   tick(): void {
     for (const guest of this.#incomplete) this.#inputs.delete(guest);
     this.#incomplete.clear();
-    for (const guest of this.#inputs.keys()) if (!this.#deps.ownership.owns(guest)) this.#forget(guest);
+    for (const guest of [...this.#inputs.keys(), ...this.#problems.keys()])
+      if (!this.#deps.ownership.owns(guest)) this.#forget(guest);
     void mapInTurns([...this.#deps.policy.promises.keys()], (guest) => this.request(guest));
   }
 

@@ -28,7 +28,8 @@ export class InstanceList {
   readonly #client: CloudClient;
   readonly #seed: string;
   readonly #made = new Map<string, { readonly instance: KnownInstance; readonly untilMs: number }>();
-  readonly #gone = new Set<string>();
+  /** Terminated instances, with the time until which a list may still show them as alive. */
+  readonly #gone = new Map<string, number>();
 
   constructor(components: { readonly client: CloudClient }, init: { readonly seed: string }) {
     this.#client = components.client;
@@ -56,7 +57,7 @@ export class InstanceList {
   }
 
   terminated(id: string): void {
-    this.#gone.add(id);
+    this.#gone.set(id, performance.now() + lagMs);
     this.#made.delete(id);
   }
 
@@ -65,6 +66,7 @@ export class InstanceList {
     const known = listed.filter((instance): instance is KnownInstance => instance.InstanceId !== undefined);
     for (const { InstanceId } of known) this.#made.delete(InstanceId);
     for (const [id, { untilMs }] of this.#made) if (performance.now() > untilMs) this.#made.delete(id);
+    for (const [id, untilMs] of this.#gone) if (performance.now() > untilMs) this.#gone.delete(id);
     const unseen = [...this.#made.values()].map(({ instance }) => instance);
     return [...known, ...unseen].filter(
       ({ InstanceId, State }) => !this.#gone.has(InstanceId) && livingStates.includes(State?.Name ?? ""),

@@ -1,0 +1,56 @@
+import { createDeadMan, type FeedGuest } from "@berth/claims";
+import type { FenceDriver, TrackedGuest } from "@berth/drivers/fence-driver";
+import { expect, onTestFinished, test, vi } from "vitest";
+import { DeadManRunner } from "../../src/dead-man/dead-man-runner.ts";
+import { WatchdogDevice } from "../../src/dead-man/watchdog-device.ts";
+
+test("the dead-man remembers a guest's process until the guest leaves the feed", async () => {
+  vi.useFakeTimers();
+  onTestFinished(() => void vi.useRealTimers());
+  const process = { pid: 4711, startTicks: 1 };
+  const listed = (guest: string): FeedGuest => ({
+    guest,
+    uuid: "",
+    resumeInFlight: false,
+    onIsolated: { kind: "pause" },
+  });
+  let guests = [listed("web")];
+  const asked: TrackedGuest[] = [];
+  const driver: FenceDriver = {
+    up: true,
+    degraded: [],
+    poll: async (tracked) => {
+      asked.push(...tracked);
+      return tracked.map(({ guest }) => ({ guest, state: "paused", process }));
+    },
+    suspend: async () => "done",
+    releaseDisks: async () => "done",
+    reacquireDisks: async () => "done",
+    recordStorage: () => {},
+    sever: () => {},
+    kill: () => "done",
+    close: async () => {},
+  };
+  const expired = { bootId: "b1", deadline: { bootMs: 0, monoMs: 0 }, killMs: 500, stopMs: 1_000, pollMs: 100 };
+  new DeadManRunner(
+    {
+      machine: createDeadMan(),
+      clock: { now: () => ({ bootMs: performance.now(), monoMs: performance.now() }) },
+      driver,
+      watchdog: new WatchdogDevice({ path: undefined }),
+      readFeed: () => ({ ...expired, guests }),
+      writeHeartbeat: () => {},
+      log: () => {},
+    },
+    { bootId: "b1", guests: [], withoutDisks: [], frozen: [], degraded: [], watchdogTimeoutMs: () => undefined },
+  ).start();
+  const pollsWith = async (guest: string) => {
+    guests = [listed(guest)];
+    asked.length = 0;
+    await vi.advanceTimersByTimeAsync(5_000);
+    return asked;
+  };
+  expect((await pollsWith("web")).at(-1)).toEqual({ guest: "web", uuid: "", process });
+  await pollsWith("db");
+  expect((await pollsWith("web"))[0]).toEqual({ guest: "web", uuid: "" });
+});
