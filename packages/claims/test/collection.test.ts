@@ -223,3 +223,29 @@ test("a voter that left the set and returns does not bring back what was deleted
   expectRegisters(fleet, collected);
   expect(fleet.view("h2")).toMatchObject({ config: { number: 3 }, voter: { active: true } });
 });
+
+test("what a quorum reset on a former voter brings back is deleted again", () => {
+  const fleet = new SmallFleet({ hosts, guests: [], retentionMs: 1_000 });
+  fleet.setPolicy([g], "h4");
+  fleet.passUntil(() => fleet.running("g").length === 1, 20_000);
+  changeVoters(fleet, ["h1"]);
+  fleet.pass(ampleMs);
+  fleet.setPolicy([{ ...g, wanted: "down" }], "h4");
+  fleet.pass(5_000);
+  fleet.setPolicy([]);
+  reportRemains(fleet);
+  fleet.pass(ampleMs);
+  expect(registers(fleet, "h1")).toEqual(["floor/"]);
+  expect(fleet.machine("h2").store.get("voter-register/g")).toMatchObject({ value: { value: { owner: "h4" } } });
+  fleet.powerOff("h1");
+  const reset = { voters: configuration(["h2"]).voters, deadHosts: ["h1"], operator: "ops", reason: "fire" };
+  fleet.give("h2", { kind: "operator", command: { kind: "reset-quorum", ...reset } });
+  fleet.pass(ampleMs);
+  expect(fleet.view("h2")).toMatchObject({ config: { number: 3 }, voter: { active: true } });
+  expect(registers(fleet, "h2")).toContain("g");
+  fleet.powerOn("h1");
+  reportRemains(fleet);
+  fleet.pass(ampleMs);
+  expect(registers(fleet, "h2")).toEqual(["floor/"]);
+  expect(fleet.running("g")).toEqual([]);
+});
