@@ -1,8 +1,11 @@
 import { expect, test } from "vitest";
 import { growthPerName } from "./plateau.ts";
 
-const series = (bytesAt: (names: number) => number) =>
-  Array.from({ length: 200 }, (_, index) => ({ names: 100 * (index + 1), bytes: bytesAt(100 * (index + 1)) }));
+const series = (...parts: ((names: number) => number)[]) =>
+  Array.from({ length: 200 }, (_, index) => 100 * (index + 1)).map((names) => ({
+    names,
+    bytes: Object.fromEntries(parts.map((bytesAt, part) => [part, bytesAt(names)])),
+  }));
 const sawtooth = (names: number) => (names % 1_500) * 1_000;
 
 test("a list that fills up early and a log that rotates are a plateau", () => {
@@ -13,6 +16,12 @@ test("a leak is measured through the rotation of a log", () => {
   expect(growthPerName(series((names) => 300 * names + sawtooth(names)))).toBeCloseTo(300, 0);
 });
 
+test("two logs that rotate at different times neither show growth nor hide a leak", () => {
+  const slower = (names: number) => (names % 2_000) * 1_000;
+  expect(growthPerName(series(sawtooth, slower))).toBe(0);
+  expect(growthPerName(series(sawtooth, slower, (names) => 150 * names))).toBeCloseTo(150, 0);
+});
+
 test("too few samples are no verdict", () => {
-  expect(() => growthPerName([{ names: 20_000, bytes: 1 }])).toThrow("too few samples");
+  expect(() => growthPerName([{ names: 20_000, bytes: { all: 1 } }])).toThrow("too few samples");
 });

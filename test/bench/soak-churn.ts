@@ -6,6 +6,11 @@ import type { SoakFleet } from "./soak-fleet.ts";
 
 /** Pushes wait while this many pushes' guests are in policy. */
 const backlogMost = 12;
+/**
+ * They also wait while this many registers exist or are about to, two for each guest. Otherwise the backlog of their deletion, and with it
+ * the space that the store reserves, would follow the load of the machine.
+ */
+const registersMost = 900;
 const patienceMs = 120_000;
 
 export class Churn {
@@ -28,7 +33,7 @@ export class Churn {
 
   /** One push with new guests. One of them has no definition in policy, so that its state record is replicated. */
   async addGuests(): Promise<void> {
-    await this.#retire(() => this.#promised.size < backlogMost * this.#perPush);
+    await this.#retire(() => this.#hasRoom());
     const own = `own-${this.names++}`;
     const step = { kind: "define-domain", domain: own, xml: domainXml(own), reason: "by hand", tag: "live" };
     await new EmbeddedHypervisor({ store: this.#fleet.first.hypervisor }).perform(step as Step);
@@ -52,18 +57,24 @@ export class Churn {
     }
   }
 
-  async #retire(isEnough: () => boolean): Promise<void> {
+  async #hasRoom(): Promise<boolean> {
+    if (this.#promised.size >= backlogMost * this.#perPush) return false;
+    const starting = [...this.#promised.values()].filter((state) => state === "create").length;
+    return (await this.#fleet.first.registers()) + 2 * starting < registersMost;
+  }
+
+  async #retire(isEnough: () => boolean | Promise<boolean>): Promise<void> {
     const advance = async () => {
       const { running, defined } = this.#look();
       for (const [name, state] of this.#promised) {
         if (state === "create" && running.has(name)) this.#promised.set(name, "delete");
         if (state === "delete" && !defined.has(name)) this.#promised.delete(name);
       }
-      if (isEnough()) return true;
+      if (await isEnough()) return true;
       await this.#push();
       return false;
     };
-    await this.until("guests to start and be deleted", advance, 250);
+    await this.until("guests to start and be deleted", advance, 500);
   }
 
   /** Returns when every host follows it. */

@@ -100,6 +100,10 @@ export class SoakHost {
     return textRequest({ socketPath: join(this.#directory, "run", "agent.sock"), deadlineMs: 60_000 }, "/v1/snapshot");
   }
 
+  async registers(): Promise<number> {
+    return JSON.parse(await this.snapshotText()).claims.voter.registers;
+  }
+
   /** Paths below the state directory, with their sizes. */
   stateFiles(): ReadonlyMap<string, number> {
     const files = new Map<string, number>();

@@ -5,20 +5,29 @@
 import { loadavg } from "node:os";
 import { isMet, renderTargets, type Target } from "./figures.ts";
 import { markdown } from "./markdown.ts";
-import { growthPerName } from "./plateau.ts";
+import { growthPerName, type SoakSample, sum, warmUp } from "./plateau.ts";
 import { Churn, leftOvers } from "./soak-churn.ts";
 import { SoakFleet, type SoakHost } from "./soak-fleet.ts";
 
 const namesPerPush = 20;
-const pushesPerSample = 10;
+/** After the warm-up, the churn stops so often until every former guest is forgotten: a busy agent's heap holds work in progress. */
+const roundsPerRest = 125;
 
 /** Each limit, in bytes for each name, is well below the 300 that one register takes. */
-const gauges = [
-  { what: "agent heap", limit: 100, read: (host: SoakHost) => host.heapBytes("agent") },
-  { what: "dead-man heap", limit: 20, read: (host: SoakHost) => host.heapBytes("dead-man") },
-  { what: "state directory", limit: 100, read: async (host: SoakHost) => sum(host.stateFiles().values()) },
-  { what: "/v1/snapshot", limit: 20, read: async (host: SoakHost) => (await host.snapshotText()).length },
+const gauges: readonly Gauge[] = [
+  { what: "agent heap", limit: 100, rounds: 25, read: async (host) => ({ all: await host.heapBytes("agent") }) },
+  { what: "dead-man heap", limit: 20, rounds: 25, read: async (host) => ({ all: await host.heapBytes("dead-man") }) },
+  { what: "state directory", limit: 100, rounds: 1, read: async (host) => stateBytes(host) },
+  { what: "/v1/snapshot", limit: 20, rounds: 25, read: async (host) => ({ all: (await host.snapshotText()).length }) },
 ];
+
+interface Gauge {
+  readonly what: string;
+  readonly limit: number;
+  /** Between two samples. */
+  readonly rounds: number;
+  read(host: SoakHost): Promise<SoakSample["bytes"]>;
+}
 
 /** @returns whether every target is met */
 export async function benchSoak(isQuick: boolean): Promise<boolean> {
@@ -28,18 +37,53 @@ export async function benchSoak(isQuick: boolean): Promise<boolean> {
   await using fleet = new SoakFleet();
   const churn = new Churn(fleet, namesPerPush);
   await churn.start();
-  const samples: { readonly names: number; readonly byGauge: readonly (readonly number[])[] }[] = [];
+  const series = gauges.map((gauge) => ({
+    ...gauge,
+    byHost: fleet.hosts.map((host) => ({ host, samples: [] as SoakSample[] })),
+  }));
   const rows: string[][] = [];
+  const left: string[] = [];
   for (let round = 1; round <= rounds; round += 1) {
     await churn.addGuests();
-    if (round % pushesPerSample !== 0) continue;
-    const byGauge = await Promise.all(gauges.map(({ read }) => Promise.all(fleet.hosts.map(read))));
-    samples.push({ names: churn.names, byGauge });
-    if (round % (rounds / 10) !== 0) continue;
-    const sizes = byGauge.map((byHost) => (Math.max(...byHost) / 1_024).toFixed(0));
-    rows.push([String(churn.names), String(churn.pushes), seconds(), ...sizes]);
+    const rests = round === rounds || (round > warmUp * rounds && round % roundsPerRest === 0);
+    if (rests) left.push(...(await rest(churn, fleet)));
+    const isRow = rests || round % (rounds / 10) === 0;
+    for (const { read, byHost } of series.filter((gauge) => isRow || round % gauge.rounds === 0))
+      await Promise.all(
+        byHost.map(async ({ host, samples }) => samples.push({ names: churn.names, bytes: await read(host) })),
+      );
+    if (!isRow) continue;
+    const sizes = series.map(({ byHost }) =>
+      Math.max(...byHost.map(({ samples }) => sum(Object.values(samples.at(-1)?.bytes ?? {})))),
+    );
+    const state = rests ? "at rest" : "busy";
+    rows.push([
+      String(churn.names),
+      String(churn.pushes),
+      seconds(),
+      state,
+      ...sizes.map((bytes) => (bytes / 1_024).toFixed(0)),
+    ]);
     process.stderr.write(`${rows.at(-1)?.join("\t")}\n`);
   }
+  const plateaus = (isQuick ? [] : series).map(({ what, limit, byHost }): Target => {
+    const seen = Math.max(...byHost.map(({ samples }) => growthPerName(samples)));
+    return { what: `growth of ${what}`, limit, seen, unit: "bytes per name" };
+  });
+  const targets = [
+    ...plateaus,
+    { what: "kinds of state left of former guests", limit: 0, seen: left.length, unit: "" },
+  ];
+  process.stdout.write(
+    markdown(["names", "pushes", "seconds", "fleet", ...gauges.map(({ what }) => `${what}, KiB`)], rows),
+  );
+  process.stdout.write(`\n${renderTargets(targets)}${left.map((line) => `${line}\n`).join("")}`);
+  process.stdout.write(`The highest of three hosts; ${churn.pushes} pushes in ${seconds()} s; load before ${load}.\n`);
+  return targets.every(isMet);
+}
+
+/** @returns what is still left of former guests when waiting has not helped */
+async function rest(churn: Churn, fleet: SoakFleet): Promise<readonly string[]> {
   await churn.drain();
   let left: readonly string[] = [];
   const isClean = async () => {
@@ -49,22 +93,13 @@ export async function benchSoak(isQuick: boolean): Promise<boolean> {
   await churn.until("former guests to be forgotten", isClean, 1_000).catch((error: unknown) => {
     if (left.length === 0) throw error;
   });
-  const plateaus = gauges.map(({ what, limit }, gauge): Target => {
-    const ofHost = (host: number) =>
-      samples.map(({ names, byGauge }) => ({ names, bytes: byGauge[gauge]?.[host] ?? 0 }));
-    const seen = Math.max(...fleet.hosts.map((_, host) => growthPerName(ofHost(host))));
-    return { what: `growth of ${what}`, limit, seen, unit: "bytes per name" };
-  });
-  const targets = [
-    ...(isQuick ? [] : plateaus),
-    { what: "kinds of state left of former guests", limit: 0, seen: left.length, unit: "" },
-  ];
-  process.stdout.write(markdown(["names", "pushes", "seconds", ...gauges.map(({ what }) => `${what}, KiB`)], rows));
-  process.stdout.write(`\n${renderTargets(targets)}${left.map((line) => `${line}\n`).join("")}`);
-  process.stdout.write(`The highest of three hosts; ${churn.pushes} pushes in ${seconds()} s; load before ${load}.\n`);
-  return targets.every(isMet);
+  return left;
 }
 
-function sum(values: Iterable<number>): number {
-  return [...values].reduce((total, value) => total + value, 0);
+/** Every file counts, in one of three parts. */
+function stateBytes(host: SoakHost): SoakSample["bytes"] {
+  const bytes = { database: 0, events: 0, other: 0 };
+  for (const [path, size] of host.stateFiles())
+    bytes[path.startsWith("store/level/") ? "database" : path.startsWith("events.") ? "events" : "other"] += size;
+  return bytes;
 }
