@@ -400,11 +400,20 @@ describe("an owned guest whose suspend does not return", () => {
     expect(ends(w)).toEqual(["11000 kill a"]);
   });
 
-  test("is killed before +K if it holds locks on storage that responds", () => {
+  test("is killed after 5 s if it holds locks on storage that responds", () => {
     const w = hung();
     w.frozen = responds(true);
-    w.pass(5_000, 5_550);
-    expect(ends(w)).toEqual(["5550 kill a"]);
+    expect(w.pass(5_000, 10_550)).toBe(true);
+    expect(ends(w)).toEqual(["10550 kill a"]);
+  });
+
+  test("survives with its locks if the host was only slow and the lease returns", () => {
+    const w = hung();
+    w.frozen = responds(true);
+    w.pass(5_000, 9_000);
+    w.file = feed(60_000, [owned]);
+    w.pass(9_050, 20_000);
+    expect(ends(w)).toEqual(["9050 thaw a"]);
   });
 
   test("keeps its locks for 5 s after its storage returns, because the lease may follow", () => {

@@ -1,5 +1,8 @@
 import { spawn } from "node:child_process";
 import { once } from "node:events";
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
 import type { ProcessIdentity } from "@berth/claims";
 import { expect, onTestFinished, test } from "vitest";
 import { processAt, threadStates } from "../src/libvirt/guest-process.ts";
@@ -39,4 +42,24 @@ test("another process with the same pid is left alone", async () => {
   const target = { ...other, startTicks: other.startTicks - 1 };
   expect(freezer.freeze("a", target)).toBe(false);
   expect(freezer.inspect("a", target)).toEqual({ kind: "gone" });
+});
+
+test.each([
+  ["count if it has no other storage", false],
+  ["do not count beside remote storage", true],
+])("a process with locks on a local file is frozen, and they %s", async (_, isRemote) => {
+  const directory = mkdtempSync(join(tmpdir(), "berth-freezer-"));
+  onTestFinished(() => rmSync(directory, { recursive: true }));
+  // 37 is F_OFD_SETLK, and a zeroed struct flock is a read lock on the whole file.
+  const lock =
+    '$| = 1; open my $file, "+>", $ARGV[0] or die; my $range = "\\0" x 32; fcntl $file, 37, $range or die; print "\\n"; sleep';
+  const child = spawn("perl", ["-e", lock, join(directory, "disk")], { stdio: ["ignore", "pipe", "inherit"] });
+  onTestFinished(() => void child.kill("SIGKILL"));
+  await once(child.stdout, "data");
+  const target = processAt(child.pid ?? 0) as ProcessIdentity;
+  const local = new QemuFreezer({ isRemote: () => isRemote });
+  expect(local.freeze("a", target)).toBe(true);
+  await expect
+    .poll(() => local.inspect("a", target))
+    .toEqual({ kind: "frozen", storage: "responds", holdsLocks: !isRemote });
 });

@@ -58,7 +58,7 @@ export class DeadMan {
         this.#bootGuests = event.guests;
         this.#startedMs = now.bootMs;
         this.#take(event.feed);
-        for (const frozen of event.frozen ?? []) this.#trackFrozen(frozen, now, now.bootMs);
+        for (const frozen of event.frozen ?? []) this.#trackFrozen(frozen, now);
         this.#poll(now);
         return;
       case "poll":
@@ -208,14 +208,15 @@ export class DeadMan {
       return;
     }
     const drained = this.#rules.isDrained(w.drainedMs !== undefined, w.state);
-    this.#trackFrozen({ guest, process, drained }, now, Number.NEGATIVE_INFINITY);
+    this.#trackFrozen({ guest, process, drained }, now);
     this.#sever(guest);
   }
 
   /** Half of the time between K1 and K is the freeze's; the rest is left for a kill. */
-  #trackFrozen(frozen: FrozenGuest, now: Now, waitedMs: number): void {
+  #trackFrozen(frozen: FrozenGuest, now: Now): void {
     const { killMs, stopMs, pollMs } = this.#feed ?? bootTimes;
     const confirmByMs = now.bootMs + (stopMs - killMs) / 2 - pollMs;
+    const waitedMs = now.bootMs;
     this.#frozen.set(frozen.guest, { ...frozen, isConfirmed: false, confirmByMs, nextInspectionMs: 0, waitedMs });
   }
 

@@ -3,7 +3,10 @@ import type { FeedGuest } from "../ready.ts";
 import type { Rules } from "../rules.ts";
 import type { FrozenGuest, FrozenState } from "./boundary.ts";
 
-/** Storage and peers that failed together return together, in either order: the lease gets this long to follow the storage. */
+/**
+ * The lease gets this long to return before a guest is killed for its locks: after the freeze, because the host may only have been slow,
+ * and after its storage is back, because storage and peers that failed together return together, in either order.
+ */
 const leaseFollowsMs = 5_000;
 
 /** Times are boot time. */
@@ -11,7 +14,7 @@ export interface Frozen extends FrozenGuest {
   isConfirmed: boolean;
   readonly confirmByMs: number;
   nextInspectionMs: number;
-  /** When it was last seen waiting for its storage. */
+  /** When it was frozen, or last seen waiting for its storage. */
   waitedMs: number;
 }
 

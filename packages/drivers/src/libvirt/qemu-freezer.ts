@@ -8,6 +8,8 @@ export class QemuFreezer {
   readonly #probes = new MountProbes();
   /** Of each frozen guest, which cannot open or close any. */
   readonly #files = new Map<GuestId, readonly WritableFile[]>();
+  /** Frozen guests without remote storage. Their locks count too: a file system that looks local may be shared between hosts that are containers. */
+  readonly #allLocal = new Set<GuestId>();
 
   constructor(storage: Pick<GuestStorage, "isRemote">) {
     this.#storage = storage;
@@ -18,10 +20,10 @@ export class QemuFreezer {
     // Whoever has stopped it will continue it, lease or not.
     if ([...threadStates(target.pid).values()].some((state) => state === "T" || state === "t")) return false;
     const files = writableFiles(target.pid);
-    // No storage of it can be unreachable, and a file system that looks local may be shared between hosts that are containers.
-    if (files.some(({ isLocked }) => isLocked) && !this.#storage.isRemote(guest, target)) return false;
     if (!isAlive(target) || !signal(sleepingThread(target.pid), "SIGSTOP")) return false;
     this.#files.set(guest, files);
+    if (this.#storage.isRemote(guest, target)) this.#allLocal.delete(guest);
+    else this.#allLocal.add(guest);
     this.#askMounts(files);
     return true;
   }
@@ -39,7 +41,9 @@ export class QemuFreezer {
     return {
       kind: "frozen",
       storage: waits ? "waits" : isUnsettled ? "unknown" : "responds",
-      holdsLocks: files.some(({ isLocked, remoteMount }) => isLocked && remoteMount !== undefined),
+      holdsLocks: files.some(
+        ({ isLocked, remoteMount }) => isLocked && (remoteMount !== undefined || this.#allLocal.has(guest)),
+      ),
     };
   }
 
@@ -50,6 +54,7 @@ export class QemuFreezer {
 
   forget(guest: GuestId): void {
     this.#files.delete(guest);
+    this.#allLocal.delete(guest);
   }
 
   /** Threads do not show everything: with `io='native'` or `io_uring` none waits for its requests. */
