@@ -54,3 +54,14 @@ export interface Durations {
 
 /** The end of a fault that is over by itself. */
 export const nothing = async (): Promise<void> => {};
+
+export type Undo = () => Promise<void>;
+
+export function undoable(fault: Omit<Fault, "begin" | "end">, begin: (scene: FaultScene) => Promise<Undo>): Fault {
+  const undos = new Map<FleetHost, Undo>();
+  return {
+    ...fault,
+    begin: async (scene) => void undos.set(scene.host, await begin(scene)),
+    end: async ({ host }) => undos.get(host)?.(),
+  };
+}

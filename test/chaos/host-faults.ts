@@ -1,6 +1,7 @@
 /** Faults of a host and of the processes on it. */
+import { nowMs } from "../support/fleet/recorder.ts";
 import { boot, controlOf } from "./control-guests.ts";
-import { type Durations, type Fault, type FaultScene, nothing } from "./fault.ts";
+import { type Durations, type Fault, type FaultScene, nothing, type Undo, undoable } from "./fault.ts";
 
 /** Power, agent, dead-man, libvirtd, QEMU. */
 export function hostFaults(durations: Durations): readonly Fault[] {
@@ -68,7 +69,11 @@ function agentFaults({ any }: Durations): readonly Fault[] {
         const names = f.hosts.map(({ name }) => name);
         for (const host of f.hosts) {
           await restartAgent(host);
-          await f.until(`${host.name} is back`, () => host.isReady(names), { withinMs: 60_000 });
+          await f.until(`${host.name} is back`, () => host.isReady(names), {
+            withinMs: 60_000,
+            sinceMs: nowMs(),
+            everyMs: 100,
+          });
         }
       },
       end: nothing,
@@ -105,17 +110,15 @@ function libvirtFaults({ any, short }: Durations): readonly Fault[] {
       begin: ({ host }) => host.libvirtd.stopDaemon("SIGSTOP"),
       end: ({ host }) => host.libvirtd.stopDaemon("SIGCONT"),
     },
-    {
-      ...{ name: "QEMU frozen", weight: 2, touches: "qemu", lasts: any },
-      begin: (scene) => everyGuestOn(scene, "STOP"),
-      end: (scene) => everyGuestOn(scene, "CONT"),
-    },
+    undoable({ name: "QEMU frozen", weight: 2, touches: "qemu", lasts: any }, stopEveryGuest),
   ];
 }
 
-/** Guests come and go meanwhile: a hypervisor process that is gone needs no signal. */
-async function everyGuestOn({ host, fleet }: FaultScene, signal: "STOP" | "CONT"): Promise<void> {
-  await Promise.all(
-    [...fleet.guests, controlOf(host.name)].map((guest) => host.signalGuest(guest, signal).catch(() => {})),
-  );
+/** One shell signals all, so that they stop together with the control guest. Guests come and go meanwhile. */
+async function stopEveryGuest({ host, fleet }: FaultScene): Promise<Undo> {
+  const files = [...fleet.guests, controlOf(host.name)].map((guest) => `/run/libvirt/qemu/${guest}.pid`);
+  const stop = 'pids=$(grep -hs . "$@"); kill -STOP $pids; echo $pids';
+  const { stdout } = await host.libvirtd.run("sh", "-c", stop, "sh", ...files);
+  // Only these: the dead-man may have frozen a guest that came later.
+  return async () => void (await host.libvirtd.run("sh", "-c", `kill -CONT ${stdout.trim()} || true`));
 }

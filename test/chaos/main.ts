@@ -64,16 +64,26 @@ const running = new Set<Fleet>();
 const startedMs = nowMs();
 let next = from;
 let lagMaxMs = 0;
-process.once("SIGINT", () => void finish());
+let isInterrupted = false;
+process.on("SIGINT", interrupt);
 console.log(
   `chaos: seed ${seed}, ${hosts} hosts, ${guests.length} guests, profile ${profile} (D_A ${grantMs(profiles[profile])} ms)`,
 );
 for (const path of missingForResourceFaults()) console.log(`there is no ${path}: faults that need it are not drawn`);
 await Promise.all(Array.from({ length: Number(values.fleets) }, runFleets));
-await finish();
+if (!isInterrupted) await finish();
+
+/** The terminal sends the signal to the hosts too, so whatever fails from now on says nothing about Berth. */
+function interrupt(): void {
+  if (isInterrupted) return;
+  isInterrupted = true;
+  process.on("uncaughtException", () => {});
+  console.log("interrupted; episodes under way do not count");
+  void finish();
+}
 
 function hasMore(): boolean {
-  return next < last && nowMs() < startedMs + minutes * 60_000;
+  return !isInterrupted && next < last && nowMs() < startedMs + minutes * 60_000;
 }
 
 /** A fleet that did not become calm is replaced, because the next episode would not begin where its plan says. */
@@ -91,8 +101,6 @@ async function runFleets(): Promise<void> {
     await fleet.calm(fleet.guests, 120_000);
     const data = values.data ? new DataChanges(fleet) : undefined;
     while (hasMore() && (await runAndReport(fleet, next++, data)));
-    windowsMs.push(...(data?.windowsMs ?? []));
-    lagMaxMs = Math.max(lagMaxMs, (await fleet.recorder.look(nowMs())).lagMaxMs);
     running.delete(fleet);
   }
 }
@@ -101,7 +109,10 @@ async function runFleets(): Promise<void> {
 async function runAndReport(fleet: Fleet, number: number, data: DataChanges | undefined): Promise<boolean> {
   const beganMs = nowMs();
   const report = await runEpisode(fleet, { seed, number, boundMs, clock: values.clock, moves: values.moves }, data);
+  if (isInterrupted) return false;
   reports.push(report);
+  windowsMs.push(...(data?.windowsMs.splice(0) ?? []));
+  lagMaxMs = Math.max(lagMaxMs, (await fleet.recorder.look(nowMs())).lagMaxMs);
   const { plan, settledMs, notes, problems } = report;
   const settled = settledMs === undefined ? "NOT SETTLED" : `calm after ${settledMs.toFixed(0)} ms`;
   const lines = [`${number} (${((nowMs() - beganMs) / 1000).toFixed(0)} s): ${plan}: ${settled}`];
@@ -145,6 +156,7 @@ async function finish(): Promise<never> {
   for (const line of tally(reports, windowsMs)) console.log(line);
   console.log(`recorder: at most ${lagMaxMs.toFixed(0)} ms late; a sign of life every 20 ms`);
   console.log(`${((nowMs() - startedMs) / 60_000).toFixed(1)} minutes`);
-  await Promise.all([...running].map((fleet) => fleet.stop()));
-  process.exit(reports.some(({ problems }) => problems.length > 0) ? 1 : 0);
+  process.exitCode = reports.some(({ problems }) => problems.length > 0) ? 1 : isInterrupted ? 130 : 0;
+  await Promise.allSettled([...running].map((fleet) => fleet.stop()));
+  process.exit();
 }

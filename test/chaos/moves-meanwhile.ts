@@ -53,5 +53,5 @@ async function movesEnded(fleet: Fleet, withinMs: number): Promise<void> {
       each?.claims.guests.every(({ phase }) => phase !== "moving" && phase !== "arriving"),
     );
   };
-  await fleet.until("no move is under way", isQuiet, { withinMs });
+  await fleet.until("no move is under way", isQuiet, { withinMs, sinceMs: nowMs(), everyMs: 250 });
 }

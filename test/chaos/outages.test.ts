@@ -57,6 +57,17 @@ test("the control guest excuses a stall that it shares, but neither a longer one
   expect(causes({ ...pausedUntil(17_000), control })).toEqual(["pause: none"]);
 });
 
+test("a control guest that gets a few ticks in between shares the whole stall", () => {
+  const runningUntil = (toMs: number): Story["runs"] => [
+    [0, 13_500],
+    [14_500, toMs],
+    [17_000, nowMs],
+  ];
+  const stall = { ...pausedUntil(17_000), events: [] };
+  expect(causes({ ...stall, control: runningUntil(14_540) })).toEqual(["pause: the control guest paused too"]);
+  expect(causes({ ...stall, control: runningUntil(16_000) })).toEqual(["pause: none"]);
+});
+
 test("a guest that is ended and then boots elsewhere needs an order", () => {
   const restarted: Story = {
     runs: [
@@ -84,3 +95,18 @@ test("the copy that a migration has delivered may not be dropped", () => {
   expect(causes(dropped)).toEqual(["end: migration", "end: none"]);
   expect(causes({ ...dropped, condition: cutOff(10_000, 17_000) })).toContain("end: interrupted handover");
 });
+
+test.each(["libvirtd", "load"] as const)(
+  "a host that is slow (%s) may kill a guest only after it has waited for its lease",
+  (part) => {
+    const killedAt = (closeMs: number, faults: HostCondition["faults"] = [part]) =>
+      causes({
+        runs: [[0, 14_000]],
+        processes: [{ host: "h1", openMs: 0, closeMs }],
+        condition: (atMs) => ({ ...cutOff(10_000, 25_000)(atMs), faults }),
+      }).at(-1);
+    expect(killedAt(14_600)).toBe("end: none");
+    expect(killedAt(19_500)).toBe("end: frozen with its locks");
+    expect(killedAt(19_500, [])).toBe("end: none");
+  },
+);

@@ -42,6 +42,8 @@ const sameMomentMs = 500;
 const reactionMs = 5_000;
 /** From the return of the quorum to the resume, with one failed attempt. */
 const resumeMs = 8_000;
+/** A frozen guest keeps the locks that a successor needs for this long. */
+const frozenWithLocksMs = 5_000;
 
 export function outagesOf(scene: OutageScene): Outage[] {
   const { record, sinceMs } = scene;
@@ -104,12 +106,23 @@ function causeOfEnd(scene: OutageScene, life: ProcessLife, closeMs: number): str
   const hadNoQuorum = mayHaveLostLease(scene, host, openMs, closeMs);
   if (hadNoQuorum && scene.fenced.includes(host) && closeMs - lastMs >= grantMs(profile) - profile.fenceMs)
     return "fenced host";
-  // Its suspend cannot return, so it is frozen, and keeps a disk lock that a successor needs.
-  const isUnresponsive = ({ faults }: HostCondition) => faults.includes("qemu") || faults.includes("libvirtd");
-  const wasFrozen = held(scene, host, lastMs, closeMs, isUnresponsive);
-  return wasFrozen && mayHaveLostLease(scene, host, closeMs - profile.stopMs, closeMs)
-    ? "frozen with its locks"
-    : undefined;
+  return hadNoQuorum ? causeOfKill(scene, host, lastMs, closeMs) : undefined;
+}
+
+/** A guest whose suspend did not return in time. */
+function causeOfKill(scene: OutageScene, host: string, lastMs: number, closeMs: number): string | undefined {
+  const { profile } = scene;
+  const had = (part: Fault["touches"]) =>
+    held(scene, host, lastMs - sameMomentMs, closeMs, ({ faults }) => faults.includes(part));
+  const stoodMs = closeMs - lastMs;
+  // Without libvirtd it ran until it was frozen.
+  if (had("libvirtd") && scene.fenced.includes(host) && stoodMs >= grantMs(profile) - profile.fenceMs - profile.killMs)
+    return "fenced host";
+  if (!mayHaveLostLease(scene, host, closeMs - profile.stopMs, closeMs)) return undefined;
+  // Whoever stopped its process would continue it without a lease.
+  if (had("qemu")) return "cannot be frozen";
+  const wasSpared = stoodMs >= frozenWithLocksMs - sameMomentMs;
+  return wasSpared && (had("libvirtd") || had("load")) ? "frozen with its locks" : undefined;
 }
 
 /** It holds the guest's memory if it came by a migration whose source is gone. */
@@ -149,11 +162,16 @@ function held(
   return conditions.some((each) => each.host === host && each.atMs >= fromMs && each.atMs <= toMs && holds(each));
 }
 
-/** The end of the control guest's own pause at that moment; 0 if it had none. */
+/** The end of the control guest's own pause at that moment; 0 if it had none. A few ticks between two pauses do not end it. */
 function controlStoppedUntilMs({ record }: OutageScene, host: string, atMs: number): number {
   const spans = record.spans.filter(({ guest }) => guest === controlOf(host));
-  const index = spans.findIndex(({ open, toMs }) => !open && isNear(toMs, atMs));
-  return index < 0 ? 0 : (spans[index + 1]?.fromMs ?? record.nowMs);
+  const resumedMs = (index: number) => spans[index + 1]?.fromMs ?? record.nowMs;
+  const first = spans.findIndex(
+    ({ open, toMs }, index) => !open && (isNear(toMs, atMs) || (toMs < atMs && atMs < resumedMs(index))),
+  );
+  if (first < 0) return 0;
+  const steady = spans.slice(first + 1).find(({ open, fromMs, toMs }) => open || toMs - fromMs > sameMomentMs / 2);
+  return steady?.fromMs ?? record.nowMs;
 }
 
 /** A newer process of the guest is waiting on another host. */

@@ -65,7 +65,7 @@ function stepClock(seconds: number): void {
 /** libvirt asks no hook before a resume: the copy executes until the dead-man or the agent has suspended it again. */
 async function resumeOnWrongHost({ fleet, host, note, pastHook }: FaultScene): Promise<void> {
   const others = fleet.hosts.map(({ name }) => name).filter((name) => name !== host.name);
-  const before = await fleet.recorder.look();
+  const before = await fleet.recorder.look(nowMs());
   await fleet.partition([host.name], others);
   if (!fleet.guests.some((guest) => executingOn(before, guest).includes(host.name))) return;
   let copies: readonly string[] = [];
@@ -75,7 +75,7 @@ async function resumeOnWrongHost({ fleet, host, note, pastHook }: FaultScene): P
     return copies.length > 0;
   };
   // Whether another host takes a guest over, and when, depends on what else happens meanwhile.
-  await fleet.until("a copy is left behind", isLeftBehind, { withinMs: takeoverMs }).catch(() => {});
+  await fleet.until("a copy is left behind", isLeftBehind, { withinMs: takeoverMs, sinceMs: nowMs() }).catch(() => {});
   const [guest] = copies;
   if (guest === undefined) return note(`${host.name} has no copy of a guest that is elsewhere: none to resume by hand`);
   pastHook(guest);

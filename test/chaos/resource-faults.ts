@@ -3,7 +3,7 @@ import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { existsSync, symlinkSync } from "node:fs";
 import type { FleetHost } from "../support/fleet/fleet-host.ts";
-import type { Durations, Fault, FaultScene } from "./fault.ts";
+import { type Durations, type Fault, type FaultScene, type Undo, undoable } from "./fault.ts";
 import { confine } from "./host-cgroups.ts";
 import { setDiskDelay } from "./slow-disk.ts";
 
@@ -16,18 +16,22 @@ const hungMount = `mkdir -p "$1" && exec 3<>/dev/fuse && mount -inc -t fuse -o f
 echo; cat > /dev/null 3>&-; exec 3>&-; umount -incl "$1"`;
 
 const busyLoops =
-  'for n in 1 2 3 4 5 6; do (while :; do :; done) & loops="$loops $!"; done; echo; cat > /dev/null; kill $loops';
+  'echo; read go; for n in 1 2 3 4 5 6; do (while :; do :; done) & loops="$loops $!"; done; read end; kill $loops; wait';
 
-/** Holds most of the group's memory and reads through a sparse file, so that every allocation has to reclaim. The kernel would kill it first. */
+/** Leaves room to start every guest on one host. Beyond that the kernel kills processes, whatever Berth does. */
+const memoryLimitMib = 512;
+
+/** Keeps the group at its limit by reading through a sparse file, so that every allocation has to reclaim. */
 const memoryHog = `const fs = require("node:fs");
-fs.writeFileSync("/proc/self/oom_score_adj", "1000");
 const file = fs.openSync("/var/lib/libvirt/hog", "w+");
 fs.unlinkSync("/var/lib/libvirt/hog");
 fs.ftruncateSync(file, 2 ** 30);
-let held, at = 0;
+let at = 0;
 process.stdin.once("data", () => {
-  held = Buffer.alloc(${224 * mib}, 1);
-  setInterval(() => fs.readSync(file, held, 0, ${8 * mib}, (at++ % 128) * ${8 * mib}), 50);
+  const held = Buffer.alloc(${96 * mib}, 1);
+  const read = () => fs.readSync(file, held, 0, ${8 * mib}, (at++ % 128) * ${8 * mib});
+  while (at < ${(memoryLimitMib - 96) / 8}) read();
+  setInterval(read, 50);
 }).on("end", () => process.exit());
 console.log();`;
 
@@ -67,17 +71,6 @@ export function resourceFaults({ long }: Durations): readonly Fault[] {
   ];
 }
 
-type Undo = () => Promise<void>;
-
-function undoable(fault: Omit<Fault, "begin" | "end">, begin: (scene: FaultScene) => Promise<Undo>): Fault {
-  const undos = new Map<FleetHost, Undo>();
-  return {
-    ...fault,
-    begin: async (scene) => void undos.set(scene.host, await begin(scene)),
-    end: async ({ host }) => undos.get(host)?.(),
-  };
-}
-
 /** Files that are open stay usable: guests run on, and whoever looks up a path waits. */
 async function hangMount({ host }: FaultScene, path: string): Promise<Undo> {
   return (await startInside(host, "sh", "-c", hungMount, "sh", path)).stop;
@@ -86,17 +79,24 @@ async function hangMount({ host }: FaultScene, path: string): Promise<Undo> {
 /** The whole host gets a third of a core, and six loops compete for it. */
 async function pressCpu({ host, note }: FaultScene): Promise<Undo> {
   const loops = await startInside(host, "sh", "-c", busyLoops);
-  const group = confine(host, "cpu", { "cpu.shares": 10_240, "cpu.cfs_period_us": 30_000, "cpu.cfs_quota_us": 10_000 });
+  const group = await confine(host, "cpu", {
+    "cpu.shares": 10_240,
+    "cpu.cfs_period_us": 30_000,
+    "cpu.cfs_quota_us": 10_000,
+  });
+  // The loops run only while they are confined, so that they take nothing more from other hosts.
+  loops.input.write("\n");
   return async () => {
     note(`${host.name} was throttled ${/nr_throttled (\d+)/.exec(group.read("cpu.stat"))?.[1]} times`);
-    await Promise.all([loops.stop(), group.end()]);
+    await loops.stop();
+    await group.end();
   };
 }
 
 /** The limit counts what the host allocates from now on. */
 async function pressMemory({ host, note }: FaultScene): Promise<Undo> {
   const hog = await startInside(host, process.execPath, "-e", memoryHog);
-  const group = confine(host, "memory", { "memory.limit_in_bytes": 320 * mib });
+  const group = await confine(host, "memory", { "memory.limit_in_bytes": memoryLimitMib * mib });
   hog.input.write("\n");
   return async () => {
     note(`${host.name} hit its memory limit ${group.read("memory.failcnt").trim()} times`);

@@ -7,13 +7,19 @@ import { answeringRom, cardSlot } from "./answering-rom.ts";
 /** Each host has its own. */
 export const localFolder = "/var/lib/libvirt/images";
 
+/**
+ * By default KVM raises no timer interrupt until the last one is acknowledged. If a busy machine saves the interrupt controller while the
+ * timer's line is high, the destination misses an edge, and the guest never gets another tick.
+ */
+const migratableTimer = "<clock offset='utc'><timer name='pit' tickpolicy='discard'/></clock>";
+
 /** Memory that is not empty: QEMU sends no zeros, and a move would be over before anything can happen to it. */
 export function withBallast(xml: string, mib = 8): string {
   const file = romFile(`ballast-${mib}`, Buffer.alloc(mib << 20, "ballast"));
   const args = ["-device", `loader,file=${file},addr=0x100000,force-raw=on`].map((arg) => `<qemu:arg value='${arg}'/>`);
   return xml
     .replace("<domain ", "<domain xmlns:qemu='http://libvirt.org/schemas/domain/qemu/1.0' ")
-    .replace(">16</memory>", `>${mib + 8}</memory>`)
+    .replace(">16</memory>", `>${mib + 8}</memory>${tinyGuestType() === "kvm" ? migratableTimer : ""}`)
     .replace("</domain>", `<qemu:commandline>${args.join("")}</qemu:commandline></domain>`);
 }
 

@@ -206,14 +206,18 @@ export class Fleet {
   async until(
     what: string,
     holds: (record: RunRecord) => boolean | Promise<boolean>,
-    { withinMs, sinceMs = 0 }: { readonly withinMs: number; readonly sinceMs?: number },
+    {
+      withinMs,
+      sinceMs = 0,
+      everyMs = 25,
+    }: { readonly withinMs: number; readonly sinceMs?: number; readonly everyMs?: number },
   ): Promise<RunRecord> {
     const endMs = nowMs() + withinMs;
     for (;;) {
       const record = await this.recorder.look(sinceMs);
       if (await holds(record)) return record;
       if (nowMs() > endMs) throw new Error(`not within ${withinMs} ms: ${what}\n${this.describe(record)}`);
-      await delay(25);
+      await delay(everyMs);
     }
   }
 
@@ -223,7 +227,7 @@ export class Fleet {
     { withinMs, steadyMs = 500, on }: { withinMs: number; steadyMs?: number; on?: readonly string[] },
   ): Promise<RunRecord> {
     let sinceMs = Number.POSITIVE_INFINITY;
-    return this.until(
+    await this.until(
       `${guests.join(", ")} on exactly one host${on === undefined ? "" : ` of ${on.join(", ")}`}`,
       (record) => {
         const one = guests.every((guest) => {
@@ -234,8 +238,9 @@ export class Fleet {
         sinceMs = one ? Math.min(sinceMs, record.nowMs) : Number.POSITIVE_INFINITY;
         return record.nowMs - sinceMs >= steadyMs;
       },
-      { withinMs },
+      { withinMs, sinceMs: nowMs() },
     );
+    return this.recorder.look();
   }
 
   /** Waits until these guests are settled, and every agent that is awake hears the others that are, and holds a lease from them. */
@@ -244,7 +249,11 @@ export class Fleet {
     const awake = this.hosts.filter(({ isAwake }) => isAwake);
     const ready = async () =>
       (await Promise.all(awake.map((host) => host.isReady(awake.map(({ name }) => name))))).every((is) => is);
-    await this.until("every agent hears all others and holds a lease", ready, { withinMs });
+    await this.until("every agent hears all others and holds a lease", ready, {
+      withinMs,
+      sinceMs: nowMs(),
+      everyMs: 100,
+    });
     await this.settled(guests, { withinMs: endMs - nowMs() });
   }
 
