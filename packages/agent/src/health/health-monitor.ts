@@ -30,6 +30,7 @@ export class HealthMonitor implements Service {
   readonly #states = new Map<string, unknown>([
     ["membership", false],
     ["frozen", ""],
+    ["lease", false],
   ]);
   #cloned: ReadonlySet<HostId> = new Set();
 
