@@ -2,6 +2,7 @@ import { EventEmitter } from "node:events";
 import { MessageChannel, receiveMessageOnPort, Worker } from "node:worker_threads";
 import type { KeeperOrder, KeeperReport } from "@berth/claims";
 import type { ChannelIdentity } from "@berth/p2p/lease-channel/lease-channel";
+import { applyWorkerLimits } from "@berth/runtime/process/memory-saver";
 import type { ChannelEvent, ChannelSettings, ThreadData } from "./thread-messages.ts";
 
 interface KeeperEvents {
@@ -26,6 +27,7 @@ export class KeeperThread extends EventEmitter<KeeperEvents> {
     const workerData: ThreadData = { identity, leasePath, port };
     const file = import.meta.url.endsWith(".ts") ? "./lease-thread.ts" : "./lease-thread.mjs";
     this.#port = port1;
+    applyWorkerLimits();
     this.#worker = new Worker(new URL(file, import.meta.url), {
       name: "lease",
       workerData,
