@@ -215,3 +215,32 @@ test("the deadline of a drain outlasts the agent, but not the boot whose clock i
   fleet.powerOn(owner);
   expect(fleet.view(owner)?.drainTerms).toEqual(live);
 });
+
+test.each([
+  ["during a migration that then fails is resumed", undefined, true],
+  ["just after a migration failed is resumed", 500, true],
+  ["long after a migration failed is left to that job", 10_000, false],
+])("a guest that libvirt shows as paused for a job %s", (_, afterMs, isResumed) => {
+  const { fleet, owner, other, machine, command, failMove } = settled({ movable: true });
+  command({ kind: "move", guest: "g", to: other, boots: false });
+  fleet.pass(1_000);
+  const pause = () => {
+    machine.domains.set("g", {
+      guest: "g",
+      uuid: "uuid-g",
+      ...machine.domains.get("g"),
+      state: "paused",
+      cause: "job",
+    });
+    fleet.look(owner);
+  };
+  if (afterMs === undefined) pause();
+  failMove(false);
+  if (afterMs !== undefined) {
+    fleet.pass(afterMs);
+    fleet.look(owner);
+    pause();
+  }
+  fleet.pass(3_000);
+  expect(fleet.running("g")).toEqual(isResumed ? [owner] : []);
+});

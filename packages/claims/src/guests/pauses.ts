@@ -21,6 +21,8 @@ const lookMs = 1_000;
 const heartbeatMs = 600;
 /** A suspend that the agent's earlier life ordered, and that hung with the guest's QEMU, can still take effect so long after this life began. */
 const earlierLifeMs = 55_000;
+/** libvirt closes the job of an abandoned migration within this time. */
+const migrationCleanupMs = 2_000;
 
 /** Standing causes, in words. The hypervisor tells of the end of each by a change of state. */
 const kept: Readonly<Partial<Record<NonNullable<GuestObservation["cause"]>, string>>> = {
@@ -32,8 +34,7 @@ const kept: Readonly<Partial<Record<NonNullable<GuestObservation["cause"]>, stri
 /** Whether it stays paused for now. Says why, and when it is looked at again. */
 export function staysPaused(parts: GuestParts, g: GuestState, now: Now): boolean {
   const cause = g.observed?.cause;
-  // What was started paused from saved memory looks like a migration that came in, until it has run.
-  const isOurs = cause === "job" && g.runs.runningMs === undefined;
+  const isOurs = cause === "job" && isJobOver(g);
   const why = cause === undefined || isOurs ? undefined : kept[cause];
   if (why !== undefined) {
     if (cause !== "job" && g.reason !== why)
@@ -46,6 +47,14 @@ export function staysPaused(parts: GuestParts, g: GuestState, now: Now): boolean
   if (cause !== "halted") return isPausedByHand(parts, g, now);
   endHalted(parts, g, now);
   return true;
+}
+
+/**
+ * libvirt keeps a migration as the reason of a pause until the next resume. That holds for a guest that was started paused from saved memory,
+ * and for one that was suspended while a migration was being prepared, which libvirt does not resume when that is abandoned.
+ */
+function isJobOver({ runs: { runningMs, pausedMs, migrationEndedMs } }: GuestState): boolean {
+  return runningMs === undefined || runningMs <= migrationEndedMs || pausedMs <= migrationEndedMs + migrationCleanupMs;
 }
 
 /** It can never go on, so it counts as a crash. In a hold it is left for the operator to look at. */

@@ -10,6 +10,8 @@ export interface Runs {
   pausedMs: number;
   /** When this host last ordered it to be suspended. */
   suspendedMs: number;
+  /** When this host's last migration of it ended. */
+  migrationEndedMs: number;
   /** Runs in a row that ended by themselves soon after they began. */
   short: number;
   /** It came here because it crashed on another host. */
@@ -33,6 +35,7 @@ export interface Runs {
 export function noRuns(): Runs {
   return {
     ...{ sinceMs: undefined, runningMs: undefined, pausedMs: 0, suspendedMs: Number.NEGATIVE_INFINITY },
+    migrationEndedMs: Number.NEGATIVE_INFINITY,
     ...{ hasTriedElsewhere: false, isByHand: false, isHalted: false, isUp: false },
     ...{ short: 0, endedMs: 0, ended: "", diskTries: 0, diskAgainMs: 0 },
   };

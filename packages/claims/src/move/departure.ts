@@ -102,6 +102,7 @@ export function onMoveDone(
   const { act, outcome, ticket, reason = "no reason given" } = done;
   if (act.kind !== "move") return;
   parts.here.moving.delete(act.to);
+  g.runs.migrationEndedMs = now.bootMs;
   for (const other of parts.all.values()) if (other.departure !== undefined) parts.touch(other);
   const { departure } = g;
   if (departure === undefined) return;
