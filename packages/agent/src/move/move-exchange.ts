@@ -21,8 +21,11 @@ const timeoutsMs: Partial<Record<Call, number>> = {
   defineCheckpoint: 30_000,
 };
 const defaultTimeoutMs = 5_000;
-/** These end when the peer goes down, as nothing is lost yet. A later call may be answered after a reconnection, which saves the migration. */
-const endsWithPeer: ReadonlySet<Call> = new Set(["examine", "prepare"]);
+/**
+ * These end when the peer goes down: before the migration nothing is lost yet, and after it a failover to this host waits for them.
+ * A call in between may be answered after a reconnection, which saves the migration.
+ */
+const endsWithPeer: ReadonlySet<Call> = new Set(["examine", "prepare", "forgetCheckpoints", "defineCheckpoint"]);
 
 type Channel = Pick<NoticeChannel, "sendNotice"> & Pick<PeerNetwork, "onPeerDown"> & { readonly self: HostId };
 

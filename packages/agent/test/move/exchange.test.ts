@@ -3,7 +3,9 @@ import { expect, test } from "vitest";
 import type { Question } from "../../src/move/move-calls.ts";
 import { type Answerers, MoveExchange } from "../../src/move/move-exchange.ts";
 
-test("an unanswered `prepare` ends when its peer goes down, not at its timeout", async () => {
+const calls = ["prepare", "forgetCheckpoints", "defineCheckpoint"] as const;
+
+test.each(calls)("an unanswered `%s` ends when its peer goes down, not at its timeout", async (name) => {
   const listeners = new Set<(event: PeerDown) => void>();
   const exchange = new MoveExchange(
     {
@@ -16,7 +18,7 @@ test("an unanswered `prepare` ends when its peer goes down, not at its timeout",
     },
     {} as Answerers,
   );
-  const call = exchange.ask("h2", "prepare", {} as Question<"prepare">);
+  const call = exchange.ask("h2", name, {} as Question<typeof name>);
   for (const listener of listeners)
     listener({ kind: "down", host: "h2", reason: "closed", heardAgeMs: 0, heardBy: [] });
   await expect(call).rejects.toThrow("h2 is not responding");
