@@ -96,6 +96,7 @@ test.each([
   [109164, "the oracle took a stale copy for a current one because a hung resume had landed"],
   [109652, "the oracle forgot that the dead-man was stopped while it should have confirmed an end"],
   [110089, "the oracle saw no reason for a fence over a guest that had run in gossip mode"],
+  [111887, "the oracle expected collection to ask both machines of a cloned identity"],
   [102848, "an interrupted profile change was completed only after the leases had expired"],
 ])("the guarantees hold in the mixed fleet of seed %i, where once %s", (seed) => {
   const failure = runSeed(seed, { mixed: true });

@@ -1,0 +1,24 @@
+import { generateKeyPairSync } from "node:crypto";
+import { once } from "node:events";
+import { expect, test } from "vitest";
+import { LeaseChannelMonitor } from "../../src/health/lease-channel-monitor.ts";
+import { KeeperThread } from "../../src/lease/keeper-thread.ts";
+
+test("a lease thread that crashes is reported, and the protocol loop can go on calling it", async () => {
+  const signer = generateKeyPairSync("ed25519").privateKey;
+  const keeper = new KeeperThread({ fleet: "lab", self: "h1", signer }, "/nonexistent/lease");
+  const logged: unknown[] = [];
+  const monitor = new LeaseChannelMonitor({
+    keeper,
+    eventLog: { write: (note: unknown) => logged.push(note) },
+  } as unknown as ConstructorParameters<typeof LeaseChannelMonitor>[0]);
+  const failed = once(keeper, "failed");
+  // Without addresses the thread throws.
+  keeper.configure({} as Parameters<KeeperThread["configure"]>[0]);
+  await failed;
+  expect(logged).toMatchObject([{ code: "LEASE_THREAD_ENDED" }]);
+  expect(monitor.state.problems).toEqual([expect.stringContaining("restart the agent")]);
+  keeper.order({ kind: "revoke" });
+  expect(keeper.takeReports()).toEqual([]);
+  await keeper.stop();
+});
