@@ -107,8 +107,9 @@ export class DataChanges {
     const command =
       kind === "snapshot"
         ? ["snapshot-create-as", guest, name, "--disk-only", "--atomic", "--no-metadata", `--diskspec=hda,file=${path}`]
-        : ["blockcopy", guest, "hda", path, "--format=raw", "--wait", "--pivot", "--transient-job"];
+        : ["blockcopy", guest, "hda", path, "--format=raw", "--wait", "--transient-job"];
     await owner.libvirtd.virsh(...command);
+    if (kind === "disk move") await pivot(owner, guest);
     const changedMs = nowMs();
     const what = `a majority has the record of the ${kind} of ${guest}`;
     await this.#fleet.until(what, () => isRecorded(owner, guest, path), { withinMs, sinceMs: changedMs });
@@ -137,6 +138,12 @@ export class DataChanges {
     // The guest writes on while its disk is copied, so writes beyond the head are no fault.
     return diskRecordOf(image, { before: image.readUInt32LE(0), after: Number.POSITIVE_INFINITY });
   }
+}
+
+/** QEMU 7.2 aborts if a write arrives during the pivot (`bdrv_co_write_req_prepare`), so the guest is paused for that moment. */
+async function pivot({ libvirtd }: FleetHost, guest: string): Promise<void> {
+  // The agent may resume it first. virsh goes on after an error, and the caller waits for the record of the new path.
+  await libvirtd.virsh(`suspend ${guest}; blockjob ${guest} hda --pivot; resume ${guest}; domstate ${guest}`);
 }
 
 async function diskOf(host: FleetHost, guest: string): Promise<string> {

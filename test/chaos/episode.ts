@@ -17,6 +17,7 @@ import { controlOf } from "./control-guests.ts";
 import type { DataChanges } from "./data-changes.ts";
 import { type EpisodeInit, type PlannedFault, planEpisode } from "./episode-plan.ts";
 import type { FaultScene } from "./fault.ts";
+import { superviseLibvirtds } from "./libvirtd-supervisor.ts";
 import { whileGuestsMove } from "./moves-meanwhile.ts";
 import { type Outage, outagesOf } from "./outages.ts";
 
@@ -68,6 +69,7 @@ export async function runEpisode(fleet: Fleet, init: EpisodeInit, data?: DataCha
   const faults = Promise.all(
     plan.map((each) => withoutError(problems, () => stage(each, sceneOf(each), powerCuts, conditions))),
   );
+  const supervisor = superviseLibvirtds(fleet, faults, note);
   if (init.moves) await withoutError(problems, () => whileGuestsMove(fleet, faults, init, note));
   await faults;
   if (data !== undefined) await withoutError(problems, () => data.end());
@@ -79,6 +81,7 @@ export async function runEpisode(fleet: Fleet, init: EpisodeInit, data?: DataCha
   // A host that was fenced clears away before it begins anew; and the next episode begins with all hosts back.
   problems.push(...(await reviveDaemons(fleet)));
   const calm = await withoutError(problems, () => fleet.calm(fleet.guests, boundMs));
+  await withoutError(problems, () => supervisor.stop());
   const now = calm ? await fleet.incarnations() : before;
   const fenced = fleet.hosts.map(({ name }) => name).filter((name) => now.get(name) !== before.get(name));
   const record = await fleet.recorder.look(sinceMs);
