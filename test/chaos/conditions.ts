@@ -77,7 +77,7 @@ export class Conditions {
 
   #isAnswering(host: FleetHost): boolean {
     const agent = host.isAwake ? host.runningDaemon("agent") : undefined;
-    if (agent === undefined || this.#restarting.get(host) === agent) return false;
+    if (agent === undefined || agent.killed || this.#restarting.get(host) === agent) return false;
     if (!this.#started.has(agent) && !agent.log().includes("AGENT_STARTED")) return false;
     this.#started.add(agent);
     this.#restarting.delete(host);

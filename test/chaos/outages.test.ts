@@ -12,9 +12,11 @@ interface Story {
   readonly processes?: readonly Omit<ProcessLife, "guest">[];
   readonly events?: readonly Omit<LifecycleRecord, "guest" | "host">[];
   readonly condition?: (atMs: number) => Partial<HostCondition>;
+  /** A period without samples of the conditions. */
+  readonly gap?: readonly [fromMs: number, toMs: number];
 }
 
-function causes({ runs, control = [[0, nowMs]], processes, events = [], condition = () => ({}) }: Story) {
+function causes({ runs, control = [[0, nowMs]], processes, events = [], condition = () => ({}), gap = [0, 0] }: Story) {
   const spansOf = (guest: string, each: Story["runs"]) =>
     each.map(([fromMs, toMs, host = "h1"]) => ({ guest, host, fromMs, toMs, ticks: 1, open: toMs === nowMs }));
   const record = {
@@ -24,9 +26,11 @@ function causes({ runs, control = [[0, nowMs]], processes, events = [], conditio
     processes: (processes ?? [{ host: "h1", openMs: 0 }]).map((life) => ({ ...life, guest: "g1" })),
     events: events.map((event) => ({ ...event, guest: "g1", host: "h1" })),
   };
-  const conditions = Array.from({ length: nowMs / 50 }, (_, index) => index * 50).map((atMs) => {
-    return { atMs, host: "h1", hasQuorum: true, faults: [], unwanted: [], ...condition(atMs) };
-  });
+  const conditions = Array.from({ length: nowMs / 50 }, (_, index) => index * 50)
+    .filter((atMs) => atMs < gap[0] || atMs >= gap[1])
+    .map((atMs) => {
+      return { atMs, host: "h1", hasQuorum: true, faults: [], unwanted: [], ...condition(atMs) };
+    });
   const outages = outagesOf({ record, conditions, sinceMs: 0, profile: profiles.lan, fenced: [] });
   return outages.filter(({ what }) => what.startsWith("g1")).map(({ kind, cause }) => `${kind}: ${cause ?? "none"}`);
 }
@@ -44,6 +48,12 @@ test("a pause needs a loss of the quorum that can have cost the lease", () => {
   expect(causes({ ...pausedUntil(17_000), condition: cutOff(10_000, 16_000) })).toEqual(["pause: no quorum"]);
   expect(causes({ ...pausedUntil(17_000), condition: cutOff(10_000, 10_500) })).toEqual(["pause: none"]);
   expect(causes({ ...pausedUntil(17_000), condition: () => ({ faults: ["state disk"] }) })).toEqual(["pause: none"]);
+});
+
+test("a gap in the samples does not hide a loss of the quorum, nor invent one", () => {
+  const story: Story = { ...pausedUntil(17_000), gap: [12_000, 15_000] };
+  expect(causes({ ...story, condition: cutOff(10_000, 16_000) })).toEqual(["pause: no quorum"]);
+  expect(causes(story)).toEqual(["pause: none"]);
 });
 
 test("a pause must end when the quorum is back", () => {

@@ -141,13 +141,16 @@ function causeOfUnusedCopy(scene: OutageScene, life: ProcessLife, closeMs: numbe
 function mayHaveLostLease({ conditions, profile }: OutageScene, host: string, fromMs: number, toMs: number): boolean {
   let reachedMs = Number.NEGATIVE_INFINITY;
   let dueMs = Number.POSITIVE_INFINITY;
-  for (const { atMs, hasQuorum } of conditions.filter((each) => each.host === host)) {
+  const samples = conditions.filter((each) => each.host === host);
+  for (const [index, { atMs, hasQuorum }] of samples.entries()) {
     if (atMs > toMs + sameMomentMs) break;
+    // A busy machine leaves gaps between samples. A quorum that is missing stays so until the next one.
+    const untilMs = hasQuorum ? atMs : Math.min(samples[index + 1]?.atMs ?? atMs, toMs + sameMomentMs);
     if (!hasQuorum) reachedMs = Number.POSITIVE_INFINITY;
     else reachedMs = Math.min(reachedMs, atMs);
     const renewedMs = atMs - profile.renewMs;
     if (reachedMs + reconnectMs <= renewedMs) dueMs = renewedMs + profile.fenceMs;
-    else if (atMs >= Math.max(fromMs - sameMomentMs, dueMs - sameMomentMs / 2)) return true;
+    else if (untilMs >= Math.max(fromMs - sameMomentMs, dueMs - sameMomentMs / 2)) return true;
   }
   return false;
 }

@@ -18,6 +18,7 @@ export class HostProcess {
   /** Where its part of the log begins: earlier lives wrote before it. */
   readonly #logStart: number;
   #stopped = false;
+  #killed = false;
 
   private constructor(parts: {
     readonly entry: ChildProcess;
@@ -60,9 +61,15 @@ export class HostProcess {
     return this.#stopped;
   }
 
+  /** It was sent SIGKILL. On a busy machine {@link running} follows seconds later. */
+  get killed(): boolean {
+    return this.#killed;
+  }
+
   signal(name: "SIGKILL" | "SIGTERM" | "SIGHUP" | "SIGSTOP" | "SIGCONT"): void {
     if (!this.running) return;
     process.kill(this.pid, name);
+    this.#killed ||= name === "SIGKILL";
     if (name === "SIGSTOP" || name === "SIGCONT") this.#stopped = name === "SIGSTOP";
     // nsenter stops itself when its child is stopped, and would never tell of its end.
     if (name === "SIGCONT" || name === "SIGKILL") this.#entry.kill("SIGCONT");
