@@ -15,7 +15,7 @@ const rememberedMax = 8_192;
 
 /**
  * Gossip entries are relayed, so only a signature proves their origin. It covers the fleet, the origin, the run, the
- * number, the key and the body.
+ * number, the key and the body. Signatures are cached until their entry is withdrawn, so that former guests take no memory here.
  */
 export class EntryProofs {
   readonly #fleet: string;
@@ -48,6 +48,7 @@ export class EntryProofs {
   checked(from: HostId, message: Message, members: MemberList): Message {
     if (message.kind !== "gossip-push") return message;
     const entries = message.entries.filter((entry) => entry.origin === from || this.#isProved(entry, members, from));
+    for (const { origin, key, body } of entries) if (body === null) this.#proved.delete(entryId(origin, key));
     return entries.length === message.entries.length ? message : { ...message, entries };
   }
 
@@ -55,7 +56,8 @@ export class EntryProofs {
     const known = this.#made.get(entry.key);
     if (known?.life === entry.life && known.seq === entry.seq) return { ...entry, proof: known.proof };
     const proof = sign(null, this.#signedBytes(entry), this.#key.signer).toString("base64");
-    this.#made.set(entry.key, { life: entry.life, seq: entry.seq, proof });
+    if (entry.body === null) this.#made.delete(entry.key);
+    else this.#made.set(entry.key, { life: entry.life, seq: entry.seq, proof });
     return { ...entry, proof };
   }
 
@@ -65,8 +67,8 @@ export class EntryProofs {
     if (peerId === undefined) return false;
     const proof = Buffer.from(entry.proof ?? "", "base64");
     const bytes = this.#signedBytes(entry);
-    const id = `${peerId}\n${entry.key}`;
-    const digest = hash("sha256", Buffer.concat([bytes, proof]), "base64");
+    const id = entryId(entry.origin, entry.key);
+    const digest = hash("sha256", Buffer.concat([bytes, proof, Buffer.from(peerId)]), "base64");
     if (proof.length === 64 && this.#proved.get(id) === digest) return true;
     if (proof.length === 64 && verify(null, bytes, this.#publicKey(peerId), proof)) {
       this.#proved.set(id, digest);
@@ -93,4 +95,8 @@ export class EntryProofs {
     const { origin, life, seq, key, body } = entry;
     return Buffer.from(canonicalJson(["berth-gossip-entry-1", this.#fleet, origin, life, seq, key, body]));
   }
+}
+
+function entryId(origin: HostId, key: string): string {
+  return `${origin}\n${key}`;
 }

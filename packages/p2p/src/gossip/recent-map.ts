@@ -11,6 +11,10 @@ export class RecentMap<Key, Value> {
     return this.#entries.get(key);
   }
 
+  delete(key: Key): void {
+    this.#entries.delete(key);
+  }
+
   set(key: Key, value: Value): void {
     if (this.#entries.size >= this.#most && !this.#entries.has(key))
       this.#entries.delete(this.#entries.keys().next().value as Key);
