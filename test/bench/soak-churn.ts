@@ -66,6 +66,8 @@ export class Churn {
   async #retire(isEnough: () => boolean | Promise<boolean>): Promise<void> {
     const advance = async () => {
       const { running, defined } = this.#look();
+      // A host whose policy lagged may have defined a guest after all others had deleted it.
+      for (const name of defined) if (name !== "stays" && !this.#promised.has(name)) this.#promised.set(name, "delete");
       for (const [name, state] of this.#promised) {
         if (state === "create" && running.has(name)) this.#promised.set(name, "delete");
         if (state === "delete" && !defined.has(name)) this.#promised.delete(name);

@@ -3,7 +3,7 @@ import { isMainThread } from "node:worker_threads";
 
 if (isMainThread) {
   process.on("message", () => {
-    globalThis.gc?.();
+    globalThis.gc?.({ type: "major", execution: "sync", flavor: "last-resort" });
     const { heapUsed, external } = process.memoryUsage();
     process.send?.(heapUsed + external);
   });

@@ -84,9 +84,9 @@ export async function benchSoak(isQuick: boolean): Promise<boolean> {
 
 /** @returns what is still left of former guests when waiting has not helped */
 async function rest(churn: Churn, fleet: SoakFleet): Promise<readonly string[]> {
-  await churn.drain();
   let left: readonly string[] = [];
   const isClean = async () => {
+    await churn.drain();
     left = await leftOvers(fleet);
     return left.length === 0;
   };
