@@ -2,20 +2,24 @@ import { execFileSync } from "node:child_process";
 import { expect, test } from "vitest";
 import { MemorySaver } from "../src/process/memory-saver.ts";
 
-function turnsWhenBusyAt(...busySeconds: number[]): string[] {
-  const turned: string[] = [];
+function actsOf(shareAt: (second: number) => number) {
+  const acts = { turned: [] as string[], released: [] as number[] };
   let second = 0;
-  const saver = new MemorySaver((isOn) => turned.push(`${isOn ? "on" : "off"} at ${second}`));
-  for (; second < 60; second += 1) saver.sample(busySeconds.includes(second) ? 0.5 : 0.02);
-  return turned;
+  const saver = new MemorySaver(
+    (isOn) => acts.turned.push(`${isOn ? "on" : "off"} at ${second}`),
+    () => acts.released.push(second),
+  );
+  for (; second < 60; second += 1) saver.sample(shareAt(second));
+  return acts;
 }
 
 test("memory is not saved from the first busy second until 15 calm ones have passed", () => {
-  expect(turnsWhenBusyAt(3, 10)).toEqual(["off at 3", "on at 25"]);
+  expect(actsOf((second) => (second === 3 || second === 10 ? 0.5 : 0.02)).turned).toEqual(["off at 3", "on at 25"]);
 });
 
-test("the start counts as a busy period", () => {
-  expect(turnsWhenBusyAt()).toEqual(["on at 14"]);
+test("garbage is released despite a busy second now and then, but not during a busy period", () => {
+  expect(actsOf((second) => (second % 10 === 0 ? 0.3 : 0.02)).released).toEqual([14, 29, 44, 59]);
+  expect(actsOf((second) => (second < 40 ? 0.9 : 0.02)).released).toEqual([53]);
 });
 
 test("the garbage of a busy period is released when the process is idle again", () => {
