@@ -133,10 +133,13 @@ export class DataChanges {
 
   async #read(path: string): Promise<DiskRecord> {
     const flat = join(this.#fleet.folder, "flat.img");
+    // The head first, by itself: `convert` reads an overlay's cluster table before the head, and would miss a cluster allocated in between.
+    await run("qemu-img", ["dd", "-U", "bs=512", "count=1", `if=${path}`, `of=${flat}`]);
+    const before = readFileSync(flat).readUInt32LE(0);
     await run("qemu-img", ["convert", "-U", "-m", "1", "-O", "raw", path, flat]);
     const image = readFileSync(flat);
     // The guest writes on while its disk is copied, so writes beyond the head are no fault.
-    return diskRecordOf(image, { before: image.readUInt32LE(0), after: Number.POSITIVE_INFINITY });
+    return diskRecordOf(image, { before, after: Number.POSITIVE_INFINITY });
   }
 }
 
