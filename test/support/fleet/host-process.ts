@@ -67,7 +67,7 @@ export class HostProcess {
   }
 
   signal(name: "SIGKILL" | "SIGTERM" | "SIGHUP" | "SIGSTOP" | "SIGCONT"): void {
-    if (!this.running) return;
+    if (!this.running || this.#killed) return;
     process.kill(this.pid, name);
     this.#killed ||= name === "SIGKILL";
     if (name === "SIGSTOP" || name === "SIGCONT") this.#stopped = name === "SIGSTOP";
