@@ -6,14 +6,26 @@ import { oneHost } from "../api/shown-agent.ts";
 import { guestPromise } from "../guest-promise.ts";
 import { hostContext, peer } from "./host-context.ts";
 
-it("two machines with one key raise one alarm with their addresses and a remedy, and another when they are back", () => {
+function monitored(leaseRemainingMs: number) {
   const context = hostContext("h1");
   const monitor = new HealthMonitor({
     ...context,
-    ownership: { standing: () => ({ leaseRemainingMs: 1 }) },
+    ownership: { standing: () => ({ leaseRemainingMs }) },
     membership: { isRemoved: false },
     deadMan: new DeadManMonitor({ sign: () => ({ kind: "absent" }) } as never),
   } as never);
+  return { context, monitor };
+}
+
+it("a lease that was granted before the first check is logged once", () => {
+  const { context, monitor } = monitored(1);
+  monitor.tick();
+  monitor.tick();
+  expect(context.logged).toMatchObject([{ code: "LEASE_HELD" }]);
+});
+
+it("two machines with one key raise one alarm with their addresses and a remedy, and another when they are back", () => {
+  const { context, monitor } = monitored(0);
   const cloned = peer("h2", { twins: ["192.0.2.2", "192.0.2.3"] });
   const alarms = [cloned, cloned, peer("h2"), cloned].map((status) => {
     context.peers[0] = status;
