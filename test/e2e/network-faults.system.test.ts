@@ -1,7 +1,7 @@
 /** Faults of the network that must pause no guest, and the findings that name them. Each host has an address on two networks. */
 import { randomBytes } from "node:crypto";
 import { readFileSync, writeFileSync } from "node:fs";
-import { afterAll, beforeAll, expect, it, vi } from "vitest";
+import { afterAll, beforeAll, expect, it, onTestFailed, vi } from "vitest";
 import { agentOf, berth } from "../move/moving-fleet.ts";
 import { FakeWallClock } from "../support/faketime.ts";
 import { between } from "../support/fleet/fabric.ts";
@@ -30,7 +30,13 @@ async function allPathsUp(): Promise<void> {
   }
 }
 
+async function printPaths(): Promise<void> {
+  for (const host of fleet.hosts)
+    console.error(host.name, JSON.stringify((await status(host.name))?.network), (await berth(host, "events")).stdout);
+}
+
 async function withoutPause(title: string, fault: () => Promise<void>): Promise<void> {
+  onTestFailed(printPaths);
   const incident = await Incident.begin(fleet, title);
   await fault();
   incident.fault();

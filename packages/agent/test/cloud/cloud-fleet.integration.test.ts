@@ -73,6 +73,11 @@ test("a host that would look for the instance in another region makes no second 
   await fleet.until(states, ["running"], patienceMs);
   const [first = ""] = managersIn(fleet);
   const second = otherThan(first);
+  const reported = () =>
+    fleet
+      .snapshot(second)
+      .gossip.flatMap(({ what: { origin, body } }) => (origin === first && body?.kind === "guest" ? body.state : []));
+  await fleet.until(reported, ["running"]);
   await fleet.cutPower(first);
   const reason = () => fleet.snapshot(second).lastPass?.promises.find(({ outcome }) => outcome === "failed")?.reason;
   await fleet.until(() => reason()?.startsWith(`${first} expects it in a different cloud or region`), true, patienceMs);
