@@ -13,6 +13,8 @@ export interface GuestDisk {
   readonly protocol?: string;
   /** Servers as `name:port` (or `name`), in the order of the text; a socket of this host begins with a slash. */
   readonly servers: readonly string[];
+  /** `<auth>`: the user, and the libvirt secret by its UUID or by the name of its usage. */
+  readonly auth?: { readonly user: string; readonly type: string; readonly uuid?: string; readonly usage?: string };
   /** The guest writes, and no other guest may: neither `<readonly/>` nor `<shareable/>`, nor a medium that is only read. */
   readonly exclusive: boolean;
   /** `<driver cache=...>`. @default undefined, which QEMU takes for `writeback` */
@@ -39,10 +41,18 @@ export function readDisk(disk: XmlElement): GuestDisk | undefined {
     place,
     ...(protocol === undefined ? {} : { protocol }),
     servers: childrenNamed(source, "host").map(serverOf),
+    ...authOf(childNamed(source, "auth") ?? childNamed(disk, "auth")),
     exclusive: isExclusive(disk),
     ...(cache === undefined || cache === "default" ? {} : { cache }),
     offset: disk.offset,
   };
+}
+
+function authOf(auth: XmlElement | undefined): Pick<GuestDisk, "auth"> {
+  const secret = auth && childNamed(auth, "secret");
+  if (auth === undefined || secret === undefined) return {};
+  const [type = "", uuid, usage] = ["type", "uuid", "usage"].map((name) => attributeOf(secret, name));
+  return { auth: { user: attributeOf(auth, "username") ?? "", type, ...(uuid && { uuid }), ...(usage && { usage }) } };
 }
 
 function placeOf(source: XmlElement): string | undefined {

@@ -1,8 +1,10 @@
+import type { GuestId, HostId } from "@berth/claims";
 import type { GuestDisk } from "@berth/domain-xml";
 import type { BlockDevice } from "./block-device.ts";
 import type { ResolvedPath } from "./mounts.ts";
+import type { RunTool } from "./run-tool.ts";
 
-export type DiskSource = Pick<GuestDisk, "type" | "place" | "protocol" | "servers">;
+export type DiskSource = Pick<GuestDisk, "type" | "place" | "protocol" | "servers" | "auth">;
 
 /** Where a disk's data is. At most one member is set; none if the disk could not be located. */
 export interface DiskLocation {
@@ -16,6 +18,43 @@ export interface DiskLocation {
 export interface StorageProbe {
   readonly fileId: (path: string) => string | undefined;
   readonly blockDevice: (path: string) => BlockDevice | undefined;
+}
+
+/** What a back end may use of this host. */
+export interface StorageHost {
+  readonly self: HostId;
+  readonly run: RunTool;
+  /** The value of a libvirt secret; undefined if this host lacks it. */
+  readonly secret: (auth: NonNullable<DiskSource["auth"]>) => Promise<Uint8Array | undefined>;
+}
+
+export interface Acquisition extends StorageHost {
+  readonly guest: GuestId;
+  /** During a migration the source still writes, and must not be disturbed. */
+  readonly purpose: "start" | "migration";
+  /** Hosts that lost the guest without stopping it. Empty unless this start is a failover in quorum mode. */
+  readonly formerOwners: readonly HostId[];
+  /** Call right before anything that affects another host. @throws unless this host has the guest's claim and a lease */
+  readonly requireClaim: () => void;
+}
+
+export type StoreState = { readonly is: "responds" } | { readonly is: "hangs" | "lacks"; readonly why: string };
+
+/** One disk's replicas, as this host sees them. */
+export interface ReplicationState {
+  readonly resource: string;
+  readonly role: "primary" | "secondary";
+  readonly isUpToDate: boolean;
+  readonly peer: {
+    /** As the storage's configuration names it, which need not be its name in the fleet. */
+    readonly name: string;
+    /** Connected, and no write is acknowledged without it. */
+    readonly isInSync: boolean;
+  };
+  /** In the storage's own terms. */
+  readonly summary: string;
+  /** From 0 to 1. */
+  readonly resyncProgress?: number;
 }
 
 /** One kind of storage. To add one, write a file in `backends/` and list it in `backend-table.ts`. */
@@ -37,4 +76,18 @@ export interface StorageBackend {
    * Its hash is a key in the voters' registers, shared with hosts on other releases: it must never change.
    */
   identity(location: DiskLocation, probe: StorageProbe): string | undefined;
+  /** Makes the disk writable on this host. Idempotent. @throws AgentError with the tool's own error */
+  acquire?(location: DiskLocation, acquisition: Acquisition): Promise<void>;
+  /** Undoes `acquire` once the guest's process has gone. Idempotent. */
+  release?(location: DiskLocation, host: StorageHost): Promise<void>;
+  /** Names what the disk is lost together with, such as a mount or a cluster. Equal on all hosts. Does no I/O. */
+  store?(location: DiskLocation): string | undefined;
+  /** Whether this host reaches the disk's store. Never rejects, and changes nothing. */
+  probe?(location: DiskLocation, host: StorageHost): Promise<StoreState>;
+  /** For doctor: settings that would break a failover, each with its remedy. Changes nothing. */
+  advise?(location: DiskLocation, host: StorageHost): Promise<readonly string[]>;
+  /** Only where each host has a replica of its own. */
+  replication?(location: DiskLocation, host: StorageHost): Promise<ReplicationState>;
+  /** Reconnects a replica that no guest uses here. `isStale`: the voters' record allows its data to be discarded. */
+  rejoin?(location: DiskLocation, host: StorageHost, isStale: boolean): Promise<void>;
 }

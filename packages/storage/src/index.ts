@@ -1,4 +1,12 @@
-export type { DiskSource, StorageBackend } from "./backend.ts";
+export type {
+  Acquisition,
+  DiskLocation,
+  DiskSource,
+  ReplicationState,
+  StorageBackend,
+  StorageHost,
+  StoreState,
+} from "./backend.ts";
 export { canHang, isRemoteMount, storageBackends } from "./backend-table.ts";
 export {
   type ClassifiedDisk,
@@ -26,5 +34,6 @@ export {
 export { MountProbes } from "./mount-probes.ts";
 export { type Mount, parseMounts } from "./mounts.ts";
 export { openFiles, type WritableFile, writableFiles } from "./open-files.ts";
+export { runTool, ToolError } from "./run-tool.ts";
 export { connectionsOf, destroyConnections, probeConnectionDestroy, tcpConnections } from "./tcp-connections.ts";
 export { markUnfinished, unfinishedCopyProblem, unfinishedMarkPath, unmarkUnfinished } from "./unfinished-copy.ts";

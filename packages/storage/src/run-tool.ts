@@ -1,0 +1,59 @@
+import { spawn } from "node:child_process";
+import { AgentError } from "@berth/runtime/agent-error";
+
+export interface ToolOptions {
+  /** For secrets, which would be visible among the arguments. */
+  readonly input?: string | Uint8Array;
+  readonly env?: Readonly<Record<string, string>>;
+  /** @default 10 s */
+  readonly timeoutMs?: number;
+  /** The Debian package to name if the program is missing. */
+  readonly package?: string;
+}
+
+/** Runs a program without a shell. @returns its standard output @throws ToolError */
+export type RunTool = (command: readonly [string, ...string[]], options?: ToolOptions) => Promise<string>;
+
+export class ToolError extends AgentError {
+  /** An exit code, or why there is none. */
+  readonly exit: number | "missing" | "timeout" | "signal";
+  readonly output: string;
+
+  constructor(message: string, exit: ToolError["exit"], output = "") {
+    const tail = output.replaceAll(/\s+/g, " ").trim().slice(-reportedCharsMax);
+    super("OPERATION_FAILED", tail === "" ? message : `${message}: ${tail}`);
+    this.exit = exit;
+    this.output = output;
+  }
+}
+
+const reportedCharsMax = 300;
+const outputCharsMax = 4 * 1024 * 1024;
+
+export const runTool: RunTool = ([program, ...args], { input, env, timeoutMs = 10_000, package: name } = {}) => {
+  const { promise, resolve, reject } = Promise.withResolvers<string>();
+  const output = { stdout: "", stderr: "" };
+  const fail = (what: string, exit: ToolError["exit"]) =>
+    reject(new ToolError(`${program} ${what}`, exit, output.stderr.trim() || output.stdout));
+  const child = spawn(program, args, { cwd: "/", env: { ...process.env, LC_ALL: "C", ...env } });
+  // A process that waits for storage in the kernel survives SIGKILL, so its end is not awaited.
+  const timer = setTimeout(() => {
+    child.kill("SIGKILL");
+    fail(`did not finish within ${timeoutMs / 1_000} s`, "timeout");
+  }, timeoutMs);
+  for (const stream of ["stdout", "stderr"] as const)
+    child[stream]?.setEncoding("utf8").on("data", (text: string) => {
+      if (output[stream].length < outputCharsMax) output[stream] += text;
+    });
+  child.stdin?.on("error", () => {}).end(input);
+  child.on("error", ({ code, message }: NodeJS.ErrnoException) => {
+    const remedy = code === "ENOENT" && name !== undefined ? `: install the package ${name}` : "";
+    fail(`cannot be run (${code ?? message})${remedy}`, "missing");
+  });
+  child.on("close", (code, signal) => {
+    if (code === 0) resolve(output.stdout);
+    else if (code === null) fail(`was terminated by ${signal}`, "signal");
+    else fail(`failed with exit code ${code}`, code);
+  });
+  return promise.finally(() => clearTimeout(timer));
+};
