@@ -2,7 +2,7 @@
 import { spawnSync } from "node:child_process";
 import { existsSync } from "node:fs";
 import { findPromtool, unpackPromtool } from "../deploy/prometheus/promtool.ts";
-import { nfsKernelModules, unpackNfsKernel } from "../storage/nfs-kernel.ts";
+import { labPackages, unpackLabPackages } from "../storage/lab/packages.ts";
 import { faketimeLibrary } from "../support/faketime.ts";
 import { buildLinuxGuestImage, linuxGuestImage } from "../support/linux-guest/guest.ts";
 import { installReleasedCheckout, releasedCheckout, releasedCommitProblem } from "../support/released-checkout.ts";
@@ -86,9 +86,9 @@ const table = {
     download: { path: linuxGuestImage, fetch: buildLinuxGuestImage },
   },
   lxc: { obstacle: () => (existsSync("/sys/fs/cgroup/freezer") ? undefined : "cgroup v1 is not mounted") },
-  "nfs-kernel": {
-    packages: { kmod: "/usr/sbin/depmod" },
-    download: { path: () => nfsKernelModules, fetch: unpackNfsKernel },
+  "storage-lab": {
+    packages: { e2fsprogs: "/usr/sbin/mkfs.ext4" },
+    download: { path: () => labPackages, fetch: unpackLabPackages },
   },
   // Unpacked from Debian's package, whose installation would enable a Prometheus server.
   promtool: { download: { path: findPromtool, fetch: unpackPromtool } },

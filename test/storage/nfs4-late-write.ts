@@ -1,5 +1,5 @@
 /**
- * Runs inside nfs-kernel.ts. A QEMU loses its server during a write, the server gives its lock away, a successor writes, and the server
+ * Runs in a lab machine. A QEMU loses its server during a write, the server gives its lock away, a successor writes, and the server
  * returns. Prints whose write is on the disk in the end.
  */
 import { execFileSync, spawn } from "node:child_process";
@@ -28,7 +28,7 @@ async function until(condition: () => boolean): Promise<void> {
 
 async function hungWriter(name: string): Promise<ProcessIdentity> {
   writeFileSync(`/mnt/export/${name}`, Buffer.alloc(4096));
-  const qemu = spawn("qemu-io", ["-f", "raw", "-t", "none", `/mnt/nas/${name}`], { stdio: ["pipe", "pipe", 2] });
+  const qemu = spawn("qemu-io", ["-f", "raw", "-t", "none", `/mnt/nfs4/${name}`], { stdio: ["pipe", "pipe", 2] });
   let output = "";
   qemu.stdout?.on("data", (chunk) => {
     output += chunk;
@@ -46,7 +46,7 @@ async function failOverAndReconnect(name: string): Promise<void> {
   for (const client of readdirSync(clients)) writeFileSync(`${clients}/${client}/ctl`, "expire\n");
   writeFileSync(`/mnt/export/${name}`, Buffer.alloc(4096, writes.indexOf("successor's")), { flag: "r+" });
   setLink("up");
-  await statfs("/mnt/nas");
+  await statfs("/mnt/nfs4");
 }
 
 function storageOf(writer: ProcessIdentity): string {

@@ -14,6 +14,8 @@ export interface Cut {
   readonly from: string;
   readonly to: string;
   readonly share?: number;
+  /** Only frames from or to this TCP or UDP port. */
+  readonly port?: number;
 }
 
 /** The bridge with its cables. `await using` takes it down. */
@@ -25,8 +27,11 @@ export class Fabric {
     this.#holder = holder;
   }
 
-  static async start(): Promise<Fabric> {
-    const script = "ip link add lan type bridge && ip link set lan up && ip link set lo up && echo up && exec cat";
+  /** With an `address`, commands that {@link enter} its namespace reach every host, whatever is cut. */
+  static async start(address?: string): Promise<Fabric> {
+    // Without a hardware address of its own, a bridge takes that of a port, and changes it as ports come and go.
+    const bridge = "ip link add lan address 02:00:00:00:00:fe type bridge && ip link set lan up && ip link set lo up";
+    const script = `${bridge} ${address === undefined ? "" : `&& ip addr add ${address}/24 dev lan`} && echo up && exec cat`;
     const holder = spawn("unshare", ["-n", "sh", "-c", script], { stdio: ["pipe", "pipe", "inherit"] });
     const ended = once(holder, "exit").then(([code]) => {
       throw new Error(`the namespace of the bridge ended with status ${code}`);
@@ -52,6 +57,18 @@ export class Fabric {
     ]);
   }
 
+  /** A port for a virtual machine, unless it exists. */
+  async addTap(host: string): Promise<void> {
+    await this.#inside(
+      `ip link show ${host} || { ip tuntap add ${host} mode tap && ip link set ${host} master lan up; }`,
+    );
+  }
+
+  /** The command line that runs `command` in the bridge's namespace. */
+  enter(...command: readonly string[]): [string, ...string[]] {
+    return ["nsenter", "-t", String(this.#holder.pid), "-n", ...command];
+  }
+
   /** Pulls the cable: from here on no frame, and so no farewell, leaves the host. */
   async disconnect(host: string): Promise<void> {
     await this.#inside(`ip link del ${host} 2>/dev/null || true`);
@@ -60,9 +77,13 @@ export class Fabric {
   /** From now on exactly these frames are dropped; none for an empty list. */
   async cut(cuts: readonly Cut[]): Promise<void> {
     this.#cuts = cuts;
-    const rules = cuts.map(({ from, to, share = 1 }) => {
+    const rules = cuts.flatMap(({ from, to, share = 1, port }) => {
       const chance = share >= 1 ? "" : `numgen random mod 1000 < ${Math.round(share * 1000)} `;
-      return `add rule bridge berth cut iifname "${from}" oifname "${to}" ${chance}drop`;
+      const matches =
+        port === undefined ? [""] : ["sport", "dport"].map((end) => `meta l4proto { tcp, udp } th ${end} ${port} `);
+      return matches.map(
+        (match) => `add rule bridge berth cut iifname "${from}" oifname "${to}" ${match}${chance}drop`,
+      );
     });
     const chain = "add chain bridge berth cut { type filter hook forward priority 0; }";
     await this.#inside(
@@ -82,7 +103,8 @@ export class Fabric {
   }
 
   async #inside(script: string): Promise<void> {
-    await run("nsenter", ["-t", String(this.#holder.pid), "-n", "sh", "-c", script]);
+    const [file, ...args] = this.enter("sh", "-c", script);
+    await run(file, args);
   }
 }
 

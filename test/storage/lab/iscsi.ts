@@ -1,0 +1,52 @@
+/** An iSCSI target (tgt), its initiators (open-iscsi), and LVM on them. */
+import type { Machine } from "./machine.ts";
+
+const targetName = "iqn.2026-01.test:disks";
+
+/** Serves each of the machine's disks as a LUN. */
+export async function startIscsiTarget(server: Machine): Promise<void> {
+  const luns = server.diskFiles.map(
+    (_, index) => `$admin --op new --mode logicalunit --lun ${index + 1} -b /dev/ubd${String.fromCharCode(97 + index)}`,
+  );
+  await server.run(`
+    tgtd
+    admin="tgtadm --lld iscsi --tid 1"
+    until $admin --op new --mode target -T ${targetName}; do sleep 0.2; done
+    ${luns.join("\n")}
+    $admin --op bind --mode target -I ALL`);
+}
+
+/** Returns the devices in the order of their LUNs, which their names need not follow. */
+export async function loginIscsi(client: Machine, server: Machine): Promise<string[]> {
+  const devices = await client.run(`
+    modprobe -a crc32c iscsi_tcp sd_mod
+    echo InitiatorName=iqn.2026-01.test:${client.name} >/etc/iscsi/initiatorname.iscsi
+    iscsid
+    iscsiadm -m discovery -t sendtargets -p ${server.address} --login >&2
+    for lun in {1..${server.diskFiles.length}}; do
+      until path=$(echo /sys/class/scsi_disk/*:$lun/device/block/*); [ -b "/dev/\${path##*/}" ]; do sleep 0.2; done
+      echo "/dev/\${path##*/}"
+    done`);
+  return devices.split("\n");
+}
+
+/** The machines have no udev, so LVM makes the device nodes itself. Nothing is activated automatically. */
+export async function enableLvm(machine: Machine): Promise<void> {
+  await machine.run(`
+    modprobe dm-mod
+    echo 'activation { udev_sync = 0 udev_rules = 0 monitoring = 0 }
+      devices { obtain_device_list_from_udev = 0 filter = [ "r|/dev/ubdp|" ] }' >/etc/lvm/lvm.conf`);
+}
+
+/** Returns the path of each volume, of 16 MiB. They are left inactive. */
+export async function createVolumeGroup(
+  machine: Machine,
+  group: string,
+  devices: readonly string[],
+  volumes: readonly string[],
+): Promise<string[]> {
+  await machine.run(`
+    vgcreate -q ${group} ${devices.join(" ")}
+    for name in ${volumes.join(" ")}; do lvcreate -q -n $name -L 16M --activate n --zero n ${group}; done`);
+  return volumes.map((name) => `/dev/${group}/${name}`);
+}

@@ -1,0 +1,50 @@
+/** Machines with kernels of their own, on a bridge in a network namespace that leads nowhere. Several labs can run at once. */
+import { existsSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { between, Fabric } from "../../support/fleet/fabric.ts";
+import { addressOf, type HostName, hostNumbers, Machine, type MachineOptions } from "./machine.ts";
+import { labPackages } from "./packages.ts";
+
+export class Lab implements AsyncDisposable {
+  /** Every machine can write here, at the same path. */
+  readonly directory: string;
+  readonly fabric: Fabric;
+  readonly #machines = new Map<HostName, Machine>();
+
+  private constructor(fabric: Fabric) {
+    this.fabric = fabric;
+    this.directory = mkdtempSync(`${labPackages}-lab-`);
+    const names = Object.keys(hostNumbers) as HostName[];
+    const lines = ["127.0.0.1 localhost", ...names.map((name) => `${addressOf(name)} ${name}`)];
+    writeFileSync(join(this.directory, "hosts"), `${lines.join("\n")}\n`);
+  }
+
+  static async start(): Promise<Lab> {
+    if (!existsSync(labPackages)) throw new Error("The lab's packages are missing: run npm run test:setup -- storage");
+    return new Lab(await Fabric.start("10.78.0.100"));
+  }
+
+  /** A machine that has had a power cut boots with the disks that it had. */
+  async boot(name: HostName, options: MachineOptions = {}): Promise<Machine> {
+    const machine = this.#machines.get(name) ?? new Machine(name, this.directory, this.fabric, options);
+    this.#machines.set(name, machine);
+    await machine.boot();
+    return machine;
+  }
+
+  /** Silently drops all frames between the two, or those from and to one TCP or UDP port. Earlier cuts stay. */
+  cut(one: HostName, other: HostName, port?: number): Promise<void> {
+    const cuts = between([one], [other]).map((cut) => (port === undefined ? cut : { ...cut, port }));
+    return this.fabric.cut([...this.fabric.cuts, ...cuts]);
+  }
+
+  heal(): Promise<void> {
+    return this.fabric.cut([]);
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await Promise.all([...this.#machines.values()].map((machine) => machine.powerCut()));
+    await this.fabric.close();
+    rmSync(this.directory, { recursive: true, force: true });
+  }
+}
