@@ -59,8 +59,13 @@ describe("a fleet beside vSphere", () => {
   test("one host makes the guest, another one takes over its management and starts nothing, and does what policy says then", async () => {
     await expect.poll(lives, { timeout: 60_000 }).toEqual([expect.stringMatching(/^poweredOn/)]);
     const [life] = await lives();
+    await fleet.until(() => managers().length, 1);
     const [first = ""] = managers();
     const second = first === "h1" ? "h2" : "h1";
+    await fleet.until(
+      () => fleet.snapshot(second).claims.guests.find(({ guest }) => guest === "web1")?.claim?.owner,
+      first,
+    );
     await fleet.cutPower(first);
     await fleet.until(managers, [second], 60_000);
     fleet.writePolicy(fleetPolicy(promises("suspended")));

@@ -1,6 +1,6 @@
 import type { AgentSnapshot } from "@berth/agent/api/agent-snapshot";
 import { type Profile, profiles } from "@berth/claims";
-import { beforeEach, expect, it, vi } from "vitest";
+import { beforeEach, expect, it } from "vitest";
 import { fleetEvents, fleetSnapshot } from "./support/fleet-fixture.ts";
 import { type ShownAgent, showFleet } from "./support/shown-agent.ts";
 import { run } from "./terminal-double.ts";
@@ -40,7 +40,7 @@ it("lists the profiles and marks the current one", async () => {
 
 it("waits for the change, and names the hosts that missed it", async () => {
   const result = berth("fleet profile fast -o json --operator ann");
-  await vi.waitFor(() => expect(agent.operated).toEqual([{ kind: "change-profile", profile: profiles.fast }]));
+  await expect.poll(() => agent.operated).toEqual([{ kind: "change-profile", profile: profiles.fast }]);
   agent.show(upgraded({}, profiles.fast));
   expect(JSON.parse((await result).stdout).items).toMatchObject([
     { act: "fleet profile", outcome: "done", profile: "fast", previous: "lan", left_out: ["h3"], operator: "ann" },
@@ -54,7 +54,7 @@ it("asks for nothing when the profile is in force", async () => {
 
 it("fails when another change comes first", async () => {
   const result = berth("fleet profile fast");
-  await vi.waitFor(() => expect(agent.operated).toHaveLength(1));
+  await expect.poll(() => agent.operated).toHaveLength(1);
   agent.say({ ...(fleetEvents[0] as (typeof fleetEvents)[0]), id: 999, code: "CHANGE_REFUSED", text: "came first" });
   expect(await result).toMatchObject({ exitCode: 6, stderr: expect.stringContaining("came first") });
 });

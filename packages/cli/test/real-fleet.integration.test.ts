@@ -45,10 +45,11 @@ async function allAgree(): Promise<void> {
     const [first, ...others] = await Promise.all(["h1", "h2", "h3"].map(placesOn));
     expect(Object.values(first ?? {}).every((place) => place.startsWith("running h"))).toBe(true);
     for (const other of others) expect(other).toEqual(first);
+    for (const host of ["h1", "h2", "h3"]) expect((await statusOn(host)).peers.up).toBe(2);
   }, patience);
 }
 
-beforeAll(() => sim("up", "-n", "3", "--guests", "3", "--profile", "fast", "--detach"), 60_000);
+beforeAll(() => sim("up", "-n", "3", "--guests", "3", "--profile", "lan", "--detach"), 60_000);
 afterAll(() => {
   spawnSync(process.execPath, [launcher, "sim", "down", "--dir", dir]);
   rmSync(folder, { recursive: true, force: true });
@@ -64,7 +65,9 @@ describe("a real fleet", () => {
 
   it("is told alike by every host", async () => {
     await allAgree();
-    expect((await berth("h1", "doctor")).stdout).toMatch(/^agent +ok +fleet simulation, 2 of 2 other hosts reachable/m);
+    await expect
+      .poll(async () => (await berth("h1", "doctor")).stdout, patience)
+      .toMatch(/^agent +ok +fleet simulation, 2 of 2 other hosts reachable/m);
     const status = await statusOn("h2");
     expect(status).toMatchObject({
       fleet: "simulation",
@@ -101,7 +104,9 @@ describe("a real fleet", () => {
     expect((await berth("h2", `move ${name} --cancel`)).stderr).toContain("is not migrating");
     const [act] = JSON.parse((await berth("h2", `move ${name} -o json`)).stdout).items;
     expect(act).toMatchObject({ act: "move", outcome: "done", how: "live", from });
-    expect((await berth(act.to, `events ${name}`)).stdout).toContain(`migrated live from ${from}`);
+    await expect
+      .poll(async () => (await berth(act.to, `events ${name}`)).stdout, patience)
+      .toContain(`migrated live from ${from}`);
   });
 
   it("keeps a guest whose drain is taken back, and boots one whose time for a live move is up", async () => {
@@ -137,12 +142,14 @@ describe("a real fleet", () => {
     writeFileSync(site, `${readFileSync(join(dir, "h1", "policy.cf"), "utf8")}\n# pushed\n`);
     const pushed = await berth("h1", `policy push ${site} --first h2 --wait --operator ann`);
     expect(pushed, pushed.stderr).toMatchObject({ exitCode: 0 });
-    expect((await berth("h2", "policy status")).stdout).toMatch(/^h1 +- +waits .*\nh2 +1 +followed\nh3 +- +waits /m);
+    await expect
+      .poll(async () => (await berth("h2", "policy status")).stdout, patience)
+      .toMatch(/^h1 +- +waits .*\nh2 +1 +followed\nh3 +- +waits /m);
     expect(await berth("h1", "policy push --rest --wait --operator ann")).toMatchObject({ exitCode: 0 });
     const { policy } = await statusOn("h3");
     expect(policy.files[0]).toMatch(/pushed-policy.*site\.cf$/);
     expect(await berth("h1", "policy rollback --wait --operator ann")).toMatchObject({ exitCode: 0 });
-    expect((await berth("h3", "policy status --detailed-exitcode")).exitCode).toBe(0);
+    await expect.poll(async () => (await berth("h3", "policy status --detailed-exitcode")).exitCode, patience).toBe(0);
     expect((await berth("h2", "policy push --operator ann")).exitCode).toBe(5);
   });
 

@@ -191,8 +191,9 @@ describe("the memory of shapes", () => {
       for (const text of texts) read(text);
       return performance.now() - start;
     };
-    time(parseXml);
-    expect(time(parseXmlWithPlaces) / time(parseXml)).toBeGreaterThan(3);
+    // A single run may include compilation or a garbage collection.
+    const best = (read: (text: string) => unknown) => Math.min(time(read), time(read), time(read));
+    expect(best(parseXmlWithPlaces) / best(parseXml)).toBeGreaterThan(3);
   });
 });
 

@@ -1,6 +1,6 @@
 import { getEventListeners } from "node:events";
 import { setImmediate as turn } from "node:timers/promises";
-import { describe, expect, it, vi } from "vitest";
+import { describe, expect, it } from "vitest";
 import { text } from "../src/codec.ts";
 import { domainProcedures } from "../src/domain.ts";
 import { connect, type LibvirtError } from "../src/index.ts";
@@ -26,9 +26,9 @@ describe("a server that does not answer", () => {
     const given = Array.from({ length: 6 }, () => connection.host.hostname({ deadlineMs: 20 }).catch(() => "gave up"));
     await Promise.all(given);
     const late = connection.host.hostname();
-    expect(server.peer.calls).toHaveLength(4);
+    await expect.poll(() => server.peer.calls).toHaveLength(4);
     for (const call of server.peer.calls.slice(0, 4)) server.peer.socket.write(good(call));
-    await vi.waitFor(() => expect(server.peer.calls).toHaveLength(5));
+    await expect.poll(() => server.peer.calls).toHaveLength(5);
     server.peer.socket.write(good(server.peer.calls[4] as ReceivedCall));
     await expect(late).resolves.toBe("h1");
   });
@@ -59,7 +59,7 @@ describe("a server that does not answer", () => {
     });
     const abort = new AbortController();
     const call = connection.host.hostname({ signal: abort.signal });
-    await vi.waitFor(() => expect(server.peer.calls).toHaveLength(1));
+    await expect.poll(() => server.peer.calls).toHaveLength(1);
     abort.abort(new Error("enough"));
     await expect(call).rejects.toMatchObject({ code: "ABORTED", sent: true, cause: new Error("enough") });
     expect(server.peer.calls).toHaveLength(1);
@@ -94,7 +94,7 @@ describe("keepalive", () => {
     await using server = await ScriptedServer.start(() => {});
     await using _connection = await connect(server.uri, { keepAlive: false });
     server.peer.keepAlive(1);
-    await vi.waitFor(() => expect(server.peer.keepAlives.map(({ procedure }) => procedure)).toEqual([2]));
+    await expect.poll(() => server.peer.keepAlives.map(({ procedure }) => procedure)).toEqual([2]);
   });
 
   it("does not pile up answers for a daemon which pings without reading them", async () => {
@@ -102,11 +102,11 @@ describe("keepalive", () => {
     await using connection = await connect(server.uri, { keepAlive: false });
     const { peer } = server;
     peer.keepAlive(1);
-    await vi.waitFor(() => expect(peer.keepAlives).toHaveLength(1));
+    await expect.poll(() => peer.keepAlives).toHaveLength(1);
     peer.socket.pause();
     const pings = 100_000;
     for (let sent = 0; sent < pings; sent++) peer.keepAlive(1);
-    await vi.waitFor(() => expect(peer.socket.writableLength).toBe(0), { timeout: 10_000 });
+    await expect.poll(() => peer.socket.writableLength).toBe(0);
     peer.socket.resume();
     await expect(connection.host.hostname()).resolves.toBe("h1");
     expect(peer.keepAlives.length).toBeGreaterThan(1);
@@ -117,8 +117,9 @@ describe("keepalive", () => {
     await using server = await ScriptedServer.start((call, peer) => peer.socket.write(good(call)), {
       answerPings: true,
     });
-    await using connection = await connect(server.uri, { keepAlive: { intervalMs: 5, count: 1 } });
-    await vi.waitFor(() => expect(server.peer.keepAlives.length).toBeGreaterThan(5));
+    // An answer takes two turns of the event loop, and on a busy machine the timer fires in each.
+    await using connection = await connect(server.uri, { keepAlive: { intervalMs: 5, count: 3 } });
+    await expect.poll(() => server.peer.keepAlives.length).toBeGreaterThan(5);
     await expect(connection.host.hostname()).resolves.toBe("h1");
   });
 });

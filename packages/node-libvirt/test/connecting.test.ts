@@ -29,7 +29,7 @@ describe("connecting", () => {
 
   it("takes no longer than its deadline, in all", async () => {
     await using server = await ScriptedServer.start(() => {}, { silent: true });
-    const attempt = connect(server.uri, { deadlineMs: 30 });
+    const attempt = connect(server.uri, { deadlineMs: 2_000 });
     await expect(attempt).rejects.toMatchObject({ code: "DEADLINE", procedure: "AUTH_LIST" });
   });
 

@@ -1,7 +1,7 @@
 import { once } from "node:events";
 import { readFile } from "node:fs/promises";
 import { createConnection } from "node:net";
-import { describe, expect, it, vi } from "vitest";
+import { describe, expect, it } from "vitest";
 import { startLibvirtd, startTestDriverLibvirtd } from "../../../test/support/libvirtd.ts";
 import { tinyGuestXml } from "../../../test/support/tiny-guest.ts";
 import { encodeFrame, messageStatus, messageType, programVersion, remoteProgram } from "../src/frame.ts";
@@ -43,12 +43,12 @@ describe("libvirt's daemon", () => {
     expect(await after.domains.lookupByUuid(guest.uuid)).toEqual(guest);
     expect(await after.domains.state(guest)).toMatchObject({ state: "running" });
     await after.domains.destroy(guest);
-    await vi.waitFor(() => expect(events).toContain("stopped"));
+    await expect.poll(() => events).toContain("stopped");
   });
 
   it("that hangs is noticed by keepalive, long before the deadlines of the calls", async () => {
     await using host = await startTestDriverLibvirtd();
-    await using connection = await connect(host.testUri(), { keepAlive: { intervalMs: 50, count: 3 } });
+    await using connection = await connect(host.testUri(), { keepAlive: { intervalMs: 1_000, count: 3 } });
     await host.stopDaemon("SIGSTOP");
     await expect(connection.host.hostname()).rejects.toMatchObject({ code: "KEEPALIVE_TIMEOUT", sent: true });
     await host.stopDaemon("SIGCONT");

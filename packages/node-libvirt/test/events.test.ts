@@ -1,4 +1,4 @@
-import { describe, expect, it, vi } from "vitest";
+import { describe, expect, it } from "vitest";
 import { text } from "../src/codec.ts";
 import { domainLifecycle } from "../src/domain.ts";
 import { connect } from "../src/index.ts";
@@ -18,7 +18,7 @@ describe("events", () => {
     await using connection = await connect(server.uri);
     const seen: unknown[] = [];
     await connection.domains.onLifecycle((event) => seen.push(event));
-    await vi.waitFor(() => expect(seen).toHaveLength(2));
+    await expect.poll(() => seen).toHaveLength(2);
     expect(seen[0]).toEqual({ domain, event: "started", detail: "booted" });
   });
 
@@ -50,7 +50,7 @@ describe("events", () => {
     await connection.domains.onLifecycle((event) => seen.push(event));
     server.peer.event(domainLifecycle.number, domainLifecycle.message, { ...started, event: 99 });
     server.peer.event(domainLifecycle.number, domainLifecycle.message, { ...started, detail: 99 });
-    await vi.waitFor(() => expect(seen).toHaveLength(2));
+    await expect.poll(() => seen).toHaveLength(2);
     expect(seen).toEqual([
       { domain, event: "unknown", detail: "unknown" },
       { domain, event: "started", detail: "unknown" },

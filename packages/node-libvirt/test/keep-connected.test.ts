@@ -1,4 +1,4 @@
-import { describe, expect, it, vi } from "vitest";
+import { describe, expect, it } from "vitest";
 import { hostProcedures } from "../src/host.ts";
 import { type Connection, keepConnected, type LibvirtError } from "../src/index.ts";
 import { type Script, ScriptedServer } from "./scripted-server.ts";
@@ -25,7 +25,7 @@ describe("a kept connection", () => {
     await server.close();
     await expect(first.closed).resolves.toMatchObject({ code: "CONNECTION_LOST" });
     await server.listen();
-    await vi.waitFor(() => expect(connected).toHaveLength(2));
+    await expect.poll(() => connected).toHaveLength(2);
     await expect((await keeper.connection()).host.hostname()).resolves.toBe("h1");
     expect(keeper.current).toBe(connected[1]);
   });
@@ -35,11 +35,11 @@ describe("a kept connection", () => {
     await using keeper = keepConnected(server.uri, quick);
     const call = (await keeper.connection()).host.hostname();
     const outcome = expect(call).rejects.toMatchObject({ code: "CONNECTION_LOST", sent: true });
-    await vi.waitFor(() => expect(server.peer.calls).toHaveLength(1));
+    await expect.poll(() => server.peer.calls).toHaveLength(1);
     await server.close();
     await outcome;
     await server.listen();
-    await vi.waitFor(() => expect(server.peers).toHaveLength(2));
+    await expect.poll(() => server.peers).toHaveLength(2);
     expect(server.peer.calls).toEqual([]);
   });
 
@@ -58,7 +58,7 @@ describe("a kept connection", () => {
           errors.push(error);
         },
       });
-      await vi.waitFor(() => expect(seen.length).toBeGreaterThanOrEqual(6));
+      await expect.poll(() => seen.length).toBeGreaterThanOrEqual(6);
       expect(keeper.current).toBeUndefined();
       expect(errors[0]).toMatchObject({ code: "CONNECT_FAILED" });
       return seen.slice(0, 6);
@@ -76,7 +76,7 @@ describe("a kept connection", () => {
       onConnected: () => server.peer.socket.destroy(),
       onLost: (_error, retryInMs) => seen.push(retryInMs),
     });
-    await vi.waitFor(() => expect(seen.length).toBeGreaterThanOrEqual(4));
+    await expect.poll(() => seen.length).toBeGreaterThanOrEqual(4);
     expect(seen.slice(0, 4)).toEqual([1, 2, 4, 8]);
   });
 
@@ -85,7 +85,7 @@ describe("a kept connection", () => {
     await using keeper = keepConnected(server.uri, quick);
     const first = await keeper.connection();
     await first.close();
-    await vi.waitFor(() => expect(keeper.current).toBeDefined());
+    await expect.poll(() => keeper.current).toBeDefined();
     expect(keeper.current).not.toBe(first);
   });
 

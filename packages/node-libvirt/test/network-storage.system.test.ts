@@ -1,4 +1,4 @@
-import { afterAll, beforeAll, describe, expect, it, vi } from "vitest";
+import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { type PrivateLibvirtd, startLibvirtd } from "../../../test/support/libvirtd.ts";
 import { type Connection, connect } from "../src/index.ts";
 
@@ -46,7 +46,7 @@ describe("a network", () => {
     expect(await networks.list({ active: true })).toEqual([]);
     await networks.undefine(defined);
     await expect(networks.lookupByName("lan")).rejects.toMatchObject({ code: "VIR_ERR_NO_NETWORK" });
-    await vi.waitFor(() => expect(events).toEqual(["lan defined", "lan started", "lan stopped", "lan undefined"]));
+    await expect.poll(() => events).toEqual(["lan defined", "lan started", "lan stopped", "lan undefined"]);
     await subscription.unsubscribe();
   });
 

@@ -1,4 +1,4 @@
-import { afterAll, afterEach, beforeAll, describe, expect, it, vi } from "vitest";
+import { afterAll, afterEach, beforeAll, describe, expect, it } from "vitest";
 import { type PrivateLibvirtd, startLibvirtd } from "../../../test/support/libvirtd.ts";
 import { type TinyGuestInit, tinyGuestXml } from "../../../test/support/tiny-guest.ts";
 import { type Connection, connect, type Domain } from "../src/index.ts";
@@ -84,7 +84,7 @@ describe("a QEMU guest", () => {
     await connection.domains.undefine(started);
     await expect(connection.domains.lookupByName("g1")).rejects.toMatchObject({ code: "VIR_ERR_NO_DOMAIN" });
 
-    await vi.waitFor(() => expect(events.at(-1)).toBe("g1 undefined removed"));
+    await expect.poll(() => events.at(-1)).toBe("g1 undefined removed");
     expect(events).toContain("g1 resumed unpaused");
     // QEMU may add a "resumed" of its own to the start, and a "shutdown" to the end where it has the time to.
     expect(events.filter((event) => !/ (resumed|shutdown) /.test(event))).toEqual([
@@ -108,7 +108,7 @@ describe("a QEMU guest", () => {
 
   it("really runs: its ROM writes to the serial port", async () => {
     await connection.domains.create(await define({ serialFile: "/run/g1.log" }));
-    await vi.waitFor(async () => expect((await host.run("cat", "/run/g1.log")).stdout).toContain("rom up"));
+    await expect.poll(async () => (await host.run("cat", "/run/g1.log")).stdout).toContain("rom up");
   });
 
   it("without a definition is transient: it vanishes when it stops", async () => {

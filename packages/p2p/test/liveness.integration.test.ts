@@ -1,7 +1,9 @@
 /** How soon a dead peer is noticed, that a live one is not taken for dead, and how soon two meet again. */
+
 import { describe, expect, it } from "vitest";
 import { Fleet, type FleetHost, startFleet } from "../../../test/support/peer-fleet.ts";
 import type { PeerDown, PeerUp } from "../src/peer-network.ts";
+import { AwakeStopwatch } from "./awake-stopwatch.ts";
 import { startBlackHole } from "./black-hole.ts";
 import { startPeerChild } from "./peer-child.ts";
 
@@ -29,10 +31,10 @@ async function startPair(fleet: Fleet) {
 /** Milliseconds until the next event after `act`. */
 async function untilNext(told: readonly unknown[], act: () => void): Promise<number> {
   const count = told.length;
-  const startedMs = performance.now();
+  using stopwatch = new AwakeStopwatch();
   act();
   await expect.poll(() => told.length, soon).toBeGreaterThan(count);
-  return performance.now() - startedMs;
+  return stopwatch.elapsedMs;
 }
 
 describe("a peer", () => {

@@ -14,7 +14,7 @@ it("is asked after 5 s of silence and every 30 s from then on, and is forgotten 
   expect(resolve).not.toHaveBeenCalled();
   names.look(5_000, [h2]);
   const moved = ["/ip4/192.0.2.102/tcp/7000", "/ip6/2001:db8::2/tcp/7000"];
-  await vi.waitFor(() => expect(names.addressesOf(h2)).toEqual(moved));
+  await expect.poll(() => names.addressesOf(h2)).toEqual(moved);
   names.look(34_900, [h2]);
   expect(resolve).toHaveBeenCalledTimes(1);
   names.look(35_000, [h2]);

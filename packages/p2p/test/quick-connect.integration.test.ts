@@ -31,7 +31,8 @@ async function silence(child: ChildProcess, port: number): Promise<void> {
     const socket = connect({ port, host: "127.0.0.1" });
     sockets.add(socket.on("error", () => {}));
     const isSilent = await new Promise<boolean>((resolve) => {
-      const timer = setTimeout(() => resolve(true), 300);
+      // After a stall, timers run before the event loop sees that the socket has connected.
+      const timer = setTimeout(() => setImmediate(resolve, true), 300);
       socket.once("connect", () => {
         clearTimeout(timer);
         resolve(false);

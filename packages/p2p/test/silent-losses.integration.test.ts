@@ -2,24 +2,30 @@
  * The four ways in which libp2p's gossip goes silent. Each is shown twice: with its guard nothing is lost, and without it the loss
  * is real. Pulls of gaps are off where they would repair what the guard is for.
  */
+
 import { multiaddr } from "@multiformats/multiaddr";
 import { describe, expect, it } from "vitest";
 import { startFrozenHost } from "../../../test/support/hostile-host.ts";
 import { Fleet, type FleetHost, gossipHeard, hasGossip, startFleet } from "../../../test/support/peer-fleet.ts";
 import { createHostKey } from "../src/identity/host-key.ts";
 import type { PeerGuards } from "../src/peer-internals.ts";
+import { AwakeStopwatch } from "./awake-stopwatch.ts";
 import { push } from "./peer-messages.ts";
 
 /** What a loss lasts for before it is called one. */
 const forEverMs = 2_500;
+/** For what has to arrive, but in no particular time. The slowest guard asks once more, cuts and redials: three seconds. */
+const eventuallyMs = 20_000;
 
-async function becomesTrue(condition: () => boolean, timeout: number): Promise<boolean> {
-  try {
-    await expect.poll(condition, { timeout, interval: 20 }).toBe(true);
-    return true;
-  } catch {
-    return false;
-  }
+async function becomesTrue(condition: () => boolean, withinMs: number): Promise<boolean> {
+  using stopwatch = new AwakeStopwatch();
+  let isTrue = false;
+  const isDecided = () => {
+    isTrue = condition();
+    return isTrue || stopwatch.elapsedMs > withinMs;
+  };
+  await expect.poll(isDecided, { timeout: 90_000, interval: 20 }).toBe(true);
+  return isTrue;
 }
 
 function arrives(host: FleetHost, seq: number, timeout: number): Promise<boolean> {
@@ -27,11 +33,12 @@ function arrives(host: FleetHost, seq: number, timeout: number): Promise<boolean
 }
 
 describe("more than ten peers on one address", () => {
-  async function gossipOfOneAmongMany(guards: Partial<PeerGuards>): Promise<boolean> {
+  async function gossipOfOneAmongMany(guards: Partial<PeerGuards>, withinMs = eventuallyMs): Promise<boolean> {
     // A star: the hub has all others on its one address. No pulls: gossip itself is to arrive.
     const knows = (index: number, other: number) => index === 0 || other === 0;
     await using fleet = await startFleet(16, { knows, guards: { pullGaps: false, cutSilent: false, ...guards } }, "up");
     const leaf = fleet.host(1);
+    await expect.poll(() => fleet.host(0).network.node?.services.gossip.getPeers()).toHaveLength(15);
     // The hub forms its opinion of its peers in the first second; what counts is what it hears after that.
     const startedMs = performance.now();
     let settled = Number.POSITIVE_INFINITY;
@@ -41,7 +48,7 @@ describe("more than ten peers on one address", () => {
       if (performance.now() - startedMs > 1_200) settled = Math.min(settled, seq);
       leaf.network.broadcast(push("h1", seq));
       return gossipHeard(fleet.host(0)).some((heard) => heard >= settled);
-    }, forEverMs);
+    }, withinMs);
   }
 
   it("hear each other, because many peers on one address are not held against them", async () => {
@@ -49,16 +56,14 @@ describe("more than ten peers on one address", () => {
   });
 
   it("would not, with libp2p's default", async () => {
-    expect(await gossipOfOneAmongMany({ colocationWeight: -5 })).toBe(false);
+    expect(await gossipOfOneAmongMany({ colocationWeight: -5 }, forEverMs)).toBe(false);
   });
 });
 
 describe("two connections between two hosts, of which one dies", () => {
-  /** The guard asks once more, cuts and dials anew: three seconds, and longer on a busy machine. */
-  const mendedMs = 20_000;
   const silentMs = 6_000;
 
-  async function gossipAfterTheDeathOfOne(guards: Partial<PeerGuards>, withinMs = mendedMs): Promise<boolean> {
+  async function gossipAfterTheDeathOfOne(guards: Partial<PeerGuards>, withinMs = eventuallyMs): Promise<boolean> {
     await using fleet = await startFleet(2, { guards: { pullGaps: false, ...guards } });
     const [a, b] = [fleet.host(0), fleet.host(1)];
     const [dialling, dialled] = a.network.peerId < b.network.peerId ? [a, b] : [b, a];
@@ -70,7 +75,7 @@ describe("two connections between two hosts, of which one dies", () => {
     const member = fleet.membersFor(9).find(({ hostId }) => hostId === dialled.hostId);
     if (second === undefined || member === undefined) throw new RangeError("the test has not started");
     // Votes and heartbeats move to the second connection, as after two dials at the same moment; gossip stays where it was.
-    await dialling.network.links?.open(second, member, AbortSignal.timeout(2_000));
+    await dialling.network.links?.open(second, member, AbortSignal.timeout(eventuallyMs));
     await expect.poll(() => dialled.network.links?.get(dialling.hostId)?.isWhole).toBe(true);
     // Only now does gossip know of the second connection on both sides, and has left its streams on the first.
     await expect.poll(() => identified).toBe(2);
@@ -99,7 +104,7 @@ describe("two connections between two hosts, of which one dies", () => {
 });
 
 describe("a message above the limit", () => {
-  async function gossipAfterOversize(guards: Partial<PeerGuards>): Promise<boolean> {
+  async function gossipAfterOversize(guards: Partial<PeerGuards>, withinMs = eventuallyMs): Promise<boolean> {
     await using fleet = await startFleet(2, { guards });
     const [a, b] = [fleet.host(0), fleet.host(1)];
     const huge = { ...push("h0", 1), fleet: "x".repeat(600 * 1024) };
@@ -109,7 +114,7 @@ describe("a message above the limit", () => {
     a.network.broadcast(push("h0", 2));
     await arrives(b, 2, 500);
     a.network.broadcast(push("h0", 3));
-    return await arrives(b, 3, forEverMs);
+    return await arrives(b, 3, withinMs);
   }
 
   it("is refused before it is published, and what follows arrives", async () => {
@@ -117,7 +122,7 @@ describe("a message above the limit", () => {
   });
 
   it("would silence all that follows, without the check of its size", async () => {
-    expect(await gossipAfterOversize({ checkSize: false, pullGaps: false, cutSilent: false })).toBe(false);
+    expect(await gossipAfterOversize({ checkSize: false, pullGaps: false, cutSilent: false }, forEverMs)).toBe(false);
   });
 
   it("is got over by pulls and a new connection, should a peer publish one", async () => {

@@ -1,7 +1,9 @@
 /** Suspect, then ask, then call down: what others say of a peer that is not heard here. */
+
 import { describe, expect, it } from "vitest";
 import { Fleet, type FleetHost } from "../../../test/support/peer-fleet.ts";
 import type { PeerDown } from "../src/peer-network.ts";
+import { AwakeStopwatch } from "./awake-stopwatch.ts";
 import { startPeerChild } from "./peer-child.ts";
 import { startWiredFleet } from "./wired-fleet.ts";
 
@@ -41,10 +43,10 @@ describe("a peer that is not heard", () => {
     }
     await fleet.connected("up");
     const told = downs(fleet.host(0));
-    const startedMs = performance.now();
+    using stopwatch = new AwakeStopwatch();
     child.signal("SIGSTOP");
     await expect.poll(() => told, soon).toMatchObject([{ host: "child", heardBy: [] }]);
-    expect(performance.now() - startedMs).toBeLessThanOrEqual(fenceMs / 2);
+    expect(stopwatch.elapsedMs).toBeLessThanOrEqual(fenceMs / 2);
     child.signal("SIGCONT");
     await expect.poll(() => statusOf(fleet.host(0), "child")?.state, soon).toBe("up");
   });
@@ -79,10 +81,10 @@ describe("in a fleet where heartbeats take turns", () => {
     };
     await expect.poll(spreadMs, soon).toBeGreaterThan(fenceMs / 10);
     expect(told.flat()).toEqual([]);
-    const startedMs = performance.now();
+    using stopwatch = new AwakeStopwatch();
     child.signal("SIGSTOP");
     await expect.poll(() => told.every((events) => events.some(({ host }) => host === "child")), soon).toBe(true);
-    expect(performance.now() - startedMs).toBeLessThanOrEqual(fenceMs / 2);
+    expect(stopwatch.elapsedMs).toBeLessThanOrEqual(fenceMs / 2);
     expect(told.flat().filter(({ host }) => host !== "child")).toEqual([]);
   });
 });

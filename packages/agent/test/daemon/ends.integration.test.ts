@@ -1,6 +1,7 @@
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { profiles } from "@berth/claims";
 import { EmbeddedHypervisor } from "@berth/drivers/embedded/embedded-hypervisor";
 import { StateStore } from "@berth/drivers/embedded/index";
 import { processAt } from "@berth/drivers/libvirt/guest-process";
@@ -35,7 +36,7 @@ describe("a write that did not reach the disk for certain", () => {
   test("ends the agent with that reason, and the other hosts take over", async () => {
     const { disk, start } = failingDisk("h1");
     await using fleet = await DaemonFleet.start({ guests: [builtGuest("web1", { host: "h1|h2" })], start });
-    await fleet.settled(["web1"]);
+    await fleet.agreedOwner("web1");
     disk.fails = true;
     const ended = fleet.agent("h1").ended;
     await fleet.agent("h1").operate({ command: { kind: "drain" } });
@@ -88,14 +89,13 @@ describe("a hypervisor that does not answer", () => {
       },
     });
     await using fleet = await DaemonFleet.start({ guests: [builtGuest("web1")], start });
-    const owner = (await fleet.settled(["web1"])).get("web1") ?? "";
+    const owner = await fleet.agreedOwner("web1");
     const phase = () => fleet.snapshot(owner).claims.guests.find(({ guest }) => guest === "web1")?.phase;
-    await fleet.until(phase, "running");
     away.add(owner);
     await fleet.until(() => fleet.snapshot(owner).hypervisorProblem, "libvirtd is being restarted");
     const { upMs } = fleet.snapshot(owner);
     // Two leases long: an owner that wants to leave begins at its next look at the guest.
-    await fleet.until(() => fleet.snapshot(owner).upMs > upMs + 4_000, true);
+    await fleet.until(() => fleet.snapshot(owner).upMs > upMs + 2 * profiles.lan.fenceMs, true);
     expect(phase()).toBe("running");
     away.delete(owner);
     await fleet.until(() => fleet.snapshot(owner).hypervisorProblem, undefined);
@@ -111,8 +111,8 @@ describe("a hypervisor that does not answer", () => {
 describe("two hosts and a witness", () => {
   test("fail over, and the witness runs no guest", async () => {
     await using fleet = await DaemonFleet.start({ guests: [builtGuest("web1")], witnesses: ["h3"] });
-    const owner = (await fleet.settled(["web1"])).get("web1") ?? "";
-    expect(fleet.snapshot("h3").claims.voter?.active).toBe(true);
+    const owner = await fleet.agreedOwner("web1");
+    await fleet.until(() => fleet.snapshot("h3").claims.voter?.active, true);
     await fleet.cutPower(owner);
     const next = (await fleet.settled(["web1"])).get("web1");
     expect(next).toBe(owner === "h1" ? "h2" : "h1");

@@ -1,13 +1,24 @@
 import { writeFileSync } from "node:fs";
+import { profiles } from "@berth/claims";
 import { describe, expect, test } from "vitest";
 import { fleetPolicy } from "../fleet-policy.ts";
 import { DaemonFleet } from "./daemon-fleet.ts";
 import { builtGuest, standingGuest } from "./daemon-guests.ts";
 
+/** Promises a guest that runs on `host`. That host goes first: another one with a definition could claim the guest before it. */
+async function adopt(fleet: DaemonFleet, host: string, guest: string): Promise<void> {
+  const policy = fleetPolicy([standingGuest(guest)]);
+  fleet.writePolicy(policy, host);
+  await fleet.until(() => fleet.snapshot(host).claims.guests.find((view) => view.guest === guest)?.owned, true);
+  fleet.writePolicy(policy);
+  expect(await fleet.agreedOwner(guest)).toBe(host);
+}
+
 describe("three agents with embedded hypervisors", () => {
   test("each guest runs on exactly one host, and on another one when that host loses power", async () => {
     const names = ["web1", "web2", "web3"];
     await using fleet = await DaemonFleet.start({ guests: names.map((name) => builtGuest(name)) });
+    for (const name of names) await fleet.agreedOwner(name);
     const before = await fleet.settled(names);
     const victim = before.get("web1") ?? "";
     await fleet.cutPower(victim);
@@ -20,12 +31,8 @@ describe("three agents with embedded hypervisors", () => {
     await using fleet = await DaemonFleet.start({ guests: [], policy: fleetPolicy([]) });
     await fleet.define("h1", "db1", uuid, { memoryMib: 48 });
     await fleet.perform("h1", { kind: "start-domain", domain: "db1", paused: false, discardSave: false });
-    fleet.writePolicy(fleetPolicy([standingGuest("db1")]));
-    await fleet.until(
-      () => fleet.snapshot("h2").claims.guests.find(({ guest }) => guest === "db1")?.claim?.owner,
-      "h1",
-    );
-    await fleet.until(() => fleet.definition("h2", "db1")?.uuid, uuid);
+    await adopt(fleet, "h1", "db1");
+    for (const host of ["h2", "h3"]) await fleet.until(() => fleet.definition(host, "db1")?.uuid, uuid);
     await fleet.cutPower("h1");
     const [place] = [...(await fleet.settled(["db1"])).values()];
     const { domains } = await fleet.hypervisor(place ?? "").hypervisor.observe();
@@ -38,11 +45,7 @@ describe("three agents with embedded hypervisors", () => {
     await using fleet = await DaemonFleet.start({ guests: [], policy: fleetPolicy([]), agent });
     for (const host of ["h1", "h2", "h3"]) await fleet.define(host, "db1", uuid, { memoryMib: 48 });
     await fleet.perform("h1", { kind: "start-domain", domain: "db1", paused: false, discardSave: false });
-    fleet.writePolicy(fleetPolicy([standingGuest("db1")]));
-    await fleet.until(
-      () => fleet.snapshot("h2").claims.guests.find(({ guest }) => guest === "db1")?.claim?.owner,
-      "h1",
-    );
+    await adopt(fleet, "h1", "db1");
     await fleet.define("h1", "db1", uuid, { memoryMib: 96 });
     await fleet.until(() => fleet.definition("h2", "db1")?.xml.includes("98304") ?? false, true);
     await fleet.until(() => fleet.definition("h3", "db1")?.xml.includes("98304") ?? false, true);
@@ -57,6 +60,7 @@ describe("a drained host", () => {
   test("hands its guests over and takes none until it is undrained", async () => {
     const names = ["web1", "web2", "web3", "web4"];
     await using fleet = await DaemonFleet.start({ guests: names.map((name) => builtGuest(name)) });
+    for (const name of names) await fleet.agreedOwner(name);
     const before = await fleet.settled(names);
     const drained = before.get("web1") ?? "";
     await fleet.agent(drained).operate({ command: { kind: "drain" } });
@@ -77,7 +81,7 @@ describe("a drain that is taken back", () => {
     // It has no other host to go to live, so it is asked to shut down.
     const guests = [builtGuest("web1", { resources: { env_spec: xml }, host: "h1" })];
     await using fleet = await DaemonFleet.start({ guests, config: () => ({ shutdownTimeoutMs: 4_000 }) });
-    const owner = (await fleet.settled(["web1"])).get("web1") ?? "";
+    const owner = await fleet.agreedOwner("web1");
     const codes = () =>
       fleet
         .agent(owner)
@@ -97,7 +101,7 @@ describe("a drain that is taken back", () => {
 describe("a start by hand", () => {
   test("on a host that does not own the guest is suspended and taken down, and the owner's copy runs on", async () => {
     await using fleet = await DaemonFleet.start({ guests: [builtGuest("web1")] });
-    const owner = (await fleet.settled(["web1"])).get("web1") ?? "";
+    const owner = await fleet.agreedOwner("web1");
     const other = fleet.hosts.find(({ host }) => host !== owner)?.host ?? "";
     const xml = await fleet.definitionOf(owner, "web1");
     await fleet.perform(other, { kind: "define-domain", domain: "web1", xml });
@@ -109,12 +113,8 @@ describe("a start by hand", () => {
 
   test("is refused beforehand where libvirt asks, with a sentence that names the owner", async () => {
     await using fleet = await DaemonFleet.start({ guests: [builtGuest("web1")] });
-    const owner = (await fleet.settled(["web1"])).get("web1") ?? "";
+    const owner = await fleet.agreedOwner("web1");
     const other = fleet.hosts.find(({ host }) => host !== owner)?.host ?? "";
-    await fleet.until(
-      () => fleet.snapshot(other).claims.guests.find(({ guest }) => guest === "web1")?.claim?.owner,
-      owner,
-    );
     const sentence = `web1 is owned by ${owner}, not by ${other}: start it there, or move it here with \`berth move web1 --to ${other}\``;
     expect(await fleet.agent(other).hook("web1", "prepare")).toEqual({ kind: "refused", sentence });
     expect(await fleet.agent(owner).hook("web1", "prepare")).toEqual({ kind: "allowed" });
@@ -125,7 +125,7 @@ describe("a start by hand", () => {
 describe("a restart of the agent", () => {
   test("freezes its claims: the guest runs on untouched, under the same claim", async () => {
     await using fleet = await DaemonFleet.start({ guests: [builtGuest("web1")] });
-    const owner = (await fleet.settled(["web1"])).get("web1") ?? "";
+    const owner = await fleet.agreedOwner("web1");
     const claimOf = () => fleet.snapshot(owner).claims.guests.find(({ guest }) => guest === "web1")?.claim;
     const before = claimOf();
     const pauses = await fleet.watch(owner, "web1");
@@ -146,7 +146,7 @@ describe("a bad policy", () => {
 
   test("leaves the last good one in force, and a good one replaces it", async () => {
     await using fleet = await DaemonFleet.start({ guests: [builtGuest("web1")] });
-    const owner = (await fleet.settled(["web1"])).get("web1") ?? "";
+    const owner = await fleet.agreedOwner("web1");
     const { digest } = fleet.snapshot(owner).policy;
     fleet.writePolicy(bad);
     await fleet.until(() => fleet.snapshot(owner).policy.bad, true);
@@ -160,7 +160,7 @@ describe("a bad policy", () => {
 
   test("at the start promises nothing, and what the host owns runs on as it is", async () => {
     await using fleet = await DaemonFleet.start({ guests: [builtGuest("web1")] });
-    const owner = (await fleet.settled(["web1"])).get("web1") ?? "";
+    const owner = await fleet.agreedOwner("web1");
     const pauses = await fleet.watch(owner, "web1");
     await fleet.stopAgent(owner);
     fleet.writePolicy(bad, owner);
@@ -169,7 +169,7 @@ describe("a bad policy", () => {
     await fleet.until(() => fleet.snapshot(owner).observation !== undefined, true);
     expect(fleet.snapshot(owner).policy).toMatchObject({ generation: 0, bad: true, promises: [] });
     // Longer than a lease: what was not renewed or not protected would have gone by now.
-    await fleet.until(() => fleet.snapshot(owner).upMs > 4_000, true);
+    await fleet.until(() => fleet.snapshot(owner).upMs > 2 * profiles.lan.fenceMs, true);
     expect(await fleet.runningOn("web1")).toEqual([owner]);
     expect(pauses()).toEqual([]);
     writeFileSync(fleet.host(owner).config.policyPath, fleetPolicy([builtGuest("web1", { state: "down" })]));

@@ -48,10 +48,9 @@ test("a guest is unknown on every host, but neither stopped nor moved, while the
   const daemons = new Map(["h1", "h2", "h3"].map((host) => [host, new Daemon()]));
   const start = (host: string) => ({ openHypervisor: daemons.get(host)?.open ?? expect.fail(`no ${host}`) });
   await using fleet = await DaemonFleet.start({ guests: [builtGuest("web1")], start });
-  const owner = (await fleet.settled(["web1"])).get("web1") ?? "";
+  const owner = await fleet.agreedOwner("web1");
   const pauses = await fleet.watch(owner, "web1");
   const phase = () => fleet.snapshot(owner).claims.guests.find(({ guest }) => guest === "web1")?.phase;
-  await fleet.until(phase, "running");
   const daemon = daemons.get(owner) ?? expect.fail(`no ${owner}`);
   daemon.away = true;
   await fleet.until(() => fleet.snapshot(owner).hypervisorProblem !== undefined, true);
@@ -62,7 +61,7 @@ test("a guest is unknown on every host, but neither stopped nor moved, while the
   const reported = () => [...daemons.keys()].flatMap((host) => guestItems(fleet.snapshot(host)));
   await fleet.until(() => reported().every(({ age_seconds: age }) => age >= 2), true);
   const unknown = { host: owner, state: "unknown", state_reason: expect.stringMatching(/has not responded for \d+s/) };
-  expect(reported()).toMatchObject([unknown, unknown, unknown]);
+  await expect.poll(reported).toMatchObject([unknown, unknown, unknown]);
   daemon.away = false;
   await fleet.until(
     () =>

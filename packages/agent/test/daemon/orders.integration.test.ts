@@ -1,7 +1,9 @@
 /** What an operator on one host asks of another, over real links between real agents. */
+
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
+import { hostItems } from "../../src/api/views/fleet-hosts.ts";
 import { DaemonFleet } from "./daemon-fleet.ts";
 import { builtGuest } from "./daemon-guests.ts";
 
@@ -16,9 +18,8 @@ function audit(fleet: DaemonFleet, host: string): object[] {
 describe("an operator on another host", () => {
   test("moves a guest, drains its owner and lets it take guests again; both hosts have written down who asked", async () => {
     await using fleet = await DaemonFleet.start({ guests: [builtGuest("web1", { host: "h1|h2" })] });
-    const owner = (await fleet.settled(["web1"])).get("web1") ?? "";
+    const owner = await fleet.agreedOwner("web1");
     const other = owner === "h1" ? "h2" : "h1";
-    await fleet.until(() => fleet.snapshot("h3").peers.every(({ state }) => state === "up"), true);
     const h3 = fleet.agent("h3");
     await expect(
       h3.operate({ host: other, command: { kind: "release", guest: "web1" }, operator: "ann" }),
@@ -28,9 +29,12 @@ describe("an operator on another host", () => {
       .toContainEqual(expect.objectContaining({ operator: "ann", act: "refused: release web1" }));
     await h3.operate({ host: owner, command: { kind: "drain" }, operator: "ann" });
     await fleet.until(() => fleet.runningOn("web1"), [other]);
+    await fleet.agreedOwner("web1");
     expect(fleet.snapshot(owner).draining).toBe(true);
     await h3.operate({ host: owner, command: { kind: "undrain" }, operator: "ann" });
     expect(fleet.snapshot(owner).draining).toBe(false);
+    for (const host of [other, "h3"])
+      await fleet.until(() => hostItems(fleet.snapshot(host)).find(({ name }) => name === owner)?.draining, false);
     await h3.operate({ host: other, command: { kind: "release", guest: "web1", to: owner }, operator: "ann" });
     await fleet.until(() => fleet.runningOn("web1"), [owner]);
     expect(audit(fleet, "h3")).toContainEqual(

@@ -122,6 +122,7 @@ describe("a guest whose host has no lease", () => {
       60_000,
       names.map((name) => listed(name)),
     );
+    await expect.poll(() => run.heartbeat()?.expired).toBe(false);
     for (const name of names) await host.libvirtd.virsh("resume", name);
     for (const file of files) expect(await isFree(file), file).toBe(false);
   });
@@ -185,6 +186,7 @@ describe("a guest whose host has no lease", () => {
     await isolate("taken");
     await start("thief", disk("taken.raw", "raw"));
     run.feed(60_000, [listed("taken")]);
+    await expect.poll(() => run.heartbeat()?.expired).toBe(false);
     await expect(host.libvirtd.virsh("resume", "taken")).rejects.toThrow(/lock/);
     expect(await host.stateOf("taken")).toBe("paused");
   });
@@ -198,6 +200,7 @@ describe("a guest whose network storage hangs when the lease ends", () => {
     const [file, ...args] = host.libvirtd.inside("qemu-nbd", ...options);
     const server = spawn(file, args, { stdio: "ignore" });
     const { stdout: pid } = await vi.waitFor(() => host.libvirtd.run("pidof", "qemu-nbd"), generous);
+    await expect.poll(async () => (await host.libvirtd.run("ss", "-tlnH")).stdout).toContain(":10809");
     const source = "<source protocol='nbd' name='disk'><host name='127.0.0.1' port='10809'/></source>";
     await start(
       "served",

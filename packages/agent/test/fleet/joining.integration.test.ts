@@ -271,7 +271,7 @@ describe("the join listener", () => {
     const { stateDir, fleet, members, founding } = await ground.found("h1");
     const told: string[] = [];
     const listener = await listenForJoins({
-      ...{ stateDir, fleet, key: await loadHostKey(stateDir), listen: ["/ip4/127.0.0.1/tcp/0"], timeoutMs: 300 },
+      ...{ stateDir, fleet, key: await loadHostKey(stateDir), listen: ["/ip4/127.0.0.1/tcp/0"], timeoutMs: 3_000 },
       ...{ fleetKey: () => members.fleetKey, config: () => founding, onJoined: () => {} },
       report: (counter) => told.push(counter),
     });

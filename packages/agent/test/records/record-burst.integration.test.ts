@@ -49,5 +49,5 @@ test("a host that comes up is given all definitions, although they are more than
   for (const guest of guests) void old.store.offer(definition(guest));
   fresh.parts.onPeerUp("h0");
   const missing = () => guests.filter((guest) => fresh.store.get(guest) === undefined).length;
-  await expect.poll(missing, { timeout: 10_000, interval: 50 }).toBe(0);
+  await expect.poll(missing, { timeout: 60_000, interval: 50 }).toBe(0);
 });

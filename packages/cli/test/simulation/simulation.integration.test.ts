@@ -75,11 +75,21 @@ async function endSurvivors(): Promise<void> {
 }
 
 function kill(pids: readonly string[]): void {
-  for (const pid of pids) process.kill(Number(pid), "SIGKILL");
+  for (const pid of pids) {
+    try {
+      process.kill(Number(pid), "SIGKILL");
+    } catch {
+      // It has ended since it was listed.
+    }
+  }
 }
 
 function commandOf(pid: string): string {
-  return readFileSync(`/proc/${pid}/cmdline`, "latin1");
+  try {
+    return readFileSync(`/proc/${pid}/cmdline`, "latin1");
+  } catch {
+    return "";
+  }
 }
 
 const on = (guest: Status["guests"][number], state: string) =>

@@ -41,7 +41,7 @@ async function sendOver(sending: Maker, receiving: Maker, messages: readonly Uin
   try {
     for (const message of messages) outbound.connection.send(message);
     const bytes = messages.reduce((sum, { length }) => sum + length, 0);
-    await vi.waitFor(() => expect(Buffer.concat(read).length).toBe(bytes));
+    await expect.poll(() => Buffer.concat(read).length).toBe(bytes);
     expect(Buffer.concat(read).equals(Buffer.concat(messages))).toBe(true);
     return { pieces, errors };
   } finally {
