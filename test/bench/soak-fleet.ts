@@ -89,11 +89,12 @@ export class SoakHost {
     this.#processes.get("agent")?.kill("SIGHUP");
   }
 
-  async heapBytes(role: Role): Promise<number> {
+  async heapBytes(role: Role, { withCode = true } = {}): Promise<number> {
     const child = this.#processes.get(role) as ChildProcess;
     child.send("heap");
-    const [bytes] = (await once(child, "message", { signal: AbortSignal.timeout(60_000) })) as [number];
-    return bytes;
+    const [heap] = await once(child, "message", { signal: AbortSignal.timeout(60_000) });
+    const { all, code } = heap as { all: number; code: number };
+    return withCode ? all : all - code;
   }
 
   snapshotText(): Promise<string> {

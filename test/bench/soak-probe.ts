@@ -1,11 +1,12 @@
-/** Loaded into the soak's agents and dead-man processes. Answers each message of the parent with the live heap of the main thread, in bytes. */
+/** Loaded into the soak's agents and dead-man processes. Answers each message of the parent with the live heap of the main thread and its share of compiled code, in bytes. */
+import { getHeapCodeStatistics } from "node:v8";
 import { isMainThread } from "node:worker_threads";
 
 if (isMainThread) {
   process.on("message", () => {
     globalThis.gc?.({ type: "major", execution: "sync", flavor: "last-resort" });
     const { heapUsed, external } = process.memoryUsage();
-    process.send?.(heapUsed + external);
+    process.send?.({ all: heapUsed + external, code: getHeapCodeStatistics().code_and_metadata_size });
   });
   process.on("disconnect", () => process.kill(process.pid, "SIGTERM"));
   process.channel?.unref();

@@ -16,6 +16,12 @@ const roundsPerRest = 125;
 /** Each limit, in bytes for each name, is well below the 300 that one register takes. */
 const gauges: readonly Gauge[] = [
   { what: "agent heap", limit: 100, rounds: 25, read: async (host) => ({ all: await host.heapBytes("agent") }) },
+  {
+    what: "agent heap without compiled code",
+    limit: 100,
+    rounds: 25,
+    read: async (host) => ({ all: await host.heapBytes("agent", { withCode: false }) }),
+  },
   { what: "dead-man heap", limit: 20, rounds: 25, read: async (host) => ({ all: await host.heapBytes("dead-man") }) },
   { what: "state directory", limit: 100, rounds: 1, read: async (host) => stateBytes(host) },
   { what: "/v1/snapshot", limit: 20, rounds: 25, read: async (host) => ({ all: (await host.snapshotText()).length }) },
