@@ -90,7 +90,7 @@ async function undisturbed(act: () => void): Promise<void> {
   expect([processes(), pauses()]).toEqual([before, paused]);
 }
 
-const leaseOfProfile = 30;
+const leaseOfProfile = 10;
 const leaseSeconds = (): number => JSON.parse(host.run("berth status -o json").output).items[0].lease.remaining_seconds;
 
 async function withSlowStart(work: () => Promise<void>): Promise<void> {
@@ -110,7 +110,7 @@ describe("the Debian package on a host with systemd and running guests", () => {
     host.must("dpkg -i /share/first.deb");
     expect(host.must("systemctl is-enabled berth-agent berth-dead-man")).toBe("enabled\nenabled\n");
     host.must("cp /share/promises.cf /etc/berth/policy/promises.cf");
-    host.must("berth fleet init --host h1 --profile wan --listen /ip4/127.0.0.1/tcp/7946");
+    host.must("berth fleet init --host h1 --profile standard --listen /ip4/127.0.0.1/tcp/7946");
     await expect.poll(() => host.run("virsh domstate web1").output, patient).toContain("running");
     await executing();
   }, 300_000);
