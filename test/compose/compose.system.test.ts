@@ -82,6 +82,10 @@ describe("the fleet of docker-compose.yml", () => {
     const known = await Promise.all(fleet().hypervisors.map((node) => fleet().states(node)));
     const wrong = fleet().hypervisors.find((node, index) => node !== owner && known[index]?.has("web1"));
     if (wrong === undefined) throw new Error("no other node has the definition of web1");
+    // A node that was cut off learns the new owner by gossip, after it has dropped its copy.
+    const guestsSeen = async () =>
+      JSON.parse(await fleet().compose("exec", wrong, "berth", "get", "guests", "-o", "json")).items;
+    await expect.poll(guestsSeen, { interval: 500 }).toContainEqual(expect.objectContaining({ name: "web1", owner }));
     const start = fleet().compose("exec", wrong, "virsh", "-q", "-c", "qemu:///system", "start", "web1");
     await expect(start).rejects.toThrow(new RegExp(`\\b${owner}\\b`));
     expect((await fleet().states(wrong)).get("web1")).toBe("shut off");

@@ -30,7 +30,7 @@ describe("by hand on the wrong host", () => {
   });
 
   it("a start is refused by the hook with a sentence that names the owner; without the hook the copy is destroyed", async () => {
-    const owner = await fleet.ownerOf("g1");
+    const owner = await fleet.knownOwnerOf("g1");
     const wrong = anotherThan(owner);
     const refused = await Incident.begin(fleet, `start by hand on ${wrong.name}, hook there`);
     const refusal = await wrong.createByHand(fleet.xmlOf("g1")).then(
@@ -42,7 +42,14 @@ describe("by hand on the wrong host", () => {
 
     wrong.setHook(false);
     await wrong.libvirtd.stopDaemon();
+    const stoppedMs = nowMs();
     await wrong.libvirtd.startDaemon();
+    const hasReconnected = async () => {
+      const sinceStopMs = nowMs() - stoppedMs;
+      const { hypervisorProblem, observation } = await wrong.snapshot();
+      return hypervisorProblem === undefined && observation !== undefined && observation.ageMs < sinceStopMs;
+    };
+    await fleet.until("the agent has reconnected to libvirtd", hasReconnected, { withinMs: 60_000, everyMs: 100 });
     const bare = await Incident.begin(fleet, `start by hand on ${wrong.name}, no hook there`);
     const logged = wrong.daemon("agent").log().length;
     // An agent that lists its guests during the start destroys the copy at once, and virsh fails.

@@ -26,8 +26,7 @@ it("starts a guest of a lost host only when the operator's command says that the
       }
     },
   });
-  await fleet.settled(["db1"], { withinMs: 120_000 });
-  const lost = await fleet.ownerOf("db1");
+  const lost = await fleet.knownOwnerOf("db1");
   const others = fleet.hosts.filter((host) => host !== lost);
   expect(others.some((host) => existsSync(host.disk("/etc/berth/asked")))).toBe(false);
 

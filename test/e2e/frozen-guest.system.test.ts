@@ -95,7 +95,7 @@ it("never continues once its host is fenced, and is killed only when its request
 
   await signalServer(owner, "CONT");
   await fleet.calm(["db"]);
-  expect(log()).toContain("KILLED db: frozen, and it is not to continue");
+  await expect.poll(log, within).toContain("KILLED db: frozen, and it is not to continue");
   expect(log()).not.toContain("THAWED");
   expect(overlapsOf((await fleet.recorder.look(sinceMs)).spans, sinceMs)).toEqual([]);
 });

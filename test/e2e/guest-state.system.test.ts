@@ -96,8 +96,9 @@ beforeAll(async () => {
     within,
   );
   h1.daemon("agent").signal("SIGSTOP");
-  const atSnapshot = fleet.diskOf("late").boots.at(-1)?.last ?? 0;
   await snapshot("late");
+  // The base image is final now, so whatever comes after this was written to the overlay.
+  const atSnapshot = fleet.diskOf("late").boots.at(-1)?.last ?? 0;
   await vi.waitFor(
     async () => expect((await bootsOf(h1, "late")).at(-1)?.last).toBeGreaterThan(atSnapshot + 5),
     within,
@@ -153,6 +154,7 @@ describe("after its host has lost power", () => {
     expect(await runs(h2, "local")).toBe(false);
     await berth(h2, "accept-data local --operator ops");
     await untilRuns(h2, "local");
+    await expect.poll(() => viewOf(h2, "local")).toMatchObject({ phase: "running" });
     expect(await said(h2, "audit")).toMatch(/accept other data for local/);
     expect(await said(h2, "accept-data local --operator ops")).toMatch(/is running on h2/);
   });

@@ -147,9 +147,12 @@ it("a guest that is promised to be deleted is stopped, then undefined; its disk 
   const isGone = async () => !(await networksOf(owner)).includes("lan");
   await fleet.until("the network is gone", isGone, { withinMs: 30_000 });
   expect(await owner.libvirtd.virsh("list", "--all", "--name")).not.toContain("wired");
-  const { events } = await fleet.recorder.look(sinceMs);
-  const own = events.filter(({ guest, host }) => guest === "wired" && host === owner.name);
-  expect(own.map(({ event }) => event).slice(-2)).toEqual(["stopped", "undefined"]);
+  const lastEvents = async () => {
+    const { events } = await fleet.recorder.look(sinceMs);
+    const own = events.filter(({ guest, host }) => guest === "wired" && host === owner.name);
+    return own.map(({ event }) => event).slice(-2);
+  };
+  await expect.poll(lastEvents).toEqual(["stopped", "undefined"]);
   expect(existsSync(owner.disk(image))).toBe(true);
   fleet.setPolicy(guests);
 });

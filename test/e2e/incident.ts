@@ -13,6 +13,7 @@ import {
   overlapsOf,
   type ProcessLife,
   pausesOf,
+  presentOn,
   type RunRecord,
   timeToExactlyOne,
 } from "../support/fleet/run-record.ts";
@@ -172,10 +173,8 @@ export function endsOf(record: RunRecord, sinceMs: number): readonly string[] {
   return ended.map(({ guest, host }) => `${guest} on ${host}`).sort();
 }
 
-/** Guests that execute on this host now, as `guest on host`. */
+/** Guests that have a hypervisor process on this host now, as `guest on host`. */
 export async function guestsOn(fleet: Fleet, host: string): Promise<readonly string[]> {
   const record = await fleet.recorder.look();
-  return fleet.guests
-    .filter((guest) => executingOn(record, guest).includes(host))
-    .map((guest) => `${guest} on ${host}`);
+  return fleet.guests.filter((guest) => presentOn(record, guest).includes(host)).map((guest) => `${guest} on ${host}`);
 }

@@ -24,13 +24,24 @@ it.each([
   await using fleet = await Fleet.start({ guests: [{ name: "web1" }], config });
   await fleet.calm(["web1"], 60_000);
   await prepare(fleet);
-  for (const [index, { libvirtd, address }] of fleet.hosts.entries()) {
-    await libvirtd.run("ip", "addr", "add", `${moved(index)}/24`, "dev", "eth0");
-    await libvirtd.run("sh", "-c", `ip addr del ${address}/24 dev eth0; ip addr replace ${moved(index)}/24 dev eth0`);
-  }
+  // Together: a host that moves a lease ahead of the others is rightly fenced by them.
+  await Promise.all(
+    fleet.hosts.map(({ libvirtd, address }, index) => {
+      const add = `ip addr replace ${moved(index)}/24 dev eth0`;
+      return libvirtd.run("sh", "-ec", `${add}; ip addr del ${address}/24 dev eth0; ${add}`);
+    }),
+  );
   const names = fleet.hosts.map((host) => host.name);
-  const hearsNone = async () => (await fleet.hosts[0]?.snapshot())?.peers.every(({ state }) => state !== "up") === true;
-  await fleet.until("the old connections are over", hearsNone, { withinMs: 60_000 });
+  const areConnected = async () => {
+    const sockets = await Promise.all(
+      fleet.hosts.map(({ libvirtd }) => libvirtd.run("ss", "-Htn", "state", "established")),
+    );
+    return sockets.every(({ stdout }) => names.every((_, index) => stdout.includes(`${moved(index)}:`)));
+  };
+  await fleet.until("all hosts are connected at their new addresses", areConnected, {
+    withinMs: 150_000,
+    everyMs: 500,
+  });
   const areReady = async () => (await Promise.all(fleet.hosts.map((host) => host.isReady(names)))).every(Boolean);
   await fleet.until("each host hears all others", areReady, { withinMs: 90_000 });
   const record = await fleet.settled(["web1"], { withinMs: 60_000 });

@@ -60,7 +60,7 @@ it.each(["idle", "missing"])("`berth check` assumes the worst of a volume in the
 });
 
 it("the hook refuses another guest on the volume of a guest that another host owns", async () => {
-  const owner = await fleet.ownerOf("db");
+  const owner = await fleet.knownOwnerOf("db");
   const other = fleet.host(owner.name === "h1" ? "h2" : "h1");
   // Asked directly: on a busy machine the hook's process gives up on the agent and lets a guest without a promise pass.
   const client = agentClient({ socketPath: other.socketPath });

@@ -1,6 +1,6 @@
 /** Only h1 can start these guests: one has a local disk, the other needs a bridge and an ISO. */
 import { mkdirSync } from "node:fs";
-import { afterAll, beforeAll, expect, it, vi } from "vitest";
+import { afterAll, beforeAll, expect, it } from "vitest";
 import { agentOf, berth } from "../move/moving-fleet.ts";
 import { localFolder, withLocalDisk } from "../move/moving-guests.ts";
 import { makeDisk } from "../support/fleet/disk-record.ts";
@@ -32,12 +32,16 @@ beforeAll(async () => {
   makeDisk(h1.disk(`${localFolder}/local.img`));
   await provide(h1);
   await fleet.startBerth();
-  await vi.waitFor(async () => expect(await runs(h1)).toEqual(["local", "web"]), within);
+  await fleet.calm(fleet.guests);
+  expect(await runs(h1)).toEqual(["local", "web"]);
 });
 afterAll(() => fleet?.stop());
 
 it("names what the other hosts lack, in advance", async () => {
-  await expect.poll(async () => (await failoverOf("local"))?.obstacles[1]?.why, within).toContain("the data is on h1");
+  for (const [guest, lack] of Object.entries({ local: "the data is on h1", web: "br40" })) {
+    const obstacle = { why: expect.stringContaining(lack) };
+    await expect.poll(async () => (await failoverOf(guest))?.obstacles, within).toMatchObject([obstacle, obstacle]);
+  }
   expect(await said("get guests -o wide")).toMatch(/none \(on h2, h3: medium \S+tools.iso is missing; .* br40\)/);
   expect(await said("plan --without h1")).toMatch(/the data is on h1.*tools.iso.*br40/);
   expect(await said("status")).toContain("no_failover");

@@ -32,8 +32,8 @@ async function restartSlowly(host: FleetHost, startMs: number): Promise<void> {
 
 async function longLeasesReturned(): Promise<void> {
   const isOrdinary = async (host: FleetHost) => {
-    const snapshot = await host.snapshot().catch(() => undefined);
-    return snapshot !== undefined && snapshot.claims.leaseRemainingMs <= fleet.profile.fenceMs;
+    const remainingMs = (await host.snapshot().catch(() => undefined))?.claims.leaseRemainingMs ?? 0;
+    return remainingMs > 0 && remainingMs <= fleet.profile.fenceMs;
   };
   const all = async () => (await Promise.all(fleet.hosts.map(isOrdinary))).every(Boolean);
   await fleet.until("each host has an ordinary lease again", all, { withinMs: slowStartMs + 20_000 });

@@ -12,7 +12,6 @@ import { Fleet } from "../support/fleet/fleet.ts";
 import type { FleetHost } from "../support/fleet/fleet-host.ts";
 import { fleetPolicy, type GuestPromise } from "../support/fleet/fleet-policy.ts";
 import { nowMs } from "../support/fleet/recorder.ts";
-import { executingOn } from "../support/fleet/run-record.ts";
 import { endsOf } from "./incident.ts";
 
 const nas = "/run/nas";
@@ -62,7 +61,7 @@ afterEach(async () => {
   const record = await fleet.recorder.look(sinceMs);
   expect(record.events.filter(({ guest, event }) => guest === "bystander" && event === "suspended")).toEqual([]);
   expect(endsOf(record, sinceMs)).toEqual([]);
-  expect(executingOn(record, "bystander")).toEqual(["h2"]);
+  await fleet.settled(["bystander"], { withinMs: 10_000, steadyMs: 0, on: ["h2"] });
 });
 
 afterAll(() => fleet?.stop());
@@ -72,7 +71,7 @@ it("a disk that is a link to itself keeps only its own guest off", async () => {
   writePolicy([...guests, { name: "looped", host: "h2", disk: "locked" }]);
   const explanation = async () => (await berth(h2, "explain guest/looped")).stdout;
   await expect.poll(explanation, within).toMatch(/Too\s+many\s+levels\s+of\s+symbolic\s+links/);
-  expect(await copyOf("looped", h2)).toMatchObject({ state: "off" });
+  await expect.poll(() => copyOf("looped", h2), within).toMatchObject({ state: "off" });
   writePolicy(guests);
 });
 
@@ -81,6 +80,8 @@ it("while a mount hangs, policy keeps its last result, and no disk there counts 
   expect(await isFlagged()).toBe(false);
   writeFileSync(join(fleet.storage, "nas/flag"), "");
   await expect.poll(isFlagged, within).toBe(true);
+  // h1 plans the move, and learns of h2's class by gossip.
+  await expect.poll(async () => (await copyOf("db", h1))?.failover?.ready, within).toEqual(["h2"]);
 
   const hypervisor = await openLibvirtHypervisor(h2.libvirtd.qemuUri());
   onTestFinished(() => hypervisor.close());

@@ -1,6 +1,7 @@
 /** What people do to a fleet that runs: restarts, a lost disk. */
 import { afterAll, beforeAll, describe, expect, it, vi } from "vitest";
 import { Fleet } from "../support/fleet/fleet.ts";
+import type { FleetHost } from "../support/fleet/fleet-host.ts";
 import { nowMs } from "../support/fleet/recorder.ts";
 import { guestsOn, Incident } from "./incident.ts";
 
@@ -52,15 +53,22 @@ describe("a guest stays on exactly one host", () => {
 describe("a voter whose disk was wiped", () => {
   it("is replaced, and the fleet then bears the loss of another host", async () => {
     const owner = await fleet.ownerOf("roam");
-    const [wiped, keeper] = [fleet.hosts.findLast((host) => host !== owner), fleet.hosts[0]];
-    if (wiped === undefined || keeper === undefined) throw new Error("a fleet of three hosts has two others");
+    const wiped = fleet.hosts.findLast((host) => host !== owner);
+    if (wiped === undefined) throw new Error("a fleet of three hosts has two others");
     const lost = await guestsOn(fleet, wiped.name);
     const incident = await Incident.begin(fleet, `voter ${wiped.name} wiped and booted`);
     incident.fault(await wiped.powerCut());
     wiped.wipeVoter();
     await wiped.boot();
-    const number = async () => (await keeper.snapshot()).claims.config.number;
-    await fleet.until("the configuration has its new disk", async () => (await number()) > 1, { withinMs: 60_000 });
+    const votesAgain = async (host: FleetHost) => {
+      const claims = (await host.snapshot().catch(() => undefined))?.claims;
+      return claims?.voter?.active === true && claims.config.number > 1;
+    };
+    const allVote = async () => (await Promise.all(fleet.hosts.map(votesAgain))).every(Boolean);
+    await fleet.until("every host votes in a configuration with the new disk", allVote, {
+      withinMs: 60_000,
+      everyMs: 100,
+    });
     await incident.finish({ undisturbed: ["roam"], ended: lost, withinMs: 60_000 });
 
     const gone = await guestsOn(fleet, owner.name);

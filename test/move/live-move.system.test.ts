@@ -44,11 +44,17 @@ describe("a guest that moves live", () => {
     await incident.finish({ guests: ["shared"], on: [to.name], ended: [`shared on ${from.name}`] });
     await goesOnAnswering(answers);
     expect(fleet.diskOf("shared")).toEqual(oneBoot);
-    expect((await to.libvirtd.run("ss", "-ltn")).stdout).not.toContain(":7949");
+    await expect.poll(async () => (await to.libvirtd.run("ss", "-ltn")).stdout).not.toContain(":7949");
   });
 
   it("runs on, and leaves nothing at the destination, when the move of its disk is called off", async () => {
     const [from, to] = await route(fleet, "local");
+    // Holes are copied at once, whatever the bandwidth. This data, far behind the guest's, takes 16 s.
+    await from.libvirtd.run(
+      "sh",
+      "-c",
+      `dd if=/dev/urandom of=${localFolder}/local.img bs=1M seek=48 count=16 conv=notrunc`,
+    );
     const moving = berth(to, `move local --to ${to.name} --bandwidth 1`);
     await expect.poll(() => moveOf(from, "local")).toMatchObject({ phase: "disks" });
     expect(localFiles(to)).toEqual(["local.img", "local.img.berth-unfinished"]);

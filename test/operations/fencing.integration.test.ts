@@ -30,7 +30,6 @@ async function apiOf(fleet: DaemonFleet, host: string) {
 async function fleetWithGuestOnH2() {
   const typing = await typingFleet({ guests: [builtGuest("web", { extra: { meta: '{ "prefer=h2" }' } })] });
   const { fleet, calm, berth } = typing;
-  await fleet.until(() => fleet.snapshot("h1").peers.every(({ state }) => state === "up"), true);
   if ((await calm()).get("web") !== "h2") {
     await berth("h1", "release web --to h2 --wait");
     await calm();

@@ -25,13 +25,22 @@ export async function typingFleet(init: DaemonFleetInit) {
   };
   const items = async <Item = Record<string, unknown>>(host: string, line: string): Promise<Item[]> =>
     JSON.parse((await type(host, `${line} -o json`)).stdout).items;
-  /** Each guest runs once, and every agent knows where. */
+  /** Each guest runs once, and every agent knows where, and that the others are up and hold a lease. */
   const calm = async () => {
     const places = await fleet.settled(
       init.guests.map(({ name }) => name),
       60_000,
     );
-    for (const { host } of fleet.hosts.filter(({ agent }) => agent !== undefined)) {
+    const up = fleet.hosts.filter(({ agent }) => agent !== undefined).map(({ host }) => host);
+    for (const host of up) {
+      const isFit = (other: string) => {
+        const { peers, gossip } = fleet.snapshot(host);
+        const isUp = other === host || peers.some(({ member, state }) => member.hostId === other && state === "up");
+        return (
+          isUp && gossip.some(({ what: { origin, body } }) => origin === other && body?.kind === "host" && body.leased)
+        );
+      };
+      await fleet.until(() => up.filter(isFit), up);
       const running = async () => (await items(host, "get guests")).filter(({ state }) => state === "running");
       await fleet.until(async () => new Map((await running()).map((one) => [one.name, one.host])), new Map(places));
     }

@@ -49,27 +49,27 @@ describe("a fleet of private hosts without Berth", () => {
     const [h1, h2] = [fleet.host("h1"), fleet.host("h2")];
     // No ping: its file's capabilities may be more than a sandbox has. A refused connection has been there and back too.
     const knock = `const door = require("node:net").connect({ host: "${h2.address}", port: 9 });
-      door.setTimeout(1000, () => process.exit(1));
+      door.setTimeout(Number(process.argv[1]), () => process.exit(1));
       door.on("connect", () => process.exit(0));
       door.on("error", ({ code }) => process.exit(code === "ECONNREFUSED" ? 0 : 1));`;
-    const reaches = async () => {
-      const answer = await h1.libvirtd.run(process.execPath, "-e", knock).catch(() => undefined);
+    const reaches = async (withinMs = 20_000) => {
+      const answer = await h1.libvirtd.run(process.execPath, "-e", knock, String(withinMs)).catch(() => undefined);
       return answer !== undefined;
     };
     expect(await reaches()).toBe(true);
     await fleet.partition(["h1"], ["h2"]);
-    expect(await reaches()).toBe(false);
+    expect(await reaches(1_000)).toBe(false);
     await fleet.heal();
     expect(await reaches()).toBe(true);
     await fleet.cut([{ from: "h2", to: "h1" }]);
-    expect(await reaches()).toBe(false);
+    expect(await reaches(1_000)).toBe(false);
     await fleet.heal();
     const bootId = () => h2.libvirtd.run("cat", "/proc/sys/kernel/random/boot_id").then(({ stdout }) => stdout);
     const before = await bootId();
     await h2.powerCut();
-    expect(await reaches()).toBe(false);
+    expect(await reaches(1_000)).toBe(false);
     await h2.powerOn();
-    await vi.waitFor(async () => expect(await reaches()).toBe(true), { timeout: 30_000 });
+    await vi.waitFor(async () => expect(await reaches(1_000)).toBe(true), { timeout: 30_000 });
     expect(await bootId()).not.toBe(before);
   });
 

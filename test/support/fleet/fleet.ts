@@ -226,21 +226,26 @@ export class Fleet {
     guests: readonly string[],
     { withinMs, steadyMs = 500, on }: { withinMs: number; steadyMs?: number; on?: readonly string[] },
   ): Promise<RunRecord> {
+    const isSettled = (record: RunRecord) =>
+      guests.every((guest) => {
+        const [host, ...others] = executingOn(record, guest);
+        const present = presentOn(record, guest);
+        return host !== undefined && others.length === 0 && present.length === 1 && (on ?? [host]).includes(host);
+      });
     let sinceMs = Number.POSITIVE_INFINITY;
-    await this.until(
+    let whole: RunRecord | undefined;
+    const last = await this.until(
       `${guests.join(", ")} on exactly one host${on === undefined ? "" : ` of ${on.join(", ")}`}`,
-      (record) => {
-        const one = guests.every((guest) => {
-          const [host, ...others] = executingOn(record, guest);
-          const present = presentOn(record, guest);
-          return host !== undefined && others.length === 0 && present.length === 1 && (on ?? [host]).includes(host);
-        });
-        sinceMs = one ? Math.min(sinceMs, record.nowMs) : Number.POSITIVE_INFINITY;
-        return record.nowMs - sinceMs >= steadyMs;
+      async (record) => {
+        sinceMs = isSettled(record) ? Math.min(sinceMs, record.nowMs) : Number.POSITIVE_INFINITY;
+        if (record.nowMs - sinceMs < steadyMs) return false;
+        // Callers read the guests' hosts from the result, and a guest that waits for a CPU executes nowhere.
+        whole = await this.recorder.look();
+        return isSettled(whole);
       },
       { withinMs, sinceMs: nowMs() },
     );
-    return this.recorder.look();
+    return whole ?? last;
   }
 
   /** Waits until these guests are settled, and every agent that is awake hears the others that are, and holds a lease from them. */
@@ -274,6 +279,18 @@ export class Fleet {
   async ownerOf(guest: string): Promise<FleetHost> {
     const record = await this.settled([guest], { withinMs: 120_000, steadyMs: 0 });
     return this.host(executingOn(record, guest)[0] ?? "");
+  }
+
+  /** The same, once every agent that is awake names it as the guest's owner. */
+  async knownOwnerOf(guest: string): Promise<FleetHost> {
+    await this.calm([guest]);
+    const owner = await this.ownerOf(guest);
+    const knows = async (host: FleetHost) =>
+      (await host.snapshot()).claims.guests.some((view) => view.guest === guest && view.claim?.owner === owner.name);
+    const allKnow = async () =>
+      (await Promise.all(this.hosts.filter(({ isAwake }) => isAwake).map(knows))).every(Boolean);
+    await this.until(`every agent knows that ${owner.name} owns ${guest}`, allKnow, { withinMs: 60_000, everyMs: 100 });
+    return owner;
   }
 
   /** Where everything is, for messages of failures. */
