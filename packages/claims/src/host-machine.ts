@@ -68,7 +68,7 @@ export class HostMachine implements Host {
 
   guest(guest: GuestId): GuestView | undefined {
     const found = this.#life?.guests.parts.all.get(guest);
-    return found === undefined ? undefined : guestView(found);
+    return found === undefined ? undefined : guestView(this.#started.guests.parts, found);
   }
 
   heard(now: Now): readonly HeardEntry[] {

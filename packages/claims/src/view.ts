@@ -1,6 +1,8 @@
 /** What status and the planner see of a host's machine: a copy, made on demand. */
 
 import { shutdownMsOf } from "./guests/acts.ts";
+import { formerOwners } from "./guests/disk-fence.ts";
+import type { GuestParts } from "./guests/parts.ts";
 import { type GuestState, isActive } from "./guests/state.ts";
 import { claimedVersion, needsRecord } from "./guests/state-record.ts";
 import { troubleOf } from "./guests/trouble.ts";
@@ -13,13 +15,14 @@ import type { Now } from "./time.ts";
 import { bothPassed } from "./time.ts";
 
 /** What is shown of one guest. */
-export function guestView(g: GuestState): GuestView {
+export function guestView(parts: GuestParts, g: GuestState): GuestView {
   const { guest, phase, known, claim, startProblem, arrival } = g;
   const failed = startProblem !== undefined && !isActive(g);
   const reason = failed ? `${g.reason}; its last start here failed: ${startProblem}` : g.reason;
   const expected = arrival !== undefined &&
     arrival.dropped === undefined && { arrival: { from: arrival.from, ticket: arrival.ticket } };
   const version = claimedVersion(g);
+  const former = formerOwners(parts, g);
   const view = {
     guest,
     phase,
@@ -28,6 +31,7 @@ export function guestView(g: GuestState): GuestView {
     ...(version && { record: { version, isPending: g.isVersionPending } }),
     ...(needsRecord(g) && { needsRecord: true as const }),
     ...expected,
+    ...(former.length > 0 && { formerOwners: former }),
     ...(g.drainWaits !== undefined && { drainWaits: g.drainWaits }),
     ...(claim.is === "owned" && g.runs.short > 1 && { crashes: g.runs.short }),
   };
@@ -38,7 +42,7 @@ export function guestView(g: GuestState): GuestView {
 export function hostView(life: Life, now: Now): HostView {
   const guests = [...life.guests.parts.all.values()].map((g) => {
     const trouble = troubleOf(g);
-    const view = { ...guestView(g), ...(trouble !== undefined && { trouble }) };
+    const view = { ...guestView(life.guests.parts, g), ...(trouble !== undefined && { trouble }) };
     const left = secondsToDestroy(g, now);
     return left === undefined
       ? view

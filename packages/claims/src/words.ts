@@ -163,6 +163,8 @@ export interface PromisedGuest {
    * @default nothing does
    */
   readonly diskFence?: "command" | "confirmed";
+  /** Its start may have to take its disks from former owners, so its claim names them even without `diskFence`. */
+  readonly acquiresDisks?: true;
   /** How long it may take to shut down by itself before it is destroyed, ms. @default 60 s, a database's time to flush */
   readonly shutdownMs?: number;
 }

@@ -7,6 +7,7 @@ import { join } from "node:path";
 import { type CloudType, type GuestType, guestTypes } from "@berth/model";
 import { AgentError } from "@berth/runtime/agent-error";
 import { type BerthConfig, uriOf } from "@berth/runtime/config/berth-config";
+import type { DiskAuth } from "@berth/storage";
 import type { FenceDriver } from "./fence-driver.ts";
 import type { GuestMover } from "./guest-mover.ts";
 import type { HostFit } from "./host-fit.ts";
@@ -161,4 +162,11 @@ export function poolVolumes(config: BerthConfig): PoolVolumes {
       ? new Map()
       : (await import("./libvirt/storage-pools.ts")).readStoragePools(uri, signal),
   );
+}
+
+/** A secret of the libvirtd that runs QEMU's guests. See `StorageHost.secret`. */
+export async function secretValue(config: BerthConfig, auth: DiskAuth): Promise<Uint8Array | undefined> {
+  const uri = uriOf("kvm", config);
+  if (uri === undefined || isEmbedded(uri)) return undefined;
+  return (await import("./libvirt/secret-value.ts")).readSecretValue(uri, auth);
 }

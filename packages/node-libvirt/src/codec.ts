@@ -67,6 +67,18 @@ export const uuid: Codec<string> = {
   },
 };
 
+/** Binary data of variable length. */
+export function opaque(bytesMaximum: number): Codec<Uint8Array> {
+  return {
+    bytesMinimum: 4,
+    encode: (writer, value) => {
+      writer.uint32(value.length);
+      writer.fixedHex(Buffer.from(value).toString("hex"), value.length);
+    },
+    decode: (reader) => Buffer.from(reader.fixedHex(reader.count(bytesMaximum, 1)), "hex"),
+  };
+}
+
 /** Some of the host's processors, each one bit. */
 export const processorMap: Codec<readonly number[]> = {
   bytesMinimum: 4,

@@ -1,5 +1,5 @@
-/** Secrets, without their values. Numbers: libvirt's `src/remote/remote_protocol.x`. */
-import { bit, enumeration, struct, text, uuid, type Value } from "./codec.ts";
+/** Secrets. Numbers: libvirt's `src/remote/remote_protocol.x`. */
+import { bit, enumeration, flags, opaque, struct, text, uuid, type Value } from "./codec.ts";
 import { listed, listFilter } from "./handle.ts";
 import { procedure } from "./procedure.ts";
 
@@ -12,6 +12,9 @@ const secret = struct({
 
 export type Secret = Value<typeof secret>;
 
+/** REMOTE_SECRET_VALUE_MAX */
+const valueBytesMaximum = 65_536;
+
 /** The methods of `connection.secrets`. */
 export const secretProcedures = {
   list: procedure(
@@ -20,4 +23,6 @@ export const secretProcedures = {
     [listFilter({ ephemeral: bit(0), noEphemeral: bit(1), private: bit(2), noPrivate: bit(3) })],
     listed(secret),
   ),
+  /** libvirt refuses this for a private secret, and on a read-only connection. */
+  value: procedure("SECRET_GET_VALUE", 145, [secret, flags({})], opaque(valueBytesMaximum)),
 } as const;

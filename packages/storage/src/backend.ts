@@ -6,6 +6,8 @@ import type { RunTool } from "./run-tool.ts";
 
 export type DiskSource = Pick<GuestDisk, "type" | "place" | "protocol" | "servers" | "auth">;
 
+export type DiskAuth = NonNullable<DiskSource["auth"]>;
+
 /** Where a disk's data is. At most one member is set; none if the disk could not be located. */
 export interface DiskLocation {
   readonly file?: ResolvedPath | undefined;
@@ -24,8 +26,8 @@ export interface StorageProbe {
 export interface StorageHost {
   readonly self: HostId;
   readonly run: RunTool;
-  /** The value of a libvirt secret; undefined if this host lacks it. */
-  readonly secret: (auth: NonNullable<DiskSource["auth"]>) => Promise<Uint8Array | undefined>;
+  /** The value of a libvirt secret; undefined if this host lacks it. @throws if it is private, or libvirt does not respond */
+  readonly secret: (auth: DiskAuth) => Promise<Uint8Array | undefined>;
 }
 
 export interface Acquisition extends StorageHost {
@@ -36,6 +38,8 @@ export interface Acquisition extends StorageHost {
   readonly formerOwners: readonly HostId[];
   /** Call right before anything that affects another host. @throws unless this host has the guest's claim and a lease */
   readonly requireClaim: () => void;
+  /** Reports a problem that does not keep the guest off. It is a finding until the guest leaves this host. */
+  readonly warn: (text: string) => void;
 }
 
 export type StoreState = { readonly is: "responds" } | { readonly is: "hangs" | "lacks"; readonly why: string };

@@ -53,6 +53,11 @@ function locate(disk: DiskSource, host: DiskHost): DiskLocation {
   }
 }
 
+/** False for plain files, whose back ends have no `acquire`. Does no I/O, and is the same on all hosts. */
+export function mayBeAcquired({ type, place }: Pick<DiskSource, "type" | "place">): boolean {
+  return (type !== "file" && type !== "dir") || place.startsWith("/dev/");
+}
+
 /** Follows symbolic links without touching a mount that can hang. */
 export function locatePath(path: string, { mounts, readLink }: DiskHost): ResolvedPath | undefined {
   return resolvePath(path, mounts, readLink, canHang);

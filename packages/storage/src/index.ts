@@ -1,5 +1,6 @@
 export type {
   Acquisition,
+  DiskAuth,
   DiskLocation,
   DiskSource,
   ReplicationState,
@@ -14,9 +15,11 @@ export {
   type DiskHost,
   diskHost,
   locatePath,
+  mayBeAcquired,
   riskyMountOf,
   type VolumeResolver,
 } from "./classify.ts";
+export { DiskAccessError } from "./disk-access-error.ts";
 export { diskOwnerProblem, qemuHooks } from "./disk-owner.ts";
 export { runDiskFence } from "./fence-command.ts";
 export { GuestStorage } from "./guest-storage.ts";

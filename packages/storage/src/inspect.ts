@@ -38,6 +38,8 @@ export interface InspectedDisk extends DiskFingerprint {
   readonly status: PathStatus;
   /** The file or device, with a pool volume resolved. */
   readonly path?: string;
+  /** It is missing, and its back end would activate it for a start. */
+  readonly awaitsAcquire?: true;
 }
 
 /** Keeps the command line below the kernel's limit. */
@@ -131,7 +133,14 @@ export async function inspectDisks(
       return { status: { is: "unknown", why }, shared: true, ids: [] };
     }
     const status = statuses.get(path ?? "") ?? networkDisk;
-    return { status, ...(path !== undefined && { path }), ...fingerprint(source, status, mounted, self) };
+    const awaitsAcquire =
+      status.is === "missing" && classifyProbed(source, status, mounted).backend.acquire !== undefined;
+    return {
+      status,
+      ...(awaitsAcquire && { awaitsAcquire }),
+      ...(path !== undefined && { path }),
+      ...fingerprint(source, status, mounted, self),
+    };
   });
 }
 

@@ -35,6 +35,7 @@ import { ManagedPass } from "../pass/managed-pass.ts";
 import { OwnStatus } from "../peer-status/own-status.ts";
 import { PeerStatus } from "../peer-status/peer-status.ts";
 import { RollbackDetector } from "../peer-status/rollback-detector.ts";
+import { recordsAcquiredDisk } from "../policy/guest-means.ts";
 import { Readiness } from "../readiness/readiness.ts";
 import { ReadinessCheck } from "../readiness/readiness-check.ts";
 import { PolicyService } from "../reconcile/policy-service.ts";
@@ -46,6 +47,8 @@ import { StartCheck } from "../records/start-check.ts";
 import { StateRecordStore } from "../records/state-record-store.ts";
 import { StateRecorder } from "../records/state-recorder.ts";
 import { RolloutKeeper } from "../rollout/rollout-keeper.ts";
+import { DiskAccess } from "../storage/disk-access.ts";
+import { storageHostOf } from "../storage/storage-host.ts";
 import type { RecordStore } from "../store/record-store.ts";
 import { ServiceGroup } from "./service-group.ts";
 
@@ -124,7 +127,9 @@ function withGuests(base: ReturnType<typeof withFleet>) {
   const records = new StateRecordStore(config);
   const hypervisors = new HostHypervisors(base);
   const recordExchange = new RecordExchange({ ...base, records });
-  const stateful = { ...base, ownStarts, hypervisors, records, recordExchange };
+  const storageHost = storageHostOf(config, base.home.self);
+  const diskAccess = new DiskAccess({ ...base, records, storageHost });
+  const stateful = { ...base, ownStarts, hypervisors, records, recordExchange, storageHost, diskAccess };
   const deps = { ...stateful, recorder: new StateRecorder(stateful), startCheck: new StartCheck(stateful) };
   const managed = new ManagedPass(deps);
   const passes = new FleetPass({ ...deps, managed });
@@ -173,7 +178,9 @@ function subscribe(services: ReturnType<typeof withStatus> & { readonly operatio
   events.on("domains-polled", () => recorder.onPolled());
   events.on("record-changed", (guest) => {
     recorder.request(guest);
-    if (policy.needsDefinition(guest)) policyService.submitSoon();
+    const { mode, acquiresDisks = false } = policy.guests.get(guest) ?? {};
+    const hasNewDisk = mode === "quorum" && !acquiresDisks && recordsAcquiredDisk(services.records.get(guest));
+    if (policy.needsDefinition(guest) || hasNewDisk) policyService.submitSoon();
   });
   events.on("hypervisors-changed", () => policyService.submit());
   events.on("definitions-changed", () => policyService.submitSoon());

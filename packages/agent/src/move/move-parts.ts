@@ -9,6 +9,7 @@ import type { HostContext } from "../host/host-context.ts";
 import type { ProtocolLoop } from "../host/protocol-loop.ts";
 import type { Readiness } from "../readiness/readiness.ts";
 import type { StartCheck } from "../records/start-check.ts";
+import type { DiskAccess } from "../storage/disk-access.ts";
 import type { DiskLedger } from "./disks/disk-ledger.ts";
 import type { FleetLinks } from "./link/fleet-links.ts";
 import type { MoveBoard } from "./move-board.ts";
@@ -21,6 +22,7 @@ export interface MoveSurroundings
   readonly hypervisors: Pick<HostHypervisors, "of">;
   readonly readiness: Pick<Readiness, "obstacleOn" | "hasReported" | "refresh">;
   readonly startCheck: Pick<StartCheck, "recordOf" | "waiver">;
+  readonly diskAccess: Pick<DiskAccess, "use">;
   readonly ownStarts: Pick<OwnStarts, "during">;
 }
 

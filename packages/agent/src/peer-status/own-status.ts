@@ -15,6 +15,7 @@ import { release } from "../host/release.ts";
 import type { NoticeOf } from "../host/service.ts";
 import { failedPromises } from "../pass/pass-report.ts";
 import type { Reconciler } from "../reconcile/reconciler.ts";
+import type { DiskAccess } from "../storage/disk-access.ts";
 import type { RecordStore } from "../store/record-store.ts";
 import type { RollbackDetector } from "./rollback-detector.ts";
 
@@ -26,6 +27,7 @@ export interface StatusSources extends Pick<HostContext, "home" | "network" | "p
   readonly health: Pick<HealthMonitor, "degraded">;
   readonly deadMan: Pick<DeadManMonitor, "heartbeat">;
   readonly guestHealth: Pick<GuestHealth, "latest" | "refresh" | "startFailures">;
+  readonly diskAccess: Pick<DiskAccess, "warnings">;
   readonly diskSpace: Pick<DiskSpaceMonitor, "space">;
   readonly rollbacks: Pick<RollbackDetector, "problems">;
 }
@@ -91,6 +93,7 @@ export class OwnStatus {
       runsQemu ? diskOwnerProblem() : undefined,
       ...clonedHosts(network.members()).map(({ text }) => text),
       ...rollbacks.problems,
+      ...[...this.#sources.diskAccess.warnings].map(([guest, text]) => `${guest}: ${text}`),
     ].filter((problem) => problem !== undefined);
     return {
       kind: "troubles",

@@ -4,8 +4,9 @@
  */
 import { domainSize, guestDisks, guestUuid, parseXml } from "@berth/domain-xml";
 import { type GuestPromise, isActive, isManagedType, type ObservedDomain } from "@berth/model";
+import type { StateRecord } from "@berth/p2p/state-record";
 import { canBeBuilt } from "@berth/planner";
-import { classifyDisk, type DiskHost } from "@berth/storage";
+import { classifyDisk, type DiskHost, mayBeAcquired } from "@berth/storage";
 import { promisedDefinition } from "./promised-definition.ts";
 import type { GuestMeans } from "./promised-guests.ts";
 
@@ -14,7 +15,7 @@ export interface MeansContext {
   /** The hypervisors were looked at in this life; before that, what they have is not known and is not held against a guest. */
   readonly looked: boolean;
   readonly domains: ReadonlyMap<string, ObservedDomain>;
-  readonly travelled: (guest: string) => { readonly uuid: string; readonly xml: string } | undefined;
+  readonly travelled: (guest: string) => Pick<StateRecord, "uuid" | "xml" | "disks"> | undefined;
   readonly identitySeed: string;
   /** The UUID under which a guest in a cloud is managed. */
   readonly managedUuid: (guest: string) => string;
@@ -48,6 +49,8 @@ export function guestMeans(promise: GuestPromise, context: MeansContext): GuestM
   const domain = context.domains.get(promise.name);
   const travelled = context.travelled(promise.name);
   const runsHere = domain !== undefined && isActive(domain.state);
+  const acquiresDisks =
+    known.disks.some((disk) => disk.exclusive && mayBeAcquired(disk)) || recordsAcquiredDisk(travelled);
   return {
     reachable: context.hypervisorUp || !context.looked || runsHere,
     definable:
@@ -58,8 +61,14 @@ export function guestMeans(promise: GuestPromise, context: MeansContext): GuestM
       travelled !== undefined,
     uuid: domain?.uuid ?? known.uuid ?? travelled?.uuid ?? guestUuid(promise.name, context.identitySeed),
     disks: diskNames(promise, travelled?.xml, context.disks),
+    ...(acquiresDisks && { acquiresDisks }),
     memoryKib: known.memoryKib ?? memoryOf(travelled?.xml) ?? domain?.memoryKib.maximum ?? 0,
   };
+}
+
+/** Also covers disks that were attached by hand, and that policy does not name. */
+export function recordsAcquiredDisk(record: Pick<StateRecord, "disks"> | undefined): boolean {
+  return record?.disks.some(({ source }) => mayBeAcquired(source)) === true;
 }
 
 function diskNames(promise: GuestPromise, travelled: string | undefined, host: DiskHost): readonly string[] {

@@ -9,16 +9,18 @@ import { canInstall, hasOriginal, installFirmware } from "../records/firmware-st
 import type { StartCheck, StartVerdict } from "../records/start-check.ts";
 import type { StateRecordStore, StoredRecord } from "../records/state-record-store.ts";
 import type { StateRecorder } from "../records/state-recorder.ts";
+import type { AcquireDisks, DiskAccess } from "../storage/disk-access.ts";
 
 interface Dependencies extends Pick<HostContext, "config" | "policy"> {
   readonly hypervisors: Pick<HostHypervisors, "of" | "hasMemory">;
   readonly records: Pick<StateRecordStore, "markApplied">;
   readonly startCheck: StartCheck;
   readonly recorder: Pick<StateRecorder, "recordStart">;
+  readonly diskAccess: Pick<DiskAccess, "use">;
   readonly passes: Pick<FleetPass, "prepare">;
 }
 
-/** Surrounds every start by the agent: check the record, restore it, apply policy on top, start paused, record. */
+/** Surrounds every start by the agent: acquire the disks, check the record, restore it, apply policy on top, start paused, record. */
 export class StartPreparer {
   readonly #deps: Dependencies;
   readonly #applied: AppliedDefinitions;
@@ -28,22 +30,29 @@ export class StartPreparer {
     this.#applied = new AppliedDefinitions(dependencies.config);
   }
 
-  /** @throws AgentError REFUSED if the guest would not start from the state it last wrote; what the hypervisor throws */
-  async prepare(guest: GuestId, required: StateVersion | undefined): Promise<void> {
+  /** @throws AgentError REFUSED if the guest would not start from the state it last wrote; DiskAccessError; what the hypervisor throws */
+  prepare(guest: GuestId, required: StateVersion | undefined, start: () => Promise<void>): Promise<void> {
+    return this.#deps.diskAccess.use(guest, "start", async (acquire) => {
+      await this.#prepare(guest, required, acquire);
+      await start();
+    });
+  }
+
+  async #prepare(guest: GuestId, required: StateVersion | undefined, acquire: AcquireDisks): Promise<void> {
     const { policy, startCheck, passes, hypervisors } = this.#deps;
     if (policy.isManaged(guest)) return;
     const record = startCheck.recordOf(guest);
     // The host that made the record may have a newer definition than it could record before a crash.
     const own = record?.applied === true ? await this.#definitionOf(guest) : undefined;
-    const verdict = await startCheck.checkData(guest, required, own);
+    const verdict = await startCheck.checkData(guest, required, own, acquire);
     const current = startCheck.recordOf(guest);
     // A newer record has arrived meanwhile.
     if (current !== (own === undefined ? (verdict.facts?.record ?? current) : record))
-      return this.prepare(guest, required);
+      return this.#prepare(guest, required, acquire);
     startCheck.enforce(guest, verdict);
     if (current !== undefined) await this.#restore(current, verdict, own);
     await passes.prepare(guest);
-    if (hypervisors.hasMemory(guest)) await this.#checkChain(guest);
+    if (hypervisors.hasMemory(guest)) await this.#checkChain(guest, acquire);
   }
 
   async onStarted(guest: GuestId): Promise<void> {
@@ -64,9 +73,10 @@ export class StartPreparer {
     if (isUsable && own === undefined) await this.#define(record);
   }
 
-  async #checkChain(guest: GuestId): Promise<void> {
+  async #checkChain(guest: GuestId, acquire: AcquireDisks): Promise<void> {
     const { startCheck } = this.#deps;
     const xml = (await this.#definitionOf(guest)) ?? "";
+    await acquire(xml);
     const verdict = await startCheck.checkChain(guest, xml);
     const { overlays = [] } = verdict;
     const parse =
@@ -77,7 +87,7 @@ export class StartPreparer {
     const root = overlays.reduce((domain, { target, path }) => withOverlay(domain, target, path), parse.root);
     await this.#perform(guest, writeXml(root), "an operator accepted its unrecorded overlay");
     // The overlay may have one of its own.
-    await this.#checkChain(guest);
+    await this.#checkChain(guest, acquire);
   }
 
   async #perform(guest: GuestId, xml: string, reason: string): Promise<void> {

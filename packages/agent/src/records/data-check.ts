@@ -8,6 +8,8 @@ import { canInstall, firmwareNames, hasOriginal, type InspectedFirmware } from "
 export interface StartFacts {
   /** This host made the record. */
   readonly isOwn?: boolean;
+  /** For readiness: the disks have not been acquired. */
+  readonly isForecast?: boolean;
   /** The newest record on this host. */
   readonly record: StateRecord;
   /** The disks of the definition that would start. */
@@ -55,7 +57,7 @@ export function belowOverlay(record: StateRecord, starting: readonly WrittenDisk
 function diskObstacle(
   disk: RecordedDisk,
   here: InspectedDisk | undefined,
-  { starting, record: { host }, isOwn }: StartFacts,
+  { starting, record: { host }, isOwn, isForecast }: StartFacts,
 ): string | undefined {
   if (here === undefined || !isInUse(disk, starting)) return undefined;
   const { place } = disk.source;
@@ -64,6 +66,7 @@ function diskObstacle(
   if (status.is === "unknown") return `its disk ${place} cannot be checked: ${status.why}`;
   // The owner could not inspect it either, so only its kind of storage is known.
   if (disk.ids.length === 0) return disk.shared || isOwn ? undefined : `its disk ${place} is ${where}`;
+  if (isForecast && here.awaitsAcquire && disk.shared) return undefined;
   if (status.is === "missing") return `its disk ${place} is missing; the data is ${where}`;
   return isSameDisk(disk, here) ? undefined : `${place} is not the disk that it last wrote; the data is ${where}`;
 }

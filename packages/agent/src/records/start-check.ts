@@ -115,7 +115,7 @@ export class StartCheck {
     const facts = await this.#gather(records);
     return new Map(
       facts.flatMap((each) => {
-        const why = dataObstacle(each);
+        const why = dataObstacle({ ...each, isForecast: true });
         const isUnknown = each.disks.some(({ status }) => status.is === "unknown");
         return why === undefined ? [] : [[each.record.guest, { why, isUnknown }]];
       }),
@@ -125,10 +125,21 @@ export class StartCheck {
   /**
    * @param required the version that the guest's register names
    * @param xml the definition that starts. @default the recorded one
+   * @param acquire makes the disks of a definition available: an inactive volume cannot be inspected
    */
-  async checkData(guest: GuestId, required: StateVersion | undefined, xml?: string): Promise<StartVerdict> {
+  async checkData(
+    guest: GuestId,
+    required: StateVersion | undefined,
+    xml: string | undefined,
+    acquire: (xml: string) => Promise<void>,
+  ): Promise<StartVerdict> {
     const stale = await this.#awaitRecord(guest, required);
     const record = this.recordOf(guest);
+    if (stale === undefined && record !== undefined)
+      await acquire(xml ?? record.xml).catch((error: unknown) => {
+        // With a waiver, the guest may start from other disks than the recorded ones.
+        if (this.waiver(guest) === undefined) throw error;
+      });
     const [gathered] = stale === undefined && record !== undefined ? await this.#gather([record]) : [];
     if (gathered === undefined) return { obstacle: stale };
     const facts = xml === undefined ? gathered : { ...gathered, starting: disksOf(xml) };

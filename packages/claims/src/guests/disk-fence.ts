@@ -15,10 +15,11 @@ import { type GuestState, say } from "./state.ts";
 /** Does what is due before a start. True while the start has to wait. */
 export function fenceDisks(parts: GuestParts, g: GuestState, promise: PromisedGuest, now: Now): boolean {
   const hosts = unfencedOf(ownedClaim(g)?.runId ?? "");
-  const left = promise.diskFence === undefined ? [] : hosts.filter((host) => !isOut(parts, host));
+  const isKept = promise.diskFence !== undefined || promise.acquiresDisks === true;
+  const left = isKept ? hosts.filter((host) => !isOut(parts, host)) : [];
   if (left.length < hosts.length) remember(parts, g, left, now);
   const [next] = left;
-  if (next === undefined || parts.rules.startsUnfenced(left.length)) return false;
+  if (next === undefined || promise.diskFence === undefined || parts.rules.startsUnfenced(left.length)) return false;
   const { host } = next;
   if (promise.diskFence === "command") {
     say(g, "starting", `fencing ${host} from its disks (disk_fence)`);
@@ -64,14 +65,36 @@ export function onDiskFenced(
 }
 
 /** An operator vouches for its end, or it says itself that it has begun anew, with nothing of before. */
-function isOut({ here, gossip }: GuestParts, { host, inc }: Unfenced): boolean {
-  return (here.confirmedOff.get(host) ?? 0) >= inc || (gossip.store.hosts.get(host)?.inc ?? 0) > inc;
+function isOut(parts: GuestParts, former: Unfenced): boolean {
+  return (parts.here.confirmedOff.get(former.host) ?? 0) >= former.inc || hasRejoined(parts, former);
+}
+
+function hasRejoined({ gossip }: GuestParts, { host, inc }: Unfenced): boolean {
+  return (gossip.store.hosts.get(host)?.inc ?? 0) > inc;
+}
+
+/** Hosts that lost the guest without stopping it. One that has rejoined may run other guests on the same storage, and must not be cut off. */
+export function formerOwners(parts: GuestParts, g: GuestState): readonly HostId[] {
+  const claim = ownedClaim(g);
+  if (claim?.by !== "quorum" || g.promise?.acquiresDisks !== true) return [];
+  const hosts = [...g.fencedOwners, ...unfencedOf(claim.runId)].filter((former) => !hasRejoined(parts, former));
+  return [...new Set(hosts.map(({ host }) => host))];
+}
+
+/** The guest has started here, so its disks were taken from them. */
+export function forgetFormerOwners(parts: GuestParts, g: GuestState, promise: PromisedGuest, now: Now): void {
+  if (promise.acquiresDisks !== true) return;
+  const isNamed = unfencedOf(ownedClaim(g)?.runId ?? "").length > 0;
+  if (isNamed && promise.diskFence === undefined) remember(parts, g, [], now);
+  g.fencedOwners = [];
 }
 
 /** On the disk at once, and at the voters with the next repetition of the claim, which is due now. */
 function remember(parts: GuestParts, g: GuestState, hosts: readonly Unfenced[], now: Now): void {
   const claim = ownedClaim(g);
   if (claim === undefined) return;
+  const dropped = unfencedOf(claim.runId).filter(({ host }) => hosts.every((kept) => kept.host !== host));
+  g.fencedOwners = [...g.fencedOwners, ...dropped];
   become(parts, g, { is: "owned", claim: { ...claim, runId: withUnfenced(claim.runId, hosts) } });
   g.startProblem = undefined;
   g.nextRefreshMs = now.bootMs;

@@ -89,7 +89,8 @@ export class Guests {
 
   /** Whether it is started only when no other host can reach its disks any more. */
   fencesDisks(guest: GuestId): boolean {
-    return this.parts.all.get(guest)?.promise?.diskFence !== undefined;
+    const promise = this.parts.all.get(guest)?.promise;
+    return promise?.diskFence !== undefined || promise?.acquiresDisks === true;
   }
 
   /** Guests that are known to be owned by one of these hosts. */

@@ -94,6 +94,7 @@ function onChosen(
   if (known?.runId === crashWord)
     Object.assign(g.runs, { hasTriedElsewhere: true, short: 3, endedMs: now.bootMs, ended: "crashed" });
   g.awaits = undefined;
+  g.fencedOwners = [];
   g.takenFrom = known?.owner === parts.self ? undefined : (known?.owner ?? undefined);
   g.nextRefreshMs = refreshDueMs(now, refreshMs);
   parts.outbox.note({ level: "info", code: "CLAIMED", guest: g.guest, text: `${g.guest} claimed, epoch ${epoch}` });

@@ -7,7 +7,7 @@ import type { PromisedGuest } from "../words.ts";
 import { begin, failuresBeforeAlarm, force, isFree } from "./acts.ts";
 import { ownedClaim } from "./claim.ts";
 import { become } from "./claim-change.ts";
-import { fenceDisks } from "./disk-fence.ts";
+import { fenceDisks, forgetFormerOwners } from "./disk-fence.ts";
 import { leaveToLibvirt } from "./dropped.ts";
 import { isFrozen, sayFrozen } from "./frozen.ts";
 import { isolate } from "./isolation.ts";
@@ -65,6 +65,7 @@ export function evaluateOwned(parts: GuestParts, g: GuestState, promise: Promise
     else start(parts, g, promise, now);
     return;
   }
+  if (promise.wanted === "suspended" || g.observed?.state === "running") forgetFormerOwners(parts, g, promise, now);
   if (promise.wanted === "suspended") {
     keepSuspended(parts, g, now);
     return;

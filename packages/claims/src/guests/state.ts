@@ -1,5 +1,6 @@
 /** What this host keeps of one guest: policy, what runs, what it owns, and what it is doing about it. */
 
+import type { Unfenced } from "../claimant/unfenced.ts";
 import type { StartAwaits } from "../events.ts";
 import type { GuestPhase } from "../host.ts";
 import type { Arrival, Departure } from "../move/move-state.ts";
@@ -90,6 +91,8 @@ export interface GuestState {
   awaits: StartAwaits | undefined;
   /** The host that had it before this one. */
   takenFrom: HostId | undefined;
+  /** Former owners that the claim no longer names because they are fenced or off. Their locks may remain until the guest has run here. */
+  fencedOwners: readonly Unfenced[];
   readonly runs: Runs;
   /** Suspends, resumes and destroys that failed in a row, without any change to be seen. */
   failures: number;
@@ -149,6 +152,7 @@ export function newGuestState(guest: GuestId): GuestState {
     startProblem: undefined,
     awaits: undefined,
     takenFrom: undefined,
+    fencedOwners: [],
     runs: noRuns(),
     failures: 0,
     failedMs: Number.NEGATIVE_INFINITY,

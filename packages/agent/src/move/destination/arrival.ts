@@ -8,6 +8,7 @@ import { imageAt } from "../disks/disk-images.ts";
 import { removeCopies, syncFolderOf } from "../disks/disk-ledger.ts";
 import type { Answer, OfferedDisk, Question } from "../move-calls.ts";
 import { type MoveParts, openMover } from "../move-parts.ts";
+import { acquireOffered } from "./acquire-offered.ts";
 import { refusalOf } from "./examine.ts";
 
 /** A resume in post-copy has no answer of its own: after this long the protocol may look. */
@@ -54,7 +55,10 @@ export class Arrival {
   }
 
   prepare(question: Question<"prepare">): Promise<Answer<"prepare">> {
-    const preparing = this.#prepare(question);
+    const preparing = this.#parts.diskAccess.use(this.guest, "migration", async (acquire) => {
+      await acquireOffered(question, acquire);
+      return this.#prepare(question);
+    });
     this.#preparing = preparing.catch(() => void this.end(true));
     return preparing;
   }

@@ -62,10 +62,11 @@ export class Arrivals {
   }
 
   /** libvirt asks whether a guest may migrate here that no agent sends. Throws why not. */
-  async byHand(guest: GuestId, owner: HostId): Promise<void> {
+  async byHand(guest: GuestId, owner: HostId, acquireDisks: () => Promise<void>): Promise<void> {
     const arrival = await this.#expect(randomId(), guest, owner);
     try {
       await this.#parts.exchange.ask(owner, "follow", { id: arrival.id, guest, ticket: arrival.ticket });
+      await acquireDisks();
       this.#unstarted.add(arrival);
     } catch (error) {
       await arrival.end(true);

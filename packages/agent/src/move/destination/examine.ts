@@ -6,6 +6,7 @@ import { folderObstacle, imageAt, roomObstacle } from "../disks/disk-images.ts";
 import { diskWay } from "../disks/disk-way.ts";
 import type { Answer, Question } from "../move-calls.ts";
 import { type MoveParts, withMover } from "../move-parts.ts";
+import { awaitsAcquire } from "./acquire-offered.ts";
 
 /** Without `xml` only the disks are looked at, and no hypervisor is asked. */
 export async function examine(
@@ -19,6 +20,7 @@ export async function examine(
   if (xml !== undefined) await parts.readiness.refresh(guest);
   const paths = disks.flatMap(({ top, below }) => [top, ...below].map(({ path }) => path));
   const here = new Map(await Promise.all(paths.map(async (path) => [path, await imageAt(path)] as const)));
+  for (const disk of disks) if (!here.get(disk.path) && awaitsAcquire(disk)) here.set(disk.path, disk.top);
   const ways = disks.map((disk) => diskWay(disk, (path) => here.get(path)));
   for (const [index, { path }] of disks.entries()) {
     // A shared file that the guest runs from is complete, even while its mark is still there.

@@ -1,0 +1,69 @@
+import { readFileSync, renameSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import type { GuestId } from "@berth/claims";
+import type { DiskLocation } from "@berth/storage";
+import { z } from "zod";
+
+export interface AcquiredDisk {
+  /** As the definition names it. */
+  readonly place: string;
+  readonly backend: string;
+  /** The last one seen: a released device may have no node from which to read it. */
+  readonly location: DiskLocation;
+}
+
+const location = z.custom<DiskLocation>((value) => typeof value === "object" && value !== null);
+const schema = z.array(z.tuple([z.string(), z.array(z.object({ place: z.string(), backend: z.string(), location }))]));
+
+/** What this host has to release, by guest and in the order of acquisition. In tmpfs, because a reboot releases everything. */
+export class AcquiredDisks {
+  readonly #path: string;
+  readonly #byGuest: Map<GuestId, readonly AcquiredDisk[]>;
+
+  constructor(runDir: string) {
+    this.#path = join(runDir, "acquired-disks");
+    this.#byGuest = new Map(this.#read());
+  }
+
+  get guests(): readonly GuestId[] {
+    return [...this.#byGuest.keys()];
+  }
+
+  of(guest: GuestId): readonly AcquiredDisk[] {
+    return this.#byGuest.get(guest) ?? [];
+  }
+
+  add(guest: GuestId, disk: AcquiredDisk): void {
+    const disks = this.of(guest);
+    const index = disks.findIndex(({ place, backend }) => place === disk.place && backend === disk.backend);
+    if (JSON.stringify(disks[index]) !== JSON.stringify(disk))
+      this.#set(guest, index < 0 ? [...disks, disk] : disks.with(index, disk));
+  }
+
+  remove(guest: GuestId, disk: AcquiredDisk): void {
+    this.#set(
+      guest,
+      this.of(guest).filter((other) => other !== disk),
+    );
+  }
+
+  #set(guest: GuestId, disks: readonly AcquiredDisk[]): void {
+    if (disks.length === 0) this.#byGuest.delete(guest);
+    else this.#byGuest.set(guest, disks);
+    try {
+      writeFileSync(`${this.#path}.new`, JSON.stringify([...this.#byGuest]), { mode: 0o600 });
+      renameSync(`${this.#path}.new`, this.#path);
+    } catch {
+      // Only the next run of the agent reads it, so this must not keep a guest off.
+    }
+  }
+
+  /** Without the file, the disks of guests that are still active are found again. */
+  #read(): z.infer<typeof schema> {
+    try {
+      return schema.parse(JSON.parse(readFileSync(this.#path, "utf8")));
+    } catch {
+      return [];
+    }
+  }
+}

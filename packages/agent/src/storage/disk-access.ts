@@ -1,0 +1,233 @@
+/**
+ * Calls the back ends' `acquire` before a guest's process starts here, and `release` once it has gone. Release is level-triggered:
+ * it follows from each poll of the hypervisor, so it does not matter how the guest left, or whether the agent ran at the time.
+ */
+
+import type { GuestId } from "@berth/claims";
+import { type GuestDisk, guestDisks, parseXml } from "@berth/domain-xml";
+import { isActive, type Observation } from "@berth/model";
+import { AgentError, reasonOf } from "@berth/runtime/agent-error";
+import { settledWithin } from "@berth/runtime/process/settled-within";
+import {
+  type Acquisition,
+  type ClassifiedDisk,
+  classifyDisk,
+  DiskAccessError,
+  type DiskSource,
+  diskHost,
+  mayBeAcquired,
+  type StorageBackend,
+  type StorageHost,
+  storageBackends,
+} from "@berth/storage";
+import type { HostContext } from "../host/host-context.ts";
+import { promisedDefinition } from "../policy/promised-definition.ts";
+import type { StateRecordStore } from "../records/state-record-store.ts";
+import { AcquiredDisks } from "./acquired-disks.ts";
+
+interface Dependencies extends Pick<HostContext, "eventLog"> {
+  readonly agent: Pick<HostContext["agent"], "runDir">;
+  readonly policy: Pick<HostContext["policy"], "promises" | "modeOf" | "resolveVolume">;
+  readonly ownership: Pick<HostContext["ownership"], "guest" | "standing">;
+  readonly records: Pick<StateRecordStore, "get">;
+  readonly storageHost: StorageHost;
+}
+
+export interface BackendTable {
+  readonly backends: readonly StorageBackend[];
+  readonly classify: (disk: DiskSource) => ClassifiedDisk;
+}
+
+/** Acquires those disks of a definition that this use has not acquired yet. @throws DiskAccessError */
+export type AcquireDisks = (xml: string) => Promise<void>;
+
+/** How long the protocol is kept from learning that a guest is off, and so from giving up its claim. All guests' polls wait meanwhile. */
+const releaseWaitMs = 1_000;
+const releaseRetryMs = 10_000;
+
+export class DiskAccess {
+  readonly #deps: Dependencies;
+  readonly #table: BackendTable;
+  readonly #acquired: AcquiredDisks;
+  readonly #queues = new Map<GuestId, Promise<unknown>>();
+  /** Starts and arrivals in progress. */
+  readonly #uses = new Map<GuestId, number>();
+  /** Only a poll that began after this may cause a release. */
+  readonly #keptUntilMs = new Map<GuestId, number>();
+  readonly #warnings = new Map<GuestId, string>();
+  /** The records and promises of active guests whose disks are listed already. */
+  readonly #adopted = new WeakSet<object>();
+
+  constructor(dependencies: Dependencies, table?: BackendTable) {
+    this.#deps = dependencies;
+    this.#acquired = new AcquiredDisks(dependencies.agent.runDir);
+    const classify = (disk: DiskSource) => classifyDisk(disk, diskHost(dependencies.policy.resolveVolume));
+    this.#table = table ?? { backends: storageBackends, classify };
+  }
+
+  /** What went wrong without keeping the guest off, until its disks are released. */
+  get warnings(): ReadonlyMap<GuestId, string> {
+    return this.#warnings;
+  }
+
+  /** Whether the guest's disks are acquired, or about to be acquired or released. */
+  holds(guest: GuestId): boolean {
+    return this.#uses.has(guest) || this.#queues.has(guest) || this.#acquired.of(guest).length > 0;
+  }
+
+  /** Nothing of the guest is released during `work`, which must end with its process started or failed. */
+  async use<Result>(
+    guest: GuestId,
+    purpose: Acquisition["purpose"],
+    work: (acquire: AcquireDisks) => Promise<Result>,
+  ): Promise<Result> {
+    const epoch = this.#deps.ownership.guest(guest)?.claim?.epoch;
+    const done = new Set<string>();
+    let isOver = false;
+    const isClaimed = () => !isOver && purpose === "start" && this.#isClaimed(guest, epoch);
+    const acquire = async (xml: string) => {
+      const disks = this.#deps.policy.promises.has(guest) ? acquirableDisks(xml) : [];
+      const fresh = disks.filter(({ place }) => !done.has(place));
+      if (fresh.length === 0) return;
+      await this.#enqueue(guest, async () => {
+        if (isOver) return;
+        if (done.size === 0) this.#warnings.delete(guest);
+        const acquisition = this.#acquisition(guest, purpose, isClaimed);
+        // All must have ended before a release can begin.
+        const results = await Promise.allSettled(fresh.map((disk) => this.#acquire(disk, acquisition)));
+        for (const result of results) if (result.status === "rejected") throw result.reason;
+        for (const { place } of fresh) done.add(place);
+      });
+    };
+    this.#uses.set(guest, (this.#uses.get(guest) ?? 0) + 1);
+    try {
+      return await work(acquire);
+    } finally {
+      isOver = true;
+      const others = (this.#uses.get(guest) ?? 1) - 1;
+      if (others > 0) this.#uses.set(guest, others);
+      else this.#uses.delete(guest);
+      if (this.holds(guest)) this.#keptUntilMs.set(guest, performance.now());
+    }
+  }
+
+  /** To be awaited before the protocol sees the poll. Never rejects. @param beganMs `performance.now()` when the poll began */
+  async onPolled({ domains }: Pick<Observation, "domains">, beganMs: number): Promise<void> {
+    const active = new Set(domains.flatMap(({ name, state }) => (isActive(state) ? [name] : [])));
+    for (const guest of active) this.#adopt(guest);
+    const awaited: Promise<void>[] = [];
+    for (const guest of this.#acquired.guests) {
+      const view = this.#deps.ownership.guest(guest);
+      const isInUse = active.has(guest) || this.#uses.has(guest) || view?.arrival !== undefined;
+      if (isInUse || this.#queues.has(guest) || beganMs <= (this.#keptUntilMs.get(guest) ?? -1)) continue;
+      const releasing = this.#enqueue(guest, () => this.#release(guest));
+      if (view?.phase === "stopping") awaited.push(releasing);
+    }
+    if (awaited.length > 0) await settledWithin(releaseWaitMs, ...awaited);
+  }
+
+  /** A disk can turn out to be of another kind once it is there, such as a logical volume on a SAN. */
+  async #acquire(disk: GuestDisk, acquisition: Acquisition): Promise<void> {
+    const called = new Set<StorageBackend>();
+    for (;;) {
+      const { backend, location } = this.#list(acquisition.guest, disk);
+      if (backend.acquire === undefined || called.has(backend)) return;
+      called.add(backend);
+      try {
+        await backend.acquire(location, acquisition);
+      } catch (error) {
+        throw new DiskAccessError("OPERATION_FAILED", `its disk ${disk.place} cannot be acquired: ${reasonOf(error)}`);
+      }
+    }
+  }
+
+  /** Comes before `acquire`, which may fail half-way. */
+  #list(guest: GuestId, disk: GuestDisk): ClassifiedDisk {
+    const classified = this.#table.classify(disk);
+    const { backend, location } = classified;
+    if (backend.acquire !== undefined)
+      this.#acquired.add(guest, { place: disk.place, backend: backend.name, location });
+    return classified;
+  }
+
+  /** Disks that were made available by hand, for a guest that Berth adopted or while it ran, are released like the others. */
+  #adopt(guest: GuestId): void {
+    const { policy, records, ownership } = this.#deps;
+    const [promise, record] = [policy.promises.get(guest), records.get(guest)];
+    if (promise === undefined || this.#adopted.has(record ?? promise) || ownership.guest(guest)?.owned !== true) return;
+    this.#adopted.add(record ?? promise);
+    const disks = record ? acquirableDisks(record.xml) : promisedDefinition(promise).disks.filter(isAcquirable);
+    for (const disk of disks) this.#list(guest, disk);
+  }
+
+  async #release(guest: GuestId): Promise<void> {
+    const { storageHost } = this.#deps;
+    const stacks = Map.groupBy(this.#acquired.of(guest), ({ place }) => place);
+    const failures = await Promise.all(
+      [...stacks].map(async ([place, stack]) => {
+        try {
+          for (const disk of stack.toReversed()) {
+            await this.#table.backends.find(({ name }) => name === disk.backend)?.release?.(disk.location, storageHost);
+            this.#acquired.remove(guest, disk);
+          }
+          return [];
+        } catch (error) {
+          return [`its disk ${place} cannot be released: ${reasonOf(error)}`];
+        }
+      }),
+    );
+    const [failure] = failures.flat();
+    if (failure === undefined) {
+      this.#warnings.delete(guest);
+      this.#keptUntilMs.delete(guest);
+    } else {
+      this.#warn(guest, failure);
+      this.#keptUntilMs.set(guest, performance.now() + releaseRetryMs);
+    }
+  }
+
+  #acquisition(guest: GuestId, purpose: Acquisition["purpose"], isClaimed: () => boolean): Acquisition {
+    const { storageHost, ownership } = this.#deps;
+    return {
+      ...{ ...storageHost, guest, purpose },
+      formerOwners: purpose === "start" ? (ownership.guest(guest)?.formerOwners ?? []) : [],
+      requireClaim: () => {
+        if (!isClaimed()) throw new AgentError("REFUSED", `${storageHost.self} has no valid claim to start ${guest}`);
+      },
+      warn: (text) => this.#warn(guest, text),
+    };
+  }
+
+  #isClaimed(guest: GuestId, epoch: number | undefined): boolean {
+    const { ownership, policy } = this.#deps;
+    const view = ownership.guest(guest);
+    const isOwned = view?.owned === true && view.claim?.epoch === epoch;
+    return isOwned && policy.modeOf(guest) === "quorum" && ownership.standing().leaseRemainingMs > 0;
+  }
+
+  #warn(guest: GuestId, text: string): void {
+    if (this.#warnings.get(guest) === text) return;
+    this.#warnings.set(guest, text);
+    this.#deps.eventLog.write({ level: "warning", code: "DISK_ACCESS", guest, text: `${guest}: ${text}` });
+  }
+
+  /** Only one guest may write to a disk, so this serializes the calls for each disk too. */
+  #enqueue(guest: GuestId, work: () => Promise<void>): Promise<void> {
+    const result = (this.#queues.get(guest) ?? Promise.resolve()).then(work);
+    const tail: Promise<unknown> = result
+      .catch(() => {})
+      .then(() => this.#queues.get(guest) === tail && this.#queues.delete(guest));
+    this.#queues.set(guest, tail);
+    return result;
+  }
+}
+
+/** Read-only and shareable disks are left alone: other guests may use them, on any host. */
+function isAcquirable(disk: GuestDisk): boolean {
+  return disk.exclusive && mayBeAcquired(disk);
+}
+
+function acquirableDisks(xml: string): readonly GuestDisk[] {
+  const parse = xml.includes("<disk") ? parseXml(xml) : undefined;
+  return parse?.ok === true ? guestDisks(parse.root).filter(isAcquirable) : [];
+}

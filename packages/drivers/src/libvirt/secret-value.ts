@@ -1,0 +1,24 @@
+import { normalUuid } from "@berth/domain-xml";
+import { AgentError } from "@berth/runtime/agent-error";
+import type { DiskAuth } from "@berth/storage";
+import { connect, type Secret } from "node-libvirt";
+import { libvirtFailure, unreachable } from "./libvirt-failure.ts";
+
+/** Undefined if libvirt has no such secret. @throws AgentError, also for a private secret */
+export async function readSecretValue(uri: string, auth: DiskAuth): Promise<Uint8Array | undefined> {
+  const connection = await connect(uri, { deadlineMs: 5_000 }).catch((error: unknown) => {
+    throw unreachable(uri, error);
+  });
+  const isNamed = ({ uuid, usageType, usageId }: Secret) =>
+    auth.uuid === undefined ? usageType === auth.type && usageId === auth.usage : uuid === normalUuid(auth.uuid);
+  try {
+    const secret = (await connection.secrets.list({ noPrivate: true })).find(isNamed);
+    if (secret !== undefined) return await connection.secrets.value(secret);
+    if (!(await connection.secrets.list({ private: true })).some(isNamed)) return undefined;
+  } catch (error) {
+    throw libvirtFailure(error);
+  } finally {
+    await connection.close();
+  }
+  throw new AgentError("REFUSED", `libvirt does not reveal the private secret ${auth.uuid ?? auth.usage}`);
+}

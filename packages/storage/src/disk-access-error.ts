@@ -1,0 +1,4 @@
+import { AgentError } from "@berth/runtime/agent-error";
+
+/** A back end could not make a disk writable on this host. */
+export class DiskAccessError extends AgentError {}
