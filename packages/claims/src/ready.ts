@@ -40,7 +40,7 @@ export type Act = {
   | { readonly kind: "shutdown" }
   | { readonly kind: "destroy" }
   /** Have the operator's command keep `host` from the guest's disks. */
-  | { readonly kind: "fence-disk"; readonly host: HostId }
+  | { readonly kind: "fence-disk"; readonly host: HostId; readonly inc: number }
   | { readonly kind: "clear-autostart" }
   /** Get a ticket from `to` and send the guest there, to arrive paused. `done` only when that copy is whole and this one is stopped for good. It has no time limit. */
   | { readonly kind: "move"; readonly to: HostId; readonly pausedByHand?: boolean; readonly liveOnly?: true }

@@ -131,6 +131,8 @@ export type AgentNotice =
       readonly kind: "state-want";
       readonly guests: readonly { readonly guest: GuestId; readonly held?: StateVersion }[];
     }
+  /** A fence device has switched this incarnation of the host off, so nobody needs to do it again. */
+  | { readonly kind: "powered-off"; readonly host: HostId; readonly inc: number }
   | { readonly kind: "members"; readonly document: MemberDocument }
   /** The version of the sender's member list; a host with a newer one sends it. */
   | { readonly kind: "members-number"; readonly number: number }

@@ -21,7 +21,10 @@ export {
 } from "./classify.ts";
 export { DiskAccessError } from "./disk-access-error.ts";
 export { diskOwnerProblem, qemuHooks } from "./disk-owner.ts";
-export { runDiskFence } from "./fence-command.ts";
+export { FenceCoverage, type FencedDisk, type FenceLevel } from "./fencing/coverage.ts";
+export { fenceStatus, runFenceAgent } from "./fencing/fence-agent.ts";
+export { diskFenceMs, runDiskFence } from "./fencing/fence-command.ts";
+export { type FenceRequest, Fencer, type FenceTarget } from "./fencing/fencer.ts";
 export { GuestStorage } from "./guest-storage.ts";
 export {
   classifyProbed,

@@ -18,12 +18,15 @@ export class ToolError extends AgentError {
   /** An exit code, or why there is none. */
   readonly exit: number | "missing" | "timeout" | "signal";
   readonly output: string;
+  /** The message without the output. */
+  readonly summary: string;
 
   constructor(message: string, exit: ToolError["exit"], output = "") {
     const tail = output.replaceAll(/\s+/g, " ").trim().slice(-reportedCharsMax);
     super("OPERATION_FAILED", tail === "" ? message : `${message}: ${tail}`);
     this.exit = exit;
     this.output = output;
+    this.summary = message;
   }
 }
 

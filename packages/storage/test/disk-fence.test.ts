@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { readAgentConfig } from "@berth/runtime/config/config-reader";
 import { diskFenceFault } from "@berth/runtime/config/disk-fence";
 import { afterAll, describe, expect, test } from "vitest";
-import { runDiskFence } from "../src/fence-command.ts";
+import { runDiskFence } from "../src/fencing/fence-command.ts";
 
 const folder = mkdtempSync(join(tmpdir(), "disk-fence-"));
 afterAll(() => rmSync(folder, { recursive: true }));

@@ -11,6 +11,7 @@ import type { DeadManLink } from "../dead-man/dead-man-link.ts";
 import { deadManPaths } from "../dead-man/file-link.ts";
 import type { EventLog } from "../events/event-log.ts";
 import type { Logger } from "../events/logger.ts";
+import { DiskFencing } from "../fencing/disk-fencing.ts";
 import { FleetKeeper } from "../fleet/fleet-keeper.ts";
 import { HostGuests } from "../guests/host-guests.ts";
 import { HostHypervisors } from "../guests/host-hypervisors.ts";
@@ -80,6 +81,7 @@ export function createServices(resources: Resources, source: SnapshotSource) {
   const group = new ServiceGroup([
     ...working,
     services.readiness,
+    services.fencing,
     services.leaseChannel,
     new FormerGuests(services),
     lag,
@@ -128,8 +130,9 @@ function withGuests(base: ReturnType<typeof withFleet>) {
   const hypervisors = new HostHypervisors(base);
   const recordExchange = new RecordExchange({ ...base, records });
   const storageHost = storageHostOf(config, base.home.self);
-  const diskAccess = new DiskAccess({ ...base, records, storageHost });
-  const stateful = { ...base, ownStarts, hypervisors, records, recordExchange, storageHost, diskAccess };
+  const fencing = new DiskFencing({ ...base, recordedXml: (guest) => records.get(guest)?.xml });
+  const diskAccess = new DiskAccess({ ...base, records, storageHost, fencing });
+  const stateful = { ...base, ownStarts, hypervisors, records, recordExchange, storageHost, fencing, diskAccess };
   const deps = { ...stateful, recorder: new StateRecorder(stateful), startCheck: new StartCheck(stateful) };
   const managed = new ManagedPass(deps);
   const passes = new FleetPass({ ...deps, managed });

@@ -31,6 +31,7 @@ interface Dependencies extends Pick<HostContext, "eventLog"> {
   readonly ownership: Pick<HostContext["ownership"], "guest" | "standing">;
   readonly records: Pick<StateRecordStore, "get">;
   readonly storageHost: StorageHost;
+  readonly fencing?: { admit(guest: GuestId): Promise<void> };
 }
 
 export interface BackendTable {
@@ -101,6 +102,7 @@ export class DiskAccess {
     };
     this.#uses.set(guest, (this.#uses.get(guest) ?? 0) + 1);
     try {
+      await this.#deps.fencing?.admit(guest);
       return await work(acquire);
     } finally {
       isOver = true;

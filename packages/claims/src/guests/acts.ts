@@ -51,7 +51,7 @@ export function begin(
   g: GuestState,
   act:
     | { readonly kind: "start-paused" | "shutdown" | "resume"; readonly why: string; readonly restores?: true }
-    | { readonly kind: "fence-disk"; readonly why: string; readonly host: HostId }
+    | { readonly kind: "fence-disk"; readonly why: string; readonly host: HostId; readonly inc: number }
     | {
         readonly kind: "move";
         readonly why: string;

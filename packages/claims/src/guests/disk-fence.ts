@@ -20,13 +20,13 @@ export function fenceDisks(parts: GuestParts, g: GuestState, promise: PromisedGu
   if (left.length < hosts.length) remember(parts, g, left, now);
   const [next] = left;
   if (next === undefined || promise.diskFence === undefined || parts.rules.startsUnfenced(left.length)) return false;
-  const { host } = next;
+  const { host, inc } = next;
   if (promise.diskFence === "command") {
     say(g, "starting", `fencing ${host} from its disks (disk_fence)`);
     begin(
       parts,
       g,
-      { kind: "fence-disk", host, why: `${host} ran the guest and may still have writes in flight` },
+      { kind: "fence-disk", host, inc, why: `${host} ran the guest and may still have writes in flight` },
       now,
     );
     return true;
@@ -43,7 +43,7 @@ export function fenceDisks(parts: GuestParts, g: GuestState, promise: PromisedGu
 export function onDiskFenced(
   parts: GuestParts,
   g: GuestState,
-  { act, outcome, reason = "it failed" }: Extract<HostEvent, { kind: "act-done" }>,
+  { act, outcome, reason }: Extract<HostEvent, { kind: "act-done" }>,
   now: Now,
 ): void {
   if (act.kind !== "fence-disk") return;
@@ -56,11 +56,11 @@ export function onDiskFenced(
       hosts.filter((other) => other.host !== host),
       now,
     );
-    const text = `${host} fenced from the disks of ${g.guest}`;
+    const text = reason ?? `${host} fenced from the disks of ${g.guest}`;
     parts.outbox.note({ level: "info", code: "DISK_FENCED", guest: g.guest, host, text });
     return;
   }
-  const text = `${g.guest} stays off: ${host} could not be fenced from its disks: ${reason}`;
+  const text = `${g.guest} stays off: ${host} could not be fenced from its disks: ${reason ?? "it failed"}`;
   parts.outbox.note({ level: "alarm", code: "DISK_FENCE_FAILED", guest: g.guest, host, text });
 }
 

@@ -72,6 +72,7 @@ export const noticeSchema: z.ZodType<AgentNotice> = z.discriminatedUnion("kind",
     timeoutMs: z.number().nonnegative().exactOptional(),
   }),
   z.strictObject({ kind: z.literal("set-back"), disk }),
+  z.strictObject({ kind: z.literal("powered-off"), host: hostId, inc: counter }),
   z.strictObject({
     kind: z.literal("failed-promises"),
     promises: z.array(z.strictObject({ name: text, outcome: z.enum(["failed", "denied"]), reason: text })).max(count),

@@ -26,6 +26,7 @@ export const protocolFeatures: readonly string[] = [
   "collection",
   "lease-channel",
   "paths",
+  "powered-off",
 ];
 
 /** Added to the features of one hello, so that the peer knows before it sends anything large. See `mtu-probes.ts`. */

@@ -2,6 +2,7 @@ import type { OnIsolated } from "@berth/claims";
 import * as z from "zod";
 import type { AgentConfig, GuestRule } from "./agent-config.ts";
 import { diskFenceNeeds, diskFencePattern } from "./disk-fence.ts";
+import { fencingSchema, toFencing } from "./fencing-file.ts";
 import { parseOnIsolated } from "./on-isolated.ts";
 
 /** The part of the daemon's settings that one source sets. Rules of guests add up, the rest replaces. */
@@ -46,6 +47,7 @@ export const agentFileShape = {
   network_key: absolutePath.optional(),
   watchdog: absolutePath.optional(),
   disk_fence: z.string().regex(diskFencePattern, diskFenceNeeds).optional(),
+  fencing: fencingSchema.optional(),
   http_listen: z
     .string()
     .regex(/^$|^[^\s]+:\d{1,5}$/, "host:port is needed, or an empty string to turn it off")
@@ -79,6 +81,7 @@ export function toAgentConfig(content: AgentFileContent): PartialAgentConfig {
     networkKeyFile: content.network_key,
     watchdog: content.watchdog,
     diskFence: content.disk_fence,
+    fencing: content.fencing && toFencing(content.fencing),
     httpListen: content.http_listen,
     httpNames: content.http_names,
     passPeriodSeconds: content.pass_period,

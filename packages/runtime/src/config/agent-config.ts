@@ -1,4 +1,5 @@
 import type { HostId, Mode, OnIsolated } from "@berth/claims";
+import type { FencingConfig } from "./fencing.ts";
 import { defaultMoveSettings, type MoveSettings } from "./move-settings.ts";
 
 /** What the daemon needs beside {@link BerthConfig}; same sources, same ranks. */
@@ -26,6 +27,8 @@ export interface AgentConfig {
    * absolute path, run as `COMMAND HOST GUEST`. @default none, and status names the guests where it matters
    */
   readonly diskFence: string;
+  /** Fence agents, which are tried before `diskFence`. @default none */
+  readonly fencing?: FencingConfig;
   /** `host:port` for `/metrics`, `/healthz`, `/readyz`; empty turns it off. @default 127.0.0.1:7948: who may read them is for the operator to say */
   readonly httpListen: string;
   /** Names under which browsers and scrapers ask there, beside this host's own and its addresses. @default none */

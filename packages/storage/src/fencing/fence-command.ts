@@ -3,7 +3,7 @@
  * no longer reaches them; anything else keeps the guest off.
  */
 import type { GuestId, HostId } from "@berth/claims";
-import { runTool } from "./run-tool.ts";
+import { runTool } from "../run-tool.ts";
 
 /** Below the protocol's 60 s for an action, and enough for two attempts at a slow power switch. */
 export const diskFenceMs = 50_000;

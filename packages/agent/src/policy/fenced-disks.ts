@@ -1,0 +1,22 @@
+import { type GuestDisk, guestDisks, parseXml } from "@berth/domain-xml";
+import type { GuestPromise } from "@berth/model";
+import { classifyDisk, type DiskHost, type FencedDisk } from "@berth/storage";
+import { promisedDefinition } from "./promised-definition.ts";
+
+export function fencedDisk(disk: GuestDisk, host: DiskHost): FencedDisk {
+  return { ...classifyDisk(disk, host), isBlock: disk.type === "block" };
+}
+
+/** The disks that only this guest writes, by policy and by its state record, which also has those attached by hand. */
+export function fencedDisks(
+  promise: GuestPromise | undefined,
+  recordedXml: string | undefined,
+  host: DiskHost,
+): readonly FencedDisk[] {
+  const recorded = recordedXml === undefined ? undefined : parseXml(recordedXml);
+  const disks = [
+    ...(promise === undefined ? [] : promisedDefinition(promise).disks),
+    ...(recorded?.ok === true ? guestDisks(recorded.root) : []),
+  ];
+  return disks.filter(({ exclusive }) => exclusive).map((disk) => fencedDisk(disk, host));
+}

@@ -1,0 +1,70 @@
+/** Which fence devices keep a host from which disks. Nothing here runs an agent. */
+import type { HostId } from "@berth/claims";
+import type { FenceDevice, FencingConfig } from "@berth/runtime/config/fencing";
+import type { StorageProbe } from "../backend.ts";
+import type { ClassifiedDisk } from "../classify.ts";
+import { attempt } from "../kernel-files.ts";
+
+export interface FencedDisk extends Pick<ClassifiedDisk, "backend" | "location"> {
+  /** The guest's definition calls it a block device, though this host may not have it yet. */
+  readonly isBlock: boolean;
+}
+
+export type FenceLevel = readonly FenceDevice[];
+
+export class FenceCoverage {
+  readonly #config: FencingConfig;
+  readonly #self: HostId | undefined;
+  readonly #probe: Pick<StorageProbe, "blockDevice">;
+
+  /** @param self selects the parameters that name this host's block devices; any host's if undefined */
+  constructor(config: FencingConfig, self: HostId | undefined, probe: Pick<StorageProbe, "blockDevice">) {
+    this.#config = config;
+    this.#self = self;
+    this.#probe = probe;
+  }
+
+  /**
+   * The levels that stop a host's writes to the disk, in order, each with its devices that concern the disk.
+   * @param disk undefined if it is not known @param host undefined for any host
+   */
+  levels(disk: FencedDisk | undefined, host?: HostId): readonly FenceLevel[] {
+    return this.#config.levels
+      .map((names) => this.#devicesOf(host).filter(({ name }) => names.includes(name)))
+      .map((level) => level.filter((device) => device.cuts === "power" || this.#guards(device, disk)))
+      .filter((level) => level.length > 0);
+  }
+
+  lockReleasers(disks: readonly FencedDisk[], host?: HostId): FenceLevel {
+    const usesNfs4 = disks.some(({ backend }) => backend.name === "nfs4");
+    return usesNfs4 ? this.#devicesOf(host).filter(({ cuts }) => cuts === "nfs-locks") : [];
+  }
+
+  /** The devices that must admit the host before it can write to the disks. */
+  gates(disks: readonly FencedDisk[], host: HostId): FenceLevel {
+    return this.#devicesOf(host).filter((device) => disks.some((disk) => this.#guards(device, disk)));
+  }
+
+  #devicesOf(host: HostId | undefined): FenceLevel {
+    return this.#config.devices.filter(({ hosts }) => host === undefined || Object.hasOwn(hosts, host));
+  }
+
+  #guards(device: FenceDevice, disk: FencedDisk | undefined): boolean {
+    if (device.cuts !== "san" || disk === undefined) return false;
+    const { backend, location } = disk;
+    if (backend.name === "cluster-fs") return true;
+    if (backend.name === "drbd" || (!disk.isBlock && location.device === undefined)) return false;
+    const layers = location.device?.layers;
+    if (layers === undefined || layers.length === 0) return true;
+    const units = layers.filter((layer) => /\/block\/sd[a-z]+$/.test(layer));
+    const listed = this.#listedLayers(device);
+    return units.length > 0 && (listed === undefined || units.every((unit) => listed.includes(unit)));
+  }
+
+  /** `fence_scsi` and `fence_mpath` guard only the units in `devices`. A switch has no such list. */
+  #listedLayers({ hosts }: FenceDevice): readonly string[] | undefined {
+    const { devices } = hosts[this.#self ?? ""] ?? Object.values(hosts)[0] ?? {};
+    if (typeof devices !== "string") return undefined;
+    return devices.split(/[, ]+/).flatMap((path) => attempt(() => this.#probe.blockDevice(path))?.layers ?? []);
+  }
+}

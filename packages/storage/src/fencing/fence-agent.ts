@@ -1,0 +1,70 @@
+/** The protocol of the ClusterLabs fence agents: no arguments, and one `name=value` per line on standard input. */
+import { closeSync, constants, fstatSync, openSync, readFileSync } from "node:fs";
+import type { HostId } from "@berth/claims";
+import { AgentError } from "@berth/runtime/agent-error";
+import type { FenceDevice, FenceParameters } from "@berth/runtime/config/fencing";
+import { runTool, ToolError } from "../run-tool.ts";
+
+export type FenceAction = "off" | "on" | "status" | "metadata";
+
+const statusOff = 2;
+
+/** @returns the agent's output @throws AgentError that names the device and contains none of its secrets */
+export async function runFenceAgent(
+  device: FenceDevice,
+  host: HostId,
+  action: FenceAction,
+  timeoutMs: number,
+): Promise<string> {
+  const parameters: FenceParameters = action === "metadata" ? {} : { nodename: host, ...device.hosts[host] };
+  const lines = Object.entries(parameters).map(([name, given]) =>
+    typeof given === "string" ? { name, value: given } : { name, value: readSecret(given.file), isSecret: true },
+  );
+  const broken = lines.find(({ value }) => /\p{Cc}/u.test(value));
+  if (broken !== undefined) throw new AgentError("CONFIG_INVALID", `${device.name}: ${broken.name} must be one line`);
+  const input = [...lines, { name: "action", value: action }].map(({ name, value }) => `${name}=${value}\n`).join("");
+  try {
+    const env = { PYTHONWARNINGS: "ignore" };
+    return await runTool([device.agent], { input, env, timeoutMs, package: "fence-agents" });
+  } catch (error) {
+    if (!(error instanceof ToolError)) throw error;
+    // Agents repeat the line of a parameter that they do not know, and log commands when they are verbose.
+    const secrets = lines.filter(({ isSecret }) => isSecret).sort((a, b) => b.value.length - a.value.length);
+    const output = secrets.reduce((text, { value }) => text.replaceAll(value, "*****"), error.output);
+    throw new ToolError(`${device.name}: ${error.summary}`, error.exit, output);
+  }
+}
+
+/** Whether the host has power, or access to the storage. @throws as {@link runFenceAgent} */
+export async function fenceStatus(device: FenceDevice, host: HostId, timeoutMs: number): Promise<"on" | "off"> {
+  try {
+    await runFenceAgent(device, host, "status", timeoutMs);
+    return "on";
+  } catch (error) {
+    if (error instanceof ToolError && error.exit === statusOff) return "off";
+    throw error;
+  }
+}
+
+/** Read at each use, so that a new password needs no restart. @throws AgentError CONFIG_INVALID */
+export function readSecret(file: string): string {
+  const invalid = (why: string) => new AgentError("CONFIG_INVALID", `the secret in ${file} ${why}`);
+  let descriptor: number;
+  try {
+    descriptor = openSync(file, constants.O_RDONLY | constants.O_NONBLOCK);
+  } catch (error) {
+    throw invalid(`cannot be read (${(error as NodeJS.ErrnoException).code})`);
+  }
+  try {
+    const status = fstatSync(descriptor);
+    if (!status.isFile()) throw invalid("is not a regular file");
+    if ((status.mode & 0o077) !== 0 || (status.uid !== 0 && status.uid !== process.geteuid?.()))
+      throw invalid("is open to other users: give it to root, with mode 600");
+    const secret = readFileSync(descriptor, "utf8").replace(/\r?\n$/, "");
+    if (secret === "" || /\p{Cc}/u.test(secret)) throw invalid("must be exactly one line");
+    if (/^\s|\s$|^".*"$/.test(secret)) throw invalid("has spaces or quotes around it, which fence agents remove");
+    return secret;
+  } finally {
+    closeSync(descriptor);
+  }
+}
