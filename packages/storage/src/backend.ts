@@ -59,6 +59,8 @@ export interface ReplicationState {
   readonly summary: string;
   /** From 0 to 1. */
   readonly resyncProgress?: number;
+  /** Why Berth leaves these replicas to their operator: it neither promotes nor reconnects them. */
+  readonly unmanaged?: string;
 }
 
 /** One kind of storage. To add one, write a file in `backends/` and list it in `backend-table.ts`. */
@@ -92,6 +94,9 @@ export interface StorageBackend {
   advise?(location: DiskLocation, host: StorageHost): Promise<readonly string[]>;
   /** Only where each host has a replica of its own. */
   replication?(location: DiskLocation, host: StorageHost): Promise<ReplicationState>;
-  /** Reconnects a replica that no guest uses here. `isStale`: the voters' record allows its data to be discarded. */
+  /**
+   * Reconnects the replica, and frees a killed guest from suspended I/O. Call it on both hosts while they are out of sync: it never
+   * disturbs a guest that is running or frozen. `isStale`: the voters' record allows this host's data to be discarded.
+   */
   rejoin?(location: DiskLocation, host: StorageHost, isStale: boolean): Promise<void>;
 }

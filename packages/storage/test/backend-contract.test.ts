@@ -56,7 +56,7 @@ const expected: Readonly<Record<string, readonly [facts: readonly boolean[], ...
     [false, false, false],
     ...["ext4", "xfs", "zfs", "tmpfs", "overlay"].map((type) => file(type, "x", "file inode of /srv/a")),
   ],
-  drbd: [[true, false, true], device("virtual/block/drbd0", sata), device(lvm, "virtual/block/drbd0", iscsi)],
+  drbd: [[true, false, false], device("virtual/block/drbd0", sata), device(lvm, "virtual/block/drbd0", iscsi)],
   san: [
     [true, false, true],
     device(iscsi),

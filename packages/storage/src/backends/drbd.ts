@@ -1,14 +1,127 @@
-import type { StorageBackend } from "../backend.ts";
+import { AgentError } from "@berth/runtime/agent-error";
+import type { DiskLocation, StorageBackend, StorageHost } from "../backend.ts";
+import { type DrbdResource, drbdConfig } from "../drbd/config.ts";
+import { DrbdReplica } from "../drbd/replica.ts";
+import { unsafeSettings, unwiseSettings } from "../drbd/settings.ts";
+import { replicationState } from "../drbd/status.ts";
 import { deviceIdentity } from "./identities.ts";
 
 export const drbd: StorageBackend = {
   name: "drbd",
-  title: "DRBD, and LVM on it",
+  title: "DRBD",
   notes:
-    "A second primary is refused only while the replicas are connected. After a failover the guest stays off: nothing promotes the replica.",
+    "Berth [promotes the current replica](drbd.md) if the resource is set up for that, and disconnects the old host first. LVM on top of DRBD does not fail over.",
   shared: true,
   locksReachPeers: false,
-  writesOutliveQemu: true,
-  detects: ({ device }) => device?.layers?.some((layer) => /\/block\/drbd\d/.test(layer)) === true,
-  identity: deviceIdentity,
+  // A write reaches the peer only over a connection, and the peer is promoted only without one, or after this host's demotion.
+  writesOutliveQemu: false,
+  detects: (location) => minorOf(location) !== undefined,
+
+  identity(location) {
+    const resource = resourceOf(location);
+    if (typeof resource === "string" || isStacked(location)) return deviceIdentity(location);
+    return `drbd ${pairName(resource)} ${resource.volumes.get(minorOf(location) ?? -1)}`;
+  },
+
+  store(location) {
+    const resource = resourceOf(location);
+    return typeof resource === "string" ? undefined : `DRBD resource ${pairName(resource)}`;
+  },
+
+  /** Only the loss of both disks is the loss of the store: either one serves a primary. */
+  async probe(location, host) {
+    try {
+      const { volumes } = await replicaOf(location, host).status();
+      const isLost = volumes.some(
+        ({ disk, peerDisk }) => /^(?:Diskless|Failed)$/.test(disk) && peerDisk !== "UpToDate",
+      );
+      return isLost ? { is: "lacks", why: "DRBD has neither its own disk nor its peer's" } : { is: "responds" };
+    } catch {
+      // The device exists, and a guest that runs must not be moved because the tools fail.
+      return { is: "responds" };
+    }
+  },
+
+  async acquire(location, acquisition) {
+    const replica = await drivenReplica(location, acquisition);
+    if (typeof replica === "string") acquisition.warn(replica);
+    else await (acquisition.purpose === "start" ? replica.promoteForStart(acquisition) : replica.promoteForMigration());
+  },
+
+  async release(location, host) {
+    const replica = await drivenReplica(location, host);
+    if (typeof replica !== "string") await replica.demote();
+  },
+
+  async rejoin(location, host, isStale) {
+    const replica = await drivenReplica(location, host, verdictMaxAgeMs);
+    if (typeof replica !== "string") await replica.rejoin(isStale);
+  },
+
+  async replication(location, host) {
+    const replica = replicaOf(location, host);
+    const [status, driven] = await Promise.all([replica.status(), drivenReplica(location, host, verdictMaxAgeMs)]);
+    const state = replicationState(replica.resource.name, replica.resource.peers.join(), status);
+    return typeof driven === "string" ? { ...state, unmanaged: driven } : state;
+  },
+
+  async advise(location, host) {
+    const resource = resourceOf(location);
+    const driven = await drivenReplica(location, host);
+    const refusal = typeof driven === "string" ? [driven] : [];
+    if (typeof resource === "string") return refusal;
+    const notes = unwiseSettings(resource, await new DrbdReplica(resource, host.run).runningOptions());
+    return [...refusal, ...notes.map((note) => `DRBD resource ${resource.name}: ${note}`)];
+  },
 };
+
+const drbdLayer = /\/block\/drbd(\d+)$/;
+
+function minorOf({ device }: DiskLocation): number | undefined {
+  const minor = device?.layers?.map((layer) => drbdLayer.exec(layer)?.[1]).find((found) => found !== undefined);
+  return minor === undefined ? undefined : Number(minor);
+}
+
+function isStacked({ device }: DiskLocation): boolean {
+  return !drbdLayer.test(device?.layers?.[0] ?? "");
+}
+
+/** Other pairs of hosts may use the same resource name. */
+function pairName({ name, node, peers }: DrbdResource): string {
+  return `${name} of ${[node, ...peers].sort().join(" and ")}`;
+}
+
+/** A string says why there is none. */
+function resourceOf(location: DiskLocation): DrbdResource | string {
+  const [config, minor = -1] = [drbdConfig(), minorOf(location)];
+  if (typeof config === "string") return config;
+  const missing = `no resource in /etc/drbd.conf has /dev/drbd${minor} in an \`on\` section for this host`;
+  return config.find(({ volumes }) => volumes.has(minor)) ?? missing;
+}
+
+function replicaOf(location: DiskLocation, { run }: StorageHost): DrbdReplica {
+  const resource = resourceOf(location);
+  if (typeof resource === "string") throw new AgentError("OPERATION_FAILED", resource);
+  return new DrbdReplica(resource, run);
+}
+
+/** For callers that poll. */
+const verdictMaxAgeMs = 30_000;
+const verdicts = new WeakMap<DrbdResource, { readonly reasons: readonly string[]; readonly atMs: number }>();
+
+/** A string says why Berth leaves the resource to its operator. */
+async function drivenReplica(location: DiskLocation, host: StorageHost, maxAgeMs = 0): Promise<DrbdReplica | string> {
+  const resource = resourceOf(location);
+  if (typeof resource === "string") return `Berth does not promote /dev/drbd${minorOf(location)}: ${resource}`;
+  const refusal = `Berth does not promote DRBD resource ${resource.name}, so the guest cannot fail over`;
+  if (isStacked(location))
+    return `${refusal}: LVM or another layer lies on it. Give the guest a DRBD device of its own`;
+  const replica = new DrbdReplica(resource, host.run);
+  let verdict = verdicts.get(resource);
+  if (verdict === undefined || performance.now() - verdict.atMs >= maxAgeMs) {
+    verdict = { reasons: unsafeSettings(resource, await replica.runningOptions()), atMs: performance.now() };
+    verdicts.set(resource, verdict);
+  }
+  if (verdict.reasons.length === 0) return replica;
+  return `${refusal}: ${verdict.reasons.join("; ")}. Correct that as in docs/drbd.md, and run drbdadm adjust ${resource.name}`;
+}

@@ -1,0 +1,81 @@
+/** DRBD's configuration files, as `drbdadm` reads them. */
+import { spawnSync } from "node:child_process";
+import { readdirSync, statSync } from "node:fs";
+import { hostname } from "node:os";
+import { attributeOf, childNamed, childrenNamed, parseXml, type XmlElement } from "@berth/domain-xml";
+import { attempt } from "../kernel-files.ts";
+
+export interface DrbdResource {
+  readonly name: string;
+  /** Node names, as `uname -n` prints them. */
+  readonly node: string;
+  readonly peers: readonly string[];
+  /** This host's volume numbers, by the minor number of their device. */
+  readonly volumes: ReadonlyMap<number, number>;
+  /** The options of all sections, including those inherited from `common`. Those of single volumes are not listed. */
+  readonly options: ReadonlyMap<string, string>;
+}
+
+/** The resources that this host takes part in, or why they are unknown. */
+export type DrbdConfig = readonly DrbdResource[] | string;
+
+/** Keeps `drbdadm` from contacting LINBIT's usage counter. */
+export const drbdEnvironment = { INIT_VERSION: "berth" };
+
+/** Files that are included from other directories are not watched. */
+const maxAgeMs = 60_000;
+const retryMs = 5_000;
+
+let cached: { readonly config: DrbdConfig; readonly stamp: string; readonly untilMs: number } | undefined;
+
+/** Synchronous, because a disk's identity depends on it. `drbdadm` reads only local files, and runs again only when they change. */
+export function drbdConfig(): DrbdConfig {
+  const included = attempt(() => readdirSync("/etc/drbd.d"))?.map((name) => `/etc/drbd.d/${name}`) ?? [];
+  const stamp = ["/etc/drbd.conf", ...included].map((path) => attempt(() => statSync(path).ctimeMs)).join();
+  if (cached?.stamp !== stamp || performance.now() > cached.untilMs) {
+    const config = dumpConfig();
+    cached = { config, stamp, untilMs: performance.now() + (typeof config === "string" ? retryMs : maxAgeMs) };
+  }
+  return cached.config;
+}
+
+function dumpConfig(): DrbdConfig {
+  const env = { ...process.env, ...drbdEnvironment, LC_ALL: "C" };
+  const { error, status, stdout, stderr } = spawnSync("drbdadm", ["dump-xml", "all"], {
+    ...{ cwd: "/", env, encoding: "utf8", timeout: 5_000, killSignal: "SIGKILL" },
+  });
+  const code = (error as NodeJS.ErrnoException | undefined)?.code;
+  if (code === "ENOENT") return "drbdadm cannot be run (ENOENT): install the package drbd-utils";
+  if (status !== 0) return `drbdadm dump-xml failed: ${code ?? stderr.replaceAll(/\s+/g, " ").trim().slice(0, 300)}`;
+  return parseDrbdConfig(stdout, hostname());
+}
+
+export function parseDrbdConfig(xml: string, node: string): DrbdConfig {
+  const parse = parseXml(xml);
+  if (!parse.ok) return "the output of drbdadm dump-xml cannot be parsed";
+  const common = childNamed(parse.root, "common");
+  return childrenNamed(parse.root, "resource").flatMap((resource): DrbdResource[] => {
+    const hosts = childrenNamed(resource, "host");
+    const own = hosts.find((host) => nameOf(host).split(" ").includes(node));
+    if (own === undefined) return [];
+    const volumes = childrenNamed(own, "volume").map((volume): [number, number] => [
+      Number(childNamed(volume, "device")?.attributes.get("minor")),
+      Number(attributeOf(volume, "vnr")),
+    ]);
+    // DRBD 9 keeps network options with each connection.
+    const scopes = [common ?? [], resource, childrenNamed(resource, "connection")].flat();
+    const peers = hosts.filter((host) => host !== own).map(nameOf);
+    const options = new Map(scopes.flatMap(optionsOf));
+    return [{ name: nameOf(resource), node: nameOf(own), peers, volumes: new Map(volumes), options }];
+  });
+}
+
+function optionsOf(scope: XmlElement): [string, string][] {
+  return childrenNamed(scope, "section")
+    .flatMap((section) => childrenNamed(section, "option"))
+    .map((option) => [nameOf(option), attributeOf(option, "value") ?? "yes"]);
+}
+
+function nameOf(element: XmlElement): string {
+  return attributeOf(element, "name") ?? "";
+}

@@ -1,0 +1,30 @@
+import { readdirSync, readlinkSync } from "node:fs";
+import { attempt, readAttribute } from "../kernel-files.ts";
+import { readMounts } from "../mounts.ts";
+
+/**
+ * Whether anything could still act on a write to one of these devices that completes. A process that has been killed cannot,
+ * even while it waits for that write in the kernel.
+ */
+export function hasLiveUser(minors: Iterable<number>): boolean {
+  const names = [...minors].map((minor) => `drbd${minor}`);
+  const nodes = new Set(names.map((name) => `/dev/${name}`));
+  if (names.some((name) => entriesOf(`/sys/block/${name}/holders`).length > 0)) return true;
+  if (readMounts().some(({ source }) => nodes.has(source))) return true;
+  const hasOpen = (pid: string) =>
+    entriesOf(`/proc/${pid}/fd`).some((fd) => nodes.has(attempt(() => readlinkSync(`/proc/${pid}/fd/${fd}`)) ?? ""));
+  return readdirSync("/proc").some((pid) => /^\d+$/.test(pid) && hasOpen(pid) && !isKilled(pid));
+}
+
+function entriesOf(directory: string): readonly string[] {
+  return attempt(() => readdirSync(directory)) ?? [];
+}
+
+const sigkillBit = 1n << 8n;
+
+function isKilled(pid: string): boolean {
+  const status = readAttribute(`/proc/${pid}/status`);
+  if (status === undefined) return true;
+  const pending = [...status.matchAll(/^(?:SigPnd|ShdPnd):\s*(\w+)/gm)];
+  return pending.some(([, mask]) => (BigInt(`0x${mask}`) & sigkillBit) !== 0n);
+}

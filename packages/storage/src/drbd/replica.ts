@@ -1,0 +1,159 @@
+/** This host's replica of one resource, and the role changes that Berth makes. */
+import { setTimeout as sleep } from "node:timers/promises";
+import { AgentError } from "@berth/runtime/agent-error";
+import type { Acquisition } from "../backend.ts";
+import type { RunTool } from "../run-tool.ts";
+import { type DrbdResource, drbdEnvironment } from "./config.ts";
+import { hasLiveUser } from "./device-users.ts";
+import { parseRunningOptions, type RunningOptions } from "./settings.ts";
+import { type DrbdStatus, hasGoodData, isPeerInSync, parseDrbdStatus, summarize } from "./status.ts";
+
+/** Includes the `fence-peer` handler, which waits for a majority. */
+const promotionTimeoutMs = 30_000;
+/** For the previous owner to demote after an orderly stop, and for a killed process to close the device. */
+const settleMs = 3_000;
+const pollMs = 100;
+
+const queues = new Map<string, Promise<unknown>>();
+
+export class DrbdReplica {
+  readonly resource: DrbdResource;
+  readonly #run: RunTool;
+
+  constructor(resource: DrbdResource, run: RunTool) {
+    this.resource = resource;
+    this.#run = run;
+  }
+
+  /** Does not wait for role changes: the handler that a promotion calls needs it. @throws if the resource is down */
+  async status(): Promise<DrbdStatus> {
+    const status = parseDrbdStatus(await this.#tool("drbdsetup", ["events2", "--now", "--statistics"]));
+    if (status === undefined) throw this.#error(`is down: run drbdadm up ${this.resource.name}`);
+    return status;
+  }
+
+  async runningOptions(): Promise<RunningOptions> {
+    return parseRunningOptions(await this.#tool("drbdsetup", ["show", "--show-defaults"]));
+  }
+
+  promoteForStart({ formerOwners, requireClaim }: Acquisition): Promise<void> {
+    return this.#exclusively(async () => {
+      let status = await this.status();
+      if (!hasGoodData(status)) throw this.#error(`has no up-to-date data on this host (${summarize(status)})`);
+      if (status.role === "Primary") {
+        if (!isUnfenced(status)) return;
+        // Only a new promotion makes DRBD call the handler again.
+        await this.#becomeSecondary(status);
+        status = await this.status();
+      }
+      if (formerOwners.length > 0 && status.peerRole !== "Secondary" && status.connection !== "StandAlone") {
+        requireClaim();
+        await this.#tool("drbdadm", ["disconnect", "--force"]);
+      } else if (status.peerRole === "Primary") await this.#awaitPeerDemotion();
+      await this.#tool("drbdadm", ["primary"], promotionTimeoutMs);
+    });
+  }
+
+  /** The source stays primary. DRBD passes the option on to a connected peer. */
+  promoteForMigration(): Promise<void> {
+    return this.#exclusively(async () => {
+      const status = await this.status();
+      if (!hasGoodData(status) || !isPeerInSync(status))
+        throw this.#error(`needs two connected, up-to-date replicas for a live migration (${summarize(status)})`);
+      if (status.role === "Primary") return;
+      await this.#tool("drbdadm", ["net-options", "--allow-two-primaries=yes"]);
+      await this.#tool("drbdadm", ["primary"], promotionTimeoutMs);
+    });
+  }
+
+  demote(): Promise<void> {
+    return this.#exclusively(async () => {
+      const status = await this.status();
+      if (status.role === "Primary" || status.isSuspended) await this.#becomeSecondary(status);
+      await this.#forbidTwoPrimaries();
+    });
+  }
+
+  /** Never discards the data of a primary, and never resumes I/O that a running guest waits for. */
+  rejoin(isStale: boolean): Promise<void> {
+    return this.#exclusively(async () => {
+      let status = await this.status();
+      if (status.isSuspended && !this.#hasLiveUser()) {
+        await this.#becomeSecondary(status);
+        status = await this.status();
+      }
+      if (status.connection !== "StandAlone") return;
+      // The flag decides only a split brain, and lasts for one handshake.
+      const discards = isStale && status.role === "Secondary";
+      await this.#tool("drbdadm", ["connect", ...(discards ? ["--discard-my-data"] : [])]);
+    });
+  }
+
+  /**
+   * A killed process keeps the device open while its I/O is suspended. `resume-io` reports those writes as done although the peer
+   * lacks them, so before the demotion it is a last resort, for when two attempts have found nobody alive to believe it.
+   */
+  async #becomeSecondary({ isSuspended }: DrbdStatus): Promise<void> {
+    let [mustResume, attemptsWithoutUser] = [isSuspended, 0];
+    for (const deadline = performance.now() + settleMs; ; await sleep(pollMs)) {
+      try {
+        await this.#tool("drbdadm", ["secondary"]);
+        break;
+      } catch (error) {
+        attemptsWithoutUser = mustResume && !this.#hasLiveUser() ? attemptsWithoutUser + 1 : 0;
+        if (attemptsWithoutUser === 0 && performance.now() > deadline) throw error;
+        if (attemptsWithoutUser < 2) continue;
+        await this.#tool("drbdadm", ["resume-io"]);
+        mustResume = false;
+      }
+    }
+    if (mustResume) await this.#tool("drbdadm", ["resume-io"]);
+  }
+
+  #hasLiveUser(): boolean {
+    return hasLiveUser(this.resource.volumes.keys());
+  }
+
+  /** DRBD's own refusal is not relied on: a migration may have left two primaries allowed. */
+  async #awaitPeerDemotion(): Promise<void> {
+    for (
+      const deadline = performance.now() + settleMs;
+      (await this.status()).peerRole === "Primary";
+      await sleep(pollMs)
+    )
+      if (performance.now() > deadline) throw this.#error(`is still primary on ${this.resource.peers.join()}`);
+  }
+
+  async #forbidTwoPrimaries(): Promise<void> {
+    if (this.resource.options.get("allow-two-primaries") === "yes") return;
+    if ((await this.runningOptions()).get("allow-two-primaries")?.includes("yes"))
+      await this.#tool("drbdadm", ["net-options", "--allow-two-primaries=no"]);
+  }
+
+  /** A guest's disks may be volumes of one resource, and a reconnection must not come between a disconnection and the promotion. */
+  #exclusively(work: () => Promise<void>): Promise<void> {
+    const result = (queues.get(this.resource.name) ?? Promise.resolve()).then(work);
+    queues.set(
+      this.resource.name,
+      result.catch(() => {}),
+    );
+    return result;
+  }
+
+  #tool(program: "drbdadm" | "drbdsetup", args: readonly string[], timeoutMs = 10_000): Promise<string> {
+    return this.#run([program, ...args, this.resource.name], {
+      env: drbdEnvironment,
+      package: "drbd-utils",
+      timeoutMs,
+    });
+  }
+
+  #error(problem: string): AgentError {
+    return new AgentError("OPERATION_FAILED", `DRBD resource ${this.resource.name} ${problem}`);
+  }
+}
+
+/** A primary without its peer, whose handler has not confirmed that it may write alone. */
+function isUnfenced({ isSuspended, volumes }: DrbdStatus): boolean {
+  return isSuspended || volumes.some(({ peerDisk }) => peerDisk === "DUnknown");
+}

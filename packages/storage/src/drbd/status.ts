@@ -1,0 +1,85 @@
+/** A resource's state in the kernel. `drbdsetup events2` prints it alike for DRBD 8.4 and 9. */
+import type { ReplicationState } from "../backend.ts";
+
+export interface DrbdVolumeStatus {
+  readonly disk: string;
+  readonly peerDisk: string;
+  readonly replication: string;
+  readonly sizeKiB: number;
+  readonly outOfSyncKiB: number;
+}
+
+export interface DrbdStatus {
+  readonly role: string;
+  readonly peerRole: string;
+  readonly connection: string;
+  readonly isSuspended: boolean;
+  readonly volumes: readonly DrbdVolumeStatus[];
+}
+
+/** Parses `drbdsetup events2 --now --statistics RESOURCE`. Undefined if the resource is down. */
+export function parseDrbdStatus(output: string): DrbdStatus | undefined {
+  const objects = Map.groupBy(
+    output.split("\n").map((line) => line.trim().split(/\s+/)),
+    ([event, kind]) => (event === "exists" ? kind : undefined),
+  );
+  const all = (kind: string) =>
+    (objects.get(kind) ?? []).map((words) => new Map(words.map((word) => word.split(":", 2) as [string, string])));
+  const [[resource], [connection], peerDevices] = [all("resource"), all("connection"), all("peer-device")];
+  if (resource === undefined) return undefined;
+  const volumes = all("device").map((device) => {
+    const peer = peerDevices.find((each) => each.get("volume") === device.get("volume"));
+    return {
+      disk: device.get("disk") ?? "DUnknown",
+      peerDisk: peer?.get("peer-disk") ?? "DUnknown",
+      replication: peer?.get("replication") ?? "Off",
+      sizeKiB: Number(device.get("size") ?? 0),
+      outOfSyncKiB: Number(peer?.get("out-of-sync") ?? 0),
+    };
+  });
+  if (volumes.length === 0) return undefined;
+  return {
+    role: resource.get("role") ?? "Unknown",
+    peerRole: connection?.get("role") ?? "Unknown",
+    connection: connection?.get("connection") ?? "StandAlone",
+    isSuspended: (resource.get("suspended") ?? "no") !== "no",
+    volumes,
+  };
+}
+
+/** `Consistent` is a disk that was up to date before a reboot, and has not seen its peer since. */
+export function hasGoodData({ volumes }: DrbdStatus): boolean {
+  return volumes.every(({ disk }) => disk === "UpToDate" || disk === "Consistent");
+}
+
+/** In other states the peer's disk may still be listed as UpToDate although it is about to be overwritten. */
+const mirroring = /^(?:Established|Verify[ST]|SyncTarget|PausedSyncT)$/;
+
+export function isPeerInSync({ connection, volumes }: DrbdStatus): boolean {
+  const isMirrored = ({ peerDisk, replication }: DrbdVolumeStatus) =>
+    peerDisk === "UpToDate" && mirroring.test(replication);
+  return connection === "Connected" && volumes.every(isMirrored);
+}
+
+/** For example `Connected, SyncSource, UpToDate/Inconsistent`. */
+export function summarize({ connection, isSuspended, volumes }: DrbdStatus): string {
+  const activities = volumes
+    .map(({ replication }) => replication)
+    .filter((name) => !/^(?:Established|Off)$/.test(name));
+  const disks = volumes.map(({ disk, peerDisk }) => `${disk}/${peerDisk}`);
+  return [...new Set([connection, ...activities, ...disks]), ...(isSuspended ? ["I/O suspended"] : [])].join(", ");
+}
+
+/** The roles, the connection and the suspension are common to all volumes, so the worst volume speaks for each. */
+export function replicationState(resource: string, peer: string, status: DrbdStatus): ReplicationState {
+  const total = (key: "sizeKiB" | "outOfSyncKiB") => status.volumes.reduce((sum, volume) => sum + volume[key], 0);
+  const isResyncing = status.volumes.some(({ replication }) => /Sync|BitMap/.test(replication));
+  return {
+    resource,
+    role: status.role === "Primary" ? "primary" : "secondary",
+    isUpToDate: hasGoodData(status),
+    peer: { name: peer, isInSync: isPeerInSync(status) },
+    summary: summarize(status),
+    ...(isResyncing && { resyncProgress: Math.max(0, 1 - total("outOfSyncKiB") / Math.max(1, total("sizeKiB"))) }),
+  };
+}
