@@ -10,6 +10,7 @@ const packages = [
   "open-iscsi libisns0 libopeniscsiusr tgt libibverbs1 librdmacm1 sg3-utils libsgutils2-1.46-2",
   "lvm2 dmsetup libdevmapper-event1.02.1 libaio1 libedit2",
   "drbd-utils",
+  "openssh-server",
 ].join(" ");
 
 const download = `apt-get download ${packages}`;
