@@ -46,6 +46,14 @@ const table = {
   dpkg: { packages: { dpkg: "/usr/bin/dpkg-deb" } },
   emacs: { packages: { "emacs-nox": "/usr/bin/emacs", "elpa-eglot": "/usr/share/doc/elpa-eglot" } },
   faketime: { packages: { libfaketime: faketimeLibrary } },
+  "fence-agents": {
+    packages: {
+      "fence-agents": "/usr/sbin/fence_ipmilan",
+      ipmitool: "/usr/bin/ipmitool",
+      openipmi: "/usr/bin/ipmi_sim",
+      openssl: "/usr/bin/openssl",
+    },
+  },
   "first-release": {
     obstacle: releasedCommitProblem,
     download: { path: () => releasedCheckout, fetch: () => void installReleasedCheckout() },

@@ -85,7 +85,7 @@ export const extendedSuites: Readonly<Record<string, Suite>> = {
   storage: {
     description: "network outages on Ceph, and on NFSv4 in User-mode Linux",
     files: ["test/storage/*.test.ts"],
-    needs: ["libvirt", "ceph", "storage-lab"],
+    needs: ["libvirt", "ceph", "fence-agents", "storage-lab"],
   },
   transcript: {
     description: "the tutorial's transcript, typed on systemd hosts with ROM guests",

@@ -25,7 +25,9 @@ beforeAll(async () => {
 afterAll(() => lab[Symbol.asyncDispose]());
 
 function agent(parameters: Readonly<Record<string, string>>) {
-  const lines = Object.entries({ ...fence.parameters, ...parameters }).map(([name, value]) => quote(`${name}=${value}`));
+  const lines = Object.entries({ ...fence.parameters, ...parameters }).map(([name, value]) =>
+    quote(`${name}=${value}`),
+  );
   return h2.attempt(`printf '%s\\n' ${lines.join(" ")} | ${fence.agent}`);
 }
 
@@ -78,11 +80,16 @@ it.each([
   [{ plug: ipv4, known_hosts: "/dev/null" }, "Host key verification failed"],
   [{ plug: ipv4, ipport: "2222" }, "Connection refused"],
 ])("fails for %o, and says why", async (parameters, why) => {
-  expect(await agent({ action: "off", ...parameters })).toMatchObject({ status: 1, stderr: expect.stringContaining(why) });
+  expect(await agent({ action: "off", ...parameters })).toMatchObject({
+    status: 1,
+    stderr: expect.stringContaining(why),
+  });
 });
 
 it("has a key that runs nothing else on the server", async () => {
   const { identity_file, known_hosts, ip } = fence.parameters;
-  const result = await h2.attempt(`ssh -F none -i ${identity_file} -o UserKnownHostsFile=${known_hosts} ${ip} hostname`);
+  const result = await h2.attempt(
+    `ssh -F none -i ${identity_file} -o UserKnownHostsFile=${known_hosts} ${ip} hostname`,
+  );
   expect(result).toMatchObject({ status: 1, stdout: "", stderr: expect.stringContaining("must be off or status") });
 });

@@ -21,6 +21,7 @@ export {
 } from "./classify.ts";
 export { DiskAccessError } from "./disk-access-error.ts";
 export { diskOwnerProblem, qemuHooks } from "./disk-owner.ts";
+export { type AgentMetadata, parameterFaults, readAgentMetadata } from "./fencing/agent-metadata.ts";
 export { FenceCoverage, type FencedDisk, type FenceLevel } from "./fencing/coverage.ts";
 export { fenceStatus, runFenceAgent } from "./fencing/fence-agent.ts";
 export { diskFenceMs, runDiskFence } from "./fencing/fence-command.ts";

@@ -34,6 +34,8 @@ export interface FleetInit {
   readonly later?: readonly string[];
   /** More lines for every host's configuration. @default none */
   readonly config?: readonly string[];
+  /** An address on the bridge itself, which every host reaches whatever is cut. @default none */
+  readonly address?: string;
   /** Departures from libvirt's stock `qemu.conf` on every host. @default none */
   readonly qemuSettings?: readonly string[];
   /** Installs libvirt's hook. @default true */
@@ -75,7 +77,7 @@ export class Fleet {
     const names = Array.from({ length: init.hosts ?? 3 }, (_, index) => `h${index + 1}`);
     const guests = [...init.guests.map(({ name }) => name), ...(init.later ?? [])];
     const [fabric, recorder] = await Promise.all([
-      Fabric.start(),
+      Fabric.start(init.address),
       Recorder.start({ folder: join(folder, "ticks"), hosts: names, guests }),
     ]);
     const hosts = names.map((name, index) => {

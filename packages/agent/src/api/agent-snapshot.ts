@@ -71,6 +71,8 @@ export interface AgentSnapshot {
   readonly watchdogs?: ReadonlyMap<HostId, WatchdogReport>;
   /** Hosts and guests as the plan sees them. Few answers need them, so they are made on demand, and are not in the snapshot's JSON. */
   readonly books?: () => Books;
+  /** What protects the guest on each kind of shared storage that it writes to. */
+  readonly protectionOf?: (guest: string) => readonly string[];
   /** Room on the disk with Berth's own state; `problem` says what to do where there is too little. */
   readonly stateDisk?: { readonly freeBytes: number; readonly totalBytes: number; readonly problem?: string };
 }

@@ -5,6 +5,7 @@ import type { FleetHome } from "@berth/p2p/member-document";
 import { AgentError } from "@berth/runtime/agent-error";
 import { openFleetHome } from "../fleet/fleet-home.ts";
 import { berthChecks } from "./berth-checks.ts";
+import { fencingCheck } from "./fencing-check.ts";
 import { guestChecks } from "./guest-checks.ts";
 import type { CheckedHost, CheckResult, HostCheck } from "./host-check.ts";
 import { machineChecks } from "./machine-checks.ts";
@@ -16,12 +17,20 @@ export interface Finding extends CheckResult {
   readonly part: string;
 }
 
-const checks: readonly HostCheck[] = [...machineChecks, ...guestChecks, ...berthChecks, networkCheck, readinessCheck];
+const checks: readonly HostCheck[] = [
+  ...machineChecks,
+  ...guestChecks,
+  fencingCheck,
+  ...berthChecks,
+  networkCheck,
+  readinessCheck,
+];
 
 /** All checks side by side; the findings in the order of the table. Changes nothing. */
 export async function examine(given: CheckedHost): Promise<readonly Finding[]> {
   const home = homeOf(given);
-  const host = { ...given, memberName: home?.self };
+  const hypervisorMembers = home?.members.members.flatMap(({ hostId, hypervisor }) => (hypervisor ? [hostId] : []));
+  const host = { ...given, memberName: home?.self, hypervisorMembers };
   const needed = checks.filter(({ forGuests }) => forGuests !== true || home?.hypervisor !== false);
   const found = await Promise.all(
     needed.map(async ({ name, look }) => (await look(host)).map((result) => ({ part: name, ...result }))),

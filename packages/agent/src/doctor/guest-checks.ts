@@ -50,7 +50,7 @@ async function policy(host: CheckedHost): Promise<readonly CheckResult[]> {
   return [
     ...(bad.length === 0 ? fine : bad.map((finding) => resultOf(finding, policyPath))),
     ...storageOf(kept, disks).map((result) => ({ ...result, part: "storage" })),
-    ...protectionOf(kept, host).map((result) => ({ ...result, part: "protection" })),
+    ...protectionOf(kept, host, disks).map((result) => ({ ...result, part: "protection" })),
   ];
 }
 

@@ -24,6 +24,7 @@ export interface CheckedHost {
   readonly isMember: boolean;
   /** What its fleet calls it. */
   readonly memberName?: string | undefined;
+  readonly hypervisorMembers?: readonly string[] | undefined;
   /** Folder that has the host's files, for one that is looked at from outside. @default "": this host */
   readonly root: string;
 }

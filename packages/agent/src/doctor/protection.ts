@@ -1,27 +1,34 @@
 /** What keeps each promised guest from running twice, and whether its storage helps with that. */
 import { existsSync } from "node:fs";
 import { type GuestPromise, isManagedType } from "@berth/model";
-import { classifyDisk, type DiskHost } from "@berth/storage";
+import { classifyDisk, type DiskHost, FenceCoverage } from "@berth/storage";
 import { listed } from "../api/findings/finding.ts";
+import { fencedDisks } from "../policy/fenced-disks.ts";
 import { promisedDefinition } from "../policy/promised-definition.ts";
 import { guestRule } from "../policy/promised-guests.ts";
+import { lateWriteStoppers } from "../policy/write-protection.ts";
 import { type CheckedHost, type CheckResult, ok, warning } from "./host-check.ts";
 
 /** One line for the guests that are protected alike. */
 export function protectionOf(
   guests: readonly GuestPromise[],
-  { agent, isMember }: CheckedHost,
+  { agent, isMember, memberName }: CheckedHost,
+  host: DiskHost,
 ): readonly CheckResult[] {
-  const means = ["a majority's lease", "the dead-man"];
-  if (agent.watchdog !== "") means.push("the watchdog device");
-  if (agent.diskFence !== "none") means.push("disk_fence");
+  const coverage = new FenceCoverage(agent.fencing, memberName, host);
+  const meansOf = (guest: GuestPromise) => {
+    const disks = fencedDisks(guest, undefined, host);
+    const stoppers = (disks.length > 0 ? disks : [undefined]).map((disk) => lateWriteStoppers(disk, agent, coverage));
+    const forAll = stoppers.reduce((all, some) => all.filter((each) => some.includes(each)));
+    return ["a majority's lease", "the dead-man", ...forAll];
+  };
   const alike = Map.groupBy(guests, (guest) => {
     if (isManagedType(guest.type)) return "on no host; one host at a time manages it";
     const { mode, onIsolated } = guestRule(guest, agent).rule;
     if (mode === "gossip") return "mode=gossip, so it can run on both sides of a partition";
     return onIsolated.kind === "run"
       ? "on_isolated=run, so it keeps running when its host is partitioned"
-      : `on one host, by ${means.join(", ")}`;
+      : `on one host, by ${meansOf(guest).join(", ")}`;
   });
   return [...alike].flatMap(([how, group]) => ok(`${namesOf(group)}: ${isMember ? "" : "in a fleet "}${how}`));
 }

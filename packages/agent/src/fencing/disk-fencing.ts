@@ -17,6 +17,7 @@ import {
 import type { HostContext } from "../host/host-context.ts";
 import type { NoticeHandlers, Service } from "../host/service.ts";
 import { fencedDisks } from "../policy/fenced-disks.ts";
+import { describeProtection } from "../policy/write-protection.ts";
 import { Unfencing } from "./unfencing.ts";
 
 interface Dependencies extends Pick<HostContext, "agent" | "home" | "network" | "eventLog" | "policy" | "ownership"> {
@@ -63,6 +64,11 @@ export class DiskFencing implements Service {
     if (!this.#config.devices.some(({ cuts }) => cuts === "san")) return;
     const { coverage, disks } = this.#storageOf(guest);
     await this.#unfencing.verify(coverage.gates(disks, this.#deps.home.self));
+  }
+
+  describe(guest: GuestId): readonly string[] {
+    const { coverage, disks } = this.#storageOf(guest);
+    return describeProtection(disks, this.#deps.agent, coverage);
   }
 
   /** @returns what was done, as a sentence @throws AgentError if the host may still write */
@@ -137,13 +143,20 @@ export class DiskFencing implements Service {
   }
 
   #isNeeded({ host, inc }: FenceTarget, guest: GuestId, level: FenceLevel): boolean {
-    const { ownership } = this.#deps;
+    const { ownership, network } = this.#deps;
     if (!ownership.owns(guest) || ownership.standing().leaseRemainingMs <= 0)
       throw new AgentError("ABORTED", "this host no longer has the guest's claim and a lease");
     const advert = ownership.gossip().find(({ entry }) => entry.origin === host && entry.body?.kind === "host");
-    if ((advert?.entry.body?.inc ?? 0) > inc) return false;
-    // Locks on the server outlive the host's power.
-    return level.some(({ cuts }) => cuts === "nfs-locks") || (this.#poweredOff.get(host) ?? -1) < inc;
+    const said = advert?.entry.body?.kind === "host" ? advert.entry.body : undefined;
+    if (said !== undefined && said.inc > inc) return false;
+    const isOff = (this.#poweredOff.get(host) ?? -1) >= inc;
+    if (!level.some(({ cuts }) => cuts === "nfs-locks")) return !isOff;
+    // Locks outlive the host's power. But one that gave up only this guest still needs its other guests' locks.
+    return (
+      isOff ||
+      said?.leased !== true ||
+      !network.members().some((peer) => peer.member.hostId === host && peer.state === "up")
+    );
   }
 
   #storageOf(guest: GuestId) {

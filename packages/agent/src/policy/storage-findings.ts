@@ -5,16 +5,23 @@
 import { type GuestDisk, guestDisks, parseXmlWithPlaces, placeInSpec } from "@berth/domain-xml";
 import type { Diagnostic, EnvironmentPromise, GuestPromise } from "@berth/model";
 import type { AgentConfig } from "@berth/runtime/config/agent-config";
-import { diskFenceFault } from "@berth/runtime/config/disk-fence";
-import { classifyDisk, type DiskHost, type StorageBackend } from "@berth/storage";
+import { diskFenceFault, diskFenceOf, programFault } from "@berth/runtime/config/disk-fence";
+import { type DiskHost, FenceCoverage, type FencedDisk } from "@berth/storage";
+import { fencedDisk } from "./fenced-disks.ts";
 import { promisedDefinition } from "./promised-definition.ts";
 import { guestRule } from "./promised-guests.ts";
+import { hasLocks, lateWriteStoppers, type ProtectionSettings } from "./write-protection.ts";
 
 export const storageFindingCodes: ReadonlySet<string> = new Set([
   "DISK_UNSAFE_CACHE",
   "DISK_NO_FENCE",
   "DISK_FENCE_UNUSABLE",
 ]);
+
+interface Settings extends ProtectionSettings, Pick<AgentConfig, "guestDefaults" | "guestRules"> {
+  /** This host's name in the fleet, where it is known. */
+  readonly self?: string;
+}
 
 interface Fault {
   readonly index: number;
@@ -28,25 +35,23 @@ interface Fault {
  */
 export function storageFindings(
   promises: readonly EnvironmentPromise[],
-  agent: Pick<AgentConfig, "guestDefaults" | "guestRules" | "watchdog" | "diskFence">,
+  agent: Settings,
   isMember: boolean,
   host: DiskHost,
   sources: ReadonlyMap<string, string> = new Map(),
 ): readonly Diagnostic[] {
-  const unusable = isMember ? diskFenceFault(agent.diskFence) : undefined;
-  const isFenced = agent.watchdog !== "" || agent.diskFence !== "none";
+  const coverage = new FenceCoverage(agent.fencing, agent.self, host);
+  const commandFault = diskFenceFault(agent.diskFence);
+  const agentFaults = new Map(agent.fencing?.devices.map((device) => [device.name, programFault(device.agent)]));
   return promises.flatMap((promise) => {
     const { spec } = promise.resources;
     if (promise.kind !== "guest" || spec === undefined || spec.xml === "" || promise.state === "delete") return [];
     if (guestRule(promise, agent).rule.mode !== "quorum") return [];
-    const disks = promisedDefinition(promise).disks.map((disk) => ({
-      disk,
-      backend: classifyDisk(disk, host).backend,
-    }));
+    const disks = promisedDefinition(promise).disks.map((disk) => ({ disk, ...fencedDisk(disk, host) }));
     const faults = [
       unsafeCache(promise, disks),
-      isMember && !isFenced ? noFence(promise, disks) : undefined,
-      unusable === undefined ? undefined : unusableFence(promise, unusable),
+      isMember ? noFence(promise, disks, agent, coverage) : undefined,
+      isMember ? unusableFence(promise, disks, agent, { coverage, commandFault, agentFaults }) : undefined,
     ];
     return faults.flatMap((fault) => {
       if (fault === undefined) return [];
@@ -57,7 +62,7 @@ export function storageFindings(
   });
 }
 
-type Disks = readonly { readonly disk: GuestDisk; readonly backend: StorageBackend }[];
+type Disks = readonly (FencedDisk & { readonly disk: GuestDisk })[];
 
 function describe({ disk, backend }: Disks[number]): string {
   return backend.name === "unknown" ? `${disk.place} (unknown storage, assumed to be shared)` : disk.place;
@@ -73,18 +78,54 @@ function unsafeCache({ name }: GuestPromise, disks: Disks): Fault | undefined {
   return { index, finding: { severity: "error", code: "DISK_UNSAFE_CACHE", message } };
 }
 
-function noFence({ name }: GuestPromise, disks: Disks): Fault | undefined {
-  const index = disks.findIndex(({ disk, backend }) => disk.exclusive && backend.writesOutliveQemu);
+function noFence({ name }: GuestPromise, disks: Disks, agent: Settings, coverage: FenceCoverage): Fault | undefined {
+  const index = disks.findIndex(
+    (each) =>
+      each.disk.exclusive && each.backend.writesOutliveQemu && lateWriteStoppers(each, agent, coverage).length === 0,
+  );
   const found = disks[index];
   if (found === undefined) return undefined;
   const { cache } = found.disk;
   const cached = cache === undefined || cache === "writeback" ? ", especially with cache='writeback'" : "";
-  const message = `${name} writes to ${describe(found)}: if its host loses peers and storage at once, its last writes can land after a failover${cached}; set up a watchdog device or \`disk_fence\``;
+  const risk = hasLocks(found)
+    ? "locks keep a second writer out and refuse a frozen guest's late writes, but if it has to be killed"
+    : `locks on ${found.backend.name} storage may not keep a second writer out, and if its host loses peers and storage at once`;
+  const releasers = coverage.lockReleasers([found]);
+  const useless = (agent.fencing?.devices ?? []).map((device) =>
+    releasers.includes(device) ? `${device.name} only frees locks; ` : `${device.name} does not cover this disk; `,
+  );
+  const message =
+    `${name} writes to ${describe(found)}: ${risk}, its last writes can land after a failover${cached}; ` +
+    `${useless.join("")}set up a watchdog device, power fencing or \`disk_fence\``;
   return { index, finding: { severity: "warning", code: "DISK_NO_FENCE", message } };
 }
 
+interface Fences {
+  readonly coverage: FenceCoverage;
+  readonly commandFault: string | undefined;
+  readonly agentFaults: ReadonlyMap<string, string | undefined>;
+}
+
 /** Otherwise this would show only when a host is lost, and keep the guest off. */
-function unusableFence({ name }: GuestPromise, fault: string): Fault {
-  const message = `${name} cannot start here after a failover: disk_fence: ${fault}; install the command, or change the setting`;
-  return { index: 0, finding: { severity: "error", code: "DISK_FENCE_UNUSABLE", message } };
+function unusableFence({ name }: GuestPromise, disks: Disks, agent: Settings, fences: Fences): Fault | undefined {
+  const written = disks.filter(({ disk }) => disk.exclusive);
+  const [problem] = (written.length > 0 ? written : [undefined]).flatMap(
+    (disk) => fenceProblem(disk, agent, fences) ?? [],
+  );
+  if (problem === undefined) return undefined;
+  return { index: 0, finding: { severity: "error", code: "DISK_FENCE_UNUSABLE", message: `${name} ${problem}` } };
+}
+
+function fenceProblem(disk: FencedDisk | undefined, { diskFence, self }: Settings, fences: Fences): string | undefined {
+  const { coverage, commandFault, agentFaults } = fences;
+  if (commandFault !== undefined)
+    return `cannot start here after a failover: disk_fence: ${commandFault}; install the command, or change the setting`;
+  const levels = coverage.levels(disk);
+  if (levels.length === 0 || diskFenceOf(diskFence) === "command") return undefined;
+  const faults = levels.map((level) => level.flatMap(({ name }) => agentFaults.get(name) ?? [])[0]);
+  if (!faults.includes(undefined))
+    return `cannot start here after a failover: ${faults[0]}; install fence-agents, or change \`fencing\``;
+  if (self !== undefined && coverage.levels(disk, self).length === 0)
+    return `cannot fail over from this host: no fence device for its disks lists ${self}; add it to \`fencing\` on every host`;
+  return undefined;
 }

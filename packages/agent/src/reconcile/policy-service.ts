@@ -192,10 +192,11 @@ export class PolicyService implements Service {
   /** Errors for a pushed policy, but only warnings for one in force: the claims keep the second guest from starting. */
   #conflictsOf(promises: PolicyInForce["promises"]): readonly Diagnostic[] {
     if (this.#conflicts?.promises !== promises) {
+      const { agent, home } = this.#deps;
       const host = diskHost(this.#pools.resolver);
       const findings = [
         ...identityFindings(promises, host),
-        ...storageFindings(promises, this.#deps.agent, true, host),
+        ...storageFindings(promises, { ...agent, ...(home.hypervisor && { self: home.self }) }, true, host),
       ];
       this.#conflicts = { promises, findings: findings.map((finding) => ({ ...finding, severity: "warning" })) };
     }

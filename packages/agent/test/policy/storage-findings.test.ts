@@ -1,7 +1,11 @@
 import { defaultAgentConfig } from "@berth/runtime/config/agent-config";
+import { parseConfigFile } from "@berth/runtime/config/config-file";
+import { FenceCoverage } from "@berth/storage";
 import { describe, expect, test } from "vitest";
 import { fakeHost } from "../../../../test/support/fake-disk-host.ts";
+import { fencedDisks } from "../../src/policy/fenced-disks.ts";
 import { storageFindings } from "../../src/policy/storage-findings.ts";
+import { describeProtection } from "../../src/policy/write-protection.ts";
 import { guestPromise } from "../guest-promise.ts";
 
 const host = {
@@ -55,5 +59,65 @@ describe("what storage cannot give", () => {
   test("does not matter to a host without a fleet, but for the cache", () => {
     expect(codes(file("/nfs3/d"), { isMember: false })).toEqual([]);
     expect(codes(file("/nfs3/d"), { isMember: false, cache: "unsafe" })).toEqual(["error DISK_UNSAFE_CACHE"]);
+  });
+});
+
+describe("fence devices", () => {
+  const units: Record<string, string> = { "/dev/lun1": "sdc", "/dev/lun2": "sdd" };
+  const sanHost = {
+    ...host,
+    blockDevice: (path: string) => ({ id: path, layers: [`/host3/session1/target/block/${units[path]}`] }),
+  };
+  const devices = {
+    bmc: "bmc: { agent: /bin/true, hosts: { h1: {} } }",
+    scsi: "scsi: { agent: /bin/true, cuts: san, parameters: { devices: /dev/lun1 }, hosts: { h1: {} } }",
+    nfs: "nfs: { agent: /bin/true, cuts: nfs-locks, hosts: { h1: {} } }",
+  };
+
+  function check(disk: string, listed: string, self = "h1") {
+    const parsed = parseConfigFile("c.yaml", `fencing: { devices: { ${listed} } }`);
+    const agent = { ...defaultAgentConfig(), ...(parsed.ok && { fencing: parsed.agent.fencing }), self };
+    const xml = `<domain><devices><disk ${disk}</disk></devices></domain>`;
+    const promise = guestPromise("db1", { resources: { spec: { xml, position: { file: "p", line: 1, column: 1 } } } });
+    const coverage = new FenceCoverage(agent.fencing, self, sanHost);
+    return {
+      findings: storageFindings([promise], agent, true, sanHost).map(({ code, message }) => `${code} ${message}`),
+      explained: describeProtection(fencedDisks(promise, undefined, sanHost), agent, coverage),
+    };
+  }
+
+  test.each([
+    ["bmc", file("/nfs3/d")],
+    ["bmc", file("/nfs4/d")],
+    ["bmc", device("/dev/lun2")],
+    ["scsi", device("/dev/lun1")],
+    ["scsi", file("/gfs/d")],
+  ] as const)("%s protects %s", (name, disk) => {
+    expect(check(disk, devices[name])).toEqual({
+      findings: [],
+      explained: [expect.stringContaining(`late writes are stopped by the fence device ${name}`)],
+    });
+  });
+
+  test.each([
+    ["nfs", file("/nfs3/d"), "locks on nfs3 storage may not keep .* nfs does not cover this disk"],
+    ["nfs", device("/dev/lun1"), "nfs does not cover this disk"],
+    ["nfs", file("/nfs4/d"), "if it has to be killed, .* nfs only frees locks"],
+    ["scsi", file("/nfs4/d"), "scsi does not cover this disk"],
+    ["scsi", device("/dev/lun2"), "scsi does not cover this disk"],
+  ] as const)("%s does not stop late writes to %s", (name, disk, why) => {
+    expect(check(disk, devices[name])).toEqual({
+      findings: [expect.stringMatching(`^DISK_NO_FENCE .*${why}`)],
+      explained: [expect.stringContaining("nothing stops late writes")],
+    });
+  });
+
+  test("are an error if none lists this host, or their agent is missing", () => {
+    expect(check(file("/nfs3/d"), devices.bmc, "h2").findings).toEqual([
+      expect.stringMatching(/^DISK_FENCE_UNUSABLE db1 cannot fail over from this host: .* lists h2/),
+    ]);
+    expect(check(file("/nfs3/d"), "bmc: { agent: fence_absent, hosts: { h1: {} } }").findings).toEqual([
+      expect.stringMatching(/^DISK_FENCE_UNUSABLE .*fence_absent does not exist/),
+    ]);
   });
 });

@@ -14,7 +14,10 @@ export function diskFenceOf(setting: string): PromisedGuest["diskFence"] {
 /** Why the command cannot be run on this host; undefined where it can, and where there is none. */
 export function diskFenceFault(setting: string): string | undefined {
   if (diskFenceOf(setting) !== "command") return undefined;
-  const [file = ""] = setting.split(" ");
+  return programFault(setting.split(" ")[0] ?? "");
+}
+
+export function programFault(file: string): string | undefined {
   try {
     if (!statSync(file).isFile()) return `${file} is not a file`;
     accessSync(file, constants.X_OK);

@@ -13,13 +13,13 @@ export interface FencedDisk extends Pick<ClassifiedDisk, "backend" | "location">
 export type FenceLevel = readonly FenceDevice[];
 
 export class FenceCoverage {
-  readonly #config: FencingConfig;
+  readonly #config: Pick<FencingConfig, "devices" | "levels">;
   readonly #self: HostId | undefined;
   readonly #probe: Pick<StorageProbe, "blockDevice">;
 
   /** @param self selects the parameters that name this host's block devices; any host's if undefined */
-  constructor(config: FencingConfig, self: HostId | undefined, probe: Pick<StorageProbe, "blockDevice">) {
-    this.#config = config;
+  constructor(config: FencingConfig | undefined, self: HostId | undefined, probe: Pick<StorageProbe, "blockDevice">) {
+    this.#config = config ?? { devices: [], levels: [] };
     this.#self = self;
     this.#probe = probe;
   }

@@ -21,11 +21,13 @@ export function explainProtection(question: Question): ExplainStep[] {
   ];
 }
 
-/** What its storage cannot give after a takeover. It keeps the guest from nothing. */
-function storageSteps({ snapshot, guest }: Question): ExplainStep[] {
+/** What protects its disks in a failover, and what does not. Neither keeps the guest from running. */
+function storageSteps({ snapshot, guest, known }: Question): ExplainStep[] {
   const about = snapshot.policy.diagnostics.filter(({ code }) => storageFindingCodes.has(code));
   const own = about.filter(({ message }) => message.startsWith(`${guest} `));
-  return own.map(({ message }) => ({ check: "storage", verdict: "yes", text: message }));
+  const isGossip = known?.said.some(({ advert }) => advert.mode === "gossip") === true;
+  const texts = [...((!isGossip && snapshot.protectionOf?.(guest)) || []), ...own.map(({ message }) => message)];
+  return texts.map((text) => ({ check: "storage", verdict: "yes", text }));
 }
 
 function claimStep({ known, on, heard }: Question): ExplainStep {

@@ -1,0 +1,49 @@
+/** What stops a failed host's writes to a guest's disks, with the means that this host's configuration has. */
+import type { AgentConfig } from "@berth/runtime/config/agent-config";
+import type { FenceCoverage, FencedDisk } from "@berth/storage";
+
+export type ProtectionSettings = Pick<AgentConfig, "watchdog" | "diskFence" | "fencing">;
+
+/** Berth cannot know what `disk_fence` does, and takes it to cover all storage. @param disk undefined if it is not known */
+export function lateWriteStoppers(
+  disk: FencedDisk | undefined,
+  { watchdog, diskFence }: ProtectionSettings,
+  coverage: FenceCoverage,
+): readonly string[] {
+  const devices = new Set(coverage.levels(disk).flat());
+  return [
+    ...(watchdog === "" ? [] : ["the watchdog device"]),
+    ...[...devices].map(({ name }) => `the fence device ${name}`),
+    ...(diskFence === "none" ? [] : ["disk_fence"]),
+  ];
+}
+
+export function hasLocks({ backend, location }: FencedDisk): boolean {
+  return backend.locksReachPeers && location.file?.mount.localLocks === undefined;
+}
+
+/** One sentence for each kind of shared storage that the guest writes to. */
+export function describeProtection(
+  disks: readonly FencedDisk[],
+  settings: ProtectionSettings,
+  coverage: FenceCoverage,
+): readonly string[] {
+  const sentences = disks
+    .filter(({ backend }) => backend.shared)
+    .map((disk) => {
+      const { name, writesOutliveQemu } = disk.backend;
+      const locks = hasLocks(disk)
+        ? `locks keep a second writer out until ${lockEnd(disk, coverage)}`
+        : "only the claim keeps a second writer out";
+      const stoppers = lateWriteStoppers(disk, settings, coverage);
+      const late =
+        stoppers.length === 0 ? "nothing stops late writes" : `late writes are stopped by ${stoppers.join(", ")}`;
+      return `on ${name} storage, ${locks}; ${writesOutliveQemu ? late : "writes end with QEMU's connections"}`;
+    });
+  return [...new Set(sentences)];
+}
+
+function lockEnd(disk: FencedDisk, coverage: FenceCoverage): string {
+  const releasers = coverage.lockReleasers([disk]).map(({ name }) => name);
+  return releasers.length === 0 ? "the server's lease ends" : `the fence device ${releasers.join(" or ")} frees them`;
+}
