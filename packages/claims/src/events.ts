@@ -130,6 +130,8 @@ export type HostEvent =
       readonly guest: GuestId;
       readonly version: StateVersion;
       readonly blocksResume?: boolean;
+      /** No other host has a current replica of one of its disks. */
+      readonly hasSoleReplica?: boolean;
     }
   /** All guests that `host`, which may be this one, cannot start; replaces the list before. */
   | {

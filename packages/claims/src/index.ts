@@ -25,6 +25,7 @@ export * from "./profile.ts";
 export { isVoterCountAllowed, majority, recommendedVoters } from "./quorum.ts";
 export type * from "./ready.ts";
 export * from "./records.ts";
+export * from "./replicas.ts";
 export * from "./state-version.ts";
 export * from "./time.ts";
 export type * from "./words.ts";

@@ -6,6 +6,7 @@
  * {@link productionRules}: the entry that takes others (`@berth/claims/testing`) is not imported by any product package.
  */
 
+import { replicaRules } from "./replica-rules.ts";
 import { ballotFloor, compareBallots } from "./ballot.ts";
 import { runName } from "./claimant/unfenced.ts";
 import type { DeadManObservation, FrozenState } from "./dead-man/boundary.ts";
@@ -177,6 +178,8 @@ export const productionRules = Object.freeze({
   drainLimit: (allowed: DrainLimit): DrainLimit => allowed,
   /** Having just started, a host takes no silence for absence: in gossip mode it listens for `freshMs` to members that it has not heard. */
   listensAtStartMs: (freshMs: number): number => freshMs,
+
+  replicas: replicaRules,
 
   // Guests on this host: protocol, steps 8, 10 and 12.
 

@@ -1,4 +1,4 @@
-import type { GuestId, StateVersion } from "@berth/claims";
+import type { GuestId, RecordedReplicas, StateVersion } from "@berth/claims";
 
 /** What recognises a disk on any host; see `DiskFingerprint` in `@berth/storage`. */
 interface Fingerprint {
@@ -39,4 +39,6 @@ export interface StateRecord extends StateVersion {
   readonly policy?: { readonly stated: string; readonly applied?: string };
   readonly disks: readonly RecordedDisk[];
   readonly firmware: readonly RecordedFirmware[];
+  /** Only where a disk has a replica on each of two hosts. */
+  readonly replicas?: readonly RecordedReplicas[];
 }

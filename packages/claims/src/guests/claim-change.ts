@@ -15,6 +15,7 @@ export function become(parts: GuestParts, g: GuestState, claim: Claim): void {
   g.claim = claim;
   if (claim.is !== "owned") {
     g.isVersionPending = false;
+    g.hasSoleReplica = false;
     g.departure = undefined;
     g.drainWaits = undefined;
     g.heir = undefined;

@@ -24,6 +24,7 @@ export function onRecorded(parts: GuestParts, event: Extract<HostEvent, { kind: 
   const g = parts.all.get(event.guest);
   const claim = g && ownedClaim(g);
   if (g === undefined || claim?.by !== "quorum") return;
+  g.hasSoleReplica = event.hasSoleReplica === true;
   const before = claimedVersion(g);
   if (before !== undefined && compareStateVersions(event.version, before) <= 0) return;
   const runId = withStateVersion(claim.runId, event.version);

@@ -39,6 +39,8 @@ export interface GuestState {
   nextRefreshMs: number;
   /** The claim names a state version that no majority is known to have yet. */
   isVersionPending: boolean;
+  /** By the last record made under this claim. */
+  hasSoleReplica: boolean;
   /** When the registers were last asked about an owner that does not confirm its claim (boot-time). */
   doubtedMs: number;
   /** When the voters were last asked for a claim because its owner was not heard of any more (boot-time). */
@@ -126,6 +128,7 @@ export function newGuestState(guest: GuestId): GuestState {
     nextTryMs: 0,
     nextRefreshMs: 0,
     isVersionPending: false,
+    hasSoleReplica: false,
     doubtedMs: 0,
     silenceAskedMs: 0,
     act: undefined,

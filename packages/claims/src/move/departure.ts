@@ -17,6 +17,7 @@ const againMs = 1_000;
 /** After a failed move the next waits this long, and twice as long after each further one. */
 const failedPauseMs = 2_000;
 const failedPauseMostMs = 60_000;
+const soleReplica = "the other replica of its disk is out of date";
 
 /**
  * Looks after a move that is under way; false when none is. It is called off before the lease ends: a hypervisor resumes a guest whose move fails,
@@ -27,13 +28,15 @@ export function watchMove(parts: GuestParts, g: GuestState, isWanted: boolean, n
   if (act?.kind !== "move" || departure === undefined) return false;
   say(g, "moving", `migrating to ${act.to}: ${act.why}`);
   const spareMs = spareLeaseMs(parts, now);
-  if (isWanted && ownedClaim(g)?.by === "quorum" && parts.rules.goesOnMoving(spareMs)) {
+  const isReplicated = parts.rules.replicas.migrates(g.hasSoleReplica);
+  if (isWanted && isReplicated && ownedClaim(g)?.by === "quorum" && parts.rules.goesOnMoving(spareMs)) {
     if (spareMs > 0) parts.wakeGuest(g, now.bootMs + spareMs);
     return true;
   }
   if (departure.cancelledMs === undefined || now.bootMs >= departure.cancelledMs + againMs) {
     departure.cancelledMs = now.bootMs;
-    const why = spareMs > 0 ? "the migration is no longer needed" : "this host's lease is about to expire";
+    const unwanted = isReplicated ? "the migration is no longer needed" : soleReplica;
+    const why = spareMs > 0 ? unwanted : "this host's lease is about to expire";
     parts.outbox.act({ kind: "cancel-move", guest: g.guest, why });
   }
   parts.wakeGuest(g, departure.cancelledMs + againMs);
@@ -63,6 +66,8 @@ export function depart(parts: GuestParts, g: GuestState, to: HostId, why: string
   if (g.observed?.state !== "running" && !restsHere) return false;
   const { moving } = parts.here;
   g.departure ??= {};
+  if (!parts.rules.replicas.migrates(g.hasSoleReplica) && now.bootMs >= (g.departure.failed?.againMs ?? 0))
+    noteFailure(parts, g, to, soleReplica, now);
   const { failed } = g.departure;
   const isTurn = moving.size < movesMost && !moving.has(to) && now.bootMs >= (failed?.againMs ?? 0);
   if (!isTurn || spareLeaseMs(parts, now) <= 0 || !isFree(parts, g, now)) {
@@ -109,7 +114,8 @@ export function onMoveDone(
   departure.cancelledMs = undefined;
   // The hypervisor paused it for the last round, and may have left it so.
   g.runs.suspendedMs = now.bootMs;
-  if (ticket !== undefined && parts.rules.vouchesForCopy(outcome)) {
+  const isReplicated = parts.rules.replicas.migrates(g.hasSoleReplica);
+  if (ticket !== undefined && parts.rules.vouchesForCopy(outcome) && isReplicated) {
     // Without a look or a lease: the guest stands still meanwhile, and `done` says that it never executes here again.
     giveUp(parts, g, { next: act.to, word: ticket }, now);
     g.observed = undefined;
@@ -123,9 +129,15 @@ export function onMoveDone(
     parts.outbox.note({ level: "info", code: "MOVE_BOOTS", guest: g.guest, text });
     return;
   }
+  noteFailure(parts, g, act.to, isReplicated ? reason : soleReplica, now);
+}
+
+function noteFailure(parts: GuestParts, g: GuestState, to: HostId, reason: string, now: Now): void {
+  const { departure } = g;
+  if (departure === undefined) return;
   g.heir = undefined;
   const count = departure.failed?.count ?? 0;
   const pauseMs = Math.min(failedPauseMostMs, failedPauseMs * 2 ** count);
   departure.failed = { count: count + 1, why: reason, againMs: now.bootMs + pauseMs };
-  refuseMove(parts, g, `its migration to ${act.to} failed: ${reason}`);
+  refuseMove(parts, g, `its migration to ${to} failed: ${reason}`);
 }

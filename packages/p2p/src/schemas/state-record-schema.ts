@@ -25,6 +25,14 @@ const firmware = z.strictObject({
   files: z.record(z.string().regex(/^[^./][^/]{0,254}$/), long).exactOptional(),
 });
 
+const replicas = z.strictObject({
+  resource: z.string().max(256),
+  config: counter,
+  only: id.exactOptional(),
+  stale: id.exactOptional(),
+  isUnverified: z.literal(true).exactOptional(),
+});
+
 export const stateRecordSchema: z.ZodType<StateRecord> = z.strictObject({
   ...stateVersionShape,
   guest: guestId,
@@ -33,4 +41,5 @@ export const stateRecordSchema: z.ZodType<StateRecord> = z.strictObject({
   policy: z.strictObject({ stated: long, applied: long.exactOptional() }).exactOptional(),
   disks: z.array(disk).max(count),
   firmware: z.array(firmware).max(8),
+  replicas: z.array(replicas).max(count).exactOptional(),
 });

@@ -1,0 +1,181 @@
+/**
+ * Which replica of a mirrored disk is current (protocol, step 19). The answer is part of the guest's state record, so a majority has it
+ * once it has the record's version. The agent and the simulator gather the facts, and both decide here.
+ */
+import type { GuestView } from "./host.ts";
+import { productionRules, type Rules } from "./rules.ts";
+import { compareStateVersions, isRecordCurrent, type StateVersion, versionHost } from "./state-version.ts";
+import type { Configuration, HostId } from "./words.ts";
+
+/** One pair of replicas in a state record. Without `only` and `stale`, both are current. */
+export interface RecordedReplicas {
+  readonly resource: string;
+  /** The number of the voter set under which this was found. */
+  readonly config: number;
+  /** The guest may have written without the other replica. */
+  readonly only?: HostId;
+  /** This host's disk failed, and the guest wrote to the other replica alone. */
+  readonly stale?: HostId;
+  /** No majority vouches for it: a later mark may have been lost. */
+  readonly isUnverified?: true;
+}
+
+/** What the storage reports on this host. A secondary may not have noticed yet that its link is down. */
+export interface ObservedReplicas {
+  readonly isPrimary: boolean;
+  readonly isUpToDate: boolean;
+  readonly isPeerInSync: boolean;
+}
+
+export interface ReplicaContext {
+  readonly self: HostId;
+  readonly config: Pick<Configuration, "number" | "reset">;
+  readonly hasLease: boolean;
+  readonly view: Pick<GuestView, "owned" | "claim" | "record"> | undefined;
+  /** The newest state record on this host. */
+  readonly held: (StateVersion & { readonly replicas?: readonly RecordedReplicas[] }) | undefined;
+}
+
+/** Why this host may count its replica as current although the record does not. */
+export interface ReplicaGrounds {
+  /** The guest has a process here that this claim started, adopted or received. */
+  readonly isRunning: boolean;
+  /** The start under way has found both replicas in sync after its promotion, or may use other data. */
+  readonly isCleared: boolean;
+}
+
+/** The decisions about one guest's replicas, at one moment. */
+export class Replicas {
+  readonly #context: ReplicaContext;
+  readonly #rules: Rules["replicas"];
+
+  constructor(context: ReplicaContext, rules: Rules["replicas"] = productionRules.replicas) {
+    this.#context = context;
+    this.#rules = rules;
+  }
+
+  /** What the record says, as far as it can be relied on. This is also what the next record takes over. */
+  get recorded(): readonly RecordedReplicas[] {
+    return (this.#context.held?.replicas ?? []).map((pair) =>
+      this.#isVerified(pair) ? pair : { ...pair, isUnverified: true },
+    );
+  }
+
+  /** Why the guest may not start on this host's replica. A pair that looks in sync is checked again by {@link promoted}. */
+  startObstacle(resource: string, observed: ObservedReplicas | undefined): string | undefined {
+    const pair = this.#pair(resource);
+    if (this.#rules.mayStart(this.#isCurrent(pair))) return undefined;
+    const isKnown = pair !== undefined && pair.isUnverified !== true;
+    // A promotion needs the peer's consent, which proves the link. A replica that is primary already needs none.
+    if (isInSync(observed) && !(isKnown && observed?.isPrimary === true)) return undefined;
+    return this.obstacle(resource);
+  }
+
+  /** Why the record does not count this host's replica as current; undefined if it does. */
+  obstacle(resource: string): string | undefined {
+    const { self } = this.#context;
+    const pair = this.#pair(resource);
+    if (this.#rules.mayStart(this.#isCurrent(pair))) return undefined;
+    if (pair !== undefined && pair.isUnverified !== true)
+      return `its replica on ${self} is out of date; the data is on ${pair.only ?? `the other host of ${resource}`}`;
+    const last = pair?.only === undefined || pair.only === self ? "" : `; the data was last known on ${pair.only}`;
+    return `its replica on ${self} may be out of date: ${resource} is not in sync with its peer, and no quorum has recorded which replica is current${last}`;
+  }
+
+  /** Whether a start that passed {@link startObstacle} has shown, by its promotion, that this replica is current. */
+  promoted(observed: ObservedReplicas): boolean {
+    return observed.isPrimary && isInSync(observed);
+  }
+
+  /** Whether this host may say which replica is current. */
+  get mayRecord(): boolean {
+    const { view, hasLease } = this.#context;
+    return this.#rules.mayRecord(view?.owned === true && hasLease);
+  }
+
+  /** What to record for an observation that was made in the guest's queue. Undefined where the record stands as it is. */
+  observe(resource: string, observed: ObservedReplicas, grounds: ReplicaGrounds): RecordedReplicas | undefined {
+    if (!this.mayRecord || !this.#hasData(resource, grounds)) return undefined;
+    const { self, config } = this.#context;
+    const both = { resource, config: config.number };
+    if (observed.isUpToDate && this.#rules.clears(observed.isPeerInSync)) return both;
+    if (!observed.isPrimary || !this.#rules.marksObserved()) return undefined;
+    if (observed.isUpToDate) return { ...both, only: self };
+    // The other replica cannot have become current through a disk that has failed.
+    return this.#pair(resource)?.only === self ? undefined : { ...both, stale: self };
+  }
+
+  /** What to record before the guest writes without the peer. Undefined if this host may not. */
+  mark(resource: string, grounds: ReplicaGrounds): RecordedReplicas | undefined {
+    const { self, config } = this.#context;
+    if (!this.mayRecord || !this.#hasData(resource, grounds)) return undefined;
+    return { resource, config: config.number, only: self };
+  }
+
+  /** The record names this host alone, under its present claim. */
+  isMarked(resource: string): boolean {
+    const { self, held, view } = this.#context;
+    const pair = this.#pair(resource);
+    if (held === undefined || pair?.only !== self || pair.isUnverified === true) return false;
+    return this.#rules.isOwnMark(held.host === versionHost(self) && held.epoch >= (view?.claim?.epoch ?? 0));
+  }
+
+  /** Whether writes may continue without the peer. */
+  isConfirmed(resource: string): boolean {
+    const { held, view } = this.#context;
+    const isChosen = view?.record?.isPending === false && isRecordCurrent(view.record.version, held);
+    return this.isMarked(resource) && this.#rules.answersHandler(isChosen);
+  }
+
+  /** Whether this host's replica may be overwritten by its peer's where the two have diverged. */
+  mayDiscard(resource: string): boolean {
+    const { self, held, view } = this.#context;
+    const pair = this.#pair(resource);
+    const claim = view?.claim;
+    if (held === undefined || pair === undefined || claim === undefined) return false;
+    // A later owner may have made a record that this host lacks, or has lost with its state disk. A release counts one epoch.
+    const isLatest = claim.epoch <= held.epoch + (claim.owner === null ? 1 : 0);
+    return this.#rules.discards(pair.isUnverified !== true && excludes(pair, self), isLatest);
+  }
+
+  #pair(resource: string): RecordedReplicas | undefined {
+    return this.recorded.find((pair) => pair.resource === resource);
+  }
+
+  #isCurrent(pair: RecordedReplicas | undefined): boolean {
+    return pair !== undefined && pair.isUnverified !== true && !excludes(pair, this.#context.self);
+  }
+
+  #hasData(resource: string, { isRunning, isCleared }: ReplicaGrounds): boolean {
+    const pair = this.#pair(resource);
+    const isElsewhere = pair?.only !== undefined && pair.isUnverified !== true && pair.only !== this.#context.self;
+    return this.#rules.mayStart(this.#isCurrent(pair)) || isCleared || (isRunning && !isElsewhere);
+  }
+
+  #isVerified(pair: RecordedReplicas): boolean {
+    const { self, config, view, held } = this.#context;
+    // A configuration tells only whether it came from a reset itself, so any earlier one may have.
+    const mayBeReset = pair.config < config.number - (config.reset === undefined ? 1 : 0);
+    if (!this.#rules.survivesReset(mayBeReset)) return false;
+    if (view?.owned !== true || held === undefined) return true;
+    const claimed = view.record?.version;
+    if (claimed === undefined) return this.#rules.trustsWithoutVersion();
+    const order = compareStateVersions(held, claimed);
+    // A former owner's last mark that no majority got: it acknowledged nothing under it.
+    const isAbandoned = order > 0 && held.host !== versionHost(self) && excludes(pair, self);
+    return order >= 0 && !isAbandoned;
+  }
+}
+
+/** Whether a guest with these replicas must stay where it is. */
+export function hasSoleReplica(replicas: readonly RecordedReplicas[] | undefined): boolean {
+  return replicas?.some(({ only, isUnverified }) => only !== undefined && isUnverified !== true) === true;
+}
+
+function excludes({ only, stale }: RecordedReplicas, host: HostId): boolean {
+  return stale === host || (only !== undefined && only !== host);
+}
+
+function isInSync(observed: ObservedReplicas | undefined): boolean {
+  return observed?.isUpToDate === true && observed.isPeerInSync;
+}
