@@ -85,6 +85,8 @@ export interface GuestView {
   readonly record?: { readonly version: StateVersion; readonly isPending: boolean };
   /** No record was made under this claim yet, and no start is under way that would make one: a paused copy is to be recorded as just started. */
   readonly needsRecord?: true;
+  /** A copy from before this claim is here, and is about to be destroyed. */
+  readonly hasStaleCopy?: true;
   /** The claim as far as this host knows. */
   readonly claim?: ClaimValue;
   /** Of an owned guest with `acquiresDisks`, until it has started: hosts that lost it without stopping it. */

@@ -61,6 +61,19 @@ export class Replicas {
     );
   }
 
+  /** The replicas of the record that has these findings; undefined if the record held says the same under this claim. */
+  amended(
+    found: readonly RecordedReplicas[],
+    isRetained = (_resource: string) => true,
+  ): RecordedReplicas[] | undefined {
+    const kept = this.recorded.filter(({ resource }) => isRetained(resource));
+    if (!this.mayRecord || (found.length === 0 && kept.length === this.recorded.length)) return undefined;
+    const next = [...new Map([...kept, ...found].map((pair) => [pair.resource, pair])).values()];
+    const isSame = JSON.stringify(next.map(fieldsOf)) === JSON.stringify(this.recorded.map(fieldsOf));
+    const { view, held } = this.#context;
+    return isSame && this.#isOwnRecord() && isRecordCurrent(view?.record?.version, held) ? undefined : next;
+  }
+
   /** Why the guest may not start on this host's replica. A pair that looks in sync is checked again by {@link promoted}. */
   startObstacle(resource: string, observed: ObservedReplicas | undefined): string | undefined {
     const pair = this.#pair(resource);
@@ -89,8 +102,9 @@ export class Replicas {
 
   /** Whether this host may say which replica is current. */
   get mayRecord(): boolean {
-    const { view, hasLease } = this.#context;
-    return this.#rules.mayRecord(view?.owned === true && hasLease);
+    const { self, view, hasLease } = this.#context;
+    // A fenced owner may have heard of its successor's claim.
+    return this.#rules.mayRecord(view?.owned === true && view.claim?.owner === self && hasLease);
   }
 
   /** What to record for an observation that was made in the guest's queue. Undefined where the record stands as it is. */
@@ -114,10 +128,8 @@ export class Replicas {
 
   /** The record names this host alone, under its present claim. */
   isMarked(resource: string): boolean {
-    const { self, held, view } = this.#context;
     const pair = this.#pair(resource);
-    if (held === undefined || pair?.only !== self || pair.isUnverified === true) return false;
-    return this.#rules.isOwnMark(held.host === versionHost(self) && held.epoch >= (view?.claim?.epoch ?? 0));
+    return pair?.only === this.#context.self && pair.isUnverified !== true && this.#isOwnRecord();
   }
 
   /** Whether writes may continue without the peer. */
@@ -136,6 +148,11 @@ export class Replicas {
     // A later owner may have made a record that this host lacks, or has lost with its state disk. A release counts one epoch.
     const isLatest = claim.epoch <= held.epoch + (claim.owner === null ? 1 : 0);
     return this.#rules.discards(pair.isUnverified !== true && excludes(pair, self), isLatest);
+  }
+
+  #isOwnRecord(): boolean {
+    const { self, held, view } = this.#context;
+    return this.#rules.isOwnMark(held?.host === versionHost(self) && held.epoch >= (view?.claim?.epoch ?? 0));
   }
 
   #pair(resource: string): RecordedReplicas | undefined {
@@ -170,6 +187,10 @@ export class Replicas {
 /** Whether a guest with these replicas must stay where it is. */
 export function hasSoleReplica(replicas: readonly RecordedReplicas[] | undefined): boolean {
   return replicas?.some(({ only, isUnverified }) => only !== undefined && isUnverified !== true) === true;
+}
+
+function fieldsOf({ resource, config, only, stale, isUnverified }: RecordedReplicas) {
+  return [resource, config, only, stale, isUnverified];
 }
 
 function excludes({ only, stale }: RecordedReplicas, host: HostId): boolean {

@@ -6,7 +6,6 @@
  * {@link productionRules}: the entry that takes others (`@berth/claims/testing`) is not imported by any product package.
  */
 
-import { replicaRules } from "./replica-rules.ts";
 import { ballotFloor, compareBallots } from "./ballot.ts";
 import { runName } from "./claimant/unfenced.ts";
 import type { DeadManObservation, FrozenState } from "./dead-man/boundary.ts";
@@ -18,6 +17,7 @@ import { claimLeaseMs, grantMs } from "./profile.ts";
 import { isQuorum } from "./quorum.ts";
 import type { DeadManFeed, FeedGuest } from "./ready.ts";
 import type { DurableRecord } from "./records.ts";
+import { replicaRules } from "./replica-rules.ts";
 import type { StateVersion } from "./state-version.ts";
 import { bothPassed, type Deadline, eitherPassed, type Now } from "./time.ts";
 import type { Ballot, ClaimValue, Configuration, HostId, KnownHost, Profile, Register, VoterId } from "./words.ts";

@@ -30,6 +30,7 @@ export function guestView(parts: GuestParts, g: GuestState): GuestView {
     owned: claim.is === "owned",
     ...(version && { record: { version, isPending: g.isVersionPending } }),
     ...(needsRecord(g) && { needsRecord: true as const }),
+    ...(claim.is === "owned" && claim.claim.staleCopy === true && { hasStaleCopy: true as const }),
     ...expected,
     ...(former.length > 0 && { formerOwners: former }),
     ...(g.drainWaits !== undefined && { drainWaits: g.drainWaits }),

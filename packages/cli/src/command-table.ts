@@ -216,6 +216,11 @@ export const commandTable: readonly CommandEntry[] = [
     load: () => import("./commands/hook.ts"),
   },
   {
+    name: "mark-replica",
+    summary: "record that only this host's replica is current, for DRBD's handler",
+    load: () => import("./commands/mark-replica.ts"),
+  },
+  {
     name: "completion",
     summary: "print the shell completion script",
     load: () => import("./commands/completion.ts"),

@@ -152,6 +152,12 @@ export const routes: readonly Route[] = [
     z.strictObject({ guest: name, operation: z.string().min(1).max(64), xml: z.string().max(hookXmlMax).optional() }),
     ({ agent }, { guest, operation, xml }) => agent.hook(guest, operation, xml),
   ),
+  post(
+    "/v1/fence-peer",
+    "DRBD's handler asks whether a resource may continue without its peer: `recorded`, `pending` or `refused`",
+    z.strictObject({ resource: z.string().min(1).max(256) }),
+    ({ agent }, { resource }) => agent.fencePeer?.(resource) ?? { kind: "refused", why: "this host runs no guests" },
+  ),
 ];
 
 type View = (snapshot: AgentSnapshot, context: RouteContext) => ReturnType<Route["handle"]>;

@@ -49,6 +49,9 @@ import { StateRecordStore } from "../records/state-record-store.ts";
 import { StateRecorder } from "../records/state-recorder.ts";
 import { RolloutKeeper } from "../rollout/rollout-keeper.ts";
 import { DiskAccess } from "../storage/disk-access.ts";
+import { ReplicaKeeper } from "../storage/replica-keeper.ts";
+import { ReplicaReader } from "../storage/replica-reader.ts";
+import { ReplicaRejoin } from "../storage/replica-rejoin.ts";
 import { storageHostOf } from "../storage/storage-host.ts";
 import type { RecordStore } from "../store/record-store.ts";
 import { ServiceGroup } from "./service-group.ts";
@@ -83,6 +86,8 @@ export function createServices(resources: Resources, source: SnapshotSource) {
     services.readiness,
     services.fencing,
     services.leaseChannel,
+    services.replicas,
+    new ReplicaRejoin(services),
     new FormerGuests(services),
     lag,
     health,
@@ -133,7 +138,9 @@ function withGuests(base: ReturnType<typeof withFleet>) {
   const fencing = new DiskFencing({ ...base, recordedXml: (guest) => records.get(guest)?.xml });
   const diskAccess = new DiskAccess({ ...base, records, storageHost, fencing });
   const stateful = { ...base, ownStarts, hypervisors, records, recordExchange, storageHost, fencing, diskAccess };
-  const deps = { ...stateful, recorder: new StateRecorder(stateful), startCheck: new StartCheck(stateful) };
+  const recording = { ...stateful, recorder: new StateRecorder(stateful), startCheck: new StartCheck(stateful) };
+  const replicaReader = ReplicaReader.of(storageHost, base.policy);
+  const deps = { ...recording, replicaReader, replicas: new ReplicaKeeper({ ...recording, replicaReader }) };
   const managed = new ManagedPass(deps);
   const passes = new FleetPass({ ...deps, managed });
   const policyService = new PolicyService({ ...deps, managed });
@@ -195,6 +202,8 @@ function subscribe(services: ReturnType<typeof withStatus> & { readonly operatio
     services.recordExchange.request();
   });
   events.on("promised-guests-changed", () => readiness.onGuestsChanged());
+  events.on("policy-changed", () => services.replicas.onPolicyChanged());
+  events.on("record-changed", (guest) => services.replicas.onRecordChanged(guest));
   events.on("policy-changed", () => readiness.request());
   events.on("hypervisors-changed", () => readiness.request(undefined, 0));
   events.on("record-changed", (guest) => readiness.request([guest]));

@@ -8,12 +8,14 @@ import type { HostContext } from "../host/host-context.ts";
 import type { Moves } from "../move/moves.ts";
 import { disksOf, type StartCheck } from "../records/start-check.ts";
 import type { AcquireDisks, DiskAccess } from "../storage/disk-access.ts";
+import type { ReplicaKeeper } from "../storage/replica-keeper.ts";
 import { identityConflict, startIdentity } from "./hook-identity.ts";
 import { hookVerdict } from "./hook-verdict.ts";
 
 interface HookKnowledge extends Pick<HostContext, "home" | "policy" | "ownership"> {
   readonly startCheck: StartCheck;
   readonly diskAccess: Pick<DiskAccess, "use">;
+  readonly replicas: Pick<ReplicaKeeper, "admit">;
   readonly ownStarts: Pick<OwnStarts, "has">;
   readonly moves: Pick<Moves, "arrivals" | "doubtsDisks">;
   /** By the policy of the agent's previous run. */
@@ -37,7 +39,14 @@ export async function judgeHook(
   const owner = ownership.guest(guest)?.claim?.owner ?? home.self;
   const isByHand = verdict.kind === "allowed" && ownership.owns(guest) && !knowledge.ownStarts.has(guest);
   if (isByHand && (operation === "prepare" || operation === "restore"))
-    return diskAccess.use(guest, "start", (acquire) => judgeData(knowledge, guest, xml, inTime(acquire)));
+    return diskAccess.use(guest, "start", (acquire) =>
+      judgeData(
+        knowledge,
+        guest,
+        xml,
+        inTime((starting) => knowledge.replicas.admit(guest, starting, acquire)),
+      ),
+    );
   if (operation !== "migrate" || verdict.kind === "allowed" || owner === home.self) return verdict;
   try {
     await arrivals.byHand(guest, owner, () => diskAccess.use(guest, "migration", (acquire) => inTime(acquire)(xml)));

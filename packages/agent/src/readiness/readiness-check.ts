@@ -9,6 +9,7 @@ import { type DiskHost, diskHost, isRemoteMount, locatePath } from "@berth/stora
 import type { HostHypervisors } from "../guests/host-hypervisors.ts";
 import type { HostContext } from "../host/host-context.ts";
 import type { StartCheck } from "../records/start-check.ts";
+import type { ReplicaKeeper } from "../storage/replica-keeper.ts";
 import { guestRequirements, type StartBasis } from "./guest-requirements.ts";
 import { obstacleOf } from "./verdict.ts";
 
@@ -16,6 +17,7 @@ export interface CheckDependencies extends Pick<HostContext, "config" | "policy"
   readonly ownership: Pick<HostContext["ownership"], "guest">;
   readonly hypervisors: Pick<HostHypervisors, "of">;
   readonly startCheck: Pick<StartCheck, "recordOf" | "waiver" | "dataObstacles">;
+  readonly replicas: Pick<ReplicaKeeper, "obstacles">;
   readonly policyService: { refreshPools(): Promise<void> };
 }
 
@@ -123,12 +125,15 @@ export class ReadinessCheck {
     if (subjects[0]?.waitsFor.includes(pools)) await policyService.refreshPools();
     const context = { disks: diskHost(policy.resolveVolume), promisedNetworks: this.#promisedNetworks() };
     const all = subjects.flatMap(({ requirements }) => requirements);
-    const [data, unmet] = await Promise.all([
+    const [stale, data, unmet] = await Promise.all([
+      this.#deps.replicas.obstacles(subjects.map(({ basis }) => basis.promise.name)),
       startCheck.dataObstacles(subjects.map(({ basis }) => basis.promise.name)),
       all.length === 0 ? undefined : fit.shortfalls(all, context),
     ]);
     return new Map(
       subjects.map(({ basis: { promise, record }, requirements }) => {
+        const why = stale.get(promise.name);
+        if (why !== undefined) return [promise.name, { guest: promise.name, why }];
         const shortfalls = requirements.flatMap((each) => {
           const shortfall = unmet?.get(each);
           return shortfall === undefined ? [] : [[each, shortfall] as const];

@@ -10,6 +10,7 @@ import type { StartCheck, StartVerdict } from "../records/start-check.ts";
 import type { StateRecordStore, StoredRecord } from "../records/state-record-store.ts";
 import type { StateRecorder } from "../records/state-recorder.ts";
 import type { AcquireDisks, DiskAccess } from "../storage/disk-access.ts";
+import type { ReplicaKeeper } from "../storage/replica-keeper.ts";
 
 interface Dependencies extends Pick<HostContext, "config" | "policy"> {
   readonly hypervisors: Pick<HostHypervisors, "of" | "hasMemory">;
@@ -17,6 +18,7 @@ interface Dependencies extends Pick<HostContext, "config" | "policy"> {
   readonly startCheck: StartCheck;
   readonly recorder: Pick<StateRecorder, "recordStart">;
   readonly diskAccess: Pick<DiskAccess, "use">;
+  readonly replicas: Pick<ReplicaKeeper, "admit">;
   readonly passes: Pick<FleetPass, "prepare">;
 }
 
@@ -33,7 +35,7 @@ export class StartPreparer {
   /** @throws AgentError REFUSED if the guest would not start from the state it last wrote; DiskAccessError; what the hypervisor throws */
   prepare(guest: GuestId, required: StateVersion | undefined, start: () => Promise<void>): Promise<void> {
     return this.#deps.diskAccess.use(guest, "start", async (acquire) => {
-      await this.#prepare(guest, required, acquire);
+      await this.#prepare(guest, required, (xml) => this.#deps.replicas.admit(guest, xml, acquire));
       await start();
     });
   }

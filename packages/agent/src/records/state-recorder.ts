@@ -1,7 +1,15 @@
 /** The owner's side: records a guest's definition, disks and firmware state at each start and whenever one of them changes. */
+
 import { type FSWatcher, watch } from "node:fs";
 import { isDeepStrictEqual } from "node:util";
-import { type GuestId, isRecordCurrent, nextStateVersion, versionHost } from "@berth/claims";
+import {
+  type GuestId,
+  hasSoleReplica,
+  isRecordCurrent,
+  nextStateVersion,
+  type RecordedReplicas,
+  versionHost,
+} from "@berth/claims";
 import { firmwarePlaces, onOverlays, parseXml, writeXml, writtenDisks, type XmlElement } from "@berth/domain-xml";
 import { isActive, type Observation } from "@berth/model";
 import type { RecordedDisk, RecordedFirmware, StateRecord } from "@berth/p2p/state-record";
@@ -16,7 +24,8 @@ import type { ProtocolLoop } from "../host/protocol-loop.ts";
 import type { Service } from "../host/service.ts";
 import { readFirmware } from "./firmware-state.ts";
 import type { RecordExchange } from "./record-exchange.ts";
-import type { StateRecordStore } from "./state-record-store.ts";
+import { replicasOf } from "./replicas-of.ts";
+import type { StateRecordStore, StoredRecord } from "./state-record-store.ts";
 
 interface Dependencies
   extends Pick<HostContext, "config" | "home" | "policy" | "domains" | "ownership" | "eventLog" | "events"> {
@@ -33,6 +42,8 @@ interface Inputs {
   readonly inactive: string;
   readonly active: string | undefined;
 }
+
+type Content = Omit<StateRecord, "epoch" | "serial" | "host">;
 
 /** Changes come in bursts. */
 const debounceMs = 20;
@@ -111,6 +122,52 @@ export class StateRecorder implements Service {
       ...stopped.map((guest) => this.#tryRecord(guest)),
       ...started.map(({ name }) => this.recordStart(name)),
     );
+  }
+
+  /**
+   * Records what `find` says about the guest's replicas, and nothing else: before a start, this host's definition may be older than the
+   * record's. `find` runs in the guest's queue. The voters learn of the version afterwards.
+   */
+  amendReplicas(
+    guest: GuestId,
+    find: () => Promise<readonly RecordedReplicas[]>,
+    isRetained?: (resource: string) => boolean,
+  ): Promise<void> {
+    const { home, ownership, records } = this.#deps;
+    return this.#exclusively(guest, async () => {
+      const first = records.get(guest) === undefined ? await this.#describeDefined(guest) : undefined;
+      const found = await find();
+      const replicas = replicasOf(this.#deps, guest).amended(found, isRetained);
+      const [view, held] = [ownership.guest(guest), records.get(guest)];
+      const base = held ?? first;
+      if (replicas === undefined || base === undefined || this.#isStopped) return;
+      const { replicas: _before, ...rest } = { applied: true, ...base };
+      const next = nextStateVersion(home.self, view?.claim?.epoch ?? 0, held, view?.record?.version);
+      const record = { ...rest, ...next, ...(replicas.length > 0 && { replicas }) };
+      this.#inputs.delete(guest);
+      await this.#store(record);
+      this.#announce(record, false);
+      this.#logReplicas(guest, held?.replicas ?? [], replicas);
+    });
+  }
+
+  #logReplicas(guest: GuestId, before: readonly RecordedReplicas[], after: readonly RecordedReplicas[]): void {
+    for (const { resource, only, stale } of after) {
+      const earlier = before.find((pair) => pair.resource === resource);
+      if (earlier?.only === only && earlier?.stale === stale) continue;
+      const lacking =
+        only === undefined ? stale && `the replica on ${stale} has failed` : `only the replica on ${only} is current`;
+      const text = `${guest}: ${lacking ?? "both replicas are current again"} (${resource})`;
+      this.#deps.eventLog.write({ level: lacking === undefined ? "info" : "warning", code: "REPLICA", guest, text });
+    }
+  }
+
+  async #describeDefined(guest: GuestId): Promise<Content | undefined> {
+    const { texts } = await (await this.#deps.hypervisors.of(guest)).domainXml([guest], "inactive");
+    const inactive = texts.get(guest);
+    return inactive === undefined
+      ? undefined
+      : this.#describe(guest, { epoch: 0, isLive: false, inactive, active: undefined });
   }
 
   /** Embedded and test guests write nothing, so only a definition that policy leaves open is worth recording. */
@@ -193,10 +250,7 @@ export class StateRecorder implements Service {
     return inactive === undefined ? undefined : { epoch, isLive, inactive, active: running };
   }
 
-  async #describe(
-    guest: GuestId,
-    { inactive, active }: Inputs,
-  ): Promise<Omit<StateRecord, "epoch" | "serial" | "host">> {
+  async #describe(guest: GuestId, { inactive, active }: Inputs): Promise<Content> {
     const { home, records, hypervisors } = this.#deps;
     const [defined, live] = [rootOf(inactive), active === undefined ? undefined : rootOf(active)];
     const uuid = /<uuid>\s*([^<\s]+)/.exec(inactive)?.[1] ?? "";
@@ -239,34 +293,44 @@ export class StateRecorder implements Service {
     });
   }
 
-  async #commit(
-    guest: GuestId,
-    content: Omit<StateRecord, "epoch" | "serial" | "host">,
-    epoch: number,
-    isStart: boolean,
-  ) {
-    const { home, ownership, records, recordExchange, protocol, events } = this.#deps;
+  async #commit(guest: GuestId, described: Content, epoch: number, isStart: boolean) {
+    const { home, ownership, records } = this.#deps;
     const view = ownership.guest(guest);
     if (view?.owned !== true || this.#isStopped) return;
     const held = records.get(guest);
+    const content =
+      held?.replicas === undefined ? described : { ...described, replicas: replicasOf(this.#deps, guest).recorded };
     const next = nextStateVersion(home.self, epoch, held, view.record?.version);
     const isOwn = held !== undefined && held.host === next.host && held.epoch === next.epoch;
     const isSame = isOwn && isDeepStrictEqual({ ...held, serial: next.serial }, { ...content, ...next, applied: true });
     const isCurrent = isSame && isRecordCurrent(held, view.record?.version);
     const record = isCurrent ? held : { ...content, ...next, applied: true };
-    if (!isCurrent) {
-      // On this disk first: after a crash the voters must not name a record that no host has.
-      await records.offer(record).catch((error: unknown) => this.#report(guest, error));
-      recordExchange.publish(record);
-      events.emit("record-changed", guest);
-    }
+    if (!isCurrent) await this.#store(record);
     const hasState = content.disks.length + content.firmware.length > 0;
     const isOtherData =
       held?.host !== next.host ||
       held.serial !== view.record?.version.serial ||
       !isDeepStrictEqual(held.disks, content.disks);
-    const version = { epoch: record.epoch, serial: record.serial, host: record.host };
-    protocol.handle({ kind: "recorded", guest, version, blocksResume: isStart && hasState && isOtherData });
+    this.#announce(record, isStart && hasState && isOtherData);
+  }
+
+  /** On this disk first: after a crash the voters must not name a record that no host has. */
+  async #store(record: StoredRecord): Promise<void> {
+    const { records, recordExchange, events } = this.#deps;
+    await records.offer(record).catch((error: unknown) => this.#report(record.guest, error));
+    recordExchange.publish(record);
+    events.emit("record-changed", record.guest);
+  }
+
+  #announce({ guest, epoch, serial, host, replicas }: StateRecord, blocksResume: boolean): void {
+    const version = { epoch, serial, host };
+    this.#deps.protocol.handle({
+      kind: "recorded",
+      guest,
+      version,
+      blocksResume,
+      ...(hasSoleReplica(replicas) && { hasSoleReplica: true }),
+    });
   }
 
   #watch(guest: GuestId, firmware: readonly RecordedFirmware[]): void {

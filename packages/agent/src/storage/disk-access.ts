@@ -76,6 +76,11 @@ export class DiskAccess {
     return this.#uses.has(guest) || this.#queues.has(guest) || this.#acquired.of(guest).length > 0;
   }
 
+  /** Does nothing if the guest's disks are held. An acquisition waits for `work`. */
+  async whileIdle(guest: GuestId, work: () => Promise<void>): Promise<void> {
+    if (!this.holds(guest)) await this.#enqueue(guest, work);
+  }
+
   /** Nothing of the guest is released during `work`, which must end with its process started or failed. */
   async use<Result>(
     guest: GuestId,

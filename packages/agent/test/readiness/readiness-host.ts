@@ -30,6 +30,7 @@ export function readinessHost(uri: string, wrap: (check: Check) => Check = (chec
   const check = new ReadinessCheck({
     ...{ ...context, config, ownership, startCheck },
     hypervisors: { of: () => openHypervisor(uri, config) },
+    replicas: { obstacles: async () => new Map() },
     policyService: { refreshPools: async () => {} },
   });
   const protocol = { handle: (event: HostEvent) => void fed.push(event) };

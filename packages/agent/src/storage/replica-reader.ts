@@ -1,0 +1,87 @@
+import type { ObservedReplicas } from "@berth/claims";
+import type { StateRecord } from "@berth/p2p/state-record";
+import {
+  type ClassifiedDisk,
+  classifyDisk,
+  type DiskSource,
+  diskHost,
+  type StorageHost,
+  type VolumeResolver,
+} from "@berth/storage";
+import { disksOf } from "../records/start-check.ts";
+
+/** All of a guest's disks on one resource. */
+export interface ReplicaPair extends ObservedReplicas {
+  readonly disk: ClassifiedDisk;
+  /** An operator or a hook promotes it. Its state is recorded, but keeps no guest from starting. */
+  readonly isUnmanaged: boolean;
+}
+
+/** By resource. */
+export type ReplicaPairs = ReadonlyMap<string, ReplicaPair>;
+
+/** Asks the back ends for the state of replicated disks. */
+export class ReplicaReader {
+  readonly #host: StorageHost;
+  readonly #classify: (source: DiskSource) => ClassifiedDisk;
+  readonly #sources = new WeakMap<StateRecord, readonly DiskSource[]>();
+
+  constructor(host: StorageHost, classify: (source: DiskSource) => ClassifiedDisk) {
+    this.#host = host;
+    this.#classify = classify;
+  }
+
+  static of(host: StorageHost, policy: { readonly resolveVolume: VolumeResolver | undefined }): ReplicaReader {
+    return new ReplicaReader(host, (source) => classifyDisk(source, diskHost(policy.resolveVolume)));
+  }
+
+  /** Runs no tool. */
+  disksOfDefinition(xml: string): readonly ClassifiedDisk[] {
+    return this.#replicated(sourcesOf(xml));
+  }
+
+  /** Parses nothing, so it suits every record of a large fleet. */
+  isReplicated({ replicas, disks }: StateRecord): boolean {
+    return replicas !== undefined || this.#replicated(disks.map(({ source }) => source)).length > 0;
+  }
+
+  /** Runs no tool. Includes disks that are attached to the running guest only. */
+  disksOfRecord(record: StateRecord): readonly ClassifiedDisk[] {
+    const sources = this.#sources.get(record) ?? [
+      ...sourcesOf(record.xml),
+      ...record.disks.map(({ source }) => source),
+    ];
+    this.#sources.set(record, sources);
+    return this.#replicated(sources);
+  }
+
+  /** @throws what the storage's tool reports */
+  async read(disks: readonly ClassifiedDisk[]): Promise<ReplicaPairs> {
+    const pairs = new Map<string, ReplicaPair>();
+    for (const disk of disks) {
+      const state = await disk.backend.replication?.(disk.location, this.#host);
+      if (state === undefined) continue;
+      const other = pairs.get(state.resource);
+      pairs.set(state.resource, {
+        disk,
+        isUnmanaged: "unmanaged" in state && state.unmanaged !== undefined,
+        isPrimary: state.role === "primary",
+        isUpToDate: state.isUpToDate && other?.isUpToDate !== false,
+        isPeerInSync: state.peer.isInSync && other?.isPeerInSync !== false,
+      });
+    }
+    return pairs;
+  }
+
+  #replicated(sources: readonly DiskSource[]): ClassifiedDisk[] {
+    const devices = sources.filter(
+      ({ type, place }) => type === "volume" || type === "block" || place.startsWith("/dev/"),
+    );
+    const distinct = new Map(devices.map((source) => [source.place, source]));
+    return [...distinct.values()].map(this.#classify).filter(({ backend }) => backend.replication !== undefined);
+  }
+}
+
+function sourcesOf(xml: string): DiskSource[] {
+  return xml.includes("<disk") ? disksOf(xml).map(({ source }) => source) : [];
+}
