@@ -95,7 +95,12 @@ const table = {
   },
   lxc: { obstacle: () => (existsSync("/sys/fs/cgroup/freezer") ? undefined : "cgroup v1 is not mounted") },
   "storage-lab": {
-    packages: { e2fsprogs: "/usr/sbin/mkfs.ext4", "openssh-client": "/usr/bin/ssh" },
+    packages: {
+      e2fsprogs: "/usr/sbin/mkfs.ext4",
+      "openssh-client": "/usr/bin/ssh",
+      socat: "/usr/bin/socat",
+      bindfs: "/usr/bin/bindfs",
+    },
     download: { path: () => labPackages, fetch: unpackLabPackages },
   },
   // Unpacked from Debian's package, whose installation would enable a Prometheus server.

@@ -1,5 +1,5 @@
 /** Machines with kernels of their own, on a bridge in a network namespace that leads nowhere. Several labs can run at once. */
-import { existsSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { chmodSync, existsSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { between, Fabric } from "../../support/fleet/fabric.ts";
 import { addressOf, type HostName, hostNumbers, Machine, type MachineOptions } from "./machine.ts";
@@ -14,6 +14,8 @@ export class Lab implements AsyncDisposable {
   private constructor(fabric: Fabric) {
     this.fabric = fabric;
     this.directory = mkdtempSync(`${labPackages}-lab-`);
+    // QEMU does not run as root.
+    chmodSync(this.directory, 0o755);
     const names = Object.keys(hostNumbers) as HostName[];
     const lines = ["127.0.0.1 localhost", ...names.map((name) => `${addressOf(name)} ${name}`)];
     writeFileSync(join(this.directory, "hosts"), `${lines.join("\n")}\n`);

@@ -1,0 +1,4 @@
+import { labDirectory } from "./scenarios/lab-storages.ts";
+import { describeFailover } from "./scenarios/suite.ts";
+
+describeFailover(labDirectory);

@@ -1,0 +1,73 @@
+/** libvirt and Berth on a lab machine. */
+import { cpSync, existsSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { buildBundle } from "../../../packages/cli/build/bundle.ts";
+import { hostNumbers, type Machine } from "./machine.ts";
+import { serviceScript } from "./unit.ts";
+
+const checkout = join(import.meta.dirname, "../../..");
+
+/** Berth as its package installs it. From a checkout, each start would first compare every source file with the bundle. */
+export class Installation {
+  readonly directory: string;
+  readonly command: string;
+
+  constructor(directory: string) {
+    this.directory = directory;
+    this.command = join(directory, "packages/cli/bin/berth.js");
+  }
+
+  async build(): Promise<void> {
+    for (const path of ["package.json", "deploy", "packages/cli/bin"])
+      cpSync(join(checkout, path), join(this.directory, path), { recursive: true });
+    symlinkSync(process.execPath, join(this.directory, "packages/cli/bin/node"));
+    await buildBundle(join(this.directory, "packages/cli/dist"));
+    // The launcher takes a bundle as it is when there is neither this list nor a source.
+    writeFileSync(join(this.directory, "packages/cli/dist/sources.json"), "[]");
+  }
+
+  /** A file of `deploy/`, as the set-up fills it in. */
+  deployed(path: string): string {
+    return readFileSync(join(this.directory, "deploy", path), "utf8").replaceAll("@BERTH@", this.directory);
+  }
+}
+
+/**
+ * With Berth's hook, and as Debian configures it but for one filter. Without it, libvirt asks QEMU for each of 400 CPU flags at every start,
+ * which takes 12 s here.
+ */
+export async function startLibvirt(machine: Machine, berth: Installation): Promise<void> {
+  const cache = join(machine.directory, "libvirt-cache");
+  if (!existsSync(cache)) {
+    mkdirSync(cache);
+    writeFileSync(join(machine.directory, "hook"), berth.deployed("libvirt-hook.sh"), { mode: 0o755 });
+    // The test machine's own guests and networks show through. Without polkit, root needs another way in.
+    await machine.run(`
+      rm -rf /etc/libvirt /etc/berth
+      mkdir -p /etc/libvirt/hooks /var/log/libvirt /var/lib/libvirt/images
+      cp ${machine.directory}/hook /etc/libvirt/hooks/qemu
+      echo 'capability_filters = [ "cpu-unavailable-features" ]' >/etc/libvirt/qemu.conf
+      ln -sf ${berth.command} /usr/bin/berth
+      printf '%s\\n' 'auth_unix_rw = "none"' 'log_outputs = "3:file:${machine.directory}/libvirtd.log"' \\
+        'host_uuid = "be570000-0000-4000-8000-00000000000${hostNumbers[machine.name]}"' >/etc/libvirt/libvirtd.conf`);
+  }
+  await machine.run(`
+    ln -s ${cache} /var/cache/libvirt
+    mount -t cgroup2 cgroup2 /sys/fs/cgroup
+    mount --make-rshared /
+    virtlogd -d
+    libvirtd -d
+    virsh version`);
+}
+
+/** Its log is `NAME.log` in the machine's directory. `dropIn` has further lines for the unit. */
+export async function startService(
+  machine: Machine,
+  berth: Installation,
+  name: "agent" | "dead-man",
+  dropIn = "",
+): Promise<void> {
+  const path = join(machine.directory, name);
+  writeFileSync(`${path}.sh`, serviceScript(`${berth.deployed(`systemd/berth-${name}.service`)}\n${dropIn}`));
+  await machine.run(`setsid bash ${path}.sh >>${path}.log 2>&1 &`);
+}

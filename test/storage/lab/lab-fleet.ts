@@ -1,0 +1,112 @@
+/** A Berth fleet in the lab. Every system call is dear in User-mode Linux, so the witness and the commands run natively. */
+import { type ChildProcess, spawn } from "node:child_process";
+import { once } from "node:events";
+import { closeSync, mkdirSync, openSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { makeFleet } from "@berth/agent/fleet/make-fleet";
+import type { Profile } from "@berth/claims";
+import { fleetConfig } from "../../support/fleet/fleet-policy.ts";
+import { Installation, startLibvirt, startService } from "./hypervisor.ts";
+import type { Lab } from "./lab.ts";
+import { addressOf, type HostName, type Machine, macOf } from "./machine.ts";
+
+export const witness = "h3";
+const relayPort = 24;
+
+export interface HostSettings {
+  readonly policy: string;
+  /** More lines for `config.yaml`. */
+  readonly config?: readonly string[] | undefined;
+  /** More lines for the agent's unit. */
+  readonly dropIn?: string | undefined;
+}
+
+/** The hypervisor hosts `h1` and `h2`, and the witness `h3`. Dispose of it before its lab. */
+export class LabFleet implements AsyncDisposable {
+  readonly berth: Installation;
+  readonly #lab: Lab;
+  readonly #children: ChildProcess[] = [];
+  readonly #configured = new Set<HostName>();
+
+  constructor(lab: Lab) {
+    this.#lab = lab;
+    this.berth = new Installation(join(lab.directory, "berth"));
+  }
+
+  /** Installs Berth, creates the fleet and starts the witness. */
+  async create(profile: Profile): Promise<void> {
+    const plans = (["h1", "h2", witness] as const).map((host) => ({
+      host,
+      stateDir: this.#path(host, "state"),
+      listen: [`/ip4/${addressOf(host)}/tcp/7946`],
+      hypervisor: host !== witness,
+    }));
+    await Promise.all([this.berth.build(), makeFleet(plans, { profile })]);
+    await this.#startWitness();
+  }
+
+  /** The agent's socket, for programs on the test machine. It works whatever links are cut. */
+  socketOf(host: HostName): string {
+    return this.#path(host, "agent.sock");
+  }
+
+  startLibvirt(machine: Machine): Promise<void> {
+    return startLibvirt(machine, this.berth);
+  }
+
+  /** After each boot, when libvirt runs and the storage is attached. */
+  async startBerth(machine: Machine, settings: HostSettings): Promise<void> {
+    if (!this.#configured.has(machine.name)) await this.#configure(machine, settings);
+    await machine.run(`socat TCP-LISTEN:${relayPort},fork,reuseaddr UNIX-CONNECT:/run/berth/agent.sock &`);
+    await startService(machine, this.berth, "dead-man");
+    await startService(machine, this.berth, "agent", settings.dropIn);
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    const running = this.#children.filter(({ exitCode, signalCode }) => exitCode === null && signalCode === null);
+    for (const child of running) child.kill("SIGKILL");
+    await Promise.all(running.map((child) => once(child, "exit")));
+  }
+
+  async #configure(machine: Machine, { policy, config = [] }: HostSettings): Promise<void> {
+    this.#configured.add(machine.name);
+    writeFileSync(join(machine.directory, "promises.cf"), policy);
+    writeFileSync(join(machine.directory, "config.yaml"), fleetConfig(config));
+    await machine.run(`
+      cd ${machine.directory}
+      cp -a state /var/lib/berth
+      install -D -m 600 promises.cf /etc/berth/policy/promises.cf
+      install -m 600 config.yaml /etc/berth
+      sync -f /var/lib`);
+    const ends = [`UNIX-LISTEN:${this.socketOf(machine.name)},fork`, `TCP:${machine.address}:${relayPort}`];
+    const relay = this.#lab.fabric.enter("unshare", "--pid", "--fork", "--kill-child", "socat", ...ends);
+    this.#spawn(this.#path(machine.name, "relay.log"), relay);
+  }
+
+  async #startWitness(): Promise<void> {
+    const directory = this.#path(witness, "");
+    const config = join(directory, "config.yaml");
+    mkdirSync(join(directory, "run"));
+    const paths = [`state_dir: ${directory}/state`, `run_dir: ${directory}/run`, `socket: ${this.socketOf(witness)}`];
+    writeFileSync(config, fleetConfig(paths), { mode: 0o600 });
+    // It waits for its cable.
+    const script = `ip link set lo up; echo >&3; exec 3>&-; read -r _; exec ${this.berth.command} witness --config ${config}`;
+    const child = this.#spawn(join(directory, "agent.log"), ["unshare", "--net", "sh", "-c", script]);
+    await once(child.stdio[3] ?? child, "data");
+    await this.#lab.fabric.connect(witness, child.pid ?? 0, addressOf(witness), macOf(witness));
+    child.stdin?.end("\n");
+  }
+
+  #spawn(logFile: string, command: readonly string[]): ChildProcess {
+    const log = openSync(logFile, "a");
+    const env = { ...process.env, XDG_CACHE_HOME: join(this.#lab.directory, "cache") };
+    const child = spawn("setpriv", ["--pdeathsig=KILL", ...command], { stdio: ["pipe", log, log, "pipe"], env });
+    closeSync(log);
+    this.#children.push(child);
+    return child;
+  }
+
+  #path(host: HostName, name: string): string {
+    return join(this.#lab.directory, host, name);
+  }
+}

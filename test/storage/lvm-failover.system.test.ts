@@ -1,0 +1,4 @@
+import { lvm } from "./scenarios/lab-storages.ts";
+import { describeFailover } from "./scenarios/suite.ts";
+
+describeFailover(lvm);

@@ -1,0 +1,5 @@
+import { nfs3, nfs4 } from "./scenarios/lab-storages.ts";
+import { describeFailover } from "./scenarios/suite.ts";
+
+describeFailover(nfs3);
+describeFailover(nfs4);

@@ -1,0 +1,38 @@
+/** The shared storages that run on the test machine's own kernel. */
+import { randomUUID } from "node:crypto";
+import { readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import type { Fleet } from "../../support/fleet/fleet.ts";
+import { FleetHost } from "../../support/fleet/fleet-host.ts";
+import { cephDiskXml, startCeph } from "../ceph-cluster.ts";
+import { type NativeStorage, startNativeTestbed } from "./native-testbed.ts";
+import type { Storage } from "./testbed.ts";
+import { diskXml } from "./writing-guest.ts";
+
+async function directorySetUp(fleet: Fleet): Promise<NativeStorage> {
+  const image = join(fleet.storage, "db.img");
+  writeFileSync(image, Buffer.alloc(8 << 20));
+  return { disk: diskXml("file", `<source file='${image}'/>`, "writeback"), read: async () => readFileSync(image) };
+}
+
+async function cephSetUp(fleet: Fleet, stack: AsyncDisposableStack): Promise<NativeStorage> {
+  const { fabric, recorder, folder } = fleet;
+  const identity = { name: "h4", number: 4, hostUuid: randomUUID() };
+  const server = new FleetHost({ fabric, recorder, folder, ...identity, containers: false, qemuSettings: [] });
+  stack.defer(() => server.stop());
+  await server.powerOn();
+  const directory = join(folder, "ceph");
+  const image = await startCeph(server, directory);
+  return {
+    // With a cache, librbd would acknowledge writes that Ceph does not have.
+    disk: cephDiskXml(server.address).replace("type='raw'", "$& cache='none'"),
+    server,
+    async read() {
+      await image.read();
+      return readFileSync(join(directory, "copy.img"));
+    },
+  };
+}
+
+export const nativeDirectory: Storage = { name: "native-directory", start: () => startNativeTestbed(directorySetUp) };
+export const ceph: Storage = { name: "ceph", onPathLoss: "moves", start: () => startNativeTestbed(cephSetUp) };

@@ -1,0 +1,159 @@
+/** Faults that every storage must survive. Each begins and ends with a whole fleet, so that they can follow each other in one boot. */
+import { execFile } from "node:child_process";
+import { setTimeout as delay } from "node:timers/promises";
+import { promisify } from "node:util";
+import { agentClient } from "@berth/agent/api/client";
+import { type Storage, storageFailoverAfter, type Testbed } from "./testbed.ts";
+import { type Acknowledgement, dataFaults, guestName, type Host, hostNames } from "./writing-guest.ts";
+
+export const otherThan = (host: Host): Host => (host === "h1" ? "h2" : "h1");
+
+const clientOf = (bed: Testbed, host: Host) => agentClient({ socketPath: bed.socketOf(host) });
+
+export async function berth(bed: Testbed, host: Host, ...args: readonly string[]): Promise<string> {
+  const command = [...args, "--socket", bed.socketOf(host)];
+  const { stdout } = await promisify(execFile)(bed.command, command, { timeout: 120_000 });
+  return stdout;
+}
+
+/** Waits for a value other than `undefined` and `false`. An error counts as not yet. */
+export async function until<T>(
+  what: string,
+  probe: () => T | undefined | false | Promise<T | undefined | false>,
+  { withinMs = 120_000, everyMs = 1_000 } = {},
+): Promise<T> {
+  const deadlineMs = performance.now() + withinMs;
+  for (let cause: unknown; ; await delay(everyMs)) {
+    try {
+      const value = await probe();
+      if (value !== undefined && value !== false) return value;
+    } catch (error) {
+      cause = error;
+    }
+    if (performance.now() > deadlineMs) throw new Error(`not within ${withinMs / 1000} s: ${what}`, { cause });
+  }
+}
+
+/** The first write that is acknowledged after that moment, on that host or on any. */
+export function nextWrite(bed: Testbed, host?: Host, sinceMs = performance.now()): Promise<Acknowledgement> {
+  const find = () => bed.guest.acknowledged.find((one) => one.atMs > sinceMs && one.host === (host ?? one.host));
+  return until(`the guest writes on ${host ?? "some host"}`, find, { everyMs: 100 });
+}
+
+/** Waits until the guest writes and could fail over, and checks its data. Returns its host. */
+export async function settle(bed: Testbed): Promise<Host> {
+  const owner = await until("both hosts hold a lease, and the standby is ready for the guest", async () => {
+    const last = bed.guest.acknowledged.at(-1);
+    if (last === undefined || performance.now() - last.atMs > 2_000) return false;
+    const ready = await Promise.all(hostNames.map((host) => isReady(bed, host, last.host)));
+    return ready.every(Boolean) && (await bed.isStorageWhole()) && last.host;
+  });
+  await checkData(bed, owner);
+  return owner;
+}
+
+async function isReady(bed: Testbed, host: Host, owner: Host): Promise<boolean> {
+  const client = clientOf(bed, host);
+  const { claims, peers } = await client.snapshot();
+  const votes = claims.leaseRemainingMs > 0 && claims.votersHeard >= 3 && (claims.voter?.quarantineMs ?? 1) <= 0;
+  if (!votes || peers.some(({ state, member }) => member.hostId !== host && state !== "up")) return false;
+  const { items } = await client.list("guests");
+  const isProtected = ({ host, state, failover }: (typeof items)[number]) =>
+    host === owner && state === "running" && failover?.ready.includes(otherThan(owner));
+  return items.length === 1 && items.every(isProtected);
+}
+
+/** No acknowledged write is lost, none has landed late, and no two copies have written. */
+export async function checkData(bed: Testbed, owner: Host): Promise<void> {
+  // The guest notices a foreign write with its next one, and records that with the one after.
+  for (let count = 0; count < 3; count += 1) await nextWrite(bed, owner);
+  const acknowledged = [...bed.guest.acknowledged];
+  const faults = dataFaults(acknowledged, await bed.readDisk(owner));
+  if (faults.length > 0) throw new Error(`the guest's data is damaged:\n${faults.slice(0, 20).join("\n")}`);
+}
+
+async function settleOn(bed: Testbed, expected: Host): Promise<void> {
+  const owner = await settle(bed);
+  if (owner !== expected) throw new Error(`the guest runs on ${owner}, not on ${expected}`);
+}
+
+/**
+ * Returns the milliseconds until the first acknowledged write on the other host. The host stays off.
+ * @param phase where in the lease's renewal period the power is cut, from 0 to 1. Renewals follow the wall clock.
+ */
+export async function timeFailover(bed: Testbed, owner: Host, phase = Math.random()): Promise<number> {
+  const { renewMs } = bed.profile;
+  const dueMs = (Math.ceil(Date.now() / renewMs) + phase) * renewMs;
+  while (Date.now() < dueMs) await delay(dueMs - Date.now());
+  const cutMs = await bed.powerCut(owner);
+  const first = await nextWrite(bed, otherThan(owner), cutMs);
+  await checkData(bed, first.host);
+  return first.atMs - cutMs;
+}
+
+export async function powerCut(bed: Testbed): Promise<void> {
+  const owner = await settle(bed);
+  await timeFailover(bed, owner);
+  await bed.powerOn(owner);
+  await settleOn(bed, otherThan(owner));
+}
+
+export async function partition(bed: Testbed): Promise<void> {
+  const owner = await settle(bed);
+  await bed.isolate(owner);
+  await nextWrite(bed, otherThan(owner));
+  await checkData(bed, otherThan(owner));
+  await bed.heal();
+  await settleOn(bed, otherThan(owner));
+}
+
+export async function pathLoss(bed: Testbed, outcome: NonNullable<Storage["onPathLoss"]>): Promise<void> {
+  const owner = await settle(bed);
+  const standby = otherThan(owner);
+  await bed.cutStorage(owner);
+  const cutMs = performance.now();
+  if (outcome === "moves") await nextWrite(bed, standby, cutMs);
+  // Later than any write that was under way.
+  if (outcome === "continues") await nextWrite(bed, owner, cutMs + 3_000);
+  if (outcome === "waits") {
+    const hasFinding = async () => JSON.stringify(await clientOf(bed, owner).status()).includes("STOR");
+    await until("status reports the lost storage", hasFinding, { everyMs: 2_000 });
+    const endMs = performance.now() + (storageFailoverAfter + 10) * 1_000;
+    await until("the time for a failover has passed", () => performance.now() > endMs);
+    if (bed.guest.acknowledged.some(({ host, atMs }) => host === standby && atMs > cutMs))
+      throw new Error(`the guest has moved to ${standby}, although nothing stops late writes of ${owner}`);
+  }
+  await bed.heal();
+  await settleOn(bed, outcome === "moves" ? standby : owner);
+}
+
+export async function liveMigration(bed: Testbed): Promise<void> {
+  const owner = await settle(bed);
+  const destination = otherThan(owner);
+  const before = await bootOf(bed, owner);
+  await berth(bed, owner, "move", guestName, "--to", destination, "--yes");
+  await settleOn(bed, destination);
+  if ((await bootOf(bed, destination)) !== before) throw new Error("the guest has restarted instead of migrating");
+}
+
+/** The first number that the running copy wrote. */
+async function bootOf(bed: Testbed, owner: Host): Promise<number> {
+  return (await bed.readDisk(owner)).readUInt32LE(8);
+}
+
+/** Status, explanation and the ends of the logs. */
+export async function diagnose(bed: Testbed): Promise<string> {
+  const questions = hostNames.flatMap((host) =>
+    [["status"], ["explain", guestName]].map(async (args) => {
+      const answer = await berth(bed, host, ...args).catch((error) => `${error.stdout}${error.stderr}`);
+      return `--- ${host}: berth ${args.join(" ")}\n${answer}`;
+    }),
+  );
+  const tail = (text: string, lines: number) => text.trimEnd().split("\n").slice(-lines).join("\n");
+  const logs = Object.entries(bed.logs()).map(
+    ([title, text]) => `--- ${title}\n${tail(text, title.includes("agent") ? 40 : 10)}`,
+  );
+  const last = bed.guest.acknowledged.at(-1);
+  const writes = last && `${last.number} on ${last.host}, ${Math.round(performance.now() - last.atMs)} ms ago`;
+  return [`--- last acknowledged write: ${writes}`, ...(await Promise.all(questions)), ...logs].join("\n");
+}

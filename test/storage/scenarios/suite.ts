@@ -1,0 +1,38 @@
+import { afterAll, describe, it } from "vitest";
+import { diagnose, liveMigration, partition, pathLoss, powerCut } from "./scenarios.ts";
+import type { Storage, Testbed } from "./testbed.ts";
+
+export type Scenario = (bed: Testbed) => Promise<void>;
+
+/** All scenarios on one storage, in one boot. `more` are those that only this storage has, by title. */
+export function describeFailover(storage: Storage, more: Readonly<Record<string, Scenario>> = {}): void {
+  const { onPathLoss } = storage;
+  const scenarios: Record<string, Scenario> = {
+    "migrates live": liveMigration,
+    "fails over after a power cut, and the host returns": powerCut,
+    "fails over from an isolated host, and the host returns": partition,
+    ...(onPathLoss && { [`${onPathLoss} when its host loses the storage path`]: (bed) => pathLoss(bed, onPathLoss) }),
+    ...more,
+  };
+
+  describe(`a guest on ${storage.name}`, { timeout: 600_000 }, () => {
+    let bed: Testbed | undefined;
+    const stop = async () => {
+      await bed?.[Symbol.asyncDispose]();
+      bed = undefined;
+    };
+    afterAll(stop);
+
+    it.each(Object.entries(scenarios))("%s", async (_title, scenario) => {
+      bed ??= await storage.start();
+      try {
+        await scenario(bed);
+      } catch (error) {
+        console.error(`${error}\n${await diagnose(bed)}`);
+        // The next scenario gets a new fleet.
+        await stop();
+        throw error;
+      }
+    });
+  });
+}

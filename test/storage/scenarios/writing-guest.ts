@@ -1,0 +1,88 @@
+/** The scenarios' guest: its policy, and which writes were acknowledged to it on which host. */
+import { chmodSync, type FSWatcher, mkdirSync, readFileSync, watch, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { diskRecordOf } from "../../support/fleet/disk-record.ts";
+import { fleetPolicy } from "../../support/fleet/fleet-policy.ts";
+import { acknowledgingRom } from "./acknowledging-rom.ts";
+
+export const guestName = "db";
+/** On each host, a link to its {@link WritingGuest.directoryOf}. */
+export const guestDirectory = "/run/writing-guest";
+
+export const hostNames = ["h1", "h2"] as const;
+export type Host = (typeof hostNames)[number];
+
+export interface Acknowledgement {
+  readonly host: Host;
+  readonly number: number;
+  /** By `performance.now()`. */
+  readonly atMs: number;
+}
+
+/** `source` is the whole `<source>` element. */
+export function diskXml(type: "file" | "block" | "network", source: string, cache = "none"): string {
+  return `<disk type='${type}' device='disk'><driver name='qemu' type='raw' cache='${cache}'/>${source}<target dev='hda' bus='ide'/></disk>`;
+}
+
+export class WritingGuest implements Disposable {
+  /** In the order of their arrival. One that a power cut overtakes is missing. */
+  readonly acknowledged: Acknowledgement[] = [];
+  readonly #directory: string;
+  readonly #type: "kvm" | "qemu";
+  readonly #watchers: FSWatcher[];
+
+  constructor(directory: string, type: "kvm" | "qemu") {
+    this.#directory = directory;
+    this.#type = type;
+    this.#watchers = hostNames.map((host, index) => {
+      mkdirSync(this.directoryOf(host), { recursive: true });
+      chmodSync(directory, 0o755);
+      writeFileSync(join(this.directoryOf(host), "rom"), acknowledgingRom(type, index + 1));
+      return this.#follow(host);
+    });
+  }
+
+  directoryOf(host: Host): string {
+    return join(this.#directory, host);
+  }
+
+  policy(disk: string): string {
+    const serial = `<serial type='file'><source path='${guestDirectory}/serial' append='on'/></serial>`;
+    const edit = (xml: string) =>
+      xml
+        .replace(/(?<=<domain type=')\w+/, this.#type)
+        .replace(/(?<=type='rom'>)[^<]*/, `${guestDirectory}/rom`)
+        .replace(/<serial .*<\/serial>/, serial);
+    return fleetPolicy([{ name: guestName, host: hostNames.join("|"), devices: disk, edit }]);
+  }
+
+  [Symbol.dispose](): void {
+    for (const watcher of this.#watchers) watcher.close();
+  }
+
+  #follow(host: Host): FSWatcher {
+    const file = join(this.directoryOf(host), "serial");
+    writeFileSync(file, "");
+    let next = 1;
+    return watch(file, () => {
+      const bytes = readFileSync(file);
+      for (; next < bytes.length; next += 1) {
+        const [high, low] = [bytes.readUInt8(next - 1), bytes.readUInt8(next)];
+        if (high >= 0x80 && low < 0x80)
+          this.acknowledged.push({ host, number: ((high & 0x7f) << 7) | low, atMs: performance.now() });
+      }
+    });
+  }
+}
+
+/** Lost writes, late writes and second copies. `disk` was read after the last of these acknowledgements, maybe during further writes. */
+export function dataFaults(acknowledged: readonly Acknowledgement[], disk: Buffer): string[] {
+  const head = disk.readUInt32LE(0);
+  const faults = [...diskRecordOf(disk, { before: head, after: Number.POSITIVE_INFINITY }).faults];
+  for (const [number, same] of Map.groupBy(acknowledged, ({ number }) => number)) {
+    const hosts = same.map(({ host }) => host).join(" and ");
+    if (same.length > 1) faults.push(`write ${number} was acknowledged on ${hosts}: the first one is lost`);
+    if (number > head) faults.push(`write ${number} was acknowledged on ${hosts}, but the disk ends at ${head}`);
+  }
+  return faults;
+}
