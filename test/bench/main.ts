@@ -12,6 +12,7 @@ import { parseArgs } from "node:util";
 import { buildBundle } from "../../packages/cli/build/bundle.ts";
 import { benchChecks } from "./checks.ts";
 import { type Figure, isMet, renderFigures, type Target } from "./figures.ts";
+import { benchFirstWrite } from "./first-write.ts";
 import { type Condition, type Fleet, startFleet, writePolicy } from "./fleet.ts";
 import { renderFleetFigures, renderFleetTargets } from "./fleet-figures.ts";
 import { benchFleet, casesNamed, type FleetBench, fleetNotes, renderCosts } from "./fleet-main.ts";
@@ -33,6 +34,8 @@ const { values } = parseArgs({
     only: { type: "string", default: "host installed views readiness fleet" },
     // Of the fleet only; may be given more than once.
     case: { type: "string", multiple: true, default: [] },
+    // Of the case first-write.
+    storage: { type: "string", multiple: true, default: [] },
     minutes: { type: "string", default: "25" },
   },
 });
@@ -40,7 +43,7 @@ if (!/^(host|checks|kvm|installed|views|readiness|fleet|host installed views rea
   throw new Error(`--only is host, checks, kvm, installed, views, readiness or fleet, not ${values.only}`);
 }
 // These have tables of their own, and run alone.
-if (["move", "record-window", "soak"].includes(values.case.join())) values.only = values.case.join();
+if (["first-write", "move", "record-window", "soak"].includes(values.case.join())) values.only = values.case.join();
 const folder = mkdtempSync(join(tmpdir(), "berth-bench-"));
 const figures: Figure[] = [];
 const targets: Target[] = [];
@@ -70,6 +73,8 @@ try {
   }
   if (values.only === "record-window") await benchRecordWindow(3 * runs);
   if (values.only === "soak" && !(await benchSoak(values.quick))) process.exitCode = 1;
+  if (values.only === "first-write" && !(await benchFirstWrite(values.storage, values.quick ? 1 : 3)))
+    process.exitCode = 1;
   if (values.only === "move" && !(await benchMove(runs))) process.exitCode = 1;
   if (!targets.every(isMet)) process.exitCode = 1;
   keep();
