@@ -86,7 +86,10 @@ function termsOf(
   return {
     ...{ bandwidth, maxPauseMs, autoConverge },
     copied: copied.map(({ target }) => target),
-    vouched: disks.some((disk) => disk.access !== "read" && disk.top.local && !copied.includes(disk)),
+    // The destination has recognized the others. libvirt knows few shared file systems, and would refuse FUSE or virtiofs.
+    vouched: disks.some(
+      (disk) => disk.access !== "read" && (disk.top.local || disk.top.isFile) && !copied.includes(disk),
+    ),
     // Disks change hands only when the destination has all of the guest.
     postCopy: postCopyAfter > 0 && copied.length === 0 && parts.domains.byName.get(guest)?.state === "running",
   };
