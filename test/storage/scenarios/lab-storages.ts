@@ -4,6 +4,7 @@ import { dirname, join } from "node:path";
 import { createVolumeGroup, enableLvm, loginIscsi, startIscsiTarget } from "../lab/iscsi.ts";
 import type { Machine } from "../lab/machine.ts";
 import { mountNfs, nfsExport, startNfsServer } from "../lab/nfs.ts";
+import { startNfsFence } from "../lab/nfs-fence.ts";
 import { type LabStorageSetUp, readSectors, startLabTestbed } from "./lab-testbed.ts";
 import type { Storage } from "./testbed.ts";
 import { diskXml } from "./writing-guest.ts";
@@ -26,15 +27,17 @@ const directorySetUp: LabStorageSetUp = async (lab, hosts) => {
   };
 };
 
-function nfsSetUp(version: 3 | 4): LabStorageSetUp {
+function nfsSetUp(version: 3 | 4, { fenced = false } = {}): LabStorageSetUp {
   return async (lab, hosts) => {
     const nas = await lab.boot("nas");
     await startNfsServer(nas, { leaseSeconds: nfsLeaseSeconds });
     await nas.run(`truncate -s 8M ${nfsExport}/db.img`);
+    const config = fenced ? [(await startNfsFence(nas, ["h1", "h2"])).config] : [];
     const attach = (host: Machine) => mountNfs(host, nas, version);
     const [mountPoint] = await Promise.all(hosts.map(attach));
     return {
       disk: diskXml("file", `<source file='${mountPoint}/db.img'/>`),
+      config,
       attach,
       cutPath: (host) => lab.cut(host, "nas"),
       read: () => readSectors(nas, `${nfsExport}/db.img`),
@@ -63,4 +66,10 @@ const lvmSetUp: LabStorageSetUp = async (lab, [h1, h2]) => {
 export const labDirectory: Storage = { name: "directory", start: () => startLabTestbed(directorySetUp) };
 export const nfs3: Storage = { name: "nfs3", onPathLoss: "waits", start: () => startLabTestbed(nfsSetUp(3)) };
 export const nfs4: Storage = { name: "nfs4", onPathLoss: "waits", start: () => startLabTestbed(nfsSetUp(4)) };
+/** Expiring a client frees its locks, and stops no write. */
+export const nfs4Fenced: Storage = {
+  name: "nfs4-fence",
+  onPathLoss: "waits",
+  start: () => startLabTestbed(nfsSetUp(4, { fenced: true })),
+};
 export const lvm: Storage = { name: "lvm", onPathLoss: "waits", start: () => startLabTestbed(lvmSetUp) };
