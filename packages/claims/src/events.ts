@@ -10,6 +10,7 @@ import type { ArrivalEvent, DrainTerms } from "./move/move-state.ts";
 import type { Act, DeadManFeed } from "./ready.ts";
 import type { DurableRecord } from "./records.ts";
 import type { StateVersion } from "./state-version.ts";
+import type { StoreReport, StoreUser } from "./store-report.ts";
 import type {
   Configuration,
   FleetHost,
@@ -139,6 +140,13 @@ export type HostEvent =
       readonly host: HostId;
       readonly obstacles: readonly StartObstacle[];
     }
+  /** All stores that `host` probes; replaces the list before. This host repeats its own every second while it has `users` of one that does not respond. */
+  | {
+      readonly kind: "stores";
+      readonly host: HostId;
+      readonly stores: readonly StoreReport[];
+      readonly users?: readonly StoreUser[];
+    }
   /** The whole set of promised guests; replaces the one before. A guest no longer in it is left alone from then on. */
   | { readonly kind: "policy"; readonly guests: readonly PromisedGuest[] }
   /** Whether every member that may run guests has said lately that it has the very policy of this host in force. About once a second. */
@@ -164,6 +172,8 @@ export type HostEvent =
       readonly stoppedMs?: number;
       /** The guests that it has frozen. @default none */
       readonly frozen?: readonly GuestId[];
+      /** Those of them that it will never thaw. @default none */
+      readonly surrendered?: readonly GuestId[];
     }
   /** What the lease keeper has done since the last event. */
   | { readonly kind: "leases-extended"; readonly reports: readonly KeeperReport[] }

@@ -8,6 +8,7 @@ import { booksOf } from "./guests/bookkeeping.ts";
 import { beginDrain, endDrain, offerTerms } from "./guests/drain-terms.ts";
 import { buildFeed } from "./guests/feed.ts";
 import { strandedGuests } from "./guests/leaving.ts";
+import { noteSurrendered, onStores } from "./guests/lost-store.ts";
 import { onReadiness } from "./guests/readiness.ts";
 import { onRecorded } from "./guests/state-record.ts";
 import { hasCopyOrClaim, isSwitchedOff } from "./hold/held-guests.ts";
@@ -115,6 +116,9 @@ export class HostMachine implements Host {
       case "readiness":
         onReadiness(guests.parts, event);
         return;
+      case "stores":
+        onStores(guests.parts, event, now);
+        return;
       case "policy":
         guests.onPolicy(event.guests, now);
         return;
@@ -138,6 +142,7 @@ export class HostMachine implements Host {
         guests.hostDirty = true;
         return;
       case "dead-man-alive":
+        noteSurrendered(guests.parts, event.surrendered ?? []);
         guests.onDeadManAlive(event.frozen ?? []);
         here.deadManSeenMs = now.bootMs;
         here.deadManStoppedMs = event.stoppedMs;

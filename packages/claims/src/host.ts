@@ -27,6 +27,8 @@ export interface HostInit {
   readonly powerUpWaitMs?: number;
   /** It sends guests away by itself when it has too many. @default false */
   readonly balances?: boolean;
+  /** A guest fails over when its store has been lost here, and reached by another host, for so long. @default never */
+  readonly storeFailoverMs?: number;
   /** For tests: the longest that anything of a former guest is kept. @default a day */
   readonly retentionMs?: number;
 }
@@ -97,6 +99,8 @@ export interface GuestView {
   readonly trouble?: string;
   /** Why the drain of this host leaves the guest here for now. */
   readonly drainWaits?: string;
+  /** It runs here, and this store does not respond. `trouble` says what becomes of it. */
+  readonly lostStore?: string;
   /** Runs in a row here that ended soon after their start, from the second on. */
   readonly crashes?: number;
   /** A copy is expected here. */

@@ -27,5 +27,6 @@ export type * from "./ready.ts";
 export * from "./records.ts";
 export * from "./replicas.ts";
 export * from "./state-version.ts";
+export * from "./store-report.ts";
 export * from "./time.ts";
 export type * from "./words.ts";

@@ -63,6 +63,8 @@ export interface FeedGuest {
    * Earlier releases never set it. @default false
    */
   readonly owned?: true;
+  /** Freeze it although the lease is valid, and once that is confirmed never thaw it. @default false */
+  readonly surrender?: true;
 }
 
 /** The dead-man's tmpfs file, replaced as a whole (write, rename). */

@@ -19,8 +19,19 @@ import type { DeadManFeed, FeedGuest } from "./ready.ts";
 import type { DurableRecord } from "./records.ts";
 import { replicaRules } from "./replica-rules.ts";
 import type { StateVersion } from "./state-version.ts";
+import type { LateWrites } from "./store-report.ts";
 import { bothPassed, type Deadline, eitherPassed, type Now } from "./time.ts";
-import type { Ballot, ClaimValue, Configuration, HostId, KnownHost, Profile, Register, VoterId } from "./words.ts";
+import type {
+  Ballot,
+  ClaimValue,
+  Configuration,
+  HostId,
+  KnownHost,
+  Profile,
+  PromisedGuest,
+  Register,
+  VoterId,
+} from "./words.ts";
 
 /** The voter's view of a lease when a claimant wants it ended. */
 export interface LeaseView {
@@ -274,6 +285,21 @@ export const productionRules = Object.freeze({
   mayCollect: (isChanging: boolean): boolean => !isChanging,
   /** A voter that was not active in the set before has missed its deletions, so the copy replaces its registers. */
   replacesOwnRegisters: (wasActive: boolean): boolean => !wasActive,
+
+  // Lost stores: protocol, step 19.
+
+  /** Only while another host reaches the store, and has done so for the whole time: hosts recover from one outage minutes apart. */
+  leavesLostStore: (overlapMs: number | undefined, afterMs: number): boolean =>
+    overlapMs !== undefined && overlapMs >= afterMs,
+  /** Writes in flight must end with the connections, or be refused by the storage's locks or a fence. `wait` would keep the guest off for a host that is alive. */
+  outrunsLateWrites: (lateWrites: LateWrites, fence: PromisedGuest["diskFence"]): boolean =>
+    lateWrites === "none" || fence === "command" || (lateWrites === "locked" && fence === undefined),
+  /** The claim is released only when the dead-man has confirmed the freeze. */
+  awaitsFreeze: (): boolean => true,
+  /** The next owner fences this host where its kernel may still write. Elsewhere a power fence would end its other guests for nothing. */
+  releasesUnfenced: (lateWrites: LateWrites): boolean => lateWrites !== "none",
+  /** The agent may be releasing the claim on that confirmation, whatever the dead-man's file says by now. */
+  staysSurrendered: (wasSurrendered: boolean): boolean => wasSurrendered,
 
   // Where guests go and when they start: docs/placement.md. No second copy comes of weakening these, and each has its story in the simulator.
 

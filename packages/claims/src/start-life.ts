@@ -132,6 +132,8 @@ function circumstances(init: HostInit, event: StartEvent, deadManTimes: DeadManT
     deadManTimes,
     deadManSeenMs: Number.NEGATIVE_INFINITY,
     frozen: new Set(),
+    surrendered: new Set(),
+    stores: { failoverMs: init.storeFailoverMs, byHost: new Map(), users: [] },
     deadManStoppedMs: undefined,
     observedOnce: !hypervisor,
     confirmedOff: new Map(),

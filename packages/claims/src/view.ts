@@ -33,6 +33,7 @@ export function guestView(parts: GuestParts, g: GuestState): GuestView {
     ...(claim.is === "owned" && claim.claim.staleCopy === true && { hasStaleCopy: true as const }),
     ...expected,
     ...(former.length > 0 && { formerOwners: former }),
+    ...(g.storeLoss !== undefined && isActive(g) && { lostStore: g.storeLoss.store }),
     ...(g.drainWaits !== undefined && { drainWaits: g.drainWaits }),
     ...(claim.is === "owned" && g.runs.short > 1 && { crashes: g.runs.short }),
   };

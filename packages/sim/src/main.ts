@@ -21,6 +21,7 @@ const usage = `usage: npm run sim -- [options]
   --people                       promises under guards, dropped and renamed guests, virsh, one host's policy broken after a power cut
   --maintenance                  live moves, holds and profile changes, with the faults in their midst
   --data                         snapshots, disk moves, firmware writes, stale copies and hosts that lack something
+  --stores                       hosts that lose only their storage, and guests that fail over for it
   --former                       guests that leave policy and return, with their registers deleted meanwhile
   --mixed                        each seed draws which of the six options above apply
   --keep-going                   with --seeds: continues after a violation, and lists all failing seeds at the end
@@ -67,6 +68,7 @@ function readArguments() {
         lasting: { type: "boolean" },
         people: { type: "boolean" },
         former: { type: "boolean" },
+        stores: { type: "boolean" },
         maintenance: { type: "boolean" },
         data: { type: "boolean" },
         mixed: { type: "boolean" },
@@ -95,6 +97,7 @@ function drawOptions(): DrawOptions {
     ...(values.lasting === undefined ? {} : { lasting: values.lasting }),
     ...(values.maintenance === undefined ? {} : { maintenance: values.maintenance }),
     ...(values.data === undefined ? {} : { data: values.data }),
+    ...(values.stores === undefined ? {} : { stores: values.stores }),
     ...(values.former === undefined ? {} : { former: values.former }),
     ...(values.mixed === undefined ? {} : { mixed: values.mixed }),
     ...(values.people === undefined ? {} : { people: values.people }),
@@ -107,7 +110,7 @@ function sameDraw(): string {
   for (const name of ["hosts", "profile", "timing"] as const) {
     if (values[name] !== undefined) parts.push(` --${name} ${values[name]}`);
   }
-  for (const name of ["rare", "lasting", "people", "maintenance", "data", "former", "mixed"] as const)
+  for (const name of ["rare", "lasting", "people", "maintenance", "data", "former", "stores", "mixed"] as const)
     if (values[name] === true) parts.push(` --${name}`);
   return parts.join("");
 }

@@ -160,7 +160,7 @@ function decideRelease(
     claimant.finish(attempt, t, { kind: "elsewhere", value: current, retryAtMs: now.bootMs });
     return;
   }
-  const { next } = intent;
+  const { next, word = "" } = intent;
   t.value = told
     ? current
     : {
@@ -169,7 +169,7 @@ function decideRelease(
         epoch: rules.nextEpoch(current?.epoch ?? intent.epoch),
         // A host that gives it up without a start has fenced no other for it.
         runId: withStateVersion(
-          withUnfenced(intent.word ?? "", unfencedOf(current?.runId ?? "")),
+          withUnfenced(word, [...unfencedOf(word), ...unfencedOf(current?.runId ?? "")]),
           rules.releasedVersion(intent.version, stateVersionOf(current?.runId)),
         ),
         ...(next === undefined ? {} : { next }),

@@ -22,6 +22,8 @@ export interface FrozenGuest {
   readonly process: ProcessIdentity;
   /** Its suspend had returned: it has no write in flight. */
   readonly drained: boolean;
+  /** It was confirmed frozen on the agent's request, and never executes again. It is listed until its process has gone. @default false */
+  readonly surrendered?: true;
 }
 
 /** What the kernel shows of a process that was told to freeze. */

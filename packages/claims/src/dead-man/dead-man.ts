@@ -81,7 +81,10 @@ export class DeadMan {
   }
 
   get frozen(): readonly FrozenGuest[] {
-    return [...this.#frozen.values()].map(({ guest, process, drained }) => ({ guest, process, drained }));
+    return [...this.#frozen.values()].map(({ guest, process, drained, surrendered }) => ({
+      ...{ guest, process, drained },
+      ...(surrendered && { surrendered }),
+    }));
   }
 
   takeReady(): DeadManReady {
@@ -110,6 +113,8 @@ export class DeadMan {
       if (now.bootMs >= nextInspectionMs) this.#acts.push({ kind: "inspect", guest, process });
     if (!expired) {
       this.#feedWatchdog = true;
+      for (const { guest, surrender } of this.#listed())
+        if (surrender && !this.#frozen.has(guest)) this.#acts.push({ kind: "freeze", guest });
       return;
     }
     this.#watch(now);
@@ -201,7 +206,10 @@ export class DeadMan {
 
   #onFreezing(guest: GuestId, process: ProcessIdentity | undefined, now: Now): void {
     const w = this.#watched.get(guest);
-    if (w === undefined) return;
+    if (w === undefined) {
+      if (process !== undefined && !this.#frozen.has(guest)) this.#trackFrozen({ guest, process, drained: false }, now);
+      return;
+    }
     w.freezeTried = true;
     if (process === undefined) {
       this.#enforceOne(w, now);
@@ -225,14 +233,27 @@ export class DeadMan {
     if (frozen === undefined) return;
     const state = this.#rules.frozenState(seen);
     const w = this.#watched.get(guest);
+    const listed = this.#feed?.guests.find((each) => each.guest === guest);
+    const leased = !this.#hasExpired(now);
+    if (state.kind === "frozen" && leased && listed?.surrender) this.#surrender(frozen);
     const step = frozenStep(frozen, state, this.#rules, {
       nowMs: now.bootMs,
-      leased: !this.#hasExpired(now),
-      listed: this.#feed?.guests.find((listed) => listed.guest === guest),
+      leased,
+      listed,
       mustGoDown: w !== undefined && mustGoDown(w.guest, now.bootMs - w.sinceMs),
     });
     if (step.kind === "stay") {
       if (state.kind === "frozen") this.#staysFrozen(frozen, state.storage, now);
+      return;
+    }
+    if (step.kind === "freeze-again") {
+      this.#acts.push({ kind: "freeze", guest });
+      return;
+    }
+    if (step.kind === "kill" && frozen.surrendered) {
+      this.#killFrozen(frozen, step.why);
+      frozen.wasKilled = true;
+      frozen.nextInspectionMs = now.bootMs + calmLookMs;
       return;
     }
     this.#frozen.delete(guest);
@@ -256,15 +277,24 @@ export class DeadMan {
     this.#note("warning", "FROZEN", `${guest}: not paused in time: frozen, and its connections to storage cut`, guest);
   }
 
+  #surrender(frozen: Frozen): void {
+    if (frozen.surrendered) return;
+    const { guest } = frozen;
+    frozen.surrendered = true;
+    frozen.isConfirmed = true;
+    this.#sever(guest);
+    this.#note("warning", "FROZEN", `${guest}: its storage is lost: frozen for good, and its connections cut`, guest);
+  }
+
   #thaw({ guest, process }: Frozen): void {
     this.#acts.push({ kind: "thaw", guest, process });
     this.#note("info", "THAWED", `${guest}: lease and claim are this host's: thawed`, guest);
   }
 
-  #killFrozen({ guest, process }: Frozen, why: string): void {
+  #killFrozen({ guest, process, wasKilled }: Frozen, why: string): void {
     this.#sever(guest);
     this.#acts.push({ kind: "kill", guest, process });
-    this.#note("alarm", "KILLED", `${guest}: ${why}: killed`, guest);
+    if (!wasKilled) this.#note("alarm", "KILLED", `${guest}: ${why}: killed`, guest);
   }
 
   /** The next call for a guest that is not clean, one at a time. */

@@ -12,6 +12,8 @@ const leaseFollowsMs = 5_000;
 /** Times are boot time. */
 export interface Frozen extends FrozenGuest {
   isConfirmed: boolean;
+  surrendered?: true;
+  wasKilled?: true;
   readonly confirmByMs: number;
   nextInspectionMs: number;
   /** When it was frozen, or last seen waiting for its storage. */
@@ -29,6 +31,7 @@ export interface FrozenCircumstances {
 export type FrozenStep =
   | { readonly kind: "stay" }
   | { readonly kind: "thaw" }
+  | { readonly kind: "freeze-again" }
   /** It has ended, or something else has continued it. */
   | { readonly kind: "forget" }
   | { readonly kind: "kill"; readonly why: string };
@@ -38,8 +41,13 @@ export function frozenStep(frozen: Frozen, state: FrozenState, rules: Rules, at:
   const owned = at.listed?.owned === true;
   // Thawed now, it would only hang, and every call of libvirt to it would too.
   const waits = state.kind === "frozen" && state.storage === "waits";
-  if (rules.mayThaw(at.leased, owned) && !waits) return { kind: "thaw" };
+  const isSurrendered = rules.staysSurrendered(frozen.surrendered === true);
+  const isRequested = at.leased && at.listed?.surrender === true;
+  if (rules.mayThaw(at.leased, owned) && !waits && !isSurrendered && !isRequested) return { kind: "thaw" };
   if (state.kind === "executing") {
+    if (isSurrendered) return { kind: "kill", why: "given up, and no longer frozen" };
+    // Under a lease nothing forces a kill, which could let its writes land late.
+    if (isRequested) return { kind: "freeze-again" };
     if (frozen.isConfirmed) return { kind: "forget" };
     return at.nowMs < frozen.confirmByMs ? { kind: "stay" } : { kind: "kill", why: "it could not be frozen" };
   }

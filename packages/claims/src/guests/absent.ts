@@ -16,6 +16,7 @@ import { isOwnTurn, noteOccupied, noteVacant } from "./planning.ts";
 import { ownObstacle } from "./readiness.ts";
 import { crashWord } from "./runs.ts";
 import { type GuestState, ownerOf, say } from "./state.ts";
+import { lostStoreHost } from "./store-word.ts";
 
 /** How often it looks whether a copy that another host runs without a claim is still heard of. */
 const lookMs = 1_000;
@@ -147,7 +148,8 @@ export function claimDueMs(parts: GuestParts, g: GuestState): number {
 
 /** The destination of a migration has the guest's only memory. Slow disks may delay its claim, so it is waited for while it responds. */
 function reservedUntilMs({ gossip }: GuestParts, { known, knownSinceMs }: GuestState, next: HostId): number {
-  const hasTicket = !["", crashWord].includes(runName(known?.runId ?? ""));
+  const word = runName(known?.runId ?? "");
+  const hasTicket = !["", crashWord].includes(word) && lostStoreHost(word) === undefined;
   const heardMs = hasTicket ? Math.min(gossip.heardMs(next) ?? 0, knownSinceMs + slowHandoverMs) : 0;
   return Math.max(knownSinceMs, heardMs) + reservedMs;
 }

@@ -12,6 +12,7 @@ import { free, ownedClaim } from "./claim.ts";
 import { become } from "./claim-change.ts";
 import { isAnothers } from "./copies.ts";
 import { evaluateGossipMode } from "./gossip-mode.ts";
+import { evaluateSurrendered } from "./lost-store.ts";
 import { evaluateOwned } from "./owned.ts";
 import type { GuestParts } from "./parts.ts";
 import { noteStage } from "./start-order.ts";
@@ -27,6 +28,10 @@ export function evaluate(parts: GuestParts, g: GuestState, now: Now): void {
 }
 
 function evaluateClaim(parts: GuestParts, g: GuestState, now: Now): void {
+  if (parts.here.surrendered.has(g.guest)) {
+    evaluateSurrendered(parts, g, now);
+    return;
+  }
   const isStray =
     g.promise === undefined &&
     isActive(g) &&

@@ -3,6 +3,7 @@ import type { DeadManFeed, DeadManTimes, FeedGuest } from "../ready.ts";
 import type { Deadline } from "../time.ts";
 import { ownedClaim } from "./claim.ts";
 import { isFrozen } from "./frozen.ts";
+import { isSurrendering } from "./lost-store.ts";
 import type { GuestParts } from "./parts.ts";
 import { type GuestState, isActive, ruling } from "./state.ts";
 
@@ -75,5 +76,6 @@ function feedGuest(parts: GuestParts, g: GuestState): FeedGuest {
     onIsolated: promise?.onIsolated ?? g.earlier?.onIsolated ?? { kind: "pause" },
     ...(staysPaused && { staysPaused }),
     ...(isOwned(parts, g) && { owned: true }),
+    ...(isSurrendering(g) && { surrender: true }),
   };
 }

@@ -22,6 +22,7 @@ export function noteFrozen(parts: GuestParts, guests: readonly GuestId[]): void 
     parts.feedChanged();
     if (before.has(guest)) continue;
     g.forced = undefined;
+    if (g.storeLoss?.next !== undefined || parts.here.surrendered.has(guest)) continue;
     const text = `${guest} is frozen: it could not be paused in time when the lease expired`;
     parts.outbox.note({ level: "warning", code: "GUEST_FROZEN", guest, text });
   }

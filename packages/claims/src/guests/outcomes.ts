@@ -12,6 +12,7 @@ import type { GuestParts } from "./parts.ts";
 import { crashWord } from "./runs.ts";
 import { type GuestState, guestKey, isActive } from "./state.ts";
 import { onVersionConfirmed } from "./state-record.ts";
+import { lostStoreHost } from "./store-word.ts";
 
 /** Takes note of one outcome; what to do about it is decided at the next look. */
 export function onOutcome(parts: GuestParts, g: GuestState, outcome: Outcome, now: Now): void {
@@ -94,8 +95,12 @@ function onChosen(
   if (known?.runId === crashWord)
     Object.assign(g.runs, { hasTriedElsewhere: true, short: 3, endedMs: now.bootMs, ended: "crashed" });
   g.awaits = undefined;
-  g.fencedOwners = [];
-  g.takenFrom = known?.owner === parts.self ? undefined : (known?.owner ?? undefined);
+  const cutOff = lostStoreHost(known?.runId);
+  const former = known?.owner ?? cutOff;
+  g.takenFrom = former === parts.self ? undefined : former;
+  // It may need no fence, but it could not release its locks.
+  const advert = cutOff === parts.self ? undefined : parts.gossip.store.hosts.get(cutOff ?? "");
+  g.fencedOwners = cutOff === undefined || advert === undefined ? [] : [{ host: cutOff, inc: advert.inc }];
   g.nextRefreshMs = refreshDueMs(now, refreshMs);
   parts.outbox.note({ level: "info", code: "CLAIMED", guest: g.guest, text: `${g.guest} claimed, epoch ${epoch}` });
 }

@@ -12,6 +12,7 @@ import { leaveToLibvirt } from "./dropped.ts";
 import { isFrozen, sayFrozen } from "./frozen.ts";
 import { isolate } from "./isolation.ts";
 import { leave } from "./leaving.ts";
+import { awaitsSurrender } from "./lost-store.ts";
 import { deadManAlive, type GuestParts, roomLeft } from "./parts.ts";
 import { noteDiskWell, staysPaused } from "./pauses.ts";
 import { awaitsText, forgetPause, runsText, seconds } from "./runs.ts";
@@ -50,6 +51,7 @@ export function evaluateOwned(parts: GuestParts, g: GuestState, promise: Promise
   g.isolatedSinceMs = undefined;
   // Also for a guest that is leaving: a migration or a shutdown may take minutes.
   if (g.isVersionPending) refresh(parts, g, now);
+  if (awaitsSurrender(parts, g, now)) return;
   // Not even a handover: it would destroy a guest that can still shut down or migrate once it is thawed.
   if (isFrozen(parts, g) && promise.wanted !== "down") {
     sayFrozen(g, true);
@@ -71,7 +73,7 @@ export function evaluateOwned(parts: GuestParts, g: GuestState, promise: Promise
     return;
   }
   if (g.observed?.state === "running") {
-    const runs = runsText(g);
+    const runs = g.storeLoss === undefined ? runsText(g) : `its storage is lost (${g.storeLoss.problem})`;
     say(g, "running", `owned and running here${runs === "" ? "" : `, but ${runs}`}`);
     noteDiskWell(parts, g, now);
     if (!promise.eligible) parts.wakeGuest(g, now.bootMs + unwantedLookMs);

@@ -15,6 +15,7 @@ import type { Rules } from "../rules.ts";
 import type { Now } from "../time.ts";
 import type { GuestId, HostId } from "../words.ts";
 import type { ClaimPace } from "./claim-pace.ts";
+import type { StoreKnowledge } from "./lost-store.ts";
 import { type GuestState, newGuestState, type Portion } from "./state.ts";
 import type { PlansWanted } from "./vacancy.ts";
 
@@ -79,6 +80,9 @@ export interface Circumstances {
   deadManStoppedMs: number | undefined;
   /** The guests that it has frozen, by its last heartbeat. */
   frozen: ReadonlySet<GuestId>;
+  /** Those that it will never thaw (`lost-store.ts`). */
+  surrendered: ReadonlySet<GuestId>;
+  readonly stores: StoreKnowledge;
   /** At least one whole list of domains was seen in this life. */
   observedOnce: boolean;
   /** An old incarnation is being taken down: nothing may be claimed in its name. */

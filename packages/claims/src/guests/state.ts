@@ -7,6 +7,7 @@ import type { Arrival, Departure } from "../move/move-state.ts";
 import type { Act, FeedGuest } from "../ready.ts";
 import type { ClaimValue, GuestId, GuestObservation, HostId, PromisedGuest } from "../words.ts";
 import { type Claim, free } from "./claim.ts";
+import type { StoreLoss } from "./lost-store.ts";
 import { noRuns, type Runs } from "./run-history.ts";
 import type { Vacancy } from "./vacancy.ts";
 
@@ -95,6 +96,8 @@ export interface GuestState {
   takenFrom: HostId | undefined;
   /** Former owners that the claim no longer names because they are fenced or off. Their locks may remain until the guest has run here. */
   fencedOwners: readonly Unfenced[];
+  /** It runs here, and a store of it does not respond. */
+  storeLoss: StoreLoss | undefined;
   readonly runs: Runs;
   /** Suspends, resumes and destroys that failed in a row, without any change to be seen. */
   failures: number;
@@ -156,6 +159,7 @@ export function newGuestState(guest: GuestId): GuestState {
     awaits: undefined,
     takenFrom: undefined,
     fencedOwners: [],
+    storeLoss: undefined,
     runs: noRuns(),
     failures: 0,
     failedMs: Number.NEGATIVE_INFINITY,

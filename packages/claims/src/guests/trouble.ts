@@ -6,6 +6,7 @@ import { type GuestState, isActive } from "./state.ts";
 export function troubleOf(g: GuestState): string | undefined {
   const { promise, claim, runs } = g;
   if (promise?.wanted !== "running" || claim.is !== "owned") return undefined;
+  if (g.storeLoss !== undefined && isActive(g)) return `${g.storeLoss.problem}; ${g.storeLoss.outlook}`;
   if (runs.short > 1) return runsText(g);
   if (isActive(g)) return g.phase === "suspended" ? g.reason : undefined;
   return g.awaits === undefined ? g.startProblem : awaitsText(g, g.awaits);

@@ -73,7 +73,7 @@ export class RecordService {
     this.#report(peer);
   }
 
-  onNotice(from: string, notice: Notice): void {
+  onNotice(from: string, notice: Exclude<Notice, { kind: "stores" }>): void {
     if (notice.kind === "state-record") {
       const { record } = notice;
       this.#serially((done) => (this.#isNews(record) ? this.#store(record, false, done) : done()));

@@ -1,5 +1,5 @@
 /** The simulated state record, the notices that carry it, and the start check. The agent's own are in `packages/agent/src/records`. */
-import type { StartObstacle, StateVersion } from "@berth/claims";
+import type { StartObstacle, StateVersion, StoreReport } from "@berth/claims";
 import { chainOf, type Firmware, type GuestData, type Image } from "./guest-data.ts";
 
 export interface StateRecord extends StateVersion {
@@ -26,10 +26,16 @@ export interface StoredRecord {
 export type Notice =
   | { readonly kind: "state-record"; readonly record: StateRecord }
   | { readonly kind: "state-want"; readonly guest: string; readonly held: StateVersion | undefined }
+  | { readonly kind: "stores"; readonly stores: readonly StoreReport[] }
   | { readonly kind: "readiness"; readonly atMs: number; readonly obstacles: readonly StartObstacle[] };
 
 export function isNotice(message: { readonly kind: string }): message is Notice {
-  return message.kind === "state-record" || message.kind === "state-want" || message.kind === "readiness";
+  return (
+    message.kind === "stores" ||
+    message.kind === "state-record" ||
+    message.kind === "state-want" ||
+    message.kind === "readiness"
+  );
 }
 
 export function storedKey(guest: string): string {

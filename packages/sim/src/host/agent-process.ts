@@ -15,6 +15,7 @@ import {
 } from "@berth/claims";
 import { RecordService } from "../data/record-service.ts";
 import { type Notice, type StoredRecord, storedKey } from "../data/state-record.ts";
+import { startProbing } from "../storage/store-probing.ts";
 import type { Scheduled } from "../time/event-queue.ts";
 import { ActPerformer } from "./act-performer.ts";
 import type { HostPorts, ProcessHost } from "./host-ports.ts";
@@ -123,6 +124,7 @@ export class AgentProcess {
     this.handle(feed === undefined ? base : { ...base, feed });
     this.handle({ kind: "members", hosts: this.#ports.members() });
     this.records?.start();
+    if (machine.isHypervisor && this.#ports.settings.storeFailoverMs !== undefined) startProbing(this, this.#ports);
     if (!machine.isPolicyBroken) this.handle({ kind: "policy", guests: machine.policy });
     this.#housekeeping();
     this.#common();
@@ -180,7 +182,8 @@ export class AgentProcess {
   }
 
   onNotice(from: string, notice: Notice): void {
-    this.whenAwake(() => this.records?.onNotice(from, notice));
+    if (notice.kind === "stores") this.handle({ ...notice, host: from });
+    else this.whenAwake(() => this.records?.onNotice(from, notice));
   }
 
   /** Something changed at the hypervisor, or time has passed: look at the whole list. */
@@ -299,8 +302,8 @@ export class AgentProcess {
     const { machine } = this;
     if (machine.heartbeat !== this.#heartbeatSeen) {
       this.#heartbeatSeen = machine.heartbeat;
-      const { stoppedMs, frozenGuests: frozen } = machine;
-      this.handle({ kind: "dead-man-alive", watchdog: machine.watchdogMs > 0, stoppedMs, frozen });
+      const { stoppedMs, frozenGuests: frozen, surrenderedGuests: surrendered } = machine;
+      this.handle({ kind: "dead-man-alive", watchdog: machine.watchdogMs > 0, stoppedMs, frozen, surrendered });
     }
     this.#reportRemains();
     this.#sinceObserved += 1;

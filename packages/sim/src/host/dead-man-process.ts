@@ -101,6 +101,7 @@ export class DeadManProcess {
         const isOver = feed === undefined || holderRemainingMs(feed.deadline, now) <= 0;
         machine.stoppedMs = isOver ? now.bootMs : Math.max(machine.stoppedMs, this.#loop.suspendedMs(now));
         machine.frozenGuests = this.#core.frozen.map(({ guest }) => guest);
+        machine.surrenderedGuests = this.#core.frozen.flatMap(({ guest, surrendered }) => (surrendered ? guest : []));
         if (feeds) machine.feedWatchdog();
       },
       note: ({ text }) => {

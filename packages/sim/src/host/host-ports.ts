@@ -48,6 +48,7 @@ export interface ProcessHost {
   stoppedMs: number;
   /** The guests that the dead-man's heartbeat lists as frozen. */
   frozenGuests: readonly string[];
+  surrenderedGuests: readonly string[];
   /** The host's copy of the policy cannot be read: a new agent knows of no guest. */
   readonly isPolicyBroken: boolean;
   /** True time at which an agent here took in the policy as it is now; infinity while none has. */
@@ -103,7 +104,7 @@ export interface HostPorts {
   /** Begins a live move from this machine. */
   move(from: number, act: Extract<Act, { kind: "move" }>, ended: (end: MoveEnd) => void): { cancel(): void };
   /** What all hosts have in their configuration. */
-  readonly settings: Pick<HostInit, "powerUpWaitMs" | "balances" | "retentionMs">;
+  readonly settings: Pick<HostInit, "powerUpWaitMs" | "balances" | "retentionMs" | "storeFailoverMs">;
   /** The core threw. */
   coreThrew(host: string, error: unknown): void;
 }

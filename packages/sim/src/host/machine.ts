@@ -59,6 +59,7 @@ export class Machine implements ProcessHost {
   /** When the dead-man last had to stop guests, by the boot-time clock; 0 for never. */
   stoppedMs = 0;
   frozenGuests: readonly string[] = [];
+  surrenderedGuests: readonly string[] = [];
   /** The host's copy of the policy cannot be read: a running agent keeps what it has, a new one knows of no guest. */
   isPolicyBroken = false;
   agent: AgentProcess | undefined;
@@ -263,6 +264,7 @@ export class Machine implements ProcessHost {
     this.extendedLease = undefined;
     this.stoppedMs = 0;
     this.frozenGuests = [];
+    this.surrenderedGuests = [];
   }
 
   #powerOn(): void {

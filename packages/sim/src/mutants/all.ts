@@ -8,6 +8,7 @@ import { collectionMutants } from "./collection.ts";
 import { dataMutants } from "./data.ts";
 import { guestMutants } from "./guest.ts";
 import { leaseKeeperMutants } from "./lease-keeper.ts";
+import { lostStoreMutants } from "./lost-store.ts";
 import { maintenanceMutants } from "./maintenance.ts";
 import type { Mutant } from "./mutant.ts";
 import { outageMutants } from "./outages.ts";
@@ -25,6 +26,7 @@ export const mutants: readonly Mutant[] = [
   ...quorumMutants,
   ...guestMutants,
   ...storageMutants,
+  ...lostStoreMutants,
   ...dataMutants,
   ...peopleMutants,
   ...changeOfMindMutants,

@@ -40,6 +40,7 @@ const allowed: Causes = {
   "told to make room": (harm) => harm.kind === "end" && promises(harm).some(({ wishes }) => wishes?.priority === 0),
   "handed to another host": (harm) =>
     harm.kind === "end" && mustLeave(harm) && (harm.copy.isEnding || canRunElsewhere(harm, harm.decidedMs)),
+  "its storage is lost": ({ kind, copy }) => kind !== "long pause" && copy.hasLostStore === true,
   "another host has it": (harm) => {
     if (harm.copy.isOvertaken || isClaimedElsewhere(harm)) return true;
     return harm.process.executions > 0 && isDuplicate(harm);

@@ -41,6 +41,8 @@ export interface CopyHistory {
   isOvertaken: boolean;
   /** An order to end it had a cause. */
   isEnding: boolean;
+  /** When it was frozen, its host had long been without the storage and another host had long reached it. */
+  hasLostStore?: boolean;
   /** Policy asked for its end while it was frozen: the kill waits for its storage. */
   isEndDeferred?: boolean;
 }

@@ -10,6 +10,7 @@ import type { Order } from "../host/hypervisor.ts";
 import type { Machine } from "../host/machine.ts";
 import { entryOf } from "../time/map-entry.ts";
 import { Instructions } from "./instructions.ts";
+import { LostStoreOracle } from "./lost-stores.ts";
 import type { ObservedFleet } from "./observed-fleet.ts";
 import { causeOf, type Harm, isToldDown } from "./outage-causes.ts";
 import type { CopyHistory, HostHistory, OutageEvidence } from "./outage-evidence.ts";
@@ -29,6 +30,7 @@ export class OutageOracle implements OutageEvidence {
   readonly reach: QuorumReach;
   readonly #hosts = new Map<Machine, HostHistory>();
   readonly #copies = new WeakMap<GuestProcess, CopyHistory>();
+  readonly #stores: LostStoreOracle;
   #faultMs = never;
   readonly #onSample = (): void => {
     this.sample();
@@ -38,6 +40,7 @@ export class OutageOracle implements OutageEvidence {
   constructor(fleet: ObservedFleet) {
     this.fleet = fleet;
     this.reach = new QuorumReach(fleet);
+    this.#stores = new LostStoreOracle(fleet);
     fleet.queue.after(0, this.#onSample, undefined);
   }
 
@@ -152,7 +155,7 @@ export class OutageOracle implements OutageEvidence {
     const copy = this.copy(machine, process);
     copy.excusedMs = nowMs;
     copy.haltedMs = nowMs;
-    if (executing) copy.isOvertaken = false;
+    if (executing) Object.assign(copy, { isOvertaken: false, hasLostStore: false });
     for (const other of this.fleet.machines) {
       for (const name of this.namesOf(process.guest)) {
         const rival = other.hypervisor.processes.get(name);
@@ -170,6 +173,7 @@ export class OutageOracle implements OutageEvidence {
     const process = machine.hypervisor.processes.get(guest);
     if (process === undefined) return;
     const copy = this.copy(machine, process);
+    if (order === "suspend" && process.isFrozen !== true) copy.hasLostStore ||= this.#stores.justifiesMove(machine);
     if (order === "resume") copy.resumedMs = this.fleet.queue.nowMs;
     if (order === "suspend" && machine.hypervisor.isExecuting(process)) this.#judge("pause", order, machine, process);
     if (order === "shutdown" || order === "destroy" || order === "kill") this.#end(order, machine, process);
@@ -185,6 +189,7 @@ export class OutageOracle implements OutageEvidence {
     const { nowMs } = queue;
     const { profile } = this;
     this.reach.sample(profile);
+    this.#stores.sample();
     for (const machine of machines) {
       const host = this.host(machine);
       const { disk, hypervisor } = machine;

@@ -4,6 +4,7 @@ import { endOf, type Fault, type FaultKind } from "../faults/faults.ts";
 import { withFormerGuests } from "../faults/former-guests.ts";
 import { withLastBlow } from "../faults/last-blow.ts";
 import { withLostHost } from "../faults/lasting.ts";
+import { withLostStores } from "../faults/lost-stores.ts";
 import { withMaintenance } from "../faults/maintenance.ts";
 import { withModeChange } from "../faults/mode-change.ts";
 import { withPeople } from "../faults/people.ts";
@@ -56,6 +57,8 @@ export interface DrawOptions {
   readonly data?: boolean;
   /** Also guests that leave policy and return, with their registers deleted meanwhile. */
   readonly former?: boolean;
+  /** Also agents that probe the storage, and hosts that lose it for long enough to give their guests up. */
+  readonly stores?: boolean;
   /** Disks, faults of their storage and a last blow also where kinds or extra faults are given; for mutants. */
   readonly storage?: boolean;
   /** Every fleet gets one of the rare faults (a copied disk, `confirm-dead`, `reset-quorum`), not one in five. */
@@ -101,7 +104,8 @@ export function drawFleet(seed: number, given: DrawOptions = {}): FleetSpec {
   const maintained =
     options.maintenance === true ? withProfileChanges(withMaintenance(plain, window), window.fromMs) : plain;
   const recorded = options.data === true ? withData(maintained, window) : maintained;
-  const fleet = options.former === true ? withFormerGuests(recorded, window) : recorded;
+  const probed = options.stores === true ? withLostStores(recorded, window) : recorded;
+  const fleet = options.former === true ? withFormerGuests(probed, window) : probed;
   return options.lasting === true ? withLostHost(fleet, settleMs(leaseMs), 15 * fenceMs) : fleet;
 }
 

@@ -1,3 +1,4 @@
+import type { LateWrites } from "@berth/claims";
 import type { GuestProcess } from "../host/guest-process.ts";
 import type { EventQueue } from "../time/event-queue.ts";
 import type { Prng } from "../time/prng.ts";
@@ -155,6 +156,11 @@ export class HostStorage implements StorageContact {
   /** Whether the guest's disk is reached through this host's kernel. */
   isKernels(guest: string): boolean {
     return this.#diskOf(guest).client === "kernel";
+  }
+
+  lateWrites(guest: string): LateWrites {
+    const { client, kind } = this.#diskOf(guest);
+    return client === "process" ? "none" : kind === "locks" ? "locked" : "possible";
   }
 
   /** Whether the process has requests in the kernel without which it cannot end: a thread of it is left, whatever kills it. */

@@ -31,7 +31,7 @@ export interface FleetSpec {
   readonly last?: readonly Fault[];
   /** What guests may be promised on each host. @default 64 */
   readonly memoryGib?: number;
-  readonly settings?: Pick<HostInit, "powerUpWaitMs" | "balances" | "retentionMs">;
+  readonly settings?: Pick<HostInit, "powerUpWaitMs" | "balances" | "retentionMs" | "storeFailoverMs">;
 }
 
 /** Names of the timing profiles of `@berth/claims`. */

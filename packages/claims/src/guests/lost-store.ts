@@ -1,0 +1,222 @@
+/**
+ * A guest whose host has lost its store (protocol, step 19). It cannot shut down, and its process may not even be killable. So the dead-man freezes it
+ * for good, and the claim is released with this host marked as unfenced: to the next owner it is a failover.
+ */
+import { withUnfenced } from "../claimant/unfenced.ts";
+import type { HostEvent } from "../events.ts";
+import { isHeld } from "../hold/held-guests.ts";
+import { planLeaving } from "../placement/plan.ts";
+import type { LateWrites, StoreReport, StoreUser } from "../store-report.ts";
+import type { Now } from "../time.ts";
+import type { GuestId, HostId } from "../words.ts";
+import { booksOf } from "./bookkeeping.ts";
+import { ownedClaim } from "./claim.ts";
+import type { GuestParts } from "./parts.ts";
+import { whereItGoes } from "./planning.ts";
+import { type GuestState, isActive, say } from "./state.ts";
+import { giveUp, tell } from "./stopping.ts";
+import { lostStoreWord } from "./store-word.ts";
+
+/** A store's state on one host, and the boot times here between which it held. */
+interface Span extends StoreReport {
+  readonly fromMs: number;
+  readonly toMs: number;
+}
+
+export interface StoreKnowledge {
+  /** Undefined where guests never move for a lost store. */
+  readonly failoverMs: number | undefined;
+  readonly byHost: Map<HostId, ReadonlyMap<string, Span>>;
+  /** The guests of this host that use a store which does not respond. */
+  users: readonly StoreUser[];
+}
+
+export interface StoreLoss {
+  readonly store: string;
+  readonly problem: string;
+  readonly lateWrites: LateWrites;
+  /** What becomes of the guest. */
+  readonly outlook: string;
+  /** The host that is to have it. That decision is void after `untilMs`. */
+  readonly next?: HostId;
+  readonly untilMs: number;
+}
+
+const reportValidMs = 30_000;
+const decisionValidMs = 3_000;
+
+export function onStores(parts: GuestParts, event: Extract<HostEvent, { kind: "stores" }>, now: Now): void {
+  const { stores } = parts.here;
+  const spans = event.stores.map((report): [string, Span] => {
+    const toMs = now.bootMs - report.ageMs;
+    return [report.store, { ...report, fromMs: toMs - report.forMs, toMs }];
+  });
+  if (spans.length === 0) stores.byHost.delete(event.host);
+  else stores.byHost.set(event.host, new Map(spans));
+  const before = stores.users;
+  stores.users = event.users ?? before;
+  const losses = assess(parts, now);
+  for (const { guest } of new Set([...before, ...stores.users])) {
+    const g = parts.all.get(guest);
+    if (g !== undefined && !parts.here.surrendered.has(guest)) setLoss(parts, g, losses.get(guest));
+  }
+}
+
+function setLoss(parts: GuestParts, g: GuestState, loss: StoreLoss | undefined): void {
+  const before = g.storeLoss;
+  g.storeLoss = loss;
+  if (before === undefined && loss === undefined) return;
+  parts.touch(g);
+  if (before?.next !== loss?.next) parts.feedChanged();
+  const { guest } = g;
+  if (before === undefined && loss !== undefined) {
+    const text = `${guest} has lost its storage: ${loss.problem}`;
+    parts.outbox.note({ level: "alarm", code: "STORE_LOST", guest, text });
+  } else if (loss === undefined && g.claim.is === "owned" && isActive(g))
+    parts.outbox.note({ level: "info", code: "STORE_BACK", guest, text: `${guest} has its storage again` });
+}
+
+function assess(parts: GuestParts, now: Now): ReadonlyMap<GuestId, StoreLoss> {
+  const { failoverMs = 0, users, byHost } = parts.here.stores;
+  const losses = new Map<GuestId, StoreLoss>();
+  const due = new Map<GuestId, ReadonlySet<HostId>>();
+  for (const user of users) {
+    const g = parts.all.get(user.guest);
+    const lost = g?.claim.is === "owned" && isActive(g) ? lostStoreOf(parts, g, user) : undefined;
+    if (g === undefined || lost === undefined) continue;
+    const lateWrites = (["possible", "locked"] as const).find((kind) => user.disks.some((d) => d.lateWrites === kind));
+    const loss = {
+      store: lost.store,
+      problem: `${lost.store}: ${lost.why}`,
+      lateWrites: lateWrites ?? "none",
+    } as const;
+    const overlapsMs = [...byHost.keys()].map((host) => [host, overlapMs(parts, host, user, lost, now)] as const);
+    const barred = whyItStays(parts, g) ?? whyUnsafe(parts, g, user, loss.lateWrites);
+    const isReached = overlapsMs.some(([, ms]) => ms !== undefined);
+    const stays = barred ?? (isReached ? undefined : "no other host is known to reach its storage");
+    const proven = overlapsMs.filter(([, ms]) => parts.rules.leavesLostStore(ms, failoverMs)).map(([host]) => host);
+    if (barred === undefined && proven.length > 0) due.set(g.guest, new Set(proven));
+    const waits = `it fails over once another host has reached its storage for ${failoverMs / 1_000} s while this one has not`;
+    losses.set(g.guest, { ...loss, outlook: stays === undefined ? waits : `it stays: ${stays}`, untilMs: 0 });
+  }
+  for (const [guest, next] of chooseHosts(parts, due, now)) {
+    const loss = losses.get(guest) as StoreLoss;
+    const decision =
+      next === undefined
+        ? { outlook: "it stays: no host that reaches its storage can take it" }
+        : { outlook: `failing over to ${next}`, next, untilMs: now.bootMs + decisionValidMs };
+    losses.set(guest, { ...loss, ...decision });
+  }
+  return losses;
+}
+
+/** The one that was lost first. A guest goes on using a share that was unmounted or a key that was deleted, so `lacks` alone is no loss. */
+function lostStoreOf({ here, self }: GuestParts, g: GuestState, { disks }: StoreUser): Span | undefined {
+  const isLost = ({ is }: Span) => is === "hangs" || (is === "lacks" && g.runs.diskAgainMs > 0);
+  const spans = disks.flatMap(({ store = "" }) => here.stores.byHost.get(self)?.get(store) ?? []);
+  return spans.filter(isLost).sort((a, b) => a.fromMs - b.fromMs)[0];
+}
+
+/** For how long `host` has reached all stores of the guest while this host had lost one. Undefined unless it reaches them now. */
+function overlapMs({ here }: GuestParts, host: HostId, { disks }: StoreUser, lost: Span, now: Now): number | undefined {
+  let { fromMs, toMs } = lost;
+  for (const { store } of disks) {
+    if (store === undefined) continue;
+    const span = here.stores.byHost.get(host)?.get(store);
+    if (span?.is !== "responds") return undefined;
+    fromMs = Math.max(fromMs, span.fromMs);
+    toMs = Math.min(toMs, span.toMs);
+  }
+  return now.bootMs - toMs > reportValidMs ? undefined : Math.max(0, toMs - fromMs);
+}
+
+function whyItStays(parts: GuestParts, g: GuestState): string | undefined {
+  const { promise, observed } = g;
+  if (parts.here.stores.failoverMs === undefined) return "storage_failover_after is off";
+  if (promise?.mode === "gossip") return "in gossip mode nothing fences its copy";
+  if (isHeld(parts, g) || parts.holds.holdsHost(parts.self)) return "it is held";
+  if (promise?.onIsolated.kind === "hold") return "on_isolated=hold keeps its memory";
+  const isKeptPaused = ownedClaim(g)?.pausedByHand === true || (observed?.cause ?? "io-error") !== "io-error";
+  if (promise?.wanted !== "running" || isKeptPaused) return "it is not meant to be running";
+  if (g.act?.kind === "move" || g.stoppingSinceMs !== undefined) return "it is already being migrated or stopped";
+  return undefined;
+}
+
+function whyUnsafe(parts: GuestParts, g: GuestState, { disks }: StoreUser, lateWrites: LateWrites): string | undefined {
+  const fence = g.promise?.diskFence;
+  if (!parts.rules.outrunsLateWrites(lateWrites, fence))
+    return `its writes in flight could land after a failover, and ${fence === undefined ? "no fence is configured" : "disk_fence is wait"}`;
+  // The frozen process lasts until all its mounts respond.
+  const own = parts.here.stores.byHost.get(parts.self);
+  const locking = disks.filter((disk) => disk.lateWrites === "locked").map(({ store = "" }) => own?.get(store));
+  const kept = locking.find((span) => span?.is === "responds");
+  const lingers = disks.some(({ store = "", lateWrites }) => lateWrites !== "none" && own?.get(store)?.is === "hangs");
+  return kept !== undefined && lingers ? `its copy here would keep its locks on ${kept.store}` : undefined;
+}
+
+/** One plan for all, among the hosts that have proved to reach each guest's stores. */
+function chooseHosts(
+  parts: GuestParts,
+  due: ReadonlyMap<GuestId, ReadonlySet<HostId>>,
+  now: Now,
+): (readonly [GuestId, HostId | undefined])[] {
+  if (due.size === 0) return [];
+  const books = booksOf(parts, now, (g) => (due.has(g.guest) ? { host: parts.self } : whereItGoes(parts, g, now)));
+  const guests = books.guests.map((booked) => {
+    const proven = due.get(booked.guest);
+    if (proven === undefined) return booked;
+    const others = books.hosts.filter(({ host }) => !proven.has(host));
+    const unproven = Object.fromEntries(others.map(({ host }) => [host, { why: "it may not reach the storage" }]));
+    return { ...booked, obstacles: { ...unproven, ...booked.obstacles } };
+  });
+  const places = planLeaving({ ...books, guests }, [...due.keys()], parts.rules.placement);
+  return [...due.keys()].map((guest) => [guest, places.get(guest)?.host ?? undefined]);
+}
+
+/** Whether the dead-man is asked to freeze the guest for good. Until it has, the request can be withdrawn. */
+export function isSurrendering(g: GuestState): boolean {
+  return g.storeLoss?.next !== undefined;
+}
+
+/** True while nothing else is to be done with an owned guest. */
+export function awaitsSurrender(parts: GuestParts, g: GuestState, now: Now): boolean {
+  const loss = g.storeLoss;
+  if (loss?.next === undefined) return false;
+  if (now.bootMs >= loss.untilMs || !isActive(g) || whyItStays(parts, g) !== undefined) {
+    const { next: _, ...undecided } = loss;
+    setLoss(parts, g, undecided);
+    return false;
+  }
+  say(g, "stopping", `${loss.problem}; freezing it to fail over to ${loss.next}`);
+  parts.wakeGuest(g, loss.untilMs);
+  if (!parts.rules.awaitsFreeze()) release(parts, g, now);
+  return true;
+}
+
+/** Takes the list of a heartbeat. */
+export function noteSurrendered(parts: GuestParts, guests: readonly GuestId[]): void {
+  const before = parts.here.surrendered;
+  if (before.size === 0 && guests.length === 0) return;
+  parts.here.surrendered = new Set(guests);
+  for (const guest of new Set([...before, ...guests])) {
+    const g = parts.all.get(guest);
+    if (g !== undefined && before.has(guest) !== parts.here.surrendered.has(guest)) parts.touch(g);
+  }
+}
+
+/** A guest that the dead-man will never let execute again, whatever has happened since it was asked to. It kills the process when that is safe. */
+export function evaluateSurrendered(parts: GuestParts, g: GuestState, now: Now): void {
+  if (g.claim.is === "owned") release(parts, g, now);
+  else tell(parts, g, now);
+  say(g, "stopping", "given up for its lost storage: its frozen copy is killed when the storage responds");
+}
+
+function release(parts: GuestParts, g: GuestState, now: Now): void {
+  const { self, holder, rules, outbox } = parts;
+  // After a restart of the agent nothing is known of the loss.
+  const { next, lateWrites = "possible", problem = "its storage is lost" } = g.storeLoss ?? {};
+  const unfenced = rules.releasesUnfenced(lateWrites) ? [{ host: self, inc: holder.identity.inc }] : [];
+  g.storeLoss = undefined;
+  outbox.note({ level: "warning", code: "STORE_FAILOVER", guest: g.guest, text: `${g.guest} fails over: ${problem}` });
+  giveUp(parts, g, { next, word: withUnfenced(lostStoreWord(self), unfenced) }, now);
+}

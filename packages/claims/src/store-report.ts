@@ -1,0 +1,57 @@
+/** What a host has found out about one store: a mount, a cluster or a device that disks are lost together with. */
+import type { GuestId } from "./words.ts";
+
+export interface ProbeResult {
+  /** `hangs`: I/O to it blocks or fails. `lacks`: it is not set up here, which need not disturb a guest that has it open. `unknown`: it cannot be probed. */
+  readonly is: "responds" | "hangs" | "lacks" | "unknown";
+  readonly why?: string;
+}
+
+export interface StoreReport extends ProbeResult {
+  readonly store: string;
+  /** From the first to the last of the consecutive probes with this result. */
+  readonly forMs: number;
+  /** Since the last probe. */
+  readonly ageMs: number;
+}
+
+/**
+ * Whether writes that a frozen guest has in flight can land after it has started elsewhere. `locked`: the storage refuses them once it has given the
+ * guest's lock to another host.
+ */
+export type LateWrites = "none" | "locked" | "possible";
+
+export interface StoreUser {
+  readonly guest: GuestId;
+  /** `store` is absent where a disk has none that can be probed. */
+  readonly disks: readonly { readonly store?: string; readonly lateWrites: LateWrites }[];
+}
+
+/** At least three probes fit into the time after which a guest moves. */
+export function probePeriodMs(failoverMs: number | undefined): number {
+  return Math.min(10_000, (failoverMs ?? Number.POSITIVE_INFINITY) / 3);
+}
+
+/** A longer gap between two results means that the agent stood still, and nothing is known of that time. */
+const gapMaxMs = 45_000;
+
+/** The results of one store's probes. */
+export class StoreHistory {
+  #last: { readonly result: ProbeResult; readonly sinceMs: number; readonly atMs: number } | undefined;
+
+  get result(): ProbeResult | undefined {
+    return this.#last?.result;
+  }
+
+  add(result: ProbeResult, atMs: number): void {
+    const last = this.#last;
+    const continues = last?.result.is === result.is && atMs - last.atMs <= gapMaxMs;
+    this.#last = { result, sinceMs: continues ? last.sinceMs : atMs, atMs };
+  }
+
+  report(store: string, nowMs: number): StoreReport | undefined {
+    if (this.#last === undefined) return undefined;
+    const { result, sinceMs, atMs } = this.#last;
+    return { store, ...result, forMs: Math.round(atMs - sinceMs), ageMs: Math.round(Math.max(0, nowMs - atMs)) };
+  }
+}

@@ -1,0 +1,28 @@
+import { Prng } from "../time/prng.ts";
+import type { FleetSpec } from "../world/fleet-spec.ts";
+import type { Fault } from "./faults.ts";
+
+export const storeFailoverMs = 15_000;
+
+/** Agents probe the storage, and hosts lose it for about as long as it takes to give their guests up: one, one after the other, or all. */
+export function withLostStores(spec: FleetSpec, window: { readonly fromMs: number }): FleetSpec {
+  // A copy of a host is not fenced from the disks by its original's name.
+  if (spec.faults.some(({ kind }) => kind === "clone")) return spec;
+  const random = Prng.stream(spec.seed, "lost stores");
+  // The freeze then often meets one of the other faults.
+  const moment = random.pick([window.fromMs, ...spec.faults.map(({ atMs }) => atMs)]);
+  const atMs = Math.round(Math.max(window.fromMs, moment - storeFailoverMs * random.between(1, 2)));
+  const cut = (host: number, fromMs: number, least: number, most: number): Fault => {
+    const forMs = Math.round(storeFailoverMs * random.between(least, most));
+    return { atMs: fromMs, kind: "storage-cut", hosts: [host], forMs };
+  };
+  const host = random.below(spec.hosts);
+  const cuts = random.pick([
+    () => [cut(host, atMs, 1, 5)],
+    () => [cut(host, atMs, 2, 4), cut((host + 1) % spec.hosts, atMs + 2 * storeFailoverMs, 0.5, 3)],
+    () => Array.from({ length: spec.hosts }, (_, each) => cut(each, atMs, 2, 3.5)),
+  ])();
+  const faults = [...spec.faults, ...cuts].sort((a, b) => a.atMs - b.atMs);
+  // A host that failed to start a guest avoids it for a minute.
+  return { ...spec, faults, settings: { ...spec.settings, storeFailoverMs }, tailMs: spec.tailMs + 60_000 };
+}

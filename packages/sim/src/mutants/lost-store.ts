@@ -1,0 +1,69 @@
+import type { Fault } from "../faults/faults.ts";
+import { storeFailoverMs } from "../faults/lost-stores.ts";
+import type { FleetSpec } from "../world/fleet-spec.ts";
+import { type Mutant, withRules } from "./mutant.ts";
+import { anyHost, fencedDisk, kernelsDisk, story } from "./story-fleet.ts";
+
+export function probedStory(...faults: readonly Fault[]): FleetSpec {
+  return { ...story([anyHost, ...faults]), settings: { storeFailoverMs } };
+}
+
+export function storageCut(hosts: readonly number[], forMs: number): Fault {
+  return { atMs: 20_000, kind: "storage-cut", hosts, forMs };
+}
+
+const ownerCut = storageCut([0], 60_000);
+const others = [1, 2, 3];
+const directed = (name: string, weakens: string, ...fleets: FleetSpec[]) => ({
+  name,
+  weakens,
+  seeds: 0,
+  directed: fleets,
+});
+
+export const lostStoreMutants: readonly Mutant[] = [
+  withRules(
+    directed(
+      "leaves-at-first-answer",
+      "a guest fails over as soon as another host is back from an outage of the storage",
+      probedStory(storageCut([0], 44_000), storageCut(others, 40_000)),
+    ),
+    { leavesLostStore: (overlapMs) => overlapMs !== undefined },
+  ),
+  withRules(
+    directed(
+      "leaves-for-no-host",
+      "a guest is given up although no host reaches its storage",
+      probedStory(ownerCut, storageCut(others, 60_000)),
+    ),
+    { leavesLostStore: () => true },
+  ),
+  withRules(
+    directed(
+      "leaves-writes-behind",
+      "a guest fails over with writes in flight that nothing fences",
+      kernelsDisk(probedStory(ownerCut)),
+    ),
+    { outrunsLateWrites: () => true },
+  ),
+  withRules(
+    directed(
+      "lost-store-is-orderly",
+      "the next owner does not fence a host that has lost its storage",
+      fencedDisk(probedStory(ownerCut)),
+    ),
+    { releasesUnfenced: () => false },
+  ),
+  withRules(
+    directed(
+      "released-before-frozen",
+      "a guest is given up for its storage before the dead-man has confirmed the freeze",
+      probedStory(
+        ownerCut,
+        { atMs: 30_000, kind: "deadman-stop", host: 0, forMs: 40_000 },
+        { atMs: 30_000, kind: "hang", operation: "suspend", host: 0, forMs: 40_000 },
+      ),
+    ),
+    { awaitsFreeze: () => false },
+  ),
+];

@@ -1,0 +1,38 @@
+/** Whether a host may give a guest up for its storage, by who really had contact with it. */
+import { probePeriodMs } from "@berth/claims";
+import type { Machine } from "../host/machine.ts";
+import { entryOf } from "../time/map-entry.ts";
+import type { ObservedFleet } from "./observed-fleet.ts";
+
+/** A peer's report counts for 30 s, and the decision for 3 s more. */
+const evidenceMs = 35_000;
+
+export class LostStoreOracle {
+  readonly #fleet: ObservedFleet;
+  /** By host: the spans in which it had no contact and another host had. */
+  readonly #alone = new Map<Machine, { readonly atMs: number; readonly forMs: number }[]>();
+  #sampledMs = 0;
+
+  constructor(fleet: ObservedFleet) {
+    this.#fleet = fleet;
+  }
+
+  sample(): void {
+    const { machines, queue, spec } = this.#fleet;
+    if (spec.settings?.storeFailoverMs === undefined) return;
+    const span = { atMs: queue.nowMs, forMs: queue.nowMs - this.#sampledMs };
+    this.#sampledMs = queue.nowMs;
+    const hosts = machines.filter(({ isHypervisor, member }) => isHypervisor && member);
+    const cut = hosts.filter(({ storage }) => storage.lostMs !== undefined);
+    if (cut.length < hosts.length) for (const machine of cut) entryOf(this.#alone, machine, () => []).push(span);
+  }
+
+  /** Probes see neither end of such a span exactly. */
+  justifiesMove(machine: Machine): boolean {
+    const { queue, spec } = this.#fleet;
+    const afterMs = spec.settings?.storeFailoverMs;
+    if (afterMs === undefined) return false;
+    const recent = (this.#alone.get(machine) ?? []).filter(({ atMs }) => atMs > queue.nowMs - afterMs - evidenceMs);
+    return recent.reduce((sum, { forMs }) => sum + forMs, 0) >= afterMs - probePeriodMs(afterMs);
+  }
+}

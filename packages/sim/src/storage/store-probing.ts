@@ -1,0 +1,34 @@
+import { probePeriodMs, StoreHistory } from "@berth/claims";
+import type { AgentProcess } from "../host/agent-process.ts";
+import type { HostPorts } from "../host/host-ports.ts";
+
+/** All simulated disks are on one store. */
+const store = "storage";
+const tickMs = 1_000;
+
+/** One agent's probes. A probe waits for the storage until the next is due. */
+export function startProbing(agent: AgentProcess, { queue, settings, notify }: HostPorts): void {
+  const { machine } = agent;
+  const periodMs = probePeriodMs(settings.storeFailoverMs);
+  const history = new StoreHistory();
+  let probe = { beganMs: Number.NEGATIVE_INFINITY, isPending: false };
+  const tick = (): void => {
+    const { bootMs } = machine.now();
+    const isDue = bootMs - probe.beganMs >= periodMs;
+    const responds = machine.storage.lostMs === undefined;
+    const hasResult = responds ? isDue || probe.isPending : isDue && probe.isPending;
+    if (hasResult) history.add(responds ? { is: "responds" } : { is: "hangs", why: "no response" }, bootMs);
+    probe = { beganMs: isDue ? bootMs : probe.beganMs, isPending: !responds && (isDue || probe.isPending) };
+    const report = history.report(store, bootMs);
+    if (report !== undefined && hasResult) notify(machine.node, "*", { kind: "stores", stores: [report] });
+    if (report !== undefined && (hasResult || report.is === "hangs")) {
+      const users = [...machine.hypervisor.processes.keys()].map((guest) => ({
+        guest,
+        disks: [{ store, lateWrites: machine.storage.lateWrites(guest) }],
+      }));
+      agent.handle({ kind: "stores", host: machine.identity, stores: [report], users });
+    }
+    queue.after(tickMs, () => agent.whenAwake(tick), undefined);
+  };
+  tick();
+}
