@@ -51,6 +51,14 @@ groups:
           summary: "Guests in a crash loop (fleet {{ $labels.fleet }})"
           description: "Check the guest's console and log. After the fix, `berth retry GUEST` starts it without the back-off delay. `berth status` has the details."
           runbook: "docs/troubleshooting.md#guest_crashing"
+      - alert: BerthGuestStorageLost
+        expr: 'max by (fleet) (berth_finding{code="GUEST_STORAGE_LOST",level!="itself"}) > 0'
+        for: 30s
+        labels: { severity: critical }
+        annotations:
+          summary: "Guests without their storage (fleet {{ $labels.fleet }})"
+          description: "Restore the host's path to the storage. Each line says whether the guest fails over by itself, or why it stays. `berth status` has the details."
+          runbook: "docs/troubleshooting.md#guest_storage_lost"
       - alert: BerthGuestIoError
         expr: 'max by (fleet) (berth_finding{code="GUEST_IO_ERROR",level!="itself"}) > 0'
         for: 1m
@@ -99,6 +107,14 @@ groups:
           summary: "Quorum at risk (fleet {{ $labels.fleet }})"
           description: "Bring the unreachable voter back. If it is permanently lost, `berth fleet remove HOST` gives its vote to another host. `berth status` has the details."
           runbook: "docs/troubleshooting.md#no_spare_voter"
+      - alert: BerthStoreUnreachable
+        expr: 'max by (fleet) (berth_finding{code="STORE_UNREACHABLE",level!="itself"}) > 0'
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "Storage that a host cannot reach (fleet {{ $labels.fleet }})"
+          description: "Restore the path, or provide the mount, pool or secret. Until then that host starts no guest on this storage. `berth status` has the details."
+          runbook: "docs/troubleshooting.md#store_unreachable"
       - alert: BerthNoFailover
         expr: 'max by (fleet) (berth_finding{code="NO_FAILOVER",level!="itself"}) > 0'
         for: 15m

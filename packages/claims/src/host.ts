@@ -99,8 +99,8 @@ export interface GuestView {
   readonly trouble?: string;
   /** Why the drain of this host leaves the guest here for now. */
   readonly drainWaits?: string;
-  /** It runs here, and this store does not respond. `trouble` says what becomes of it. */
-  readonly lostStore?: string;
+  /** It runs here, and a store of it does not respond: which, and what becomes of the guest. */
+  readonly storeLoss?: string;
   /** Runs in a row here that ended soon after their start, from the second on. */
   readonly crashes?: number;
   /** A copy is expected here. */

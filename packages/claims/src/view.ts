@@ -2,6 +2,7 @@
 
 import { shutdownMsOf } from "./guests/acts.ts";
 import { formerOwners } from "./guests/disk-fence.ts";
+import { lossText } from "./guests/lost-store.ts";
 import type { GuestParts } from "./guests/parts.ts";
 import { type GuestState, isActive } from "./guests/state.ts";
 import { claimedVersion, needsRecord } from "./guests/state-record.ts";
@@ -33,7 +34,7 @@ export function guestView(parts: GuestParts, g: GuestState): GuestView {
     ...(claim.is === "owned" && claim.claim.staleCopy === true && { hasStaleCopy: true as const }),
     ...expected,
     ...(former.length > 0 && { formerOwners: former }),
-    ...(g.storeLoss !== undefined && isActive(g) && { lostStore: g.storeLoss.store }),
+    ...(g.storeLoss !== undefined && isActive(g) && { storeLoss: lossText(g.storeLoss) }),
     ...(g.drainWaits !== undefined && { drainWaits: g.drainWaits }),
     ...(claim.is === "owned" && g.runs.short > 1 && { crashes: g.runs.short }),
   };

@@ -1,6 +1,15 @@
 /** Messages between agents outside the ownership protocol. Kinds and field names are the wire format and cannot be renamed. */
 
-import type { GuestId, HoldOrder, HostId, OperatorCommand, StartObstacle, StateVersion, VoterId } from "@berth/claims";
+import type {
+  GuestId,
+  HoldOrder,
+  HostId,
+  OperatorCommand,
+  StartObstacle,
+  StateVersion,
+  StoreReport,
+  VoterId,
+} from "@berth/claims";
 import type { MemberDocument } from "./member-document.ts";
 import type { SendOutcome } from "./peer-network.ts";
 import type { PolicyDocument, RolloutStatus } from "./pushed-policy.ts";
@@ -110,6 +119,12 @@ export type AgentNotice =
   | { readonly kind: "failed-promises"; readonly promises: readonly FailedPromise[] }
   /** The guests that the sender may run by policy, but could not start. */
   | { readonly kind: "readiness"; readonly obstacles: readonly StartObstacle[] }
+  /** The sender's probes of its stores, and the guests on it that have lost theirs. */
+  | {
+      readonly kind: "stores";
+      readonly stores: readonly StoreReport[];
+      readonly guests: readonly { readonly guest: GuestId; readonly why: string }[];
+    }
   | ({ readonly kind: "holds" } & HoldReport)
   /** The receiver's store was rolled back: it had reached this position, and has just reported an earlier one. */
   | { readonly kind: "set-back"; readonly disk: StorePosition }

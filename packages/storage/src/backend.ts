@@ -42,7 +42,13 @@ export interface Acquisition extends StorageHost {
   readonly warn: (text: string) => void;
 }
 
-export type StoreState = { readonly is: "responds" } | { readonly is: "hangs" | "lacks"; readonly why: string };
+/**
+ * `hangs`: I/O to it blocks or fails, and guests that run on it may be moved away. `lacks`: it is not set up here, which need not disturb a guest
+ * that has it open. `unknown`: the probe cannot be run.
+ */
+export type StoreState =
+  | { readonly is: "responds" }
+  | { readonly is: "hangs" | "lacks" | "unknown"; readonly why: string };
 
 /** One disk's replicas, as this host sees them. */
 export interface ReplicationState {
@@ -88,8 +94,8 @@ export interface StorageBackend {
   release?(location: DiskLocation, host: StorageHost): Promise<void>;
   /** Names what the disk is lost together with, such as a mount or a cluster. Equal on all hosts. Does no I/O. */
   store?(location: DiskLocation): string | undefined;
-  /** Whether this host reaches the disk's store. Never rejects, and changes nothing. */
-  probe?(location: DiskLocation, host: StorageHost): Promise<StoreState>;
+  /** Whether this host reaches the disk's store. Never rejects, and changes nothing. `deadlineMs` is for probes that can take a late answer into account. */
+  probe?(location: DiskLocation, host: StorageHost, deadlineMs?: number): Promise<StoreState>;
   /** For doctor: settings that would break a failover, each with its remedy. Changes nothing. */
   advise?(location: DiskLocation, host: StorageHost): Promise<readonly string[]>;
   /** Only where each host has a replica of its own. */

@@ -14,6 +14,7 @@ import type { RolloutView } from "@berth/p2p/pushed-policy";
 import type { DeadManHeartbeat, DeadManSign } from "../dead-man/dead-man-link.ts";
 import type { LeaseChannelState } from "../health/lease-channel-monitor.ts";
 import type { PolicyInForce } from "../host/policy-in-force.ts";
+import type { NoticeOf } from "../host/service.ts";
 import type { PassReport } from "../pass/pass-report.ts";
 
 /** What another host said, and how long ago, ms of this host's boot clock. */
@@ -63,6 +64,8 @@ export interface AgentSnapshot {
   readonly failedPromises?: ReadonlyMap<HostId, { readonly promises: readonly FailedPromise[] }>;
   /** The guests that each host could not start, this one included. Hosts of older releases are missing. */
   readonly readiness?: ReadonlyMap<HostId, { readonly obstacles: readonly StartObstacle[] }>;
+  /** What each host's probes say of its stores, and its guests that have lost theirs. */
+  readonly stores?: ReadonlyMap<HostId, Omit<NoticeOf<"stores">, "kind">>;
   /** What happened on other hosts lately, oldest first; the last words of those that are silent too. */
   readonly journals?: ReadonlyMap<HostId, readonly ReportedEvent[]>;
   /** What hosts last said of holds, this one included. */

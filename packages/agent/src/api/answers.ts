@@ -22,7 +22,7 @@ export interface GuestItem {
   /** Why it is unknown, such as `h3 unreachable 42s`. */
   readonly state_reason?: string;
   /** What its host says is wrong with it, whatever its state at this moment. */
-  readonly condition?: "crashing" | "crashed" | "io-error";
+  readonly condition?: "crashing" | "crashed" | "io-error" | "storage-lost";
   readonly condition_reason?: string;
   /** The end of its own hold. */
   readonly held_until?: string;
@@ -82,6 +82,8 @@ export interface HostItem {
   /** Its guests for which no other host would have the memory. */
   readonly no_room_for?: { readonly guests: number; readonly largest: string; readonly largest_bytes: number };
   readonly overbooked?: { readonly promised_bytes: number; readonly capacity_bytes: number };
+  /** The shared storage of the guests that it runs or may receive. Absent where it has none, or is unreachable. */
+  readonly stores?: readonly StoreItem[];
   readonly incarnation: number | null;
   /** Guests that it owns, by its own word. */
   readonly guests: number | null;
@@ -100,6 +102,14 @@ export interface HostItem {
   readonly clock_offset_seconds: number | null;
   readonly addresses: readonly string[];
   readonly age_seconds: number | null;
+}
+
+/** A mount, pool, cluster or device, by one host's last probe. */
+export interface StoreItem {
+  readonly name: string;
+  /** `hangs`: I/O blocks or fails. `lacks`: it is not set up on that host. `unknown`: it cannot be probed. */
+  readonly state: "responds" | "hangs" | "lacks" | "unknown";
+  readonly reason?: string;
 }
 
 /** The newest claim that is known of one guest. */

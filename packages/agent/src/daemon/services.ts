@@ -53,6 +53,7 @@ import { ReplicaKeeper } from "../storage/replica-keeper.ts";
 import { ReplicaReader } from "../storage/replica-reader.ts";
 import { ReplicaRejoin } from "../storage/replica-rejoin.ts";
 import { storageHostOf } from "../storage/storage-host.ts";
+import { StoreProber } from "../storage/store-prober.ts";
 import type { RecordStore } from "../store/record-store.ts";
 import { ServiceGroup } from "./service-group.ts";
 
@@ -84,6 +85,7 @@ export function createServices(resources: Resources, source: SnapshotSource) {
   const group = new ServiceGroup([
     ...working,
     services.readiness,
+    services.stores,
     services.fencing,
     services.leaseChannel,
     services.replicas,
@@ -144,12 +146,14 @@ function withGuests(base: ReturnType<typeof withFleet>) {
   const managed = new ManagedPass(deps);
   const passes = new FleetPass({ ...deps, managed });
   const policyService = new PolicyService({ ...deps, managed });
-  const readiness = new Readiness(deps, new ReadinessCheck({ ...deps, policyService }));
+  const check = new ReadinessCheck({ ...deps, policyService });
+  const readiness = new Readiness(deps, check);
+  const stores = new StoreProber(deps, (promise) => check.applies(promise));
   const moves = new Moves({ ...deps, readiness });
   const guests = new HostGuests({ ...deps, moves, preparer: new StartPreparer({ ...deps, passes }) });
   const reconciler = new Reconciler({ ...deps, policyService, passes });
   const rollout = new RolloutKeeper({ ...deps, policyService });
-  return { ...deps, managed, moves, guests, policyService, reconciler, rollout, readiness };
+  return { ...deps, managed, moves, guests, policyService, reconciler, rollout, readiness, stores };
 }
 
 function withStatus(base: ReturnType<typeof withGuests>) {
@@ -209,6 +213,15 @@ function subscribe(services: ReturnType<typeof withStatus> & { readonly operatio
   events.on("record-changed", (guest) => readiness.request([guest]));
   events.on("domain-changed", (guest) => readiness.request([guest]));
   events.on("protocol-note", ({ code, guest }) => code === "ACT_FAILED" && guest && readiness.request([guest]));
+  events.on("store-obstacles", (obstacles) => readiness.onStoreObstacles(obstacles));
+  for (const event of [
+    "promised-guests-changed",
+    "policy-changed",
+    "record-changed",
+    "domain-event",
+    "hypervisors-changed",
+  ] as const)
+    events.on(event, () => services.stores.request());
   network.onPeerDown(({ host }) => readiness.onPeerDown(host));
   events.on("internal-command", (command) => services.operations.execute(command));
   eventLog.listen((event) => {

@@ -44,6 +44,7 @@ export function takeSnapshot(services: Services, startedMs: number): AgentSnapsh
     troubles: peerStatus.problems.values(),
     failedPromises: peerStatus.failedPromises.values(),
     readiness: services.readiness.reports(),
+    stores: services.stores.reports(),
     journals: new Map(peerStatus.eventFeed.received),
     watchdogs: peerStatus.watchdog.values(),
     holdWords: peerStatus.holds.values(),

@@ -11,6 +11,7 @@ import type { CheckedHost, CheckResult, HostCheck } from "./host-check.ts";
 import { machineChecks } from "./machine-checks.ts";
 import { networkCheck } from "./network-check.ts";
 import { readinessCheck } from "./readiness-check.ts";
+import { storeCheck } from "./store-check.ts";
 
 /** A finding, and the part of the host that it is about. */
 export interface Finding extends CheckResult {
@@ -24,6 +25,7 @@ const checks: readonly HostCheck[] = [
   ...berthChecks,
   networkCheck,
   readinessCheck,
+  storeCheck,
 ];
 
 /** All checks side by side; the findings in the order of the table. Changes nothing. */

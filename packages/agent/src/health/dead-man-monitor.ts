@@ -42,12 +42,14 @@ export class DeadManMonitor {
     this.#heartbeat = sign.heartbeat;
     this.#aliveAt = now;
     const { watchdog, expiredMs, frozen = [] } = sign.heartbeat;
+    const surrendered = frozen.flatMap((each) => (each.surrendered ? each.guest : []));
     const stopped = expiredMs === undefined ? {} : { stoppedMs: expiredMs };
     return {
       kind: "dead-man-alive",
       watchdog: watchdog === "fed",
       ...stopped,
       frozen: frozen.map(({ guest }) => guest),
+      ...(surrendered.length > 0 && { surrendered }),
     };
   }
 

@@ -1,5 +1,5 @@
 import type { EventEmitter } from "node:events";
-import type { Act, DurableRecord, GuestId, Note, OperatorCommand } from "@berth/claims";
+import type { Act, DurableRecord, GuestId, Note, OperatorCommand, StartObstacle } from "@berth/claims";
 import type { LifecycleEvent } from "@berth/drivers/hypervisor";
 import type { NoticeChannel } from "@berth/p2p/agent-notice";
 import type { FleetHome, MemberDocument } from "@berth/p2p/member-document";
@@ -36,6 +36,8 @@ export interface HostEvents {
   "definitions-changed": [];
   /** A command that the agent issues itself, such as a change of voters. */
   "internal-command": [OperatorCommand];
+  /** All guests that this host could not start because a store does not respond. */
+  "store-obstacles": [readonly StartObstacle[]];
   "policy-changed": [];
   "promised-guests-changed": [];
 }

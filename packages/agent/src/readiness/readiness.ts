@@ -33,6 +33,7 @@ export class Readiness implements Service {
   /** The hypervisor did not answer, so their last result stands. */
   readonly #unanswered = new Set<GuestId>();
   readonly #obstacles = new Map<GuestId, StartObstacle>();
+  #storeObstacles: ReadonlyMap<GuestId, StartObstacle> = new Map();
   readonly #changedMs = new Map<GuestId, number>();
   readonly #peers = new Map<HostId, readonly StartObstacle[]>();
   #guests: ReadonlySet<GuestId> = new Set();
@@ -61,7 +62,7 @@ export class Readiness implements Service {
   }
 
   obstacleOn(host: HostId, guest: GuestId): StartObstacle | undefined {
-    if (host === this.#deps.home.self) return this.#obstacles.get(guest);
+    if (host === this.#deps.home.self) return this.#ownObstacle(guest);
     return this.#peers.get(host)?.find((each) => each.guest === guest);
   }
 
@@ -106,6 +107,14 @@ export class Readiness implements Service {
     if (this.#requested.size === 0 || this.#isStopped) return;
     if (delayMs === 0) clearTimeout(this.#timer);
     if (delayMs === 0 || this.#timer === undefined) this.#timer = setTimeout(() => this.checkRequested(), delayMs);
+  }
+
+  /** The probes notice a lost store sooner than the checks, and see stores that the checks cannot. */
+  onStoreObstacles(obstacles: readonly StartObstacle[]): void {
+    const before = this.#storeObstacles;
+    this.#storeObstacles = new Map(obstacles.map((each) => [each.guest, each]));
+    this.request(without(before.keys(), new Set(this.#storeObstacles.keys())));
+    if (!this.#isStopped) this.#publish();
   }
 
   /** Its guests may fail over in a few seconds, which should not rest on old results. */
@@ -212,8 +221,15 @@ export class Readiness implements Service {
     if (hasChanged && !this.#isStopped) this.#publish();
   }
 
+  #ownObstacle(guest: GuestId): StartObstacle | undefined {
+    const checked = this.#obstacles.get(guest);
+    const isDecisive = checked !== undefined && (checked.kind === undefined || checked.kind === "unknown");
+    return isDecisive || !this.#guests.has(guest) ? checked : (this.#storeObstacles.get(guest) ?? checked);
+  }
+
   #publish(): void {
-    const obstacles = [...this.#obstacles.values()];
+    const guests = new Set([...this.#obstacles.keys(), ...this.#storeObstacles.keys()]);
+    const obstacles = [...guests].flatMap((guest) => this.#ownObstacle(guest) ?? []);
     this.#notice = { kind: "readiness", obstacles: fitIntoNotice(obstacles) };
     this.#replicated.publish();
     this.#feed(this.#deps.home.self, obstacles);

@@ -32,7 +32,6 @@ export interface StoreKnowledge {
 }
 
 export interface StoreLoss {
-  readonly store: string;
   readonly problem: string;
   readonly lateWrites: LateWrites;
   /** What becomes of the guest. */
@@ -62,6 +61,10 @@ export function onStores(parts: GuestParts, event: Extract<HostEvent, { kind: "s
   }
 }
 
+export function lossText({ problem, outlook }: StoreLoss): string {
+  return `${problem}; ${outlook}`;
+}
+
 function setLoss(parts: GuestParts, g: GuestState, loss: StoreLoss | undefined): void {
   const before = g.storeLoss;
   g.storeLoss = loss;
@@ -86,7 +89,6 @@ function assess(parts: GuestParts, now: Now): ReadonlyMap<GuestId, StoreLoss> {
     if (g === undefined || lost === undefined) continue;
     const lateWrites = (["possible", "locked"] as const).find((kind) => user.disks.some((d) => d.lateWrites === kind));
     const loss = {
-      store: lost.store,
       problem: `${lost.store}: ${lost.why}`,
       lateWrites: lateWrites ?? "none",
     } as const;

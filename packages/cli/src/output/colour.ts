@@ -49,6 +49,7 @@ const colourOfWord: Readonly<Record<string, Colour>> = {
   crashed: "red",
   crashing: "red",
   "io-error": "red",
+  "storage-lost": "red",
   error: "red",
   warning: "yellow",
   alarm: "red",

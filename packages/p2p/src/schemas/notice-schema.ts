@@ -35,6 +35,13 @@ const obstacle = z.strictObject({
   why: text,
   kind: z.enum(["local-data", "unknown", "unchecked"]).exactOptional(),
 });
+const storeReport = z.strictObject({
+  store: text,
+  is: z.enum(["responds", "hangs", "lacks", "unknown"]),
+  why: text.exactOptional(),
+  forMs: z.number().nonnegative(),
+  ageMs: z.number().nonnegative(),
+});
 const requestId = z.string().regex(/^[0-9a-f]{32}$/);
 
 const event: z.ZodType<ReportedEvent> = z.strictObject({
@@ -70,6 +77,11 @@ export const noticeSchema: z.ZodType<AgentNotice> = z.discriminatedUnion("kind",
     kind: z.literal("watchdog"),
     state: z.enum(["fed", "stopped", "failed", "absent"]),
     timeoutMs: z.number().nonnegative().exactOptional(),
+  }),
+  z.strictObject({
+    kind: z.literal("stores"),
+    stores: z.array(storeReport).max(count),
+    guests: z.array(z.strictObject({ guest: guestId, why: text })).max(count),
   }),
   z.strictObject({ kind: z.literal("set-back"), disk }),
   z.strictObject({ kind: z.literal("powered-off"), host: hostId, inc: counter }),

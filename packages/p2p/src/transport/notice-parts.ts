@@ -94,7 +94,7 @@ export function isNoticeAllowed(role: "voter" | "member" | "observer", notice: A
 /** What the other side's release must know, beside notices, to take this one: to it, any other kind is malformed. */
 export function featureOfNotice(notice: AgentNotice): string {
   const { kind } = notice;
-  if (kind === "holds" || kind === "failed-promises" || kind === "readiness") return kind;
+  if (kind === "holds" || kind === "failed-promises" || kind === "readiness" || kind === "stores") return kind;
   if (kind === "order" && notice.command.kind === "retry") return "retry";
   if (kind === "troubles" || kind === "set-back") return "troubles";
   if (kind === "policy" || kind === "policy-standing") return "policy";

@@ -23,6 +23,7 @@ export const protocolFeatures: readonly string[] = [
   // Follows a profile change without a pause, and accepts the `watchdog` notice.
   "profiles",
   "readiness",
+  "stores",
   "collection",
   "lease-channel",
   "paths",

@@ -62,6 +62,9 @@ export const agentFileShape = {
   weight: z.number().positive().max(1000).optional(),
   restart_grace: z.number().min(0).max(3_600).optional(),
   power_up_wait: z.number().min(0).max(86_400).optional(),
+  storage_failover_after: z
+    .union([z.literal("off"), z.number().min(3).max(86_400)], "seconds from 3 to 86400 are needed, or off")
+    .optional(),
   balance: z.enum(["manual", "auto"]).optional(),
   memory_overcommit: z.number().positive().max(1000).optional(),
 };
@@ -93,6 +96,7 @@ export function toAgentConfig(content: AgentFileContent): PartialAgentConfig {
     weight: content.weight,
     restartGraceSeconds: content.restart_grace,
     powerUpWaitSeconds: content.power_up_wait,
+    storageFailoverSeconds: content.storage_failover_after === "off" ? 0 : content.storage_failover_after,
     balance: content.balance,
     memoryOvercommit: content.memory_overcommit,
   };

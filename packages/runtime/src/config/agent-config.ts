@@ -50,6 +50,8 @@ export interface AgentConfig {
    * minutes
    */
   readonly powerUpWaitSeconds: number;
+  /** A guest fails over when its host has lost its store for this long while another host reaches it; 0 for never. @default 90 */
+  readonly storageFailoverSeconds: number;
   /** How long guests keep running after a planned stop of the agent; 0 for an ordinary lease. @default 60 */
   readonly restartGraceSeconds: number;
   /** `auto`: an overloaded host migrates guests away. @default manual */
@@ -96,6 +98,7 @@ export function defaultAgentConfig(runDir = "/run/berth"): AgentConfig {
     weight: 1,
     memoryOvercommit: 1,
     powerUpWaitSeconds: 240,
+    storageFailoverSeconds: 90,
     restartGraceSeconds: 60,
     balance: "manual",
     moves: defaultMoveSettings,

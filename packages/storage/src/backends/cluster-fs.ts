@@ -1,4 +1,5 @@
 import type { StorageBackend } from "../backend.ts";
+import { mountStore } from "../stores.ts";
 
 export const clusterFs: StorageBackend = {
   name: "cluster-fs",
@@ -12,4 +13,5 @@ export const clusterFs: StorageBackend = {
     const id = file && probe.blockDevice(file.mount.source)?.id;
     return id && `${id.replace(/\/+$/, "")}${file?.path}`;
   },
+  ...mountStore,
 };

@@ -1,4 +1,5 @@
 import type { StorageBackend } from "../backend.ts";
+import { mountStore } from "../stores.ts";
 import { exportIdentity } from "./identities.ts";
 
 const types = /^(?:cifs|smb3|ceph|lustre|gpfs|beegfs|9p|virtiofs|afs|autofs|fuse|fuse\..*|pvfs2|orangefs|quobyte)$/;
@@ -13,4 +14,5 @@ export const networkFs: StorageBackend = {
   writesOutliveQemu: true,
   detects: ({ file }) => types.test(file?.mount.type ?? ""),
   identity: (location) => (location.file?.mount.type === "autofs" ? undefined : exportIdentity(location)),
+  ...mountStore,
 };

@@ -1,4 +1,5 @@
 import type { StorageBackend } from "../backend.ts";
+import { mountStore } from "../stores.ts";
 import { exportIdentity } from "./identities.ts";
 
 export const nfs3: StorageBackend = {
@@ -11,4 +12,5 @@ export const nfs3: StorageBackend = {
   writesOutliveQemu: true,
   detects: ({ file }) => file?.mount.type === "nfs",
   identity: exportIdentity,
+  ...mountStore,
 };

@@ -1,4 +1,5 @@
 import type { StorageBackend } from "../backend.ts";
+import { serverStore } from "../stores.ts";
 import { networkIdentity } from "./identities.ts";
 
 export const qemuNetwork: StorageBackend = {
@@ -10,4 +11,5 @@ export const qemuNetwork: StorageBackend = {
   writesOutliveQemu: false,
   detects: ({ network }) => network !== undefined,
   identity: networkIdentity,
+  ...serverStore,
 };

@@ -15,6 +15,7 @@ import { leaseChannelBlocked } from "./lease-findings.ts";
 import * as memory from "./memory-findings.ts";
 import * as network from "./network-findings.ts";
 import * as policy from "./policy-findings.ts";
+import * as stores from "./store-findings.ts";
 
 /** All there are, the most pressing first. */
 export const findingRules = {
@@ -63,6 +64,14 @@ export const findingRules = {
       "Check the guest's console and log. After the fix, `berth retry GUEST` starts it without the back-off delay.",
     find: guests.crashes,
   },
+  GUEST_STORAGE_LOST: {
+    level: "now",
+    alert: { of: "fleet", after: "30s" },
+    title: "Guests without their storage",
+    whatToDo:
+      "Restore the host's path to the storage. Each line says whether the guest fails over by itself, or why it stays.",
+    find: stores.guestsWithoutStore,
+  },
   GUEST_IO_ERROR: {
     level: "now",
     alert: { of: "fleet", after: "1m" },
@@ -109,6 +118,14 @@ export const findingRules = {
     whatToDo:
       "Bring the unreachable voter back. If it is permanently lost, `berth fleet remove HOST` gives its vote to another host.",
     find: hosts.noSpareVoter,
+  },
+  STORE_UNREACHABLE: {
+    level: "today",
+    alert: { of: "fleet", after: "5m" },
+    title: "Storage that a host cannot reach",
+    whatToDo:
+      "Restore the path, or provide the mount, pool or secret. Until then that host starts no guest on this storage.",
+    find: stores.unreachedStores,
   },
   NO_FAILOVER: {
     level: "today",

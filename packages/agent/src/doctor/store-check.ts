@@ -1,0 +1,29 @@
+import { AgentError } from "@berth/runtime/agent-error";
+import type { StoreItem } from "../api/answers.ts";
+import { agentClient } from "../api/client.ts";
+import { type CheckedHost, type CheckResult, type HostCheck, ok, warning } from "./host-check.ts";
+
+/** The running agent's probes of this host's stores. */
+export const storeCheck: HostCheck = { name: "stores", look, forGuests: true };
+
+const remedies = {
+  hangs: "restore this host's path to the storage",
+  lacks: "set it up as on the other hosts, or restrict its guests to those (`environment_host`)",
+  unknown: "make the probe work; until then no guest fails over to or from this host for a loss of this store",
+};
+
+async function look({ agent: { socketPath }, isMember }: CheckedHost): Promise<readonly CheckResult[]> {
+  if (!isMember) return [];
+  try {
+    const { items } = await agentClient({ socketPath, deadlineMs: 5_000 }).list("hosts");
+    return (items.find(({ self }) => self)?.stores ?? []).flatMap(resultOf);
+  } catch (error) {
+    // The check of the agent reports that it does not answer.
+    if (error instanceof AgentError) return [];
+    throw error;
+  }
+}
+
+function resultOf({ name, state, reason }: StoreItem): readonly CheckResult[] {
+  return state === "responds" ? ok(`${name} responds`) : warning(`${name}: ${reason}`, remedies[state]);
+}

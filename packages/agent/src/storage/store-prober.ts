@@ -1,0 +1,272 @@
+import {
+  type GuestId,
+  type HostId,
+  probePeriodMs,
+  type StartObstacle,
+  StoreHistory,
+  type StoreReport,
+  type StoreUser,
+} from "@berth/claims";
+import { type GuestPromise, isActive } from "@berth/model";
+import { reasonOf } from "@berth/runtime/agent-error";
+import { type DiskHost, diskHost, probeConnectionDestroy, type StorageHost } from "@berth/storage";
+import type { HostContext } from "../host/host-context.ts";
+import type { ProtocolLoop } from "../host/protocol-loop.ts";
+import { ReplicatedValue } from "../host/replicated-value.ts";
+import type { NoticeHandlers, NoticeOf, Service } from "../host/service.ts";
+import type { StateRecordStore } from "../records/state-record-store.ts";
+import { type Store, type StoreBasis, type StoredDisk, storedDisks } from "./store-disks.ts";
+
+interface Dependencies
+  extends Pick<HostContext, "agent" | "home" | "clock" | "network" | "policy" | "domains" | "events"> {
+  readonly ownership: Pick<HostContext["ownership"], "guest">;
+  readonly protocol: Pick<ProtocolLoop, "handle">;
+  readonly storageHost: StorageHost;
+  readonly startCheck: {
+    recordOf(guest: GuestId): ReturnType<StateRecordStore["get"]>;
+    waiver(guest: GuestId): string | undefined;
+  };
+}
+
+interface Probed {
+  store: Store;
+  guests: GuestId[];
+  readonly history: StoreHistory;
+  beganMs: number;
+  isBusy: boolean;
+}
+
+/** A store on which no guest runs here is probed less often, until some host has trouble with it. */
+const standbyFactor = 3;
+const devicesMs = 60_000;
+/** As many as fit into a notice. */
+const listedMax = 200;
+const textMax = 600;
+
+/** Probes the stores of the guests that this host runs or may receive, and gives its own and its peers' results to the protocol. */
+export class StoreProber implements Service {
+  readonly handlers: NoticeHandlers;
+  readonly #deps: Dependencies;
+  readonly #applies: (promise: GuestPromise) => boolean;
+  readonly #periodMs: number;
+  readonly #replicated: ReplicatedValue<"stores">;
+  #guests = new Map<GuestId, { readonly basis: StoreBasis; readonly disks: readonly StoredDisk[] }>();
+  #stores = new Map<string, Probed>();
+  /** By peer: the stores that it has lost. */
+  readonly #lostBy = new Map<HostId, ReadonlySet<string>>();
+  #isStale = true;
+  #surveyed = { atMs: 0, devicesMs: 0, mounts: "", resolveVolume: undefined as unknown };
+  #lostGuests: NoticeOf<"stores">["guests"] = [];
+  #obstacles = "[]";
+  #hadUsers = false;
+  #hasNews = false;
+  #hasPublished = false;
+  #severs: boolean | "asked" | undefined;
+  #isStopped = false;
+
+  /** @param applies whether the guest's driver has its disks on this host */
+  constructor(dependencies: Dependencies, applies: (promise: GuestPromise) => boolean) {
+    this.#deps = dependencies;
+    this.#applies = applies;
+    this.#periodMs = probePeriodMs(dependencies.agent.storageFailoverSeconds * 1_000 || undefined);
+    this.#replicated = new ReplicatedValue(
+      dependencies,
+      "stores",
+      () => this.#notice(),
+      ({ stores, guests }) => [stores.map(({ store, is, why }) => [store, is, why]), guests],
+    );
+    this.handlers = {
+      stores: (from, notice) => {
+        this.#replicated.handlers.stores?.(from, notice);
+        this.#onPeerReport(from, notice.stores);
+      },
+    };
+  }
+
+  /** By host, this one included. Hosts without stores and of older releases are missing. */
+  reports(): ReadonlyMap<HostId, Omit<NoticeOf<"stores">, "kind">> {
+    return this.#replicated.values();
+  }
+
+  /** Policy, a state record or the set of active guests may have changed. */
+  request(): void {
+    this.#isStale = true;
+  }
+
+  tick(): void {
+    const { bootMs } = this.#deps.clock.now();
+    if (!this.#deps.home.hypervisor || this.#isStopped) return;
+    if (this.#isStale || (this.#guests.size > 0 && bootMs - this.#surveyed.atMs >= this.#periodMs))
+      this.#survey(bootMs);
+    for (const probed of this.#stores.values()) if (this.#isDue(probed, bootMs)) void this.#probe(probed, bootMs);
+    if (this.#hasNews || this.#hadUsers || this.#failing().length > 0) this.#report();
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+  }
+
+  onPeerUp(host: HostId): void {
+    this.#replicated.onPeerUp(host);
+    this.#onPeerReport(host, []);
+  }
+
+  onMembersChanged(members: ReadonlySet<HostId>): void {
+    this.#replicated.onMembersChanged(members);
+    for (const host of this.#lostBy.keys()) if (!members.has(host)) this.#onPeerReport(host, []);
+  }
+
+  #onPeerReport(host: HostId, stores: readonly StoreReport[]): void {
+    if (stores.length === 0 && !this.#lostBy.delete(host)) return;
+    if (stores.length > 0) this.#lostBy.set(host, new Set(stores.filter(isFailing).map(({ store }) => store)));
+    this.#deps.protocol.handle({ kind: "stores", host, stores });
+  }
+
+  #runsHere(guest: GuestId): boolean {
+    return isActive(this.#deps.domains.byName.get(guest)?.state ?? "shutoff");
+  }
+
+  /** Locates a guest's disks again only if something that they depend on has changed. */
+  #survey(nowMs: number): void {
+    const { policy, startCheck } = this.#deps;
+    const bases = [...policy.guests.values()].flatMap(({ guest, classMatch, wanted }): StoreBasis[] => {
+      const [promise, runsHere] = [policy.promises.get(guest), this.#runsHere(guest)];
+      const mayRun = runsHere || (classMatch && wanted !== "down");
+      const record = mayRun ? startCheck.recordOf(guest) : undefined;
+      if (!mayRun || promise === undefined || record?.disks.length === 0 || !this.#applies(promise)) return [];
+      return [{ promise, record, runsHere, isWaived: startCheck.waiver(guest) !== undefined }];
+    });
+    const before = this.#guests;
+    this.#isStale = false;
+    this.#guests = new Map();
+    if (bases.length > 0) {
+      const host = diskHost(policy.resolveVolume);
+      const changed = this.#changesSince(host, nowMs);
+      for (const basis of bases) {
+        const known = before.get(basis.promise.name);
+        const isSame = (Object.keys(basis) as (keyof StoreBasis)[]).every((key) => known?.basis[key] === basis[key]);
+        const stands = known && isSame && !changed.all && !(changed.devices && known.disks.some((d) => d.isDevice));
+        const disks = stands ? known.disks : storedDisks(basis, host, known?.disks ?? []);
+        if (disks.length > 0) this.#guests.set(basis.promise.name, { basis, disks });
+      }
+    }
+    this.#listStores();
+  }
+
+  #changesSince(host: DiskHost, nowMs: number): { readonly all: boolean; readonly devices: boolean } {
+    const [last, mounts, { resolveVolume }] = [
+      this.#surveyed,
+      host.mounts.map(({ id, point }) => id + point).join(),
+      host,
+    ];
+    const devices = nowMs - last.devicesMs >= devicesMs;
+    this.#surveyed = { atMs: nowMs, devicesMs: devices ? nowMs : last.devicesMs, mounts, resolveVolume };
+    return { all: mounts !== last.mounts || resolveVolume !== last.resolveVolume, devices };
+  }
+
+  #listStores(): void {
+    const before = this.#stores;
+    this.#stores = new Map();
+    for (const [guest, { disks }] of this.#guests)
+      for (const { store } of disks) {
+        if (store === undefined) continue;
+        const fresh = () => ({ history: new StoreHistory(), beganMs: Number.NEGATIVE_INFINITY, isBusy: false });
+        const probed =
+          this.#stores.get(store.name) ??
+          Object.assign(before.get(store.name) ?? fresh(), { store, guests: [] as GuestId[] });
+        probed.guests.push(guest);
+        this.#stores.set(store.name, probed);
+      }
+    this.#hasNews ||= [...before.keys()].some((name) => !this.#stores.has(name));
+  }
+
+  #isDue({ store, guests, history, beganMs, isBusy }: Probed, nowMs: number): boolean {
+    if (isBusy || nowMs - beganMs < this.#periodMs) return false;
+    if (nowMs - beganMs >= standbyFactor * this.#periodMs || isFailing(history.result)) return true;
+    return this.#isLostByPeer(store.name) || guests.some((guest) => this.#runsHere(guest));
+  }
+
+  #isLostByPeer(store: string): boolean {
+    return [...this.#lostBy.values()].some((lost) => lost.has(store));
+  }
+
+  async #probe(probed: Probed, nowMs: number): Promise<void> {
+    const { storageHost, clock } = this.#deps;
+    probed.beganMs = nowMs;
+    probed.isBusy = true;
+    const result = await probed.store
+      .probe(storageHost, this.#periodMs)
+      .catch((error) => ({ is: "unknown", why: reasonOf(error) }) as const);
+    probed.isBusy = false;
+    const isNews =
+      result.is !== probed.history.result?.is || isFailing(result) || this.#isLostByPeer(probed.store.name);
+    probed.history.add(
+      "why" in result ? { is: result.is, why: result.why.slice(0, textMax) } : result,
+      clock.now().bootMs,
+    );
+    if (isNews && !this.#isStopped) this.#report(true);
+  }
+
+  #failing(): Probed[] {
+    return [...this.#stores.values()].filter(({ history }) => isFailing(history.result));
+  }
+
+  #ownReports(): StoreReport[] {
+    const { bootMs } = this.#deps.clock.now();
+    return [...this.#stores].flatMap(([name, { history }]) => history.report(name, bootMs) ?? []);
+  }
+
+  #notice(): NoticeOf<"stores"> | undefined {
+    const stores = this.#ownReports().filter(({ store }) => store.length <= textMax);
+    if (stores.length === 0 && !this.#hasPublished) return undefined;
+    this.#hasPublished = true;
+    const failingFirst = stores.sort((a, b) => Number(isFailing(b)) - Number(isFailing(a)));
+    return { kind: "stores", stores: failingFirst.slice(0, listedMax), guests: this.#lostGuests };
+  }
+
+  /** @param isAwaited a peer decides by how long the result has lasted, so it is sent even if it is the same */
+  #report(isAwaited = false): void {
+    const { protocol, home, ownership, events } = this.#deps;
+    const failing = this.#failing();
+    const users = [...new Set(failing.flatMap(({ guests }) => guests))].filter((guest) => this.#runsHere(guest));
+    this.#hasNews = false;
+    this.#hadUsers = users.length > 0;
+    protocol.handle({ kind: "stores", host: home.self, stores: this.#ownReports(), users: users.map(this.#userOf) });
+    this.#lostGuests = users.slice(0, listedMax).flatMap((guest) => {
+      const why = ownership.guest(guest)?.storeLoss;
+      return why === undefined ? [] : { guest, why: why.slice(0, 1_000) };
+    });
+    this.#replicated.publish(isAwaited ? 0 : Number.POSITIVE_INFINITY);
+    const obstacles = failing.flatMap((probed) => this.#obstaclesOf(probed));
+    const text = JSON.stringify(obstacles);
+    if (text !== this.#obstacles) events.emit("store-obstacles", obstacles);
+    this.#obstacles = text;
+  }
+
+  #obstaclesOf({ store, guests, history }: Probed): StartObstacle[] {
+    const why = `${store.name}: ${history.result?.why}`.slice(0, textMax);
+    const isHere = (guest: GuestId) => this.#runsHere(guest) && this.#deps.ownership.guest(guest)?.owned === true;
+    return store.isAbsent ? [] : guests.filter((guest) => !isHere(guest)).map((guest) => ({ guest, why }));
+  }
+
+  readonly #userOf = (guest: GuestId): StoreUser => ({
+    guest,
+    disks: (this.#guests.get(guest)?.disks ?? []).map(({ store, lateWrites }) => ({
+      ...(store && { store: store.name }),
+      lateWrites: lateWrites !== "unless severed" ? lateWrites : this.#canSever() ? "none" : "possible",
+    })),
+  });
+
+  #canSever(): boolean {
+    if (this.#severs === undefined)
+      void probeConnectionDestroy().then((problem) => {
+        this.#severs = problem === undefined;
+      });
+    this.#severs ??= "asked";
+    return this.#severs === true;
+  }
+}
+
+function isFailing(result: { readonly is: string } | undefined): boolean {
+  return result?.is === "hangs" || result?.is === "lacks";
+}
