@@ -93,6 +93,8 @@ export interface GuestView {
   readonly claim?: ClaimValue;
   /** Of an owned guest with `acquiresDisks`, until it has started: hosts that lost it without stopping it. */
   readonly formerOwners?: readonly HostId[];
+  /** The incarnations in which they lost it. */
+  readonly formerIncarnations?: readonly { readonly host: HostId; readonly inc: number }[];
   /** One sentence: why it is (not) here. */
   readonly reason: string;
   /** What keeps a guest that this host owns from running as policy wants; absent while nothing does, and where a single guest is asked for. */

@@ -33,8 +33,11 @@ export function guestView(parts: GuestParts, g: GuestState): GuestView {
     ...(needsRecord(g) && { needsRecord: true as const }),
     ...(claim.is === "owned" && claim.claim.staleCopy === true && { hasStaleCopy: true as const }),
     ...expected,
-    ...(former.length > 0 && { formerOwners: former }),
     ...(g.storeLoss !== undefined && isActive(g) && { storeLoss: lossText(g.storeLoss) }),
+    ...(former.length > 0 && {
+      formerOwners: [...new Set(former.map(({ host }) => host))],
+      formerIncarnations: former,
+    }),
     ...(g.drainWaits !== undefined && { drainWaits: g.drainWaits }),
     ...(claim.is === "owned" && g.runs.short > 1 && { crashes: g.runs.short }),
   };

@@ -3,6 +3,7 @@ import { clusterFs } from "./backends/cluster-fs.ts";
 import { drbd } from "./backends/drbd.ts";
 import { localDevice } from "./backends/local-device.ts";
 import { localFile } from "./backends/local-file.ts";
+import { lvm } from "./backends/lvm.ts";
 import { networkFs } from "./backends/network-fs.ts";
 import { nfs3 } from "./backends/nfs3.ts";
 import { nfs4 } from "./backends/nfs4.ts";
@@ -20,6 +21,7 @@ export const storageBackends: readonly StorageBackend[] = [
   clusterFs,
   localFile,
   drbd,
+  lvm,
   san,
   localDevice,
   rbd,

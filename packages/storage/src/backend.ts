@@ -40,6 +40,8 @@ export interface Acquisition extends StorageHost {
   readonly requireClaim: () => void;
   /** Reports a problem that does not keep the guest off. It is a finding until the guest leaves this host. */
   readonly warn: (text: string) => void;
+  /** With `scsi_reservations`: registers this host with the device's SCSI units, and preempts the former owners there. */
+  readonly reserve?: ((device: BlockDevice) => Promise<void>) | undefined;
 }
 
 /**

@@ -1,12 +1,27 @@
 import { existsSync, readdirSync, realpathSync, statSync } from "node:fs";
-import { dirname } from "node:path";
+import { basename, dirname } from "node:path";
 import { attempt, readAttribute } from "./kernel-files.ts";
+import { parseMapperName, type VolumeName } from "./lvm/volume-path.ts";
 
 export interface BlockDevice {
   /** WWID or device-mapper UUID: the same on every host. */
   readonly id: string | undefined;
   /** The sysfs paths of the device and of all that it is built on. They show the transport. Undefined if unreadable. */
   readonly layers: readonly string[] | undefined;
+  /** Under the kernel's own name. An inactive volume has none. */
+  readonly node?: string | undefined;
+  readonly volume?: LogicalVolume | undefined;
+}
+
+export interface LogicalVolume extends VolumeName {
+  readonly isActive: boolean;
+  /**
+   * `stacked` (RAID, cache, origin of a snapshot) keeps state of its own on disk, so only one host may have it active.
+   * `pooled` (thin, VDO, snapshot) shares that state with other volumes.
+   */
+  readonly layout: "plain" | "stacked" | "pooled";
+  /** The nodes of its physical volumes; while it is inactive, of all in its group. */
+  readonly physical: readonly string[];
 }
 
 /** Undefined if the path is missing or no block device. Reads the device node and sysfs, never the device. */
@@ -24,14 +39,41 @@ export function describeBlockDevice(sysfsPath: string): BlockDevice {
   const wwid = readAttribute(`${disk}/device/wwid`) ?? readAttribute(`${disk}/wwid`);
   const mapperId = readAttribute(`${sysfsPath}/dm/uuid`)?.replace(/^mpath-/, "");
   const id = mapperId ?? (wwid && partition ? `${wwid}-part${partition}` : wwid);
-  return { id, layers: attempt(() => layersOf(sysfsPath)) };
+  const [node, volume] = [attempt(() => nodeOf(sysfsPath)), attempt(() => activeVolume(sysfsPath))];
+  return { id, layers: attempt(() => layersOf(sysfsPath)), node, volume };
+}
+
+/** sysfs writes a slash in a device's name as `!`. */
+export function nodeOf(sysfsPath: string): string {
+  return `/dev/${basename(realpathSync(sysfsPath)).replaceAll("!", "/")}`;
+}
+
+function slavesOf(sysfsPath: string): readonly string[] {
+  const directory = `${sysfsPath}/slaves`;
+  return existsSync(directory) ? readdirSync(directory).map((name) => realpathSync(`${directory}/${name}`)) : [];
+}
+
+/** The UUID is `LVM-`, 32 characters each for group and volume, and a suffix for LVM's internal devices. */
+function activeVolume(sysfsPath: string): LogicalVolume | undefined {
+  const uuidOf = (path: string) => readAttribute(`${path}/dm/uuid`) ?? "";
+  const [, prefix] = /^(LVM-[^-]{32})[^-]{32}$/.exec(uuidOf(sysfsPath)) ?? [];
+  const name = prefix && parseMapperName(readAttribute(`${sysfsPath}/dm/name`) ?? "");
+  if (!name) return undefined;
+  const isInternal = (path: string) => uuidOf(path).startsWith(prefix);
+  const below = (path: string): string[] =>
+    slavesOf(path).flatMap((each) => [each, ...(isInternal(each) ? below(each) : [])]);
+  const devices = below(sysfsPath);
+  const internal = devices.filter(isInternal).map(uuidOf);
+  const isPooled = internal.some((uuid) => /-(?:tpool|vpool|cow)$/.test(uuid));
+  const layout = isPooled ? "pooled" : internal.length > 0 ? "stacked" : "plain";
+  const physical = [...new Set(devices.filter((each) => !isInternal(each)).map(nodeOf))];
+  return { ...name, isActive: true, layout, physical };
 }
 
 function layersOf(sysfsPath: string): readonly string[] {
   const directory = realpathSync(sysfsPath);
   const disk = existsSync(`${directory}/partition`) ? dirname(directory) : directory;
-  const slaves = existsSync(`${disk}/slaves`) ? readdirSync(`${disk}/slaves`) : [];
-  return [disk, ...slaves.flatMap((name) => layersOf(`${disk}/slaves/${name}`)), ...nvmeControllers(dirname(disk))];
+  return [disk, ...slavesOf(disk).flatMap(layersOf), ...nvmeControllers(dirname(disk))];
 }
 
 /** With native multipath a namespace belongs to a virtual subsystem, and only its controllers show the transport. */

@@ -2,8 +2,10 @@ import { hash } from "node:crypto";
 import { lstatSync, readlinkSync, statSync } from "node:fs";
 import type { DiskLocation, DiskSource, StorageBackend, StorageProbe } from "./backend.ts";
 import { backendOf, canHang } from "./backend-table.ts";
-import { readBlockDevice } from "./block-device.ts";
+import { type BlockDevice, readBlockDevice } from "./block-device.ts";
 import { attempt, readAttribute } from "./kernel-files.ts";
+import { inactiveDevice, listedGroups, listVolumes, type VolumeGroups } from "./lvm/volume-listing.ts";
+import { type VolumeName, volumeNameOf } from "./lvm/volume-path.ts";
 import { type Mount, type ResolvedPath, readMounts, resolvePath } from "./mounts.ts";
 
 /** Translates `pool/volume` to the file, device or network disk behind it. Undefined if that is not known. */
@@ -14,6 +16,8 @@ export interface DiskHost extends StorageProbe {
   /** Undefined if the path is no symbolic link. */
   readonly readLink: (path: string) => string | undefined;
   readonly resolveVolume?: VolumeResolver | undefined;
+  /** LVM's last listing, which identifies inactive volumes. A different object whenever it has changed. */
+  readonly volumeGroups?: VolumeGroups | undefined;
 }
 
 export interface ClassifiedDisk {
@@ -81,10 +85,44 @@ export function diskHost(resolveVolume?: VolumeResolver): DiskHost {
     mounts: readMounts(),
     readLink,
     fileId: (path) => (riskyMountOf(path, host) === undefined ? fileId(path) : undefined),
-    blockDevice: (path) => (riskyMountOf(path, host) === undefined ? readBlockDevice(path) : undefined),
+    blockDevice: (path) =>
+      riskyMountOf(path, host) === undefined ? (readBlockDevice(path) ?? listedDevice(path, host)) : undefined,
     resolveVolume,
+    get volumeGroups() {
+      return listedGroups();
+    },
   };
   return host;
+}
+
+/** Whether a disk's identity can depend on a storage pool or on LVM. Does no I/O. */
+export function mayBeVolume({ type, place }: DiskSource): boolean {
+  return type === "volume" || type === "block" || place.startsWith("/dev/");
+}
+
+/** The logical volume that a path would name, also through a symbolic link. */
+export function volumeAt(path: string, host: DiskHost): VolumeName | undefined {
+  return volumeNameOf(path) ?? volumeNameOf(locatePath(path, host)?.local ?? "");
+}
+
+function listedDevice(path: string, host: DiskHost): BlockDevice | undefined {
+  const name = volumeAt(path, host);
+  const device = name && inactiveDevice(name);
+  return typeof device === "string" ? undefined : device;
+}
+
+/**
+ * Lists LVM's volumes if one of the disks may be an inactive volume that is not known yet. `classifyDisk` then recognizes it.
+ *
+ * @param maxAgeMs a listing that began this long ago is not repeated
+ */
+export async function findInactiveVolumes(disks: readonly DiskSource[], host: DiskHost, maxAgeMs = 0): Promise<void> {
+  const isUnlisted = (disk: DiskSource) => {
+    const source = disk.type === "volume" ? host.resolveVolume?.(disk.place) : disk;
+    if (source === undefined || !mayBeVolume(source)) return false;
+    return volumeAt(source.place, host) !== undefined && attempt(() => host.blockDevice(source.place)) === undefined;
+  };
+  if (disks.some(isUnlisted)) await listVolumes(maxAgeMs);
 }
 
 function linkTarget(path: string): string | undefined {

@@ -9,13 +9,16 @@ export type {
   StoreState,
 } from "./backend.ts";
 export { canHang, isRemoteMount, storageBackends } from "./backend-table.ts";
+export type { BlockDevice } from "./block-device.ts";
 export {
   type ClassifiedDisk,
   classifyDisk,
   type DiskHost,
   diskHost,
+  findInactiveVolumes,
   locatePath,
   mayBeAcquired,
+  mayBeVolume,
   riskyMountOf,
   type VolumeResolver,
 } from "./classify.ts";
@@ -38,9 +41,12 @@ export {
   type PresentPath,
   statPaths,
 } from "./inspect.ts";
+export { listedGroups } from "./lvm/volume-listing.ts";
 export { MountProbes } from "./mount-probes.ts";
 export { type Mount, parseMounts } from "./mounts.ts";
 export { openFiles, type WritableFile, writableFiles } from "./open-files.ts";
 export { runTool, ToolError } from "./run-tool.ts";
+export { ScsiReservations } from "./scsi/reservations.ts";
+export { isOnScsiUnits, type ScsiUnit, scsiUnitsOf } from "./scsi/scsi-units.ts";
 export { connectionsOf, destroyConnections, probeConnectionDestroy, tcpConnections } from "./tcp-connections.ts";
 export { markUnfinished, unfinishedCopyProblem, unfinishedMarkPath, unmarkUnfinished } from "./unfinished-copy.ts";

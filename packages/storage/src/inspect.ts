@@ -1,8 +1,10 @@
 /** What this host has at the places that a definition names. Nothing here blocks on guest storage, and nothing throws. */
 
+import { constants } from "node:fs";
 import { dirname } from "node:path";
 import type { DiskSource } from "./backend.ts";
-import { type ClassifiedDisk, classifyDisk, type DiskHost, fileIdOf, locatePath } from "./classify.ts";
+import { type ClassifiedDisk, classifyDisk, type DiskHost, fileIdOf, locatePath, volumeAt } from "./classify.ts";
+import { inactiveDevice, listVolumes } from "./lvm/volume-listing.ts";
 import { readMounts } from "./mounts.ts";
 import { runProbe } from "./probe-process.ts";
 
@@ -16,11 +18,13 @@ export interface PresentPath {
   readonly usedBytes: number;
   readonly modifiedNs: bigint;
   readonly changedNs: bigint;
+  /** A logical volume that has no device node until it is activated. */
+  readonly isInactive?: true;
 }
 
 export type PathStatus =
   | PresentPath
-  | { readonly is: "missing" }
+  | { readonly is: "missing"; readonly why?: string }
   /** The agent may not look, as under NFS's `root_squash`. QEMU's user may still open it. */
   | { readonly is: "denied" }
   | { readonly is: "unknown"; readonly why: string };
@@ -56,7 +60,7 @@ const networkDisk: PresentPath = {
   changedNs: 0n,
 };
 
-/** One child process for each mount. The paths must be absolute. */
+/** One child process for each mount. The paths must be absolute. A logical volume is present even while it is inactive. */
 export async function statPaths(
   paths: readonly string[],
   host: DiskHost,
@@ -71,7 +75,20 @@ export async function statPaths(
           statuses.set(path, status);
     }),
   );
+  const volumes = [...statuses].flatMap(([path, { is }]) => {
+    const name = is === "missing" ? volumeAt(path, host) : undefined;
+    return name === undefined ? [] : [{ path, name }];
+  });
+  const failure = volumes.length === 0 ? undefined : await listVolumes();
+  for (const { path, name } of volumes)
+    statuses.set(path, failure === undefined ? volumeStatus(inactiveDevice(name)) : { is: "unknown", why: failure });
   return statuses;
+}
+
+function volumeStatus(device: ReturnType<typeof inactiveDevice>): PathStatus {
+  return typeof device === "string"
+    ? { is: "missing", why: device }
+    : { ...networkDisk, mode: constants.S_IFBLK, isInactive: true };
 }
 
 function mountPointOf(path: string, host: DiskHost): string {

@@ -26,6 +26,16 @@ const device = (...layers: string[]): Sample => ({
   disk: (name) => ({ type: "block", place: `/dev/${name}`, servers: [] }),
   identity: "device id of /dev/a",
 });
+const volume = (...layers: string[]): Sample => {
+  const sample = device(...layers);
+  const logical = { group: "vg", name: "lv", isActive: false, layout: "plain", physical: [] } as const;
+  const blockDevice = (path: string) => ({
+    id: `id of ${path}`,
+    layers: sample.host.blockDevice(path)?.layers,
+    volume: logical,
+  });
+  return { ...sample, label: `a volume on ${sample.label}`, host: { ...sample.host, blockDevice } };
+};
 const network = (protocol: string, identity: string): Sample => ({
   label: protocol,
   host: fakeHost(),
@@ -57,6 +67,7 @@ const expected: Readonly<Record<string, readonly [facts: readonly boolean[], ...
     ...["ext4", "xfs", "zfs", "tmpfs", "overlay"].map((type) => file(type, "x", "file inode of /srv/a")),
   ],
   drbd: [[true, false, false], device("virtual/block/drbd0", sata), device(lvm, "virtual/block/drbd0", iscsi)],
+  lvm: [[true, false, true], volume(iscsi), volume(lvm, sata, iscsi), volume(lvm, "virtual/block/loop0")],
   san: [
     [true, false, true],
     device(iscsi),
@@ -70,6 +81,7 @@ const expected: Readonly<Record<string, readonly [facts: readonly boolean[], ...
   "local-device": [
     [false, false, false],
     device(sata),
+    volume(lvm, sata),
     device(lvm, "virtual/block/md0", sata),
     device(subsystem, "pci0000:00/nvme/nvme0"),
     other("nvme"),

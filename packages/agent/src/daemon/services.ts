@@ -52,6 +52,7 @@ import { DiskAccess } from "../storage/disk-access.ts";
 import { ReplicaKeeper } from "../storage/replica-keeper.ts";
 import { ReplicaReader } from "../storage/replica-reader.ts";
 import { ReplicaRejoin } from "../storage/replica-rejoin.ts";
+import { ScsiFence } from "../storage/scsi-fence.ts";
 import { storageHostOf } from "../storage/storage-host.ts";
 import { StoreProber } from "../storage/store-prober.ts";
 import type { RecordStore } from "../store/record-store.ts";
@@ -87,6 +88,7 @@ export function createServices(resources: Resources, source: SnapshotSource) {
     services.readiness,
     services.stores,
     services.fencing,
+    services.scsiFence,
     services.leaseChannel,
     services.replicas,
     new ReplicaRejoin(services),
@@ -138,8 +140,10 @@ function withGuests(base: ReturnType<typeof withFleet>) {
   const recordExchange = new RecordExchange({ ...base, records });
   const storageHost = storageHostOf(config, base.home.self);
   const fencing = new DiskFencing({ ...base, recordedXml: (guest) => records.get(guest)?.xml });
-  const diskAccess = new DiskAccess({ ...base, records, storageHost, fencing });
-  const stateful = { ...base, ownStarts, hypervisors, records, recordExchange, storageHost, fencing, diskAccess };
+  const scsiFence = new ScsiFence({ ...base, records, storageHost });
+  const diskAccess = new DiskAccess({ ...base, records, storageHost, fencing, scsiFence });
+  const storage = { storageHost, fencing, scsiFence, diskAccess };
+  const stateful = { ...base, ownStarts, hypervisors, records, recordExchange, ...storage };
   const recording = { ...stateful, recorder: new StateRecorder(stateful), startCheck: new StartCheck(stateful) };
   const replicaReader = ReplicaReader.of(storageHost, base.policy);
   const deps = { ...recording, replicaReader, replicas: new ReplicaKeeper({ ...recording, replicaReader }) };

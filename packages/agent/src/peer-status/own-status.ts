@@ -27,6 +27,7 @@ export interface StatusSources extends Pick<HostContext, "home" | "network" | "p
   readonly health: Pick<HealthMonitor, "degraded">;
   readonly deadMan: Pick<DeadManMonitor, "heartbeat">;
   readonly guestHealth: Pick<GuestHealth, "latest" | "refresh" | "startFailures">;
+  readonly scsiFence: { readonly problems: readonly string[] };
   readonly diskAccess: Pick<DiskAccess, "warnings">;
   readonly diskSpace: Pick<DiskSpaceMonitor, "space">;
   readonly rollbacks: Pick<RollbackDetector, "problems">;
@@ -93,6 +94,7 @@ export class OwnStatus {
       runsQemu ? diskOwnerProblem() : undefined,
       ...clonedHosts(network.members()).map(({ text }) => text),
       ...rollbacks.problems,
+      ...this.#sources.scsiFence.problems,
       ...[...this.#sources.diskAccess.warnings].map(([guest, text]) => `${guest}: ${text}`),
     ].filter((problem) => problem !== undefined);
     return {

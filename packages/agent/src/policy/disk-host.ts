@@ -1,7 +1,7 @@
 import { poolVolumes } from "@berth/drivers/driver-table";
 import type { EnvironmentPromise } from "@berth/model";
 import type { BerthConfig } from "@berth/runtime/config/berth-config";
-import { type DiskHost, diskHost } from "@berth/storage";
+import { type DiskHost, diskHost, findInactiveVolumes } from "@berth/storage";
 import { promisedDefinition } from "./promised-definition.ts";
 
 /** This host's storage, for a one-off check of a policy. libvirt is contacted only if a disk is a pool volume. */
@@ -10,5 +10,7 @@ export async function diskHostFor(promises: readonly EnvironmentPromise[], confi
   const pools = poolVolumes(config);
   if (disks.some(({ type }) => type === "volume")) await pools.refresh();
   pools.close();
-  return diskHost(pools.resolver);
+  const host = diskHost(pools.resolver);
+  await findInactiveVolumes(disks, host);
+  return host;
 }

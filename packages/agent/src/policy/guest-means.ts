@@ -6,7 +6,7 @@ import { domainSize, guestDisks, guestUuid, parseXml } from "@berth/domain-xml";
 import { type GuestPromise, isActive, isManagedType, type ObservedDomain } from "@berth/model";
 import type { StateRecord } from "@berth/p2p/state-record";
 import { canBeBuilt } from "@berth/planner";
-import { classifyDisk, type DiskHost, mayBeAcquired } from "@berth/storage";
+import { classifyDisk, type DiskHost, mayBeAcquired, mayBeVolume } from "@berth/storage";
 import { promisedDefinition } from "./promised-definition.ts";
 import type { GuestMeans } from "./promised-guests.ts";
 
@@ -27,8 +27,8 @@ interface NamedDisks {
   readonly names: readonly string[];
   readonly travelled: string | undefined;
   readonly againMs: number;
-  /** Set if a disk is a pool volume. */
-  readonly pools: Pick<DiskHost, "resolveVolume"> | undefined;
+  /** Set if a disk is a pool volume or a device. */
+  readonly volumes: Pick<DiskHost, "resolveVolume" | "volumeGroups"> | undefined;
 }
 
 const namedDisks = new WeakMap<GuestPromise, NamedDisks>();
@@ -74,8 +74,10 @@ export function recordsAcquiredDisk(record: Pick<StateRecord, "disks"> | undefin
 function diskNames(promise: GuestPromise, travelled: string | undefined, host: DiskHost): readonly string[] {
   const before = namedDisks.get(promise);
   const nowMs = performance.now();
-  const poolsChanged = before?.pools !== undefined && before.pools.resolveVolume !== host.resolveVolume;
-  if (before !== undefined && before.travelled === travelled && nowMs < before.againMs && !poolsChanged)
+  const { resolveVolume, volumeGroups } = host;
+  const known = before?.volumes;
+  const volumesChanged = known && (known.resolveVolume !== resolveVolume || known.volumeGroups !== volumeGroups);
+  if (before !== undefined && before.travelled === travelled && nowMs < before.againMs && !volumesChanged)
     return before.names;
   const { isStated, disks: promised } = promisedDefinition(promise);
   const parse = isStated || travelled === undefined ? undefined : parseXml(travelled);
@@ -84,8 +86,8 @@ function diskNames(promise: GuestPromise, travelled: string | undefined, host: D
   // Not all at one moment.
   const againMs =
     names.length === disks.length ? Number.POSITIVE_INFINITY : nowMs + missingAgainMs * (1 + Math.random());
-  const pools = disks.some(({ type }) => type === "volume") ? { resolveVolume: host.resolveVolume } : undefined;
-  namedDisks.set(promise, { names, travelled, againMs, pools });
+  const volumes = disks.some(mayBeVolume) ? { resolveVolume, volumeGroups } : undefined;
+  namedDisks.set(promise, { names, travelled, againMs, volumes });
   return names;
 }
 

@@ -5,7 +5,8 @@ import { type Diagnostic, formatPosition, hypervisorOf } from "@berth/model";
 import { reasonOf } from "@berth/runtime/agent-error";
 import { managedGuestUuid } from "@berth/runtime/config/managed-place";
 import { mapInTurns } from "@berth/runtime/process/in-turns";
-import { diskHost } from "@berth/storage";
+import { settledWithin } from "@berth/runtime/process/settled-within";
+import { diskHost, findInactiveVolumes, listedGroups, mayBeVolume } from "@berth/storage";
 import { fleetFindingCodes, fleetFindings } from "../fleet/fleet-findings.ts";
 import type { HostHypervisors } from "../guests/host-hypervisors.ts";
 import type { PolicyState } from "../host/current-policy.ts";
@@ -17,6 +18,7 @@ import { isMovable } from "../move/move-parts.ts";
 import type { ManagedPass } from "../pass/managed-pass.ts";
 import { guestMeans, type MeansContext } from "../policy/guest-means.ts";
 import { identityFindingCodes, identityFindings } from "../policy/identity-findings.ts";
+import { promisedDefinition } from "../policy/promised-definition.ts";
 import { promisedGuests } from "../policy/promised-guests.ts";
 import { storageFindingCodes, storageFindings } from "../policy/storage-findings.ts";
 import type { StateRecordStore } from "../records/state-record-store.ts";
@@ -51,6 +53,7 @@ export class PolicyService implements Service {
   readonly #deps: Dependencies;
   readonly #loader: PolicyLoader;
   readonly #pools: ReturnType<typeof poolVolumes>;
+  #volumeGroups = listedGroups();
   #submitted = "";
   /** The names on disk; undefined at first, because an earlier run may have left others. */
   #persistedNames: string | undefined;
@@ -150,14 +153,28 @@ export class PolicyService implements Service {
     return policy.inForce;
   }
 
-  /** Disk identities and findings depend on the storage pools too. Returns whether those have changed. */
+  /** Disk identities and findings depend on the storage pools and on LVM's volumes too. Returns whether those have changed. */
   async #refreshPools(): Promise<boolean> {
     const { policy } = this.#deps;
     const usesKvm = [...policy.inForce.promises, ...policy.inForce.guarded].some(({ type }) => type === "kvm");
-    if (!usesKvm || !(await this.#pools.refresh())) return false;
+    const poolsChanged = usesKvm && (await this.#pools.refresh());
     policy.resolveVolume = this.#pools.resolver;
+    await this.#findVolumes();
+    if (!poolsChanged && this.#volumeGroups === listedGroups()) return false;
+    this.#volumeGroups = listedGroups();
     this.#conflicts = undefined;
     return true;
+  }
+
+  /** A listing that takes longer counts at the next reload. */
+  async #findVolumes(): Promise<void> {
+    const { home, policy } = this.#deps;
+    if (!home.hypervisor) return;
+    const disks = await mapInTurns(policy.inForce.promises, (promise) =>
+      promise.kind === "guest" ? promisedDefinition(promise).disks.filter(mayBeVolume) : [],
+    );
+    if (disks.every(({ length }) => length === 0)) return;
+    await settledWithin(2_000, findInactiveVolumes(disks.flat(), diskHost(this.#pools.resolver), 30_000));
   }
 
   /** Spread over many turns: in one stretch this takes a slow host longer than its lease. */

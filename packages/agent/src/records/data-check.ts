@@ -67,6 +67,7 @@ function diskObstacle(
   // The owner could not inspect it either, so only its kind of storage is known.
   if (disk.ids.length === 0) return disk.shared || isOwn ? undefined : `its disk ${place} is ${where}`;
   if (isForecast && here.awaitsAcquire && disk.shared) return undefined;
-  if (status.is === "missing") return `its disk ${place} is missing; the data is ${where}`;
+  if (status.is === "missing")
+    return `its disk ${place} is missing${status.why ? ` (${status.why})` : ""}; the data is ${where}`;
   return isSameDisk(disk, here) ? undefined : `${place} is not the disk that it last wrote; the data is ${where}`;
 }

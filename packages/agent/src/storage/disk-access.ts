@@ -15,6 +15,7 @@ import {
   DiskAccessError,
   type DiskSource,
   diskHost,
+  findInactiveVolumes,
   mayBeAcquired,
   type StorageBackend,
   type StorageHost,
@@ -24,6 +25,7 @@ import type { HostContext } from "../host/host-context.ts";
 import { promisedDefinition } from "../policy/promised-definition.ts";
 import type { StateRecordStore } from "../records/state-record-store.ts";
 import { AcquiredDisks } from "./acquired-disks.ts";
+import type { ScsiFence } from "./scsi-fence.ts";
 
 interface Dependencies extends Pick<HostContext, "eventLog"> {
   readonly agent: Pick<HostContext["agent"], "runDir">;
@@ -32,6 +34,7 @@ interface Dependencies extends Pick<HostContext, "eventLog"> {
   readonly records: Pick<StateRecordStore, "get">;
   readonly storageHost: StorageHost;
   readonly fencing?: { admit(guest: GuestId): Promise<void> };
+  readonly scsiFence?: Pick<ScsiFence, "reserver">;
 }
 
 export interface BackendTable {
@@ -99,6 +102,7 @@ export class DiskAccess {
         if (isOver) return;
         if (done.size === 0) this.#warnings.delete(guest);
         const acquisition = this.#acquisition(guest, purpose, isClaimed);
+        await findInactiveVolumes(fresh, diskHost(this.#deps.policy.resolveVolume));
         // All must have ended before a release can begin.
         const results = await Promise.allSettled(fresh.map((disk) => this.#acquire(disk, acquisition)));
         for (const result of results) if (result.status === "rejected") throw result.reason;
@@ -194,8 +198,8 @@ export class DiskAccess {
   }
 
   #acquisition(guest: GuestId, purpose: Acquisition["purpose"], isClaimed: () => boolean): Acquisition {
-    const { storageHost, ownership } = this.#deps;
-    return {
+    const { storageHost, ownership, scsiFence } = this.#deps;
+    const acquisition: Acquisition = {
       ...{ ...storageHost, guest, purpose },
       formerOwners: purpose === "start" ? (ownership.guest(guest)?.formerOwners ?? []) : [],
       requireClaim: () => {
@@ -203,6 +207,7 @@ export class DiskAccess {
       },
       warn: (text) => this.#warn(guest, text),
     };
+    return { ...acquisition, reserve: scsiFence?.reserver(guest, acquisition) };
   }
 
   #isClaimed(guest: GuestId, epoch: number | undefined): boolean {

@@ -74,11 +74,10 @@ function hasRejoined({ gossip }: GuestParts, { host, inc }: Unfenced): boolean {
 }
 
 /** Hosts that lost the guest without stopping it. One that has rejoined may run other guests on the same storage, and must not be cut off. */
-export function formerOwners(parts: GuestParts, g: GuestState): readonly HostId[] {
+export function formerOwners(parts: GuestParts, g: GuestState): readonly Unfenced[] {
   const claim = ownedClaim(g);
   if (claim?.by !== "quorum" || g.promise?.acquiresDisks !== true) return [];
-  const hosts = [...g.fencedOwners, ...unfencedOf(claim.runId)].filter((former) => !hasRejoined(parts, former));
-  return [...new Set(hosts.map(({ host }) => host))];
+  return [...g.fencedOwners, ...unfencedOf(claim.runId)].filter((former) => !hasRejoined(parts, former));
 }
 
 /** The guest has started here, so its disks were taken from them. */

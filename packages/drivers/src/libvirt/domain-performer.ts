@@ -1,3 +1,4 @@
+import type { XmlElement } from "@berth/domain-xml";
 import type { DomainStep } from "@berth/planner";
 import { AgentError } from "@berth/runtime/agent-error";
 import {
@@ -13,6 +14,7 @@ import type { DomainStops } from "./domain-stops.ts";
 import { guestProcess } from "./guest-process.ts";
 import { isAnswer, isLibvirtCode, isUnknownFlag } from "./libvirt-failure.ts";
 import { changeLive, isLiveStep } from "./live-changes.ts";
+import { listActivatedVolumes } from "./logical-pools.ts";
 import { rootOf, writtenFiles } from "./migration/running-disks.ts";
 
 /** How long libvirt may take to destroy a guest. @default 2 min: a frozen QEMU takes 10 s, a slow host 80 s */
@@ -95,7 +97,9 @@ export class DomainPerformer {
 
   async #start(domain: Domain, paused: boolean, discardSave: boolean): Promise<void> {
     const { domains } = this.#connection;
-    await this.#refuseUnfinishedCopy(domain);
+    const definition = rootOf(await domains.xml(domain, { inactive: true }));
+    await listActivatedVolumes(this.#connection, definition);
+    await this.#refuseUnfinishedCopy(definition);
     if (discardSave) await this.#removeManagedSave(domain);
     await this.#move(domain, ["shutoff", "crashed"], paused ? "paused" : "running", () => this.#create(domain, paused));
     // A managed save image remembers whether the guest ran or was paused, and some drivers go by that.
@@ -105,9 +109,8 @@ export class DomainPerformer {
   }
 
   /** Here, because every start passes: in a fleet or on a single host, with a state record or without. */
-  async #refuseUnfinishedCopy(domain: Domain): Promise<void> {
-    const xml = await this.#connection.domains.xml(domain, { inactive: true });
-    const files = await writtenFiles(this.#connection, rootOf(xml));
+  async #refuseUnfinishedCopy(definition: XmlElement): Promise<void> {
+    const files = await writtenFiles(this.#connection, definition);
     if (files.length === 0) return;
     const sources = files.map((place) => ({ type: "file", place, servers: [] }));
     const problem = await unfinishedCopyProblem(sources, diskHost());

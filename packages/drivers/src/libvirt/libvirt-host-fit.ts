@@ -79,8 +79,14 @@ function fileShortfall(
       remedy: "repair that storage",
       isUnknown: true,
     };
+  if (status?.is === "present" && status.isInactive && !(file.what === "disk" && "disk" in file))
+    return {
+      why: `${file.what} ${path} is inactive`,
+      remedy: "keep volumes that guests only read active on all hosts",
+    };
   if (status?.is !== "missing") return undefined;
-  return { why: `${file.what} ${path} is missing`, remedy: "provide it at the same path on both hosts" };
+  const detail = status.why === undefined ? "" : ` (${status.why})`;
+  return { why: `${file.what} ${path} is missing${detail}`, remedy: "provide it at the same path on both hosts" };
 }
 
 /** Asks each question once. */

@@ -48,6 +48,7 @@ export const agentFileShape = {
   watchdog: absolutePath.optional(),
   disk_fence: z.string().regex(diskFencePattern, diskFenceNeeds).optional(),
   fencing: fencingSchema.optional(),
+  scsi_reservations: z.boolean().optional(),
   http_listen: z
     .string()
     .regex(/^$|^[^\s]+:\d{1,5}$/, "host:port is needed, or an empty string to turn it off")
@@ -85,6 +86,7 @@ export function toAgentConfig(content: AgentFileContent): PartialAgentConfig {
     watchdog: content.watchdog,
     diskFence: content.disk_fence,
     fencing: content.fencing && toFencing(content.fencing),
+    scsiReservations: content.scsi_reservations,
     httpListen: content.http_listen,
     httpNames: content.http_names,
     passPeriodSeconds: content.pass_period,

@@ -29,6 +29,8 @@ export interface AgentConfig {
   readonly diskFence: string;
   /** Fence agents, which are tried before `diskFence`. @default none */
   readonly fencing?: FencingConfig;
+  /** Fence with SCSI-3 persistent reservations. @default false */
+  readonly scsiReservations: boolean;
   /** `host:port` for `/metrics`, `/healthz`, `/readyz`; empty turns it off. @default 127.0.0.1:7948: who may read them is for the operator to say */
   readonly httpListen: string;
   /** Names under which browsers and scrapers ask there, beside this host's own and its addresses. @default none */
@@ -88,6 +90,7 @@ export function defaultAgentConfig(runDir = "/run/berth"): AgentConfig {
     networkKeyFile: "",
     watchdog: "",
     diskFence: "none",
+    scsiReservations: false,
     httpListen: "127.0.0.1:7948",
     httpNames: [],
     passPeriodSeconds: 30,

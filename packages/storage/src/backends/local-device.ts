@@ -1,4 +1,5 @@
 import type { StorageBackend } from "../backend.ts";
+import { activateIfInactive } from "../lvm/activation.ts";
 import { deviceIdentity } from "./identities.ts";
 
 /** Devices without a bus that keep their data in memory, in ZFS, or on the layers below them. */
@@ -14,4 +15,5 @@ export const localDevice: StorageBackend = {
   detects: ({ device }) =>
     device?.layers?.every((layer) => !layer.includes("/virtual/") || localVirtual.test(layer)) === true,
   identity: deviceIdentity,
+  acquire: activateIfInactive,
 };

@@ -16,6 +16,7 @@ import type {
   RunningGuest,
 } from "../../guest-mover.ts";
 import { isLibvirtCode, unreachable } from "../libvirt-failure.ts";
+import { listActivatedVolumes } from "../logical-pools.ts";
 import { hostObstacle, refusal, withRealProcessor } from "./host-fit.ts";
 import { libvirtCheckpoints } from "./libvirt-checkpoints.ts";
 import { makeEmptyDisk, migrationSockets } from "./migration-places.ts";
@@ -104,6 +105,7 @@ class LibvirtMover implements GuestMover {
       const domain = await domains.define(withoutBacking(offer.definition, terms.copied));
       if (await domains.hasManagedSave(domain)) await domains.removeManagedSave(domain);
     }
+    await listActivatedVolumes(this.#libvirt, rootOf(offer.xml));
     const flags = flagsOf(terms);
     const parameters = parametersOf(terms, await this.sockets());
     const xml = ["destination_xml", withoutBacking(offer.xml, terms.copied)] as const;

@@ -1,0 +1,49 @@
+import { expect, test } from "vitest";
+import { fakeHost } from "../../../../test/support/fake-disk-host.ts";
+import { ScsiFence } from "../../src/storage/scsi-fence.ts";
+
+interface Situation {
+  readonly state?: string;
+  readonly view?: { readonly owned: boolean; readonly arrival?: object };
+  readonly leaseRemainingMs?: number;
+  readonly isReachable?: boolean;
+  readonly unit?: string;
+}
+
+/** The guest `db` has a volume on the unit `sdzz`. */
+function idleDevices({
+  state,
+  view = { owned: false },
+  leaseRemainingMs = 1,
+  isReachable = true,
+  unit = "sdzz",
+}: Situation) {
+  const device = { id: "db", node: "/dev/dm-0", layers: ["/sys/devices/host99/session99/block/sdzz"] };
+  const dependencies = {
+    policy: { promises: new Map([["db", { kind: "guest", name: "db", resources: {} }]]) },
+    records: { get: () => ({ disks: [{ source: { type: "block", place: "/dev/vg/db", servers: [] } }] }) },
+    domains: { isReachable, byName: new Map([["db", { state }]]) },
+    ownership: { guest: () => view, standing: () => ({ leaseRemainingMs }) },
+    storageHost: {},
+  };
+  const fence = new ScsiFence(dependencies as never, () => ({ ...fakeHost(), blockDevice: () => device }));
+  return fence.idleDevices({ id: unit, paths: [] });
+}
+
+test.each<[Situation, RegExp]>([
+  [{ state: "paused" }, /old copy of db/],
+  [{ state: "running", view: { owned: true }, leaseRemainingMs: 0 }, /no lease/],
+  [{ isReachable: false }, /hypervisor/],
+])("a host may not register with %o", (situation, reason) => {
+  expect(() => idleDevices(situation)).toThrow(reason);
+});
+
+test.each<[Situation, string[]]>([
+  [{ state: "shutoff" }, ["/dev/dm-0"]],
+  [{ state: "shutoff", view: { owned: true } }, ["/dev/dm-0"]],
+  [{ state: "running", view: { owned: true } }, []],
+  [{ state: "paused", view: { owned: false, arrival: {} } }, []],
+  [{ state: "paused", unit: "another" }, []],
+])("with %o it may, once %o are drained", (situation, nodes) => {
+  expect(idleDevices(situation)).toEqual(nodes);
+});

@@ -1,0 +1,31 @@
+import type { StorageBackend } from "../backend.ts";
+import { probeDevices } from "../device-probe.ts";
+import { activateShared, activeDevice, deactivateShared } from "../lvm/activation.ts";
+import { adviseOnVolume } from "../lvm/volume-advice.ts";
+import { deviceIdentity } from "./identities.ts";
+import { localDevice } from "./local-device.ts";
+import { san } from "./san.ts";
+
+export const lvm: StorageBackend = {
+  name: "lvm",
+  title: "LVM on a SAN, or on an unknown device",
+  notes: "Berth [activates the volume](#lvm) for its guest.",
+  shared: true,
+  locksReachPeers: false,
+  writesOutliveQemu: true,
+  detects: (location) =>
+    location.device?.volume !== undefined && (san.detects(location) || !localDevice.detects(location)),
+  identity: deviceIdentity,
+  async acquire(location, acquisition) {
+    // Activating a RAID volume already writes.
+    await san.acquire?.(location, acquisition);
+    await activateShared(location, acquisition);
+    // It may have grown onto a unit that the last listing lacked.
+    await san.acquire?.({ device: activeDevice(location) }, acquisition);
+  },
+  release: deactivateShared,
+  store: ({ device }) => device?.volume && `volume group ${device.volume.group}`,
+  // Not through LVM, which would also wait for the disks of other groups.
+  probe: ({ device }) => probeDevices(device?.volume?.physical ?? []),
+  advise: adviseOnVolume,
+};

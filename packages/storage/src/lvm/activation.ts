@@ -1,0 +1,100 @@
+import { AgentError } from "@berth/runtime/agent-error";
+import type { Acquisition, DiskLocation, StorageHost } from "../backend.ts";
+import { type BlockDevice, type LogicalVolume, readBlockDevice } from "../block-device.ts";
+import { probeDevices } from "../device-probe.ts";
+import { type RunTool, ToolError } from "../run-tool.ts";
+import { listedGroups, listVolumes } from "./volume-listing.ts";
+import { mapperPathOf } from "./volume-path.ts";
+
+/** For storage that no other host changes: a volume that is active is left as it is. */
+export async function activateIfInactive({ device }: DiskLocation, { run }: StorageHost): Promise<void> {
+  if (device?.volume?.isActive === false) await change(device.volume, ["--activate=y", "--ignoreactivationskip"], run);
+}
+
+export async function activateShared({ device }: DiskLocation, { run, purpose }: Acquisition): Promise<void> {
+  const volume = device?.volume;
+  if (volume === undefined) return;
+  if (volume.isActive) {
+    // The kernel keeps the mapping that it loaded, and another host may have resized or moved the volume since.
+    if (volume.layout !== "pooled") await change(volume, ["--refresh"], run);
+    return;
+  }
+  // A snapshot may be only seconds old.
+  if (purpose === "migration") await listVolumes();
+  const group = listedGroups().get(volume.group);
+  const { layout, type } = group?.volumes.get(volume.name) ?? { layout: volume.layout, type: "unknown" };
+  const refuse = (why: string) =>
+    new AgentError("REFUSED", `${volume.group}/${volume.name} is not activated: it is of type ${type}, ${why}`);
+  if (layout === "pooled" && group?.usesLockd !== true)
+    throw refuse("and another host may be using its pool or origin; use a linear volume");
+  if (layout !== "plain" && purpose === "migration")
+    throw refuse("which is corrupted if two hosts have it active; use a linear volume without snapshots");
+  // Under lvmlockd a migration needs a shared lock on both hosts. The guest's claim keeps a second writer out.
+  const mode = group?.usesLockd === true && layout === "plain" ? "sy" : "y";
+  await change(volume, [`--activate=${mode}`, "--ignoreactivationskip"], run);
+}
+
+/** A pooled volume was activated by the operator, and would not be activated again. */
+export async function deactivateShared(acquired: DiskLocation, { run }: StorageHost): Promise<void> {
+  const device = activeDevice(acquired);
+  const volume = device?.volume;
+  if (volume === undefined || volume.layout === "pooled") return;
+  await change(volume, ["--activate=n"], run);
+  // From now on only the listing identifies the volume.
+  if (listedGroups().get(volume.group)?.volumes.get(volume.name)?.id !== device?.id) void listVolumes();
+}
+
+/** The volume as the kernel has it now; undefined if it is inactive. */
+export function activeDevice({ device }: DiskLocation): BlockDevice | undefined {
+  return device?.volume && readBlockDevice(mapperPathOf(device.volume));
+}
+
+interface Batch {
+  readonly volumes: LogicalVolume[];
+  readonly done: Promise<void>;
+}
+
+const gathering = new Map<string, Batch>();
+const running = new Map<string, Promise<unknown>>();
+
+/** Volumes of a group that need the same change at about the same time share one call, as after the loss of a host. */
+async function change(volume: LogicalVolume, options: readonly string[], run: RunTool): Promise<void> {
+  const key = [volume.group, ...options].join(" ");
+  const batch = gathering.get(key) ?? newBatch(key, options, run);
+  batch.volumes.push(volume);
+  try {
+    await batch.done;
+  } catch (error) {
+    if (!(error instanceof ToolError) || typeof error.exit !== "number") throw error;
+    // The error may be another volume's, the group may have other disks by now, or LVM predates --devices (2.03.12).
+    await lvchange([volume], options, run);
+  }
+}
+
+function newBatch(key: string, options: readonly string[], run: RunTool): Batch {
+  const volumes: LogicalVolume[] = [];
+  const done = Promise.resolve(running.get(key)).then(async () => {
+    gathering.delete(key);
+    // Otherwise LVM reads every disk of the host, and one that hangs would keep these guests off too.
+    const listed = listedGroups().get(volumes[0]?.group ?? "")?.physical ?? [];
+    const disks = new Set([...listed, ...volumes.flatMap(({ physical }) => physical)]);
+    // An lvchange that waits for a disk cannot be killed, and each retry would add one.
+    const state = await probeDevices([...disks]);
+    if (state.is === "hangs") throw new AgentError("OPERATION_FAILED", state.why);
+    await lvchange(volumes, [...options, `--devices=${[...disks].join(",")}`], run);
+  });
+  const batch = { volumes, done };
+  gathering.set(key, batch);
+  running.set(key, Promise.allSettled([done]));
+  return batch;
+}
+
+async function lvchange(volumes: readonly LogicalVolume[], options: readonly string[], run: RunTool): Promise<void> {
+  const names = new Set(volumes.map(({ group, name }) => `${group}/${name}`));
+  // The agent may not write to /etc/lvm, and changes no metadata.
+  await run(["lvchange", ...options, "--config=backup/backup=0 backup/archive=0", ...names], {
+    env: { LVM_SUPPRESS_FD_WARNINGS: "1" },
+    timeoutMs: 30_000,
+    package: "lvm2",
+  });
+}

@@ -1,0 +1,26 @@
+export interface VolumeName {
+  readonly group: string;
+  readonly name: string;
+}
+
+/** LVM refuses a volume group whose name exists in /dev. */
+const otherDirectories = /^(?:block|bus|char|disk|dri|fd|hugepages|input|mapper|md|mqueue|net|pts|shm|snd|vfio)$/;
+
+/** The logical volume that a path would name. */
+export function volumeNameOf(path: string): VolumeName | undefined {
+  const [, mapped] = /^\/dev\/(?:mapper\/|disk\/by-id\/dm-name-)([^/]+)$/.exec(path) ?? [];
+  if (mapped !== undefined) return parseMapperName(mapped);
+  const [, group, name] = /^\/dev\/([\w+.-]+)\/([\w+.-]+)$/.exec(path) ?? [];
+  return group === undefined || name === undefined || otherDirectories.test(group) ? undefined : { group, name };
+}
+
+/** Device-mapper's name is `GROUP-NAME`, with each hyphen in either part doubled. */
+export function parseMapperName(mapped: string): VolumeName | undefined {
+  const [, group, name] = /^((?:[\w+.]|--)+)-((?:[\w+.]|--)+)$/.exec(mapped) ?? [];
+  if (group === undefined || name === undefined) return undefined;
+  return { group: group.replaceAll("--", "-"), name: name.replaceAll("--", "-") };
+}
+
+export function mapperPathOf({ group, name }: VolumeName): string {
+  return `/dev/mapper/${group.replaceAll("-", "--")}-${name.replaceAll("-", "--")}`;
+}

@@ -1,0 +1,32 @@
+import { basename } from "node:path";
+import type { BlockDevice } from "../block-device.ts";
+import { readAttribute } from "../kernel-files.ts";
+import { listedGroups } from "../lvm/volume-listing.ts";
+
+/** A logical unit on iSCSI or Fibre Channel. */
+export interface ScsiUnit {
+  readonly id: string;
+  /** The device nodes of the paths that the kernel takes for usable. */
+  readonly paths: readonly string[];
+}
+
+const scsiPath = /\/(?:session\d|rport-).*\/block\/sd[a-z]+$/;
+
+/** Whether all of the device's data is on such units, with no replication between. Does no I/O. */
+export function isOnScsiUnits({ layers = [] }: BlockDevice): boolean {
+  const bottom = layers.filter((layer) => !/\/virtual\/block\/dm-\d+$/.test(layer));
+  return bottom.length > 0 && bottom.every((layer) => scsiPath.test(layer));
+}
+
+/** For a logical volume those of its whole group, onto which it may be extended while its guest runs. Reads sysfs only. */
+export function scsiUnitsOf({ layers = [], volume }: BlockDevice): readonly ScsiUnit[] {
+  const ofGroup = (volume && listedGroups().get(volume.group)?.layers) ?? [];
+  const disks = [...new Set([...layers, ...ofGroup])].filter((layer) => scsiPath.test(layer));
+  const byId = Map.groupBy(disks, (disk) => readAttribute(`${disk}/device/wwid`) ?? basename(disk));
+  return [...byId].map(([id, all]) => ({
+    id: id.replaceAll(/\s+/g, " "),
+    paths: all
+      .filter((disk) => readAttribute(`${disk}/device/state`) === "running")
+      .map((disk) => `/dev/${basename(disk)}`),
+  }));
+}

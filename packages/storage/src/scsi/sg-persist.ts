@@ -1,0 +1,90 @@
+/** Persistent reservations (SPC-3, section 5.6) through one path of a unit. */
+import { type RunTool, ToolError } from "../run-tool.ts";
+
+/** From sg3_utils(8). */
+const exits = { illegalRequest: 5, unitAttention: 6, invalidOpcode: 9, conflict: 24 };
+
+/** Write Exclusive, Registrants Only: every host reads, and only registered ones write. */
+const type = "--prout-type=5";
+
+export class SgPersist {
+  readonly #path: string;
+  readonly #run: RunTool;
+
+  constructor(path: string, run: RunTool) {
+    this.#path = path;
+    this.#run = run;
+  }
+
+  /** One for each registered path of each host. */
+  async keys(): Promise<readonly bigint[]> {
+    const text = await this.#call("--in", "--read-keys");
+    return [...text.matchAll(/^\s+(0x[\da-f]+)\s*$/gm)].map(([, key = ""]) => BigInt(key));
+  }
+
+  /** The type of the reservation in words; undefined if there is none. */
+  async reservation(): Promise<string | undefined> {
+    return /\btype: *(.*)/.exec(await this.#call("--in", "--read-reservation"))?.[1];
+  }
+
+  /** Replaces the key with itself, which only a registered path may. So it registers nothing, however late it arrives. */
+  isRegistered(key: bigint): Promise<boolean> {
+    return unlessConflict(this.#persistently("--register", `--param-rk=${hex(key)}`, `--param-sark=${hex(key)}`));
+  }
+
+  async register(key: bigint): Promise<void> {
+    await this.#persistently("--register-ignore", `--param-sark=${hex(key)}`);
+  }
+
+  /** Does nothing if another host holds the reservation. */
+  async reserve(key: bigint): Promise<void> {
+    await unlessConflict(this.#call("--out", "--reserve", type, `--param-rk=${hex(key)}`));
+  }
+
+  /** Removes every registration of `victim`, and aborts its queued commands where the target can. Does nothing if it has none. */
+  async preempt(key: bigint, victim: bigint): Promise<void> {
+    const args = ["--out", type, `--param-rk=${hex(key)}`, `--param-sark=${hex(victim)}`];
+    await unlessConflict(this.#preferring([...args, "--preempt-abort"], [...args, "--preempt"]));
+  }
+
+  /** Asks the target to keep all registrations through its own power loss. */
+  #persistently(...args: readonly string[]): Promise<string> {
+    return this.#preferring(["--out", ...args, "--param-aptpl"], ["--out", ...args]);
+  }
+
+  #preferring(optional: readonly string[], otherwise: readonly string[]): Promise<string> {
+    return this.#call(...optional).catch((error: unknown) => {
+      if (!hasExit(error, exits.illegalRequest, exits.invalidOpcode)) throw error;
+      return this.#call(...otherwise);
+    });
+  }
+
+  async #call(...args: readonly string[]): Promise<string> {
+    // Closing a device that was open for writing makes udev scan it.
+    const command = ["sg_persist", "--no-inquiry", "--readonly", ...args, `--device=${this.#path}`] as const;
+    for (let attempts = 1; ; attempts++) {
+      try {
+        return await this.#run(command, { timeoutMs: 5_000, package: "sg3-utils" });
+      } catch (error) {
+        // After a reset or a preemption, the target answers one command with that news instead of executing it.
+        if (attempts === 5 || !hasExit(error, exits.unitAttention)) throw error;
+      }
+    }
+  }
+}
+
+const hex = (key: bigint) => key.toString(16);
+
+function hasExit(error: unknown, ...codes: readonly number[]): boolean {
+  return error instanceof ToolError && codes.some((code) => code === error.exit);
+}
+
+function unlessConflict(call: Promise<unknown>): Promise<boolean> {
+  return call.then(
+    () => true,
+    (error: unknown) => {
+      if (hasExit(error, exits.conflict)) return false;
+      throw error;
+    },
+  );
+}
