@@ -6,7 +6,7 @@ import { type GuestDisk, guestDisks, parseXmlWithPlaces, placeInSpec } from "@be
 import type { Diagnostic, EnvironmentPromise, GuestPromise } from "@berth/model";
 import type { AgentConfig } from "@berth/runtime/config/agent-config";
 import { diskFenceFault, diskFenceOf, programFault } from "@berth/runtime/config/disk-fence";
-import { type DiskHost, FenceCoverage, type FencedDisk } from "@berth/storage";
+import { type DiskHost, FenceCoverage, type FencedDisk, isOnScsiUnits } from "@berth/storage";
 import { fencedDisk } from "./fenced-disks.ts";
 import { promisedDefinition } from "./promised-definition.ts";
 import { guestRule } from "./promised-guests.ts";
@@ -94,9 +94,11 @@ function noFence({ name }: GuestPromise, disks: Disks, agent: Settings, coverage
   const useless = (agent.fencing?.devices ?? []).map((device) =>
     releasers.includes(device) ? `${device.name} only frees locks; ` : `${device.name} does not cover this disk; `,
   );
+  const { device } = found.location;
+  const reservations = device !== undefined && isOnScsiUnits(device) ? "`scsi_reservations`, " : "";
   const message =
     `${name} writes to ${describe(found)}: ${risk}, its last writes can land after a failover${cached}; ` +
-    `${useless.join("")}set up a watchdog device, power fencing or \`disk_fence\``;
+    `${useless.join("")}set up ${reservations}a watchdog device, power fencing or \`disk_fence\``;
   return { index, finding: { severity: "warning", code: "DISK_NO_FENCE", message } };
 }
 

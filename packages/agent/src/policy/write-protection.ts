@@ -1,19 +1,22 @@
 /** What stops a failed host's writes to a guest's disks, with the means that this host's configuration has. */
 import type { AgentConfig } from "@berth/runtime/config/agent-config";
-import type { FenceCoverage, FencedDisk } from "@berth/storage";
+import { type FenceCoverage, type FencedDisk, isOnScsiUnits } from "@berth/storage";
 
-export type ProtectionSettings = Pick<AgentConfig, "watchdog" | "diskFence" | "fencing">;
+export type ProtectionSettings = Pick<AgentConfig, "watchdog" | "diskFence" | "fencing"> &
+  Partial<Pick<AgentConfig, "scsiReservations">>;
 
 /** Berth cannot know what `disk_fence` does, and takes it to cover all storage. @param disk undefined if it is not known */
 export function lateWriteStoppers(
   disk: FencedDisk | undefined,
-  { watchdog, diskFence }: ProtectionSettings,
+  { watchdog, diskFence, scsiReservations }: ProtectionSettings,
   coverage: FenceCoverage,
 ): readonly string[] {
   const devices = new Set(coverage.levels(disk).flat());
+  const device = scsiReservations ? disk?.location.device : undefined;
   return [
     ...(watchdog === "" ? [] : ["the watchdog device"]),
     ...[...devices].map(({ name }) => `the fence device ${name}`),
+    ...(device !== undefined && isOnScsiUnits(device) ? ["SCSI reservations"] : []),
     ...(diskFence === "none" ? [] : ["disk_fence"]),
   ];
 }
