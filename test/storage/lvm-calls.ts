@@ -1,12 +1,10 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect } from "vitest";
+import { withoutUdev } from "./lab/iscsi.ts";
 import { type Machine, quote } from "./lab/machine.ts";
 import { serviceScript } from "./lab/unit.ts";
 import type { Reply, Request } from "./lvm-host.ts";
-
-/** Without udev, LVM makes the device nodes itself. */
-export const withoutUdev = "CapabilityBoundingSet=CAP_MKNOD";
 
 export async function startLvmHost(machine: Machine): Promise<void> {
   const unit = readFileSync(join(import.meta.dirname, "../../deploy/systemd/berth-agent.service"), "utf8");

@@ -9,7 +9,6 @@ import {
   diskHost,
   findInactiveVolumes,
   inspectDisks,
-  type RunTool,
   runTool,
   ScsiReservations,
   scsiUnitsOf,
@@ -35,7 +34,7 @@ export interface Reply {
 
 let request: Request;
 let commands: string[] = [];
-const run: RunTool = (command, options) => {
+const run: typeof runTool = (command, options) => {
   commands.push(command.join(" "));
   return runTool(command, options);
 };

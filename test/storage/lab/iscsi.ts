@@ -30,6 +30,9 @@ export async function loginIscsi(client: Machine, server: Machine): Promise<stri
   return devices.split("\n");
 }
 
+/** For the agent's unit: see {@link enableLvm}. */
+export const withoutUdev = "CapabilityBoundingSet=CAP_MKNOD";
+
 /** The machines have no udev, so LVM makes the device nodes itself. Nothing is activated automatically. */
 export async function enableLvm(machine: Machine): Promise<void> {
   await machine.run(`

@@ -1,7 +1,8 @@
 /** The shared storages that run in User-mode Linux. */
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
-import { createVolumeGroup, enableLvm, loginIscsi, startIscsiTarget } from "../lab/iscsi.ts";
+import { createVolumeGroup, enableLvm, loginIscsi, withoutUdev } from "../lab/iscsi.ts";
+import { startLioTarget } from "../lab/lio.ts";
 import type { Machine } from "../lab/machine.ts";
 import { mountNfs, nfsExport, startNfsServer } from "../lab/nfs.ts";
 import { startNfsFence } from "../lab/nfs-fence.ts";
@@ -47,7 +48,7 @@ function nfsSetUp(version: 3 | 4, { fenced = false } = {}): LabStorageSetUp {
 
 const lvmSetUp: LabStorageSetUp = async (lab, [h1, h2]) => {
   const nas = await lab.boot("nas");
-  await startIscsiTarget(nas);
+  await startLioTarget(nas);
   const attach = async (host: Machine) => {
     await enableLvm(host);
     return loginIscsi(host, nas);
@@ -56,10 +57,12 @@ const lvmSetUp: LabStorageSetUp = async (lab, [h1, h2]) => {
   const [volume] = await createVolumeGroup(h1, "guests", luns, ["db"]);
   return {
     disk: diskXml("block", `<source dev='${volume}'/>`),
+    config: ["scsi_reservations: true"],
+    dropIn: withoutUdev,
     attach,
     cutPath: (host) => lab.cut(host, "nas"),
     // The first volume follows 1 MiB of metadata.
-    read: () => readSectors(nas, "/dev/ubda", "skip=1"),
+    read: () => readSectors(nas, "/dev/ubda", "skip=1 iflag=direct"),
   };
 };
 
