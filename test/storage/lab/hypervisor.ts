@@ -3,9 +3,12 @@ import { cpSync, existsSync, mkdirSync, readFileSync, symlinkSync, writeFileSync
 import { join } from "node:path";
 import { buildBundle } from "../../../packages/cli/build/bundle.ts";
 import { hostNumbers, type Machine } from "./machine.ts";
+import { labPackages } from "./packages.ts";
 import { serviceScript } from "./unit.ts";
 
 const checkout = join(import.meta.dirname, "../../..");
+/** What libvirt has found out about QEMU, which takes it 10 s here. It discards what is outdated or incomplete. */
+const libvirtCache = `${labPackages}-libvirt`;
 
 /** Berth as its package installs it. From a checkout, each start would first compare every source file with the bundle. */
 export class Installation {
@@ -37,22 +40,23 @@ export class Installation {
  * which takes 12 s here.
  */
 export async function startLibvirt(machine: Machine, berth: Installation): Promise<void> {
-  const cache = join(machine.directory, "libvirt-cache");
-  if (!existsSync(cache)) {
-    mkdirSync(cache);
-    writeFileSync(join(machine.directory, "hook"), berth.deployed("libvirt-hook.sh"), { mode: 0o755 });
+  const hook = join(machine.directory, "hook");
+  if (!existsSync(hook)) {
+    writeFileSync(hook, berth.deployed("libvirt-hook.sh"), { mode: 0o755 });
     // The test machine's own guests and networks show through. Without polkit, root needs another way in.
     await machine.run(`
       rm -rf /etc/libvirt /etc/berth
       mkdir -p /etc/libvirt/hooks /var/log/libvirt /var/lib/libvirt/images
-      cp ${machine.directory}/hook /etc/libvirt/hooks/qemu
+      cp ${hook} /etc/libvirt/hooks/qemu
       echo 'capability_filters = [ "cpu-unavailable-features" ]' >/etc/libvirt/qemu.conf
       ln -sf ${berth.command} /usr/bin/berth
       printf '%s\\n' 'auth_unix_rw = "none"' 'log_outputs = "3:file:${machine.directory}/libvirtd.log"' \\
         'host_uuid = "be570000-0000-4000-8000-00000000000${hostNumbers[machine.name]}"' >/etc/libvirt/libvirtd.conf`);
   }
+  mkdirSync(libvirtCache, { recursive: true });
   await machine.run(`
-    ln -s ${cache} /var/cache/libvirt
+    mkdir /var/cache/libvirt
+    mount -t hostfs -o ${libvirtCache} hostfs /var/cache/libvirt
     mount -t cgroup2 cgroup2 /sys/fs/cgroup
     mount --make-rshared /
     virtlogd -d

@@ -93,7 +93,7 @@ export async function timeFailover(bed: Testbed, owner: Host, phase = Math.rando
 
 export async function powerCut(bed: Testbed): Promise<void> {
   const owner = await settle(bed);
-  await timeFailover(bed, owner);
+  console.log(`first write ${((await timeFailover(bed, owner)) / 1_000).toFixed(1)} s after the power cut`);
   await bed.powerOn(owner);
   await settleOn(bed, otherThan(owner));
 }
