@@ -68,11 +68,10 @@ const lvmSetUp: LabStorageSetUp = async (lab, [h1, h2]) => {
 
 export const labDirectory: Storage = { name: "directory", start: () => startLabTestbed(directorySetUp) };
 export const nfs3: Storage = { name: "nfs3", onPathLoss: "waits", start: () => startLabTestbed(nfsSetUp(3)) };
-export const nfs4: Storage = { name: "nfs4", onPathLoss: "waits", start: () => startLabTestbed(nfsSetUp(4)) };
-/** Expiring a client frees its locks, and stops no write. */
+export const nfs4: Storage = { name: "nfs4", onPathLoss: "moves", start: () => startLabTestbed(nfsSetUp(4)) };
 export const nfs4Fenced: Storage = {
   name: "nfs4-fence",
-  onPathLoss: "waits",
+  onPathLoss: "moves",
   start: () => startLabTestbed(nfsSetUp(4, { fenced: true })),
 };
 export const lvm: Storage = { name: "lvm", onPathLoss: "waits", start: () => startLabTestbed(lvmSetUp) };

@@ -116,9 +116,13 @@ export async function pathLoss(bed: Testbed, outcome: NonNullable<Storage["onPat
   // Later than any write that was under way.
   if (outcome === "continues") await nextWrite(bed, owner, cutMs + 3_000);
   if (outcome === "waits") {
-    const hasFinding = async () => JSON.stringify(await clientOf(bed, owner).status()).includes("STOR");
-    await until("status reports the lost storage", hasFinding, { everyMs: 2_000 });
-    const endMs = performance.now() + (storageFailoverAfter + 10) * 1_000;
+    const saysWhy = async () =>
+      (await clientOf(bed, owner).list("guests")).items.some(
+        ({ condition, condition_reason: why }) => condition === "storage-lost" && why?.includes("writes in flight"),
+      );
+    await until("the guest has lost its storage, and says why it stays", saysWhy, { everyMs: 2_000 });
+    // One more probe of the standby would prove that it reaches the storage.
+    const endMs = performance.now() + (storageFailoverAfter + 15) * 1_000;
     await until("the time for a failover has passed", () => performance.now() > endMs);
     if (bed.guest.acknowledged.some(({ host, atMs }) => host === standby && atMs > cutMs))
       throw new Error(`the guest has moved to ${standby}, although nothing stops late writes of ${owner}`);

@@ -33,6 +33,6 @@ export interface Storage {
 }
 
 /** Seconds after which a guest leaves a host that has lost its storage. */
-export const storageFailoverAfter = 30;
+export const storageFailoverAfter = 5;
 
-export const commonConfig: readonly string[] = [];
+export const commonConfig: readonly string[] = [`storage_failover_after: ${storageFailoverAfter}`];
