@@ -26,6 +26,7 @@ const table = {
   },
   ceph: {
     packages: {
+      "ceph-common": "/usr/bin/rbd",
       "ceph-mon": "/usr/bin/ceph-mon",
       "ceph-osd": "/usr/bin/ceph-osd",
       "qemu-block-extra": "/usr/share/doc/qemu-block-extra",

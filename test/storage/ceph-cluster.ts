@@ -1,26 +1,90 @@
 import { randomUUID } from "node:crypto";
-import { mkdirSync, writeFileSync } from "node:fs";
+import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { type DiskRecord, readDisk } from "../support/fleet/disk-record.ts";
-import type { FleetHost } from "../support/fleet/fleet-host.ts";
+import type { PrivateLibvirtd } from "../support/libvirtd.ts";
 
-export interface CephImage {
-  read(): Promise<DiskRecord>;
+/** `libvirt` has the capabilities that Ceph recommends. `weak` reads and writes, but may not blocklist another client. */
+export const cephUsers = {
+  libvirt: { secret: "ce9b0000-0000-4000-8000-000000000001", mon: "profile rbd", osd: "profile rbd pool=rbd" },
+  weak: { secret: "ce9b0000-0000-4000-8000-000000000002", mon: "allow r", osd: "allow rwx pool=rbd" },
+} as const;
+
+export type CephUser = keyof typeof cephUsers;
+
+interface CephHost {
+  readonly address: string;
+  readonly libvirtd: PrivateLibvirtd;
 }
 
-/** The `<disk>` of the image that {@link startCeph} serves at this address. */
-export function cephDiskXml(address: string): string {
-  const source = `<source protocol='rbd' name='rbd/disk'><host name='${address}' port='6789'/></source>`;
+export interface CephCluster {
+  /** Runs a shell command on the server, as Ceph's administrator. @returns its output */
+  run(line: string): Promise<string>;
+  /** Defines each user's key as a libvirt secret. The secrets outlast a power cut. */
+  defineSecrets(hosts: readonly Pick<CephHost, "libvirtd">[], options?: { isPrivate?: boolean }): Promise<void>;
+  read(image?: string): Promise<DiskRecord>;
+}
+
+/** The `<disk>` of an image that {@link startCeph} serves at this address. */
+export function cephDiskXml(address: string, image = "disk", user: CephUser = "libvirt"): string {
+  const auth = `<auth username='${user}'><secret type='ceph' uuid='${cephUsers[user].secret}'/></auth>`;
+  const source = `<source protocol='rbd' name='rbd/${image}'><host name='${address}' port='6789'/>${auth}</source>`;
   return `<disk type='network' device='disk'><driver name='qemu' type='raw'/>${source}<target dev='hda' bus='ide'/></disk>`;
 }
 
-/** One monitor and one OSD in memory, without authentication, with one empty image. It ends with its host. */
-export async function startCeph(host: FleetHost, directory: string): Promise<CephImage> {
+/** One monitor and one OSD in memory, with cephx and Ceph's own timeouts, and empty images in the pool `rbd`. It ends with its host. */
+export async function startCeph(host: CephHost, directory: string, images = ["disk"]): Promise<CephCluster> {
+  writeConfiguration(directory, host.address);
+  const run = async (line: string) =>
+    (await host.libvirtd.run("sh", "-ec", `cd ${directory}; export CEPH_CONF=$PWD/ceph.conf; ${line}`)).stdout;
+  const addKey = (name: string, mon: string, osd: string) =>
+    `ceph-authtool keyring --gen-key --name ${name} --cap mon '${mon}' --cap osd '${osd}'`;
+  const osd = randomUUID();
+  for (const line of [
+    "ceph-authtool --create-keyring keyring --gen-key --name mon. --cap mon 'allow *'",
+    addKey("client.admin", "allow *", "allow *"),
+    addKey("osd.0", "allow profile osd", "allow *"),
+    ...Object.entries(cephUsers).flatMap(([user, caps]) => [
+      addKey(`client.${user}`, caps.mon, caps.osd),
+      `ceph-authtool keyring --print-key --name client.${user} >${user}.key`,
+    ]),
+    "ceph-mon --id only --mkfs; ceph-mon --id only",
+    `ceph osd create ${osd}`,
+    `ceph-osd --id 0 --mkfs --osd-uuid ${osd} --no-mon-config; ceph-osd --id 0`,
+    "ceph osd pool create rbd 1",
+    ...images.map((image) => `rbd create ${image} --size 16`),
+  ])
+    await run(`exec >setup.log 2>&1; ${line}`).catch((cause: unknown) => {
+      throw new Error(`${line}: ${readFileSync(join(directory, "setup.log"), "utf8")}`, { cause });
+    });
+  return {
+    run,
+    defineSecrets: async (hosts, { isPrivate = false } = {}) => {
+      for (const [user, { secret }] of Object.entries(cephUsers)) {
+        const file = join(directory, user);
+        const usage = `<usage type='ceph'><name>${user}</name></usage>`;
+        writeFileSync(
+          `${file}.xml`,
+          `<secret private='${isPrivate ? "yes" : "no"}'><uuid>${secret}</uuid>${usage}</secret>`,
+        );
+        const commands = `secret-define ${file}.xml; secret-set-value ${secret} --file ${file}.key`;
+        await Promise.all(hosts.map(({ libvirtd }) => libvirtd.virsh(commands)));
+      }
+    },
+    read: async (image = "disk") => {
+      const copy = join(directory, `${image.replaceAll("/", "-")}.img`);
+      await run(`rbd export --no-progress rbd/${image} - >${copy}`);
+      return readDisk(copy);
+    },
+  };
+}
+
+function writeConfiguration(directory: string, address: string): void {
   const settings = {
     fsid: randomUUID(),
-    mon_host: host.address,
-    public_addr: host.address,
-    ...Object.fromEntries(["cluster", "service", "client"].map((party) => [`auth_${party}_required`, "none"])),
+    mon_host: address,
+    public_addr: address,
+    keyring: join(directory, "keyring"),
     ...Object.fromEntries(["run_dir", "crash_dir"].map((name) => [name, directory])),
     ...Object.fromEntries(["log_file", "mon_cluster_log_file"].map((name) => [name, join(directory, "$name.log")])),
     ...Object.fromEntries(["mon", "osd"].map((daemon) => [`${daemon}_data`, join(directory, daemon)])),
@@ -32,21 +96,4 @@ export async function startCeph(host: FleetHost, directory: string): Promise<Cep
   mkdirSync(join(directory, "osd"), { recursive: true });
   const lines = Object.entries(settings).map(([name, value]) => `${name} = ${value}\n`);
   writeFileSync(join(directory, "ceph.conf"), `[global]\n${lines.join("")}`);
-  const run = (line: string) =>
-    host.libvirtd.run("sh", "-ec", `cd ${directory}; export CEPH_CONF=$PWD/ceph.conf; exec >>setup.log 2>&1; ${line}`);
-  const osd = randomUUID();
-  for (const line of [
-    "ceph-mon --id only --mkfs; ceph-mon --id only",
-    `ceph osd new ${osd}`,
-    `ceph-osd --id 0 --mkfs --osd-uuid ${osd}; ceph-osd --id 0`,
-    "ceph osd pool create rbd 1",
-    "rbd create disk --size 16",
-  ])
-    await run(line);
-  return {
-    read: async () => {
-      await run("rbd export --no-progress disk - >copy.img");
-      return readDisk(join(directory, "copy.img"));
-    },
-  };
 }

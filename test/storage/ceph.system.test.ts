@@ -11,6 +11,7 @@ it("a guest on Ceph keeps its memory when the switch of votes and storage is awa
   const guests = [{ name: "db", host: "h1|h2", disk: "locked", edit }] as const;
   await using fleet = await Fleet.start({ profile: "lan", guests, berth: false });
   const image = await startCeph(fleet.host("h3"), join(fleet.folder, "ceph"));
+  await image.defineSecrets(fleet.hosts);
   const lastWrite = async () => (await image.read()).boots.at(-1)?.last ?? 0;
   await fleet.startBerth();
   await fleet.calm(["db"]);
