@@ -15,6 +15,8 @@ export interface GuestDisk {
   readonly servers: readonly string[];
   /** `<auth>`: the user, and the libvirt secret by its UUID or by the name of its usage. */
   readonly auth?: { readonly user: string; readonly type: string; readonly uuid?: string; readonly usage?: string };
+  /** `<config file=...>` of a Ceph disk. */
+  readonly configFile?: string;
   /** The guest writes, and no other guest may: neither `<readonly/>` nor `<shareable/>`, nor a medium that is only read. */
   readonly exclusive: boolean;
   /** `<driver cache=...>`. @default undefined, which QEMU takes for `writeback` */
@@ -34,13 +36,16 @@ export function readDisk(disk: XmlElement): GuestDisk | undefined {
   const place = source === undefined ? undefined : placeOf(source);
   if (source === undefined || place === undefined || place === "") return undefined;
   const protocol = attributeOf(source, "protocol");
+  const config = childNamed(source, "config");
+  const configFile = config && attributeOf(config, "file");
   const driver = childNamed(disk, "driver");
   const cache = driver === undefined ? undefined : attributeOf(driver, "cache");
   return {
     type: attributeOf(disk, "type") ?? "file",
     place,
     ...(protocol === undefined ? {} : { protocol }),
-    servers: childrenNamed(source, "host").map(serverOf),
+    servers: childrenNamed(source, "host").map((host) => serverOf(host, protocol)),
+    ...(configFile === undefined ? {} : { configFile }),
     ...authOf(childNamed(source, "auth") ?? childNamed(disk, "auth")),
     exclusive: isExclusive(disk),
     ...(cache === undefined || cache === "default" ? {} : { cache }),
@@ -66,11 +71,13 @@ function placeOf(source: XmlElement): string | undefined {
   return place ?? (attributeOf(source, "protocol") === undefined ? undefined : "-");
 }
 
-function serverOf(host: XmlElement): string {
+function serverOf(host: XmlElement, protocol: string | undefined): string {
   const socket = attributeOf(host, "socket");
   if (socket !== undefined) return socket;
   const [name = "localhost", port] = [attributeOf(host, "name")?.toLowerCase(), attributeOf(host, "port")];
-  return port === undefined ? name : `${name}:${port}`;
+  // Other protocols have the server in their disks' identities, which must not change.
+  const address = protocol === "rbd" && name.includes(":") && !name.startsWith("[") ? `[${name}]` : name;
+  return port === undefined ? address : `${address}:${port}`;
 }
 
 function isExclusive(disk: XmlElement): boolean {

@@ -39,6 +39,8 @@ export interface StateRecord extends StateVersion {
   readonly policy?: { readonly stated: string; readonly applied?: string };
   readonly disks: readonly RecordedDisk[];
   readonly firmware: readonly RecordedFirmware[];
+  /** With network disks: the owner's IP addresses, by which the next owner recognizes its locks. */
+  readonly addresses?: readonly string[];
   /** Only where a disk has a replica on each of two hosts. */
   readonly replicas?: readonly RecordedReplicas[];
 }

@@ -4,7 +4,7 @@ import type { BlockDevice } from "./block-device.ts";
 import type { ResolvedPath } from "./mounts.ts";
 import type { RunTool } from "./run-tool.ts";
 
-export type DiskSource = Pick<GuestDisk, "type" | "place" | "protocol" | "servers" | "auth">;
+export type DiskSource = Pick<GuestDisk, "type" | "place" | "protocol" | "servers" | "auth" | "configFile">;
 
 export type DiskAuth = NonNullable<DiskSource["auth"]>;
 
@@ -36,9 +36,11 @@ export interface Acquisition extends StorageHost {
   readonly purpose: "start" | "migration";
   /** Hosts that lost the guest without stopping it. Empty unless this start is a failover in quorum mode. */
   readonly formerOwners: readonly HostId[];
+  /** The IP addresses that they are known to have, without any that this host has too. */
+  readonly formerAddresses?: readonly string[];
   /** Call right before anything that affects another host. @throws unless this host has the guest's claim and a lease */
   readonly requireClaim: () => void;
-  /** Reports a problem that does not keep the guest off. It is a finding until the guest leaves this host. */
+  /** Reports a problem that does not keep the guest off. It is a finding until `advise` has no objection, or the guest leaves this host. */
   readonly warn: (text: string) => void;
   /** With `scsi_reservations`: registers this host with the device's SCSI units, and preempts the former owners there. */
   readonly reserve?: ((device: BlockDevice) => Promise<void>) | undefined;

@@ -1,3 +1,4 @@
+export { adviseOn } from "./advice.ts";
 export type {
   Acquisition,
   DiskAuth,

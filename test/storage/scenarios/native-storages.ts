@@ -23,13 +23,14 @@ async function cephSetUp(fleet: Fleet, stack: AsyncDisposableStack): Promise<Nat
   await server.powerOn();
   const directory = join(folder, "ceph");
   const image = await startCeph(server, directory);
+  await image.defineSecrets(fleet.hosts);
   return {
     // With a cache, librbd would acknowledge writes that Ceph does not have.
     disk: cephDiskXml(server.address).replace("type='raw'", "$& cache='none'"),
     server,
     async read() {
       await image.read();
-      return readFileSync(join(directory, "copy.img"));
+      return readFileSync(join(directory, "disk.img"));
     },
   };
 }

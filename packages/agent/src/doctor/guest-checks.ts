@@ -8,8 +8,10 @@ import { identityFindings } from "../policy/identity-findings.ts";
 import { loadPolicy } from "../policy/policy-load.ts";
 import { storageFindings } from "../policy/storage-findings.ts";
 import { withFollowedPolicy } from "../rollout/followed-policy.ts";
+import { storageHostOf } from "../storage/storage-host.ts";
 import { type CheckedHost, type CheckResult, type HostCheck, ok, warning } from "./host-check.ts";
 import { protectionOf, storageOf } from "./protection.ts";
+import { storageAdvice } from "./storage-advice.ts";
 
 async function hypervisors({ config }: CheckedHost): Promise<readonly CheckResult[]> {
   await using host = new BerthHost({ config });
@@ -47,9 +49,11 @@ async function policy(host: CheckedHost): Promise<readonly CheckResult[]> {
   const types = [...new Set(guests.map(({ type }) => hypervisorOf(type)))].join(", ");
   const fine = ok(`${policyPath}: guests: ${guests.length}${types === "" ? "" : ` (${types})`}`);
   const kept = guests.filter(({ state }) => state !== "delete");
+  const advice = await storageAdvice(kept, disks, storageHostOf(config, host.memberName ?? host.hostname));
   return [
     ...(bad.length === 0 ? fine : bad.map((finding) => resultOf(finding, policyPath))),
     ...storageOf(kept, disks).map((result) => ({ ...result, part: "storage" })),
+    ...advice.map((result) => ({ ...result, part: "storage" })),
     ...protectionOf(kept, host, disks).map((result) => ({ ...result, part: "protection" })),
   ];
 }

@@ -2,6 +2,7 @@ import { type Books, type GuestId, type GuestView, type HostId, planLoss } from 
 import type { HealthCondition, HostHealth } from "@berth/p2p/agent-notice";
 import type { HostGuests } from "../guests/host-guests.ts";
 import type { HostContext } from "../host/host-context.ts";
+import type { DiskAccess } from "../storage/disk-access.ts";
 
 type Report = Pick<HostHealth, "ailing" | "roomless" | "overbooked">;
 
@@ -13,7 +14,9 @@ const pauseFactor = 100;
 /** As many as fit into a status notice. */
 const conditionsMax = 100;
 
-type Context = Pick<HostContext, "home" | "domains" | "ownership">;
+type Context = Pick<HostContext, "home" | "domains" | "ownership"> & {
+  readonly diskAccess: Pick<DiskAccess, "warnings">;
+};
 
 /** What only their owner knows of guests: which are unhealthy, and which would find no memory if this host failed. */
 export class GuestHealth {
@@ -52,7 +55,12 @@ export class GuestHealth {
     const domain = this.#context.domains.byName.get(guest);
     if (domain?.cause === "io-error") {
       const disks = this.#guests.details.of(domain)?.failedDisks?.join(", ") || "a disk";
-      return { guest, condition: "io-error", why: `paused by an I/O error on ${disks}` };
+      const cause = this.#context.diskAccess.warnings.get(guest)?.slice(0, 600);
+      return {
+        guest,
+        condition: "io-error",
+        why: `paused by an I/O error on ${disks}${cause === undefined ? "" : `; ${cause}`}`,
+      };
     }
     if (domain?.cause === "crashed" && phase === "suspended") return { guest, condition: "crashed", why: reason };
     return crashes === undefined ? undefined : { guest, condition: "crashing", why: trouble };

@@ -22,6 +22,7 @@ import type { HostHypervisors } from "../guests/host-hypervisors.ts";
 import type { HostContext } from "../host/host-context.ts";
 import type { ProtocolLoop } from "../host/protocol-loop.ts";
 import type { Service } from "../host/service.ts";
+import { ownIpAddresses } from "../host-facts/ip-addresses.ts";
 import { readFirmware } from "./firmware-state.ts";
 import type { RecordExchange } from "./record-exchange.ts";
 import { replicasOf } from "./replicas-of.ts";
@@ -273,7 +274,10 @@ export class StateRecorder implements Service {
     const gone = before.filter(
       ({ path }) => firmwareAt.some((at) => at.path === path) && !read.some((at) => at.path === path),
     );
-    return { ...base, disks, firmware: [...read, ...gone] };
+    const addresses = disks.some(({ source }) => source.type === "network") && {
+      addresses: ownIpAddresses().slice(0, 64),
+    };
+    return { ...base, disks, firmware: [...read, ...gone], ...addresses };
   }
 
   /** A disk that cannot be inspected keeps the fingerprint that it had. */

@@ -10,6 +10,7 @@ import { AgentError, reasonOf } from "@berth/runtime/agent-error";
 import { settledWithin } from "@berth/runtime/process/settled-within";
 import {
   type Acquisition,
+  adviseOn,
   type ClassifiedDisk,
   classifyDisk,
   DiskAccessError,
@@ -22,15 +23,18 @@ import {
   storageBackends,
 } from "@berth/storage";
 import type { HostContext } from "../host/host-context.ts";
+import { ownIpAddresses } from "../host-facts/ip-addresses.ts";
 import { promisedDefinition } from "../policy/promised-definition.ts";
 import type { StateRecordStore } from "../records/state-record-store.ts";
 import { AcquiredDisks } from "./acquired-disks.ts";
+import { formerAddresses } from "./former-addresses.ts";
 import type { ScsiFence } from "./scsi-fence.ts";
 
 interface Dependencies extends Pick<HostContext, "eventLog"> {
   readonly agent: Pick<HostContext["agent"], "runDir">;
   readonly policy: Pick<HostContext["policy"], "promises" | "modeOf" | "resolveVolume">;
   readonly ownership: Pick<HostContext["ownership"], "guest" | "standing">;
+  readonly network: Pick<HostContext["network"], "members">;
   readonly records: Pick<StateRecordStore, "get">;
   readonly storageHost: StorageHost;
   readonly fencing?: { admit(guest: GuestId): Promise<void> };
@@ -48,6 +52,7 @@ export type AcquireDisks = (xml: string) => Promise<void>;
 /** How long the protocol is kept from learning that a guest is off, and so from giving up its claim. All guests' polls wait meanwhile. */
 const releaseWaitMs = 1_000;
 const releaseRetryMs = 10_000;
+const reviewMs = 300_000;
 
 export class DiskAccess {
   readonly #deps: Dependencies;
@@ -59,6 +64,7 @@ export class DiskAccess {
   /** Only a poll that began after this may cause a release. */
   readonly #keptUntilMs = new Map<GuestId, number>();
   readonly #warnings = new Map<GuestId, string>();
+  readonly #reviews = new Map<GuestId, { readonly dueMs: number; readonly hadIoError: boolean }>();
   /** The records and promises of active guests whose disks are listed already. */
   readonly #adopted = new WeakSet<object>();
 
@@ -69,7 +75,7 @@ export class DiskAccess {
     this.#table = table ?? { backends: storageBackends, classify };
   }
 
-  /** What went wrong without keeping the guest off, until its disks are released. */
+  /** What went wrong without keeping the guest off, until it is corrected or the disks are released. */
   get warnings(): ReadonlyMap<GuestId, string> {
     return this.#warnings;
   }
@@ -126,6 +132,7 @@ export class DiskAccess {
   async onPolled({ domains }: Pick<Observation, "domains">, beganMs: number): Promise<void> {
     const active = new Set(domains.flatMap(({ name, state }) => (isActive(state) ? [name] : [])));
     for (const guest of active) this.#adopt(guest);
+    for (const { name, cause } of domains) if (active.has(name)) this.#review(name, cause === "io-error", beganMs);
     const awaited: Promise<void>[] = [];
     for (const guest of this.#acquired.guests) {
       const view = this.#deps.ownership.guest(guest);
@@ -171,6 +178,24 @@ export class DiskAccess {
     for (const disk of disks) this.#list(guest, disk);
   }
 
+  /** The back ends' advice may explain an I/O error, and its absence shows that the cause of a warning was corrected. */
+  #review(guest: GuestId, hasIoError: boolean, nowMs: number): void {
+    if (!hasIoError && !this.#warnings.has(guest)) return;
+    const review = this.#reviews.get(guest);
+    if (review !== undefined && nowMs < review.dueMs && (review.hadIoError || !hasIoError)) return;
+    this.#reviews.set(guest, { dueMs: nowMs + reviewMs, hadIoError: hasIoError });
+    const advice = this.#acquired.of(guest).flatMap(({ backend: name, location }) => {
+      const backend = this.#table.backends.find((each) => each.name === name);
+      return backend === undefined ? [] : adviseOn({ backend, location }, this.#deps.storageHost);
+    });
+    void Promise.all(advice).then((texts) => {
+      const [text] = texts.flat();
+      if (!this.holds(guest)) return;
+      if (text === undefined && !hasIoError) this.#warnings.delete(guest);
+      else if (text !== undefined && hasIoError && !this.#warnings.get(guest)?.includes(text)) this.#warn(guest, text);
+    });
+  }
+
   async #release(guest: GuestId): Promise<void> {
     const { storageHost } = this.#deps;
     const stacks = Map.groupBy(this.#acquired.of(guest), ({ place }) => place);
@@ -191,6 +216,7 @@ export class DiskAccess {
     if (failure === undefined) {
       this.#warnings.delete(guest);
       this.#keptUntilMs.delete(guest);
+      this.#reviews.delete(guest);
     } else {
       this.#warn(guest, failure);
       this.#keptUntilMs.set(guest, performance.now() + releaseRetryMs);
@@ -198,10 +224,13 @@ export class DiskAccess {
   }
 
   #acquisition(guest: GuestId, purpose: Acquisition["purpose"], isClaimed: () => boolean): Acquisition {
-    const { storageHost, ownership, scsiFence } = this.#deps;
+    const { storageHost, ownership, scsiFence, network, records } = this.#deps;
+    const formerOwners = purpose === "start" ? (ownership.guest(guest)?.formerOwners ?? []) : [];
+    const members = network.members().map(({ member }) => member);
     const acquisition: Acquisition = {
       ...{ ...storageHost, guest, purpose },
-      formerOwners: purpose === "start" ? (ownership.guest(guest)?.formerOwners ?? []) : [],
+      formerOwners,
+      formerAddresses: formerAddresses(formerOwners, members, records.get(guest), ownIpAddresses()),
       requireClaim: () => {
         if (!isClaimed()) throw new AgentError("REFUSED", `${storageHost.self} has no valid claim to start ${guest}`);
       },
@@ -220,6 +249,7 @@ export class DiskAccess {
   #warn(guest: GuestId, text: string): void {
     if (this.#warnings.get(guest) === text) return;
     this.#warnings.set(guest, text);
+    this.#reviews.set(guest, { hadIoError: false, ...this.#reviews.get(guest), dueMs: performance.now() + reviewMs });
     this.#deps.eventLog.write({ level: "warning", code: "DISK_ACCESS", guest, text: `${guest}: ${text}` });
   }
 

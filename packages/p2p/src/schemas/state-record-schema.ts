@@ -41,5 +41,9 @@ export const stateRecordSchema: z.ZodType<StateRecord> = z.strictObject({
   policy: z.strictObject({ stated: long, applied: long.exactOptional() }).exactOptional(),
   disks: z.array(disk).max(count),
   firmware: z.array(firmware).max(8),
+  addresses: z
+    .array(z.union([z.ipv4(), z.ipv6()]))
+    .max(64)
+    .exactOptional(),
   replicas: z.array(replicas).max(count).exactOptional(),
 });

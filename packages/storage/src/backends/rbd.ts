@@ -1,14 +1,18 @@
 import type { StorageBackend } from "../backend.ts";
+import { breakFormerOwnersLock } from "../ceph/image-lock.ts";
+import { adviseOnImage } from "../ceph/key-advice.ts";
 import { networkIdentity } from "./identities.ts";
 
 export const rbd: StorageBackend = {
   name: "rbd",
   title: "Ceph RBD (`protocol='rbd'`)",
   notes:
-    "`exclusive-lock` is cooperative: two clients write in turns. After a power cut the new copy can write only once the old lock has timed out.",
+    "`exclusive-lock` is cooperative: two clients write in turns. On a failover Berth blocklists the old client and breaks its lock.",
   shared: true,
   locksReachPeers: false,
   writesOutliveQemu: false,
   detects: ({ network }) => network?.protocol === "rbd",
   identity: networkIdentity,
+  acquire: async ({ network }, acquisition) => network && breakFormerOwnersLock(network, acquisition),
+  advise: async ({ network }, host) => (network === undefined ? [] : adviseOnImage(network, host)),
 };

@@ -1,0 +1,65 @@
+/**
+ * librbd breaks a dead client's exclusive lock only after that client's watch has timed out, which takes 30 s. The claim proves sooner that it is dead.
+ *
+ * `rbd lock rm` returns once the monitors have committed the blocklist entry and it has the resulting OSD map. QEMU connects later, so each of its
+ * requests names that map or a newer one, and an OSD serves no request before it has the map that the request names.
+ */
+import { BlockList, isIPv6 } from "node:net";
+import { constants } from "node:os";
+import { reasonOf } from "@berth/runtime/agent-error";
+import type { Acquisition, DiskSource, StorageHost } from "../backend.ts";
+import { ToolError } from "../run-tool.ts";
+import { runCephTool } from "./ceph-tool.ts";
+import { lacksProfile } from "./key-advice.ts";
+
+interface ImageLock {
+  /** The cookie: `auto N` for librbd's exclusive lock, anything else for one that a person or program took. */
+  readonly id: string;
+  readonly locker: string;
+  /** `IP:0/NONCE` */
+  readonly address: string;
+}
+
+/** `rbd` exits with the number of the error. */
+const { errno } = constants;
+
+const fallback = "the guest can write only once Ceph has timed that lock out";
+
+/** Warns of whatever prevents it, since the guest can do without. @throws only if the claim is lost */
+export async function breakFormerOwnersLock(disk: DiskSource, acquisition: Acquisition): Promise<void> {
+  const { formerOwners, formerAddresses = [], purpose, warn } = acquisition;
+  if (purpose !== "start" || formerOwners.length === 0) return;
+  const owners = formerOwners.join(" or ");
+  const failed = (error: unknown) =>
+    warn(`the lock of ${owners} on ${disk.place} was not broken (${reasonOf(error)}); ${fallback}`);
+  const locks = (await listLocks(disk, acquisition).catch(failed)) ?? [];
+  for (const { id, locker, address } of locks) {
+    if (!id.startsWith("auto ") || !isAmong(address, formerAddresses)) {
+      const holder = `${locker} at ${address} (lock "${id}"), which is not known to be the guest's copy on ${owners}`;
+      warn(`${disk.place} is locked by ${holder}; Berth leaves that lock alone`);
+      continue;
+    }
+    acquisition.requireClaim();
+    // The configuration could switch blocklisting off.
+    const command = ["rbd", "lock", "rm", "--rbd-blocklist-on-break-lock=true", "--", disk.place, id, locker] as const;
+    await runCephTool(disk, acquisition, command, { timeoutMs: 15_000 }).catch((error: unknown) => {
+      const exit = error instanceof ToolError ? error.exit : undefined;
+      if (exit === errno.EACCES) warn(`${lacksProfile(disk)}; then \`rbd lock rm ${disk.place} "${id}" ${locker}\``);
+      // Otherwise its holder has released it meanwhile.
+      else if (exit !== errno.ENOENT) failed(error);
+    });
+  }
+}
+
+async function listLocks(disk: DiskSource, host: StorageHost): Promise<readonly ImageLock[]> {
+  const output = await runCephTool(disk, host, ["rbd", "lock", "ls", "--format=json", "--", disk.place]);
+  return (JSON.parse(output) as ImageLock[]).map(({ id, locker, address }) => ({ id: String(id), locker, address }));
+}
+
+function isAmong(clientAddress: string, addresses: readonly string[]): boolean {
+  const familyOf = (address: string) => (isIPv6(address) ? "ipv6" : "ipv4");
+  const [, ip = ""] = /^(?:v[12]:|any:)?\[?(.+?)\]?:\d+\/\d+$/.exec(clientAddress) ?? [];
+  const list = new BlockList();
+  for (const address of addresses) list.addAddress(address, familyOf(address));
+  return list.check(ip, familyOf(ip));
+}

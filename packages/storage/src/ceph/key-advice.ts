@@ -1,0 +1,44 @@
+import { constants } from "node:os";
+import { reasonOf } from "@berth/runtime/agent-error";
+import type { DiskSource, StorageHost } from "../backend.ts";
+import { clientName, runCephTool } from "./ceph-tool.ts";
+
+/**
+ * A key cannot read its own capabilities. But a monitor checks them before it parses an address, so an attempt to blocklist a malformed one
+ * tells without changing anything. The `ceph` command would reject that address itself, hence the Python binding that it is built on.
+ */
+const blocklistAttempt = `
+import json, rados, sys
+options = dict(zip(sys.argv[1::2], sys.argv[2::2]))
+settings = {"mon_host": options["-m"]} if "-m" in options else {}
+if "--keyfile" in options: settings.update(key=sys.stdin.read(), keyring="/dev/null")
+cluster = rados.Rados(rados_id=options.get("--id"))
+try: cluster.conf_read_file(options.get("--conf"))
+except rados.ObjectNotFound: pass
+for name, value in settings.items(): cluster.conf_set(name, value)
+cluster.connect()
+print(-cluster.mon_command(json.dumps({"prefix": "osd blocklist", "blocklistop": "add", "addr": "none/0"}), b"")[0])
+`;
+
+export function lacksProfile(disk: DiskSource): string {
+  const [client, pool] = [clientName(disk), disk.place.split("/")[0]];
+  return (
+    `the Ceph key ${client} lacks \`profile rbd\` and may not blocklist a dead host's client, so after a failover the guest stops with an I/O error: ` +
+    `add it, as in \`ceph auth caps ${client} mon 'profile rbd' osd 'profile rbd pool=${pool}'\``
+  );
+}
+
+/** What would keep this host from breaking a former owner's lock on the image. */
+export async function adviseOnImage(disk: DiskSource, host: StorageHost): Promise<readonly string[]> {
+  try {
+    const info = await runCephTool(disk, host, ["rbd", "info", "--format=json", "--", disk.place]);
+    if (!(JSON.parse(info) as { features: string[] }).features.includes("exclusive-lock"))
+      return [
+        `${disk.place} has no exclusive lock, so a failover cannot blocklist its old client: run \`rbd feature enable ${disk.place} exclusive-lock\``,
+      ];
+    const answer = await runCephTool(disk, host, ["/usr/bin/python3", "-c", blocklistAttempt], { programWords: 3 });
+    return Number(answer) === constants.errno.EACCES ? [lacksProfile(disk)] : [];
+  } catch (error) {
+    return [`a failover to this host would wait for Ceph to time out the lock on ${disk.place}: ${reasonOf(error)}`];
+  }
+}

@@ -1,0 +1,155 @@
+/** The `rbd` back end against real Ceph, with QEMU's own client as the old owner, and without a fleet. */
+import { spawn } from "node:child_process";
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { readSecretValue } from "@berth/drivers/libvirt/secret-value";
+import { type Acquisition, classifyDisk, type DiskSource, diskHost, runTool, type StorageHost } from "@berth/storage";
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from "vitest";
+import { type PrivateLibvirtd, startLibvirtd } from "../support/libvirtd.ts";
+import { type CephCluster, type CephUser, cephUsers, startCeph } from "./ceph-cluster.ts";
+
+const address = "10.77.0.9";
+const directory = mkdtempSync(join(tmpdir(), "berth-ceph-"));
+let libvirtd: PrivateLibvirtd;
+let ceph: CephCluster;
+
+beforeAll(async () => {
+  libvirtd = await startLibvirtd();
+  await libvirtd.run("sh", "-ec", `ip link set lo up; ip address add ${address}/24 dev lo`);
+  ceph = await startCeph({ address, libvirtd }, directory, ["dead", "foreign", "manual", "guarded"]);
+  await ceph.defineSecrets([{ libvirtd }]);
+}, 240_000);
+
+afterAll(async () => {
+  await libvirtd?.stop();
+  rmSync(directory, { recursive: true, force: true });
+});
+
+const host: StorageHost = {
+  self: "h2",
+  run: ([program, ...args], options) => runTool(libvirtd.inside(program, ...args), options),
+  secret: (auth) => readSecretValue(libvirtd.qemuUri(), auth),
+};
+
+function diskOf(image: string, user: CephUser = "libvirt"): DiskSource {
+  const auth = { user, type: "ceph", uuid: cephUsers[user].secret };
+  return { type: "network", protocol: "rbd", place: `rbd/${image}`, servers: [`${address}:6789`], auth };
+}
+
+/** @returns its warnings */
+async function failOver(disk: DiskSource, change: Partial<Acquisition> = {}): Promise<string[]> {
+  const { backend, location } = classifyDisk(disk, diskHost());
+  const warnings: string[] = [];
+  await backend.acquire?.(location, {
+    ...{ ...host, guest: "db", purpose: "start", formerOwners: ["h1"], formerAddresses: [address] },
+    ...{ requireClaim: () => {}, warn: (text) => warnings.push(text) },
+    ...change,
+  });
+  return warnings;
+}
+
+function advise(disk: DiskSource) {
+  const { backend, location } = classifyDisk(disk, diskHost());
+  return backend.advise?.(location, host);
+}
+
+const locksOf = async (image: string): Promise<{ address: string }[]> =>
+  JSON.parse(await ceph.run(`rbd lock ls --format json rbd/${image}`));
+
+/** A client that has written, and so holds the lock. */
+async function startWriter(image: string) {
+  const [program, ...args] = libvirtd.inside(
+    "qemu-io",
+    "-f",
+    "raw",
+    "-t",
+    "none",
+    `rbd:rbd/${image}:conf=${directory}/ceph.conf`,
+  );
+  const child = spawn(program, args, { stdio: ["pipe", "pipe", "ignore"] });
+  onTestFinished(() => void child.stdin.end());
+  let output = "";
+  child.stdout.on("data", (text) => {
+    output += text;
+  });
+  const write = async () => {
+    output = "";
+    child.stdin.write("write 0 512\n");
+    await expect.poll(() => output, { timeout: 60_000 }).toMatch(/wrote|failed/);
+    return output.includes("wrote");
+  };
+  expect(await write()).toBe(true);
+  return { write };
+}
+
+describe("a failover on Ceph", { timeout: 120_000 }, () => {
+  it("shuts the former owner's client out, even where the configuration says not to blocklist", async () => {
+    const old = await startWriter("dead");
+    const [lock] = await locksOf("dead");
+    const configFile = join(directory, "guest.conf");
+    writeFileSync(configFile, `[global]\nmon_host = ${address}\nrbd_blocklist_on_break_lock = false\n`);
+    const disk = { ...diskOf("dead"), servers: [], configFile };
+
+    expect(await failOver(disk)).toEqual([]);
+
+    expect(await locksOf("dead")).toEqual([]);
+    expect(await ceph.run("ceph osd blocklist ls")).toContain(lock?.address);
+    expect(await failOver(disk)).toEqual([]);
+    await startWriter("dead");
+    expect(await old.write()).toBe(false);
+  });
+
+  it("finds an image in a namespace, and a secret by its usage", async () => {
+    await ceph.run("rbd namespace create rbd/tenant; rbd create --size 16 rbd/tenant/disk");
+    await startWriter("tenant/disk");
+    const disk = { ...diskOf("tenant/disk"), auth: { user: "libvirt", type: "ceph", usage: "libvirt" } };
+    expect(await failOver(disk)).toEqual([]);
+    expect(await locksOf("tenant/disk")).toEqual([]);
+  });
+
+  it("leaves the locks of other machines and of people alone", async () => {
+    const backup = await startWriter("foreign");
+    await ceph.run("rbd lock add manual maintenance");
+
+    expect(await failOver(diskOf("foreign"), { formerAddresses: ["10.77.0.1", "fd00::9"] })).toEqual([
+      expect.stringMatching(/locked by client\.\d+ at 10\.77\.0\.9.*not known to be the guest's copy on h1/),
+    ]);
+    expect(await failOver(diskOf("manual"))).toEqual([expect.stringContaining('lock "maintenance"')]);
+
+    expect(await backup.write()).toBe(true);
+    expect(await locksOf("manual")).toHaveLength(1);
+  });
+
+  it("breaks nothing without the claim or the capability, and names the latter", async () => {
+    const old = await startWriter("guarded");
+    const requireClaim = () => {
+      throw new Error("no claim");
+    };
+    await expect(failOver(diskOf("guarded"), { requireClaim })).rejects.toThrow("no claim");
+    expect(await failOver(diskOf("guarded", "weak"))).toEqual([
+      expect.stringContaining("client.weak lacks `profile rbd`"),
+    ]);
+    expect(await old.write()).toBe(true);
+  });
+
+  it("is checked in advance, without a change to the cluster", async () => {
+    await ceph.run("rbd create --size 16 --image-feature layering lockless");
+    const blocklist = await ceph.run("ceph osd blocklist ls");
+    expect(await advise(diskOf("manual"))).toEqual([]);
+    expect(await advise(diskOf("manual", "weak"))).toEqual([
+      expect.stringContaining("client.weak lacks `profile rbd`"),
+    ]);
+    expect(await advise(diskOf("lockless"))).toEqual([expect.stringContaining("has no exclusive lock")]);
+    expect(await advise(diskOf("absent"))).toEqual([expect.stringContaining("No such file or directory")]);
+    expect(await ceph.run("ceph osd blocklist ls")).toBe(blocklist);
+  });
+
+  it("uses Ceph's keyring for a secret that libvirt does not reveal, and says so if there is none", async () => {
+    await ceph.defineSecrets([{ libvirtd }], { isPrivate: true });
+    expect(await failOver(diskOf("dead"))).toEqual([
+      expect.stringMatching(/does not reveal the private secret .*no keyring for client\.libvirt/),
+    ]);
+    expect(await advise({ ...diskOf("dead"), configFile: join(directory, "ceph.conf") })).toEqual([]);
+  });
+});
