@@ -39,18 +39,19 @@ export function describeBlockDevice(sysfsPath: string): BlockDevice {
   const wwid = readAttribute(`${disk}/device/wwid`) ?? readAttribute(`${disk}/wwid`);
   const mapperId = readAttribute(`${sysfsPath}/dm/uuid`)?.replace(/^mpath-/, "");
   const id = mapperId ?? (wwid && partition ? `${wwid}-part${partition}` : wwid);
-  const [node, volume] = [attempt(() => nodeOf(sysfsPath)), attempt(() => activeVolume(sysfsPath))];
+  const [node, volume] = [attempt(() => nodeOf(realpathSync(sysfsPath))), attempt(() => activeVolume(sysfsPath))];
   return { id, layers: attempt(() => layersOf(sysfsPath)), node, volume };
 }
 
 /** sysfs writes a slash in a device's name as `!`. */
-export function nodeOf(sysfsPath: string): string {
-  return `/dev/${basename(realpathSync(sysfsPath)).replaceAll("!", "/")}`;
+function nodeOf(sysfsPath: string): string {
+  return `/dev/${basename(sysfsPath).replaceAll("!", "/")}`;
 }
 
+/** The link to a disk that has vanished stays, and leads nowhere. */
 function slavesOf(sysfsPath: string): readonly string[] {
   const directory = `${sysfsPath}/slaves`;
-  return existsSync(directory) ? readdirSync(directory).map((name) => realpathSync(`${directory}/${name}`)) : [];
+  return existsSync(directory) ? readdirSync(directory).map((name) => `${directory}/${name}`) : [];
 }
 
 /** The UUID is `LVM-`, 32 characters each for group and volume, and a suffix for LVM's internal devices. */

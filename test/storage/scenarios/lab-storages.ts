@@ -74,4 +74,4 @@ export const nfs4Fenced: Storage = {
   onPathLoss: "moves",
   start: () => startLabTestbed(nfsSetUp(4, { fenced: true })),
 };
-export const lvm: Storage = { name: "lvm", onPathLoss: "waits", start: () => startLabTestbed(lvmSetUp) };
+export const lvm: Storage = { name: "lvm", onPathLoss: "moves", start: () => startLabTestbed(lvmSetUp) };

@@ -10,6 +10,7 @@ import {
   type DiskHost,
   diskHost,
   inspectDisks,
+  isOnScsiUnits,
   isSameDisk,
   type StorageHost,
   type StoreState,
@@ -26,8 +27,8 @@ export interface Store {
 export interface StoredDisk {
   readonly place: string;
   readonly store: Store | undefined;
-  /** `unless severed`: none, provided that the host can destroy QEMU's connections. */
-  readonly lateWrites: LateWrites | "unless severed";
+  /** `unless severed`: none, provided that the host can destroy QEMU's connections. `unless reserved`: possible without `scsi_reservations`. */
+  readonly lateWrites: LateWrites | "unless severed" | "unless reserved";
   /** A device can appear or vanish without a change to the mount table. */
   readonly isDevice: boolean;
 }
@@ -49,7 +50,8 @@ export function storedDisks(basis: StoreBasis, host: DiskHost, before: readonly 
     const name = backend.store?.(location);
     const isLocked = backend.locksReachPeers && disk.exclusive && location.file?.mount.localLocks === undefined;
     const needsSevering = location.network !== undefined && backend.acquire === undefined;
-    const outliving = isLocked ? "locked" : "possible";
+    const isReservable = location.device !== undefined && isOnScsiUnits(location.device) && disk.exclusive;
+    const outliving = isLocked ? "locked" : isReservable ? "unless reserved" : "possible";
     const lateWrites = backend.writesOutliveQemu ? outliving : needsSevering ? "unless severed" : "none";
     const found = { place, lateWrites, isDevice: type === "block" || location.device !== undefined } as const;
     const { probe } = backend;

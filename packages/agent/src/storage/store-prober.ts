@@ -1,6 +1,7 @@
 import {
   type GuestId,
   type HostId,
+  type LateWrites,
   probePeriodMs,
   type StartObstacle,
   StoreHistory,

@@ -87,7 +87,9 @@ function assess(parts: GuestParts, now: Now): ReadonlyMap<GuestId, StoreLoss> {
     const g = parts.all.get(user.guest);
     const lost = g?.claim.is === "owned" && isActive(g) ? lostStoreOf(parts, g, user) : undefined;
     if (g === undefined || lost === undefined) continue;
-    const lateWrites = (["possible", "locked"] as const).find((kind) => user.disks.some((d) => d.lateWrites === kind));
+    const lateWrites = (["possible", "locked", "preempted"] as const).find((kind) =>
+      user.disks.some((d) => d.lateWrites === kind),
+    );
     const loss = {
       problem: `${lost.store}: ${lost.why}`,
       lateWrites: lateWrites ?? "none",
