@@ -41,6 +41,15 @@ export async function enableLvm(machine: Machine): Promise<void> {
       devices { obtain_device_list_from_udev = 0 filter = [ "r|/dev/ubdp|" ] }' >/etc/lvm/lvm.conf`);
 }
 
+/** As on a stock host: udev makes the device nodes, and LVM waits for it. */
+export async function enableLvmWithUdev(machine: Machine): Promise<void> {
+  await machine.run(`
+    echo 'devices { filter = [ "r|/dev/ubdp|" ] }' >/etc/lvm/lvm.conf
+    mkdir -p /run/lvm
+    /usr/lib/systemd/systemd-udevd --daemon --resolve-names=never
+    modprobe dm-mod`);
+}
+
 /** Returns the path of each volume, of 16 MiB. They are left inactive. */
 export async function createVolumeGroup(
   machine: Machine,

@@ -1,8 +1,8 @@
 /** The kernel's iSCSI target. Unlike tgt it keeps a host's registration when that host logs in again, as SPC-3 requires. */
 import type { Machine } from "./machine.ts";
 
-/** Serves each of the machine's disks as a LUN, on each port: one path per port. Use `loginIscsi` with a single port. */
-export async function startLioTarget(server: Machine, ports: readonly number[] = [3260]): Promise<void> {
+/** Serves each of the machine's disks as a LUN. */
+export async function startLioTarget(server: Machine): Promise<void> {
   const luns = server.diskFiles.map((_, index) => {
     const [disk, lun] = [`$root/core/iblock_0/disk${index}`, `$group/lun/lun_${index + 1}`];
     return `mkdir -p ${disk} ${lun}
@@ -21,6 +21,6 @@ export async function startLioTarget(server: Machine, ports: readonly number[] =
     for setting in authentication=0 generate_node_acls=1 cache_dynamic_acls=1 demo_mode_write_protect=0; do
       echo \${setting#*=} >$group/attrib/\${setting%=*}
     done
-    mkdir ${ports.map((port) => `$group/np/${server.address}:${port}`).join(" ")}
+    mkdir $group/np/${server.address}:3260
     echo 1 >$group/enable`);
 }

@@ -8,7 +8,7 @@ const packages = [
   "user-mode-linux busybox-static kmod",
   "nfs-kernel-server nfs-common libnfsidmap1 rpcbind libwrap0 libevent-core-2.1-7 libtirpc3 libnsl2",
   "open-iscsi libisns0 libopeniscsiusr tgt libibverbs1 librdmacm1 sg3-utils libsgutils2-1.46-2",
-  "lvm2 dmsetup libdevmapper-event1.02.1 libaio1 libedit2",
+  "lvm2 dmsetup libdevmapper-event1.02.1 libaio1 libedit2 udev libkmod2",
   "drbd-utils",
   "openssh-server",
 ].join(" ");

@@ -1,7 +1,14 @@
 /** The shared storages that run in User-mode Linux. */
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
-import { createVolumeGroup, enableLvm, loginIscsi, withoutUdev } from "../lab/iscsi.ts";
+import {
+  createVolumeGroup,
+  enableLvm,
+  enableLvmWithUdev,
+  loginIscsi,
+  startIscsiTarget,
+  withoutUdev,
+} from "../lab/iscsi.ts";
 import { startLioTarget } from "../lab/lio.ts";
 import type { Machine } from "../lab/machine.ts";
 import { mountNfs, nfsExport, startNfsServer } from "../lab/nfs.ts";
@@ -66,6 +73,24 @@ const lvmSetUp: LabStorageSetUp = async (lab, [h1, h2]) => {
   };
 };
 
+/** Starting a pool activates its volumes, except those with activation skip. */
+const lvmPoolSetUp: LabStorageSetUp = async (lab, [h1, h2]) => {
+  const nas = await lab.boot("nas");
+  await startIscsiTarget(nas);
+  const login = (host: Machine) => enableLvmWithUdev(host).then(() => loginIscsi(host, nas));
+  const startPool = (host: Machine) => host.run("virsh pool-create-as guests logical --source-name guests");
+  const [luns] = await Promise.all([login(h1), login(h2)]);
+  await createVolumeGroup(h1, "guests", luns, ["db"]);
+  await h1.run("lvchange --setactivationskip y guests/db");
+  await Promise.all([startPool(h1), startPool(h2)]);
+  return {
+    disk: diskXml("volume", "<source pool='guests' volume='db'/>"),
+    attach: (host) => login(host).then(() => startPool(host)),
+    cutPath: (host) => lab.cut(host, "nas"),
+    read: () => readSectors(nas, "/dev/ubda", "skip=1"),
+  };
+};
+
 export const labDirectory: Storage = { name: "directory", start: () => startLabTestbed(directorySetUp) };
 export const nfs3: Storage = { name: "nfs3", onPathLoss: "waits", start: () => startLabTestbed(nfsSetUp(3)) };
 export const nfs4: Storage = { name: "nfs4", onPathLoss: "moves", start: () => startLabTestbed(nfsSetUp(4)) };
@@ -75,3 +100,5 @@ export const nfs4Fenced: Storage = {
   start: () => startLabTestbed(nfsSetUp(4, { fenced: true })),
 };
 export const lvm: Storage = { name: "lvm", onPathLoss: "moves", start: () => startLabTestbed(lvmSetUp) };
+/** Without a fence. */
+export const lvmPool: Storage = { name: "lvm-pool", start: () => startLabTestbed(lvmPoolSetUp) };

@@ -20,7 +20,7 @@ export interface Acknowledgement {
 }
 
 /** `source` is the whole `<source>` element. */
-export function diskXml(type: "file" | "block" | "network", source: string, cache = "none"): string {
+export function diskXml(type: "file" | "block" | "network" | "volume", source: string, cache = "none"): string {
   return `<disk type='${type}' device='disk'><driver name='qemu' type='raw' cache='${cache}'/>${source}<target dev='hda' bus='ide'/></disk>`;
 }
 

@@ -254,9 +254,15 @@ export class StoreProber implements Service {
     guest,
     disks: (this.#guests.get(guest)?.disks ?? []).map(({ store, lateWrites }) => ({
       ...(store && { store: store.name }),
-      lateWrites: lateWrites !== "unless severed" ? lateWrites : this.#canSever() ? "none" : "possible",
+      lateWrites: this.#lateWritesOf(lateWrites),
     })),
   });
+
+  #lateWritesOf(kind: StoredDisk["lateWrites"]): LateWrites {
+    if (kind === "unless severed") return this.#canSever() ? "none" : "possible";
+    if (kind === "unless reserved") return this.#deps.agent.scsiReservations ? "preempted" : "possible";
+    return kind;
+  }
 
   #canSever(): boolean {
     if (this.#severs === undefined)

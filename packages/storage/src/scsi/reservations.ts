@@ -6,7 +6,6 @@
 import { hash } from "node:crypto";
 import type { HostId } from "@berth/claims";
 import { AgentError } from "@berth/runtime/agent-error";
-import { probeDevices } from "../device-probe.ts";
 import { readAttribute } from "../kernel-files.ts";
 import type { RunTool } from "../run-tool.ts";
 import type { ScsiUnit } from "./scsi-units.ts";
@@ -59,12 +58,10 @@ export class ScsiReservations {
     });
   }
 
-  /** Registers paths that are new or were preempted. Takes one read-only command while there are none. */
+  /** Registers paths that are new or were preempted. Only reads the keys while there are none. */
   maintain(unit: ScsiUnit): Promise<void> {
     return this.#enqueue(unit, "maintain", async () => {
-      // Unlike sg_persist, these probes do not pile up on a path that hangs.
-      const states = await Promise.all(unit.paths.map((path) => probeDevices([path])));
-      const paths = unit.paths.filter((_, index) => states[index]?.is !== "hangs");
+      const { paths } = unit;
       if (paths.length === 0) return;
       const key = reservationKey(this.#host.incarnation());
       const keys = await Promise.any(paths.map((path) => new SgPersist(path, this.#host.run).keys())).catch(firstError);
