@@ -62,14 +62,14 @@ const lvmSetUp: LabStorageSetUp = async (lab, [h1, h2]) => {
   };
   const [luns] = await Promise.all([attach(h1), attach(h2)]);
   const [volume] = await createVolumeGroup(h1, "guests", luns, ["db"]);
+  const offset = await h1.run("pvs --noheadings --units b --nosuffix -o pe_start");
   return {
     disk: diskXml("block", `<source dev='${volume}'/>`),
     config: ["scsi_reservations: true"],
     dropIn: withoutUdev,
     attach,
     cutPath: (host) => lab.cut(host, "nas"),
-    // The first volume follows 1 MiB of metadata.
-    read: () => readSectors(nas, "/dev/ubda", "skip=1 iflag=direct"),
+    read: () => readSectors(nas, "/dev/ubda", `skip=${offset} iflag=skip_bytes,direct`),
   };
 };
 
@@ -87,6 +87,7 @@ const lvmPoolSetUp: LabStorageSetUp = async (lab, [h1, h2]) => {
     disk: diskXml("volume", "<source pool='guests' volume='db'/>"),
     attach: (host) => login(host).then(() => startPool(host)),
     cutPath: (host) => lab.cut(host, "nas"),
+    // The first volume follows 1 MiB of metadata.
     read: () => readSectors(nas, "/dev/ubda", "skip=1"),
   };
 };
