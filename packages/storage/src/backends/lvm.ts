@@ -26,7 +26,6 @@ export const lvm: StorageBackend = {
   release: deactivateShared,
   store: ({ device }) => device?.volume && `volume group ${device.volume.group}`,
   // Not through LVM, which would also wait for the disks of other groups.
-  probe: ({ device }, _host, deadlineMs) =>
-    probeDevices(device?.volume?.physical ?? [], { deadlineMs, isInUse: device?.volume?.isActive === true }),
+  probe: ({ device }) => probeDevices(device?.volume?.physical ?? []),
   advise: adviseOnVolume,
 };

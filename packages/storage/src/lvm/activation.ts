@@ -80,7 +80,11 @@ function newBatch(key: string, options: readonly string[], run: RunTool): Batch 
     const disks = new Set([...listed, ...volumes.flatMap(({ physical }) => physical)]);
     // An lvchange that waits for a disk cannot be killed, and each retry would add one.
     const state = await probeDevices([...disks]);
-    if (state.is === "hangs") throw new AgentError("OPERATION_FAILED", state.why);
+    if (state.is === "hangs") {
+      // For the next attempt: the disk may be back under another name.
+      void listVolumes();
+      throw new AgentError("OPERATION_FAILED", state.why);
+    }
     await lvchange(volumes, [...options, `--devices=${[...disks].join(",")}`], run);
   });
   const batch = { volumes, done };
