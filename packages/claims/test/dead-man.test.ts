@@ -476,3 +476,63 @@ test("a resume in flight cannot wake a frozen guest, so it is not killed", () =>
   expect(w.log.join()).toContain("5500 freeze a");
   expect(w.log.join()).not.toContain("kill");
 });
+
+describe("a guest that its agent gives up for a lost store", () => {
+  const owned = guest("a", { owned: true });
+  const requested = { ...owned, surrender: true } as const;
+  const responds: FrozenState = { kind: "frozen", storage: "responds", holdsLocks: false };
+  const ends = (w: World) => w.log.filter((line) => /kill|thaw/.test(line)).map((line) => line.split(" ")[1]);
+
+  function surrendered(): World {
+    const w = new World(feed(60_000, [requested]), 1_000);
+    w.pass(1_050, 1_200);
+    expect(w.machine.frozen).toEqual([{ guest: "a", process, drained: false, surrendered: true }]);
+    return w;
+  }
+
+  test("is frozen under a valid lease, and loses its connections", () => {
+    expect(surrendered().log).toEqual(["1000 freeze a", "1050 sever a"]);
+  });
+
+  test("is never thawed once that was reported, also if the request is withdrawn or the dead-man restarts", () => {
+    const w = surrendered();
+    w.file = feed(60_000, [owned]);
+    w.frozen = responds;
+    w.pass(1_250, 5_000);
+    const next = new World(w.file, 5_000, [], "b1", w.machine.frozen);
+    next.frozen = responds;
+    next.pass(5_050, 9_000);
+    expect([ends(w), ends(next)]).toEqual([[], []]);
+  });
+
+  test("is killed when its claim is released and its storage responds, and is reported until it has gone", () => {
+    const w = surrendered();
+    w.file = feed(60_000, [guest("a")]);
+    w.pass(1_250, 5_000);
+    expect(ends(w)).toEqual([]);
+    w.frozen = responds;
+    w.pass(5_050, 6_000);
+    expect(ends(w)).toContain("kill");
+    expect(w.machine.frozen).toMatchObject([{ surrendered: true }]);
+    w.frozen = undefined;
+    w.pass(6_050, 7_000);
+    expect(w.machine.frozen).toEqual([]);
+  });
+
+  test("is killed at once if something else continues it", () => {
+    const w = surrendered();
+    w.frozen = { kind: "executing" };
+    w.pass(1_250, 1_700);
+    expect(ends(w)).toEqual(["kill"]);
+  });
+
+  test("is neither reported nor killed while the freeze takes no effect, and continues if the request is withdrawn", () => {
+    const w = new World(feed(60_000, [requested]), 1_000);
+    w.frozen = { kind: "executing" };
+    w.pass(1_050, 5_000);
+    expect(w.machine.frozen).toEqual([{ guest: "a", process, drained: false }]);
+    w.file = feed(60_000, [owned]);
+    w.pass(5_050, 6_000);
+    expect(ends(w)).toEqual(["thaw"]);
+  });
+});
