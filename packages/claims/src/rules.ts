@@ -293,7 +293,7 @@ export const productionRules = Object.freeze({
     overlapMs !== undefined && overlapMs >= afterMs,
   /** Writes in flight must end with the connections, or be refused by the storage's locks or a fence. `wait` would keep the guest off for a host that is alive. */
   outrunsLateWrites: (lateWrites: LateWrites, fence: PromisedGuest["diskFence"]): boolean =>
-    lateWrites === "none" || fence === "command" || (lateWrites !== "possible" && fence === undefined),
+    lateWrites === "none" || (lateWrites !== "possible" && fence !== "confirmed"),
   /** The claim is released only when the dead-man has confirmed the freeze. */
   awaitsFreeze: (): boolean => true,
   /** The next owner fences this host where its kernel may still write. Elsewhere a power fence would end its other guests for nothing. */

@@ -17,9 +17,9 @@ export interface StoreReport extends ProbeResult {
 
 /**
  * Whether writes that a frozen guest has in flight can land after it has started elsewhere. `locked`: the storage refuses them once it has given the
- * guest's lock to another host. `preempted`: the next owner revokes this host's access when it acquires the disk.
+ * guest's lock to another host. `fenced`: the next owner stops them before it starts the guest.
  */
-export type LateWrites = "none" | "preempted" | "locked" | "possible";
+export type LateWrites = "none" | "locked" | "fenced" | "possible";
 
 export interface StoreUser {
   readonly guest: GuestId;

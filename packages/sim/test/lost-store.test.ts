@@ -55,7 +55,7 @@ const hold: Fault = { atMs: 15_000, kind: "hold", host: 0, subject: "guest/web1"
 
 test.each<[string, FleetSpec]>([
   ["no other host is known to reach", probedStory(ownerCut, storageCut(others, 60_000))],
-  ["no fence is configured", kernelsDisk(probedStory(ownerCut))],
+  ["no fence stops them", kernelsDisk(probedStory(ownerCut))],
   ["it is held", probedStory(hold, ownerCut)],
   ["gossip mode", withGuest(probedStory(ownerCut), { mode: "gossip" })],
   ["no host that reaches its storage can take it", { ...probedStory(), faults: [ownerCut] }],

@@ -1,14 +1,12 @@
 /** `store` and `probe` for disks on mounts and on servers that QEMU connects to. */
-import { execFile } from "node:child_process";
 import { connect, isIP } from "node:net";
 import type { DiskLocation, StorageBackend, StoreState } from "./backend.ts";
 import { attempt } from "./kernel-files.ts";
-import { type Mount, readMounts } from "./mounts.ts";
+import { readMounts } from "./mounts.ts";
 import { probeDeadlineMs } from "./probe-process.ts";
+import { probeByCommand } from "./store-command.ts";
 
 type StoreMembers = Required<Pick<StorageBackend, "store" | "probe">>;
-
-const responds: StoreState = { is: "responds" };
 
 export const mountStore: StoreMembers = { store: mountName, probe: probeMount };
 
@@ -20,41 +18,14 @@ function mountName({ file }: DiskLocation): string | undefined {
   return namesExport ? `share ${source.toLowerCase().replace(/(?<=[^:])\/+$/, "")}` : `mount ${point}`;
 }
 
-/** A call that missed its deadline is awaited again by the next probe, so a mount that is merely slow still responds. */
-const calls = new Map<string, Promise<StoreState>>();
-
-async function probeMount({ file }: DiskLocation, _host: unknown, deadlineMs = probeDeadlineMs): Promise<StoreState> {
+/** statfs(2) is never answered from a cache. */
+async function probeMount({ file }: DiskLocation, _host: unknown, deadlineMs?: number): Promise<StoreState> {
   const mounts = attempt(readMounts);
   if (file === undefined || mounts === undefined) return { is: "unknown", why: "the mount table cannot be read" };
   const { id, point, source } = file.mount;
   if (!mounts.some((mount) => mount.point === point && mount.source === source))
     return { is: "lacks", why: `${point} is not mounted` };
-  const key = `${id} ${point}`;
-  const call = calls.get(key) ?? statMount(file.mount);
-  calls.set(key, call);
-  const late = Promise.withResolvers<undefined>();
-  const timer = setTimeout(() => late.resolve(undefined), deadlineMs).unref();
-  const state = await Promise.race([call, late.promise]);
-  clearTimeout(timer);
-  if (state !== undefined) calls.delete(key);
-  return state ?? { is: "hangs", why: `${point} does not respond` };
-}
-
-/** Errors that the guest's own I/O gets too. */
-const lostErrors =
-  /Stale file handle|Input\/output error|not connected|Host is down|No route to host|timed out|connection abort|transport endpoint shutdown/i;
-
-/** statfs(2) is never answered from a cache. */
-function statMount({ point }: Mount): Promise<StoreState> {
-  const { promise, resolve } = Promise.withResolvers<StoreState>();
-  const options = { cwd: "/", env: { PATH: process.env.PATH, LC_ALL: "C" } };
-  const started = attempt(() =>
-    execFile("stat", ["-f", "--", point], options, (error, _stdout, stderr) => {
-      const reason = stderr.trim().split(": ").at(-1) || `stat cannot be run (${error?.code ?? error?.signal})`;
-      resolve(error ? { is: lostErrors.test(reason) ? "hangs" : "unknown", why: `${point}: ${reason}` } : responds);
-    }),
-  );
-  return started === undefined ? Promise.resolve({ is: "unknown", why: "stat cannot be run" }) : promise;
+  return probeByCommand({ key: `${id} ${point}`, path: point, command: ["stat", "-f", "--", point] }, deadlineMs);
 }
 
 export const serverStore: StoreMembers = { store: serverName, probe: probeServers };
@@ -95,7 +66,7 @@ function probeServer(host: string, port: number): Promise<StoreState> {
     const isLost =
       !isResolving && /^E(?:CONNREFUSED|CONNRESET|TIMEDOUT|(?:HOST|NET)(?:UNREACH|DOWN))$/.test(code ?? "");
     const why = `no ${isResolving ? "address for" : "connection to"} ${host}:${port} (${code})`;
-    resolve(code === undefined ? responds : { is: isLost ? "hangs" : "unknown", why });
+    resolve(code === undefined ? { is: "responds" } : { is: isLost ? "hangs" : "unknown", why });
   };
   socket.on("lookup", (error) => {
     isResolving = Boolean(error);

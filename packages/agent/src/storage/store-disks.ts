@@ -1,21 +1,23 @@
 /** Which stores a guest's disks are on, as this host sees them. */
 import { dirname } from "node:path";
-import type { LateWrites } from "@berth/claims";
+import type { HostId, LateWrites } from "@berth/claims";
 import { type GuestDisk, guestDisks, parseXml } from "@berth/domain-xml";
 import type { GuestPromise } from "@berth/model";
 import type { RecordedDisk, StateRecord } from "@berth/p2p/state-record";
 import { statedText } from "@berth/planner";
 import {
-  classifyDisk,
   type DiskHost,
   diskHost,
+  FenceCoverage,
+  type FencedDisk,
   inspectDisks,
-  isOnScsiUnits,
   isSameDisk,
   type StorageHost,
   type StoreState,
 } from "@berth/storage";
+import { fencedDisk } from "../policy/fenced-disks.ts";
 import { promisedDefinition } from "../policy/promised-definition.ts";
+import { hasLocks, lateWriteStoppers, type ProtectionSettings } from "../policy/write-protection.ts";
 
 export interface Store {
   readonly name: string;
@@ -27,10 +29,16 @@ export interface Store {
 export interface StoredDisk {
   readonly place: string;
   readonly store: Store | undefined;
-  /** `unless severed`: none, provided that the host can destroy QEMU's connections. `unless reserved`: possible without `scsi_reservations`. */
-  readonly lateWrites: LateWrites | "unless severed" | "unless reserved";
+  readonly lateWrites: LateWrites;
+  /** There are none if this host can destroy QEMU's connections. */
+  readonly isSeverable?: true;
   /** A device can appear or vanish without a change to the mount table. */
   readonly isDevice: boolean;
+}
+
+export interface FencedHost extends DiskHost {
+  readonly self: HostId;
+  readonly settings: ProtectionSettings;
 }
 
 export interface StoreBasis {
@@ -42,18 +50,15 @@ export interface StoreBasis {
 }
 
 /** @param before a running guest goes on using a share that was unmounted, or a device that has vanished */
-export function storedDisks(basis: StoreBasis, host: DiskHost, before: readonly StoredDisk[]): readonly StoredDisk[] {
+export function storedDisks(basis: StoreBasis, host: FencedHost, before: readonly StoredDisk[]): readonly StoredDisk[] {
   const { record, runsHere, isWaived } = basis;
   return disksOf(basis).map((disk) => {
     const { place, type } = disk;
-    const { backend, location } = classifyDisk(disk, host);
+    const located = fencedDisk(disk, host);
+    const { backend, location } = located;
     const name = backend.store?.(location);
-    const isLocked = backend.locksReachPeers && disk.exclusive && location.file?.mount.localLocks === undefined;
-    const needsSevering = location.network !== undefined && backend.acquire === undefined;
-    const isReservable = location.device !== undefined && isOnScsiUnits(location.device) && disk.exclusive;
-    const outliving = isLocked ? "locked" : isReservable ? "unless reserved" : "possible";
-    const lateWrites = backend.writesOutliveQemu ? outliving : needsSevering ? "unless severed" : "none";
-    const found = { place, lateWrites, isDevice: type === "block" || location.device !== undefined } as const;
+    const isDevice = type === "block" || location.device !== undefined;
+    const found = { place, isDevice, ...lateWritesOf(located, disk.exclusive, host) };
     const { probe } = backend;
     if (name !== undefined && probe !== undefined)
       return { ...found, store: { name, probe: (...args) => probe(location, ...args) } };
@@ -66,6 +71,26 @@ export function storedDisks(basis: StoreBasis, host: DiskHost, before: readonly 
     const isUnmounted = wasOnShare && type === "file" && !backend.shared;
     return { ...found, store: isUnmounted ? absentShare(recorded) : undefined };
   });
+}
+
+function lateWritesOf(
+  disk: FencedDisk,
+  isExclusive: boolean,
+  host: FencedHost,
+): Pick<StoredDisk, "lateWrites" | "isSeverable"> {
+  const { backend, location } = disk;
+  const isSeverable = location.network !== undefined && backend.acquire === undefined;
+  if (!backend.writesOutliveQemu && !isSeverable) return { lateWrites: "none" };
+  if (isExclusive && hasLocks(disk)) return { lateWrites: "locked" };
+  // The watchdog device is fed for as long as the host has its lease.
+  const settings = { ...host.settings, watchdog: "" };
+  const stoppers = lateWriteStoppers(disk, settings, new FenceCoverage(fencingOf(host), host.self, host));
+  return { lateWrites: stoppers.length > 0 ? "fenced" : "possible", ...(isSeverable && { isSeverable }) };
+}
+
+/** Only the devices that can fence this host. */
+function fencingOf({ settings: { fencing }, self }: FencedHost): ProtectionSettings["fencing"] {
+  return { ...fencing, devices: fencing.devices.filter(({ hosts }) => Object.hasOwn(hosts, self)) };
 }
 
 const parsed = new WeakMap<StateRecord, readonly GuestDisk[]>();

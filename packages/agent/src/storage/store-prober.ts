@@ -1,7 +1,6 @@
 import {
   type GuestId,
   type HostId,
-  type LateWrites,
   probePeriodMs,
   type StartObstacle,
   StoreHistory,
@@ -129,7 +128,7 @@ export class StoreProber implements Service {
 
   /** Locates a guest's disks again only if something that they depend on has changed. */
   #survey(nowMs: number): void {
-    const { policy, startCheck } = this.#deps;
+    const { policy, startCheck, home, agent } = this.#deps;
     const bases = [...policy.guests.values()].flatMap(({ guest, classMatch, wanted }): StoreBasis[] => {
       const [promise, runsHere] = [policy.promises.get(guest), this.#runsHere(guest)];
       const mayRun = runsHere || (classMatch && wanted !== "down");
@@ -141,7 +140,7 @@ export class StoreProber implements Service {
     this.#isStale = false;
     this.#guests = new Map();
     if (bases.length > 0) {
-      const host = diskHost(policy.resolveVolume);
+      const host = { ...diskHost(policy.resolveVolume), self: home.self, settings: agent };
       const changed = this.#changesSince(host, nowMs);
       for (const basis of bases) {
         const known = before.get(basis.promise.name);
@@ -252,18 +251,13 @@ export class StoreProber implements Service {
 
   readonly #userOf = (guest: GuestId): StoreUser => ({
     guest,
-    disks: (this.#guests.get(guest)?.disks ?? []).map(({ store, lateWrites }) => ({
+    disks: (this.#guests.get(guest)?.disks ?? []).map(({ store, lateWrites, isSeverable }) => ({
       ...(store && { store: store.name }),
-      lateWrites: this.#lateWritesOf(lateWrites),
+      lateWrites: isSeverable && this.#canSever() ? "none" : lateWrites,
     })),
   });
 
-  #lateWritesOf(kind: StoredDisk["lateWrites"]): LateWrites {
-    if (kind === "unless severed") return this.#canSever() ? "none" : "possible";
-    if (kind === "unless reserved") return this.#deps.agent.scsiReservations ? "preempted" : "possible";
-    return kind;
-  }
-
+  /** Found out when it first matters, which is seconds before any guest is due to move. */
   #canSever(): boolean {
     if (this.#severs === undefined)
       void probeConnectionDestroy().then((problem) => {

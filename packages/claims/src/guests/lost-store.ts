@@ -87,7 +87,7 @@ function assess(parts: GuestParts, now: Now): ReadonlyMap<GuestId, StoreLoss> {
     const g = parts.all.get(user.guest);
     const lost = g?.claim.is === "owned" && isActive(g) ? lostStoreOf(parts, g, user) : undefined;
     if (g === undefined || lost === undefined) continue;
-    const lateWrites = (["possible", "locked", "preempted"] as const).find((kind) =>
+    const lateWrites = (["possible", "locked", "fenced"] as const).find((kind) =>
       user.disks.some((d) => d.lateWrites === kind),
     );
     const loss = {
@@ -149,7 +149,7 @@ function whyItStays(parts: GuestParts, g: GuestState): string | undefined {
 function whyUnsafe(parts: GuestParts, g: GuestState, { disks }: StoreUser, lateWrites: LateWrites): string | undefined {
   const fence = g.promise?.diskFence;
   if (!parts.rules.outrunsLateWrites(lateWrites, fence))
-    return `its writes in flight could land after a failover, and ${fence === undefined ? "no fence is configured" : "disk_fence is wait"}`;
+    return `its writes in flight could land after a failover, and ${fence === "confirmed" ? "disk_fence is wait" : "no fence stops them"}`;
   // The frozen process lasts until all its mounts respond.
   const own = parts.here.stores.byHost.get(parts.self);
   const locking = disks.filter((disk) => disk.lateWrites === "locked").map(({ store = "" }) => own?.get(store));

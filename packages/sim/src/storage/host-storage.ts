@@ -158,9 +158,10 @@ export class HostStorage implements StorageContact {
     return this.#diskOf(guest).client === "kernel";
   }
 
-  lateWrites(guest: string): LateWrites {
+  lateWrites(guest: string, hasFence: boolean): LateWrites {
     const { client, kind } = this.#diskOf(guest);
-    return client === "process" ? "none" : kind === "locks" ? "locked" : "possible";
+    if (client === "process") return "none";
+    return kind === "locks" ? "locked" : hasFence ? "fenced" : "possible";
   }
 
   /** Whether the process has requests in the kernel without which it cannot end: a thread of it is left, whatever kills it. */

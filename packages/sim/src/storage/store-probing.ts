@@ -12,6 +12,8 @@ export function startProbing(agent: AgentProcess, { queue, settings, notify }: H
   const periodMs = probePeriodMs(settings.storeFailoverMs);
   const history = new StoreHistory();
   let probe = { beganMs: Number.NEGATIVE_INFINITY, isPending: false };
+  const hasFence = (name: string) =>
+    machine.policy.some(({ guest, diskFence }) => guest === name && diskFence !== undefined);
   const tick = (): void => {
     const { bootMs } = machine.now();
     const isDue = bootMs - probe.beganMs >= periodMs;
@@ -24,7 +26,7 @@ export function startProbing(agent: AgentProcess, { queue, settings, notify }: H
     if (report !== undefined && (hasResult || report.is === "hangs")) {
       const users = [...machine.hypervisor.processes.keys()].map((guest) => ({
         guest,
-        disks: [{ store, lateWrites: machine.storage.lateWrites(guest) }],
+        disks: [{ store, lateWrites: machine.storage.lateWrites(guest, hasFence(guest)) }],
       }));
       agent.handle({ kind: "stores", host: machine.identity, stores: [report], users });
     }

@@ -36,9 +36,8 @@ export const drbd: StorageBackend = {
         ({ disk, peerDisk }) => /^(?:Diskless|Failed)$/.test(disk) && peerDisk !== "UpToDate",
       );
       return isLost ? { is: "lacks", why: "DRBD has neither its own disk nor its peer's" } : { is: "responds" };
-    } catch {
-      // The device exists, and a guest that runs must not be moved because the tools fail.
-      return { is: "responds" };
+    } catch (error) {
+      return { is: "unknown", why: (error as Error).message };
     }
   },
 

@@ -26,6 +26,6 @@ export const lvm: StorageBackend = {
   release: deactivateShared,
   store: ({ device }) => device?.volume && `volume group ${device.volume.group}`,
   // Not through LVM, which would also wait for the disks of other groups.
-  probe: ({ device }) => probeDevices(device?.volume?.physical ?? []),
+  probe: ({ device }, _host, deadlineMs) => probeDevices(device?.volume?.physical ?? [], deadlineMs),
   advise: adviseOnVolume,
 };

@@ -17,5 +17,5 @@ export const san: StorageBackend = {
     if (device !== undefined) await reserve?.(device);
   },
   store: ({ device }) => device?.id && `device ${device.id.replaceAll(/\s+/g, " ")}`,
-  probe: ({ device }) => probeDevices(device?.node === undefined ? [] : [device.node]),
+  probe: ({ device }, _host, deadlineMs) => probeDevices(device?.node === undefined ? [] : [device.node], deadlineMs),
 };

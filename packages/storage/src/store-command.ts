@@ -1,0 +1,44 @@
+import { execFile } from "node:child_process";
+import type { StoreState } from "./backend.ts";
+import { attempt } from "./kernel-files.ts";
+import { probeDeadlineMs } from "./probe-process.ts";
+
+export interface StoreCommand {
+  /** At most one process runs for each key. */
+  readonly key: string;
+  readonly path: string;
+  readonly command: readonly [string, ...string[]];
+}
+
+/** Errors that a guest's own I/O gets too. Any other says nothing of the store. */
+const lostErrors =
+  /Stale file handle|Input\/output error|not connected|Host is down|No route to host|timed out|connection abort|endpoint shutdown|No such device/i;
+
+const running = new Map<string, Promise<StoreState>>();
+
+/** Runs a command that touches a store. One that misses its deadline is awaited again by the next probe, so a store that is merely slow still responds. */
+export async function probeByCommand(probe: StoreCommand, deadlineMs = probeDeadlineMs): Promise<StoreState> {
+  const run = running.get(probe.key) ?? start(probe);
+  running.set(probe.key, run);
+  const late = Promise.withResolvers<undefined>();
+  const timer = setTimeout(() => late.resolve(undefined), deadlineMs).unref();
+  const state = await Promise.race([run, late.promise]);
+  clearTimeout(timer);
+  if (state !== undefined && running.get(probe.key) === run) running.delete(probe.key);
+  return state ?? { is: "hangs", why: `${probe.path} does not respond` };
+}
+
+function start({ path, command: [program, ...args] }: StoreCommand): Promise<StoreState> {
+  const { promise, resolve } = Promise.withResolvers<StoreState>();
+  const options = { cwd: "/", env: { PATH: process.env.PATH, LC_ALL: "C" } };
+  const child = attempt(() =>
+    execFile(program, args, options, (error, _stdout, stderr) => {
+      const reason = stderr.trim().split(": ").at(-1) || `${program} cannot be run (${error?.code ?? error?.signal})`;
+      resolve(
+        error ? { is: lostErrors.test(reason) ? "hangs" : "unknown", why: `${path}: ${reason}` } : { is: "responds" },
+      );
+    }),
+  );
+  if (child === undefined) resolve({ is: "unknown", why: `${program} cannot be run` });
+  return promise;
+}
