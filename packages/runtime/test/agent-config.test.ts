@@ -40,7 +40,7 @@ memory_overcommit: 1.5
 moves: { bandwidth: 80, max_pause: 50, auto_converge: false, post_copy_after: 9, address: 192.0.2.7, at_shutdown: 60 }
 remote_orders: false
 power_up_wait: 0
-storage_failover_after: off
+storage_failover_after: 0
 restart_grace: 90
 balance: auto
 `,

@@ -90,7 +90,7 @@ function lateWritesOf(
 
 /** Only the devices that can fence this host. */
 function fencingOf({ settings: { fencing }, self }: FencedHost): ProtectionSettings["fencing"] {
-  return { ...fencing, devices: fencing.devices.filter(({ hosts }) => Object.hasOwn(hosts, self)) };
+  return fencing && { ...fencing, devices: fencing.devices.filter(({ hosts }) => Object.hasOwn(hosts, self)) };
 }
 
 const parsed = new WeakMap<StateRecord, readonly GuestDisk[]>();

@@ -136,7 +136,7 @@ function overlapMs({ here }: GuestParts, host: HostId, { disks }: StoreUser, los
 
 function whyItStays(parts: GuestParts, g: GuestState): string | undefined {
   const { promise, observed } = g;
-  if (parts.here.stores.failoverMs === undefined) return "storage_failover_after is off";
+  if (parts.here.stores.failoverMs === undefined) return "storage_failover_after is 0";
   if (promise?.mode === "gossip") return "in gossip mode nothing fences its copy";
   if (isHeld(parts, g) || parts.holds.holdsHost(parts.self)) return "it is held";
   if (promise?.onIsolated.kind === "hold") return "on_isolated=hold keeps its memory";

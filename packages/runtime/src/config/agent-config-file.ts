@@ -64,7 +64,10 @@ export const agentFileShape = {
   restart_grace: z.number().min(0).max(3_600).optional(),
   power_up_wait: z.number().min(0).max(86_400).optional(),
   storage_failover_after: z
-    .union([z.literal("off"), z.number().min(3).max(86_400)], "seconds from 3 to 86400 are needed, or off")
+    .number()
+    .min(0)
+    .max(86_400)
+    .refine((seconds) => seconds === 0 || seconds >= 3, "at least 3 seconds are needed, or 0 for never")
     .optional(),
   balance: z.enum(["manual", "auto"]).optional(),
   memory_overcommit: z.number().positive().max(1000).optional(),
@@ -98,7 +101,7 @@ export function toAgentConfig(content: AgentFileContent): PartialAgentConfig {
     weight: content.weight,
     restartGraceSeconds: content.restart_grace,
     powerUpWaitSeconds: content.power_up_wait,
-    storageFailoverSeconds: content.storage_failover_after === "off" ? 0 : content.storage_failover_after,
+    storageFailoverSeconds: content.storage_failover_after,
     balance: content.balance,
     memoryOvercommit: content.memory_overcommit,
   };

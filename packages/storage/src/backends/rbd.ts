@@ -1,6 +1,7 @@
 import type { StorageBackend } from "../backend.ts";
 import { breakFormerOwnersLock } from "../ceph/image-lock.ts";
 import { adviseOnImage } from "../ceph/key-advice.ts";
+import { poolStore } from "../ceph/pool-probe.ts";
 import { networkIdentity } from "./identities.ts";
 
 export const rbd: StorageBackend = {
@@ -15,4 +16,5 @@ export const rbd: StorageBackend = {
   identity: networkIdentity,
   acquire: async ({ network }, acquisition) => network && breakFormerOwnersLock(network, acquisition),
   advise: async ({ network }, host) => (network === undefined ? [] : adviseOnImage(network, host)),
+  ...poolStore,
 };

@@ -1,0 +1,58 @@
+import { constants } from "node:os";
+import { reasonOf } from "@berth/runtime/agent-error";
+import type { DiskLocation, DiskSource, StorageBackend, StorageHost, StoreState } from "../backend.ts";
+import { ToolError } from "../run-tool.ts";
+import { clientName, runCephTool } from "./ceph-tool.ts";
+
+export const poolStore: Required<Pick<StorageBackend, "store" | "probe">> = { store: poolName, probe: probePool };
+
+/** With its namespace. */
+function poolOf({ place }: DiskSource): string {
+  return place.includes("/") ? place.slice(0, place.lastIndexOf("/")) : "rbd";
+}
+
+function poolName({ network }: DiskLocation): string | undefined {
+  if (network === undefined) return undefined;
+  const cluster = network.servers.length === 0 ? "" : ` at ${network.servers.toSorted().join(",")}`;
+  return `Ceph pool ${poolOf(network)} of ${clientName(network)}${cluster}`;
+}
+
+/**
+ * Asks for an image that does not exist. That takes the monitors, the key and the pool, and only an OSD can then say that the image is missing.
+ * All hosts ask for the same objects, so a placement group that is down looks the same to all.
+ */
+async function probePool({ network: disk }: DiskLocation, host: StorageHost): Promise<StoreState> {
+  if (disk === undefined) return { is: "unknown", why: "it is no network disk" };
+  const { auth } = disk;
+  // A private secret cannot be read, but QEMU gets it.
+  const secret = auth && host.secret(auth);
+  const hasKey = await secret?.then(
+    (value) => value !== undefined,
+    () => undefined,
+  );
+  if (hasKey === false) return { is: "lacks", why: `libvirt has no secret ${auth?.uuid ?? auth?.usage}` };
+  try {
+    const command = ["rbd", "info", "--", `${poolOf(disk)}/berth-probe`] as const;
+    await runCephTool(disk, { ...host, secret: async () => secret }, command);
+    return { is: "responds" };
+  } catch (error) {
+    return error instanceof ToolError ? stateOf(error, disk, hasKey === true) : { is: "unknown", why: reasonOf(error) };
+  }
+}
+
+/** `rbd` exits with the number of the error. */
+function stateOf({ exit, output, message }: ToolError, disk: DiskSource, hasKey: boolean): StoreState {
+  const { ENOENT, EPERM, EACCES, ETIMEDOUT } = constants.errno;
+  if (exit === "timeout" || exit === ETIMEDOUT) return { is: "hangs", why: "its monitors or OSDs do not respond" };
+  // A key that is restricted to certain images is refused by the OSD.
+  if (/error opening image/.test(output) && (exit === ENOENT || exit === EPERM)) return { is: "responds" };
+  if (/error opening pool/.test(output) && exit === ENOENT) return { is: "lacks", why: "the cluster has no such pool" };
+  if (
+    hasKey &&
+    /couldn't connect to the cluster/.test(output) &&
+    /handle_auth_bad_method/.test(output) &&
+    (exit === EACCES || exit === EPERM)
+  )
+    return { is: "lacks", why: `Ceph refuses the key in libvirt's secret for ${clientName(disk)}` };
+  return { is: "unknown", why: message };
+}
