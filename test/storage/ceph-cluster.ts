@@ -50,7 +50,7 @@ export async function startCeph(host: CephHost, directory: string, images = ["di
     ]),
     "ceph-mon --id only --mkfs; ceph-mon --id only",
     `ceph osd create ${osd}`,
-    `ceph-osd --id 0 --mkfs --osd-uuid ${osd} --no-mon-config; ceph-osd --id 0`,
+    `ceph-osd --id 0 --mkfs --osd-uuid ${osd} --no-mon-config; ceph-osd --id 0 --pid-file $PWD/osd.pid`,
     "ceph osd pool create rbd 1",
     ...images.map((image) => `rbd create ${image} --size 16`),
   ])
