@@ -82,8 +82,8 @@ function lateWritesOf(
   const isSeverable = location.network !== undefined && backend.acquire === undefined;
   if (!backend.writesOutliveQemu && !isSeverable) return { lateWrites: "none" };
   if (isExclusive && hasLocks(disk)) return { lateWrites: "locked" };
-  // The watchdog device is fed for as long as the host has its lease.
-  const settings = { ...host.settings, watchdog: "" };
+  // The watchdog device is fed for as long as the host has its lease, and a shareable disk is not acquired.
+  const settings = { ...host.settings, watchdog: "", ...(!isExclusive && { scsiReservations: false }) };
   const stoppers = lateWriteStoppers(disk, settings, new FenceCoverage(fencingOf(host), host.self, host));
   return { lateWrites: stoppers.length > 0 ? "fenced" : "possible", ...(isSeverable && { isSeverable }) };
 }
