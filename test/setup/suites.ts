@@ -83,9 +83,10 @@ export const extendedSuites: Readonly<Record<string, Suite>> = {
     needs: [],
   },
   storage: {
-    description: "network outages on Ceph, and on NFSv4 in User-mode Linux",
+    description: "failover and fencing on Ceph, and on NFS, iSCSI and DRBD in User-mode Linux",
     files: ["test/storage/*.test.ts"],
     needs: ["libvirt", "ceph", "fence-agents", "storage-lab"],
+    serial: true,
   },
   transcript: {
     description: "the tutorial's transcript, typed on systemd hosts with ROM guests",
