@@ -1,9 +1,11 @@
 /** Machines with kernels of their own, on a bridge in a network namespace that leads nowhere. Several labs can run at once. */
-import { chmodSync, existsSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { join } from "node:path";
+import { chmodSync, existsSync, mkdtempSync, readdirSync, rmSync, statSync, writeFileSync } from "node:fs";
+import { dirname, join } from "node:path";
 import { between, Fabric } from "../../support/fleet/fabric.ts";
 import { addressOf, type HostName, hostNumbers, Machine, type MachineOptions } from "./machine.ts";
 import { labPackages } from "./packages.ts";
+
+const prefix = `${labPackages}-lab-`;
 
 export class Lab implements AsyncDisposable {
   /** Every machine can write here, at the same path. */
@@ -13,7 +15,7 @@ export class Lab implements AsyncDisposable {
 
   private constructor(fabric: Fabric) {
     this.fabric = fabric;
-    this.directory = mkdtempSync(`${labPackages}-lab-`);
+    this.directory = mkdtempSync(prefix);
     // QEMU does not run as root.
     chmodSync(this.directory, 0o755);
     const names = Object.keys(hostNumbers) as HostName[];
@@ -23,6 +25,7 @@ export class Lab implements AsyncDisposable {
 
   static async start(): Promise<Lab> {
     if (!existsSync(labPackages)) throw new Error("The lab's packages are missing: run npm run test:setup -- storage");
+    removeAbandoned();
     return new Lab(await Fabric.start("10.78.0.100"));
   }
 
@@ -48,5 +51,14 @@ export class Lab implements AsyncDisposable {
     await Promise.all([...this.#machines.values()].map((machine) => machine.powerCut()));
     await this.fabric.close();
     rmSync(this.directory, { recursive: true, force: true });
+  }
+}
+
+/** A test that was killed takes its machines along, but not their disks. No lab lasts a day. */
+function removeAbandoned(): void {
+  for (const name of readdirSync(dirname(prefix))) {
+    const path = join(dirname(prefix), name);
+    const changedMs = statSync(path, { throwIfNoEntry: false })?.mtimeMs ?? Date.now();
+    if (path.startsWith(prefix) && Date.now() - changedMs > 86_400_000) rmSync(path, { recursive: true, force: true });
   }
 }

@@ -99,12 +99,22 @@ export async function powerCut(bed: Testbed): Promise<void> {
 }
 
 export async function partition(bed: Testbed): Promise<void> {
-  const owner = await settle(bed);
+  await failOverFromIsolated(bed, await settle(bed));
+}
+
+async function failOverFromIsolated(bed: Testbed, owner: Host): Promise<void> {
   await bed.isolate(owner);
   await nextWrite(bed, otherThan(owner));
   await checkData(bed, otherThan(owner));
   await bed.heal();
   await settleOn(bed, otherThan(owner));
+}
+
+/** A write is in flight when the host loses peers and storage, and may be sent again when it has them back. */
+export async function blackout(bed: Testbed): Promise<void> {
+  const owner = await settle(bed);
+  await bed.cutStorage(owner);
+  await failOverFromIsolated(bed, owner);
 }
 
 export async function pathLoss(bed: Testbed, outcome: NonNullable<Storage["onPathLoss"]>): Promise<void> {

@@ -1,5 +1,5 @@
 import { afterAll, describe, it } from "vitest";
-import { diagnose, liveMigration, partition, pathLoss, powerCut } from "./scenarios.ts";
+import { blackout, diagnose, liveMigration, partition, pathLoss, powerCut } from "./scenarios.ts";
 import type { Storage, Testbed } from "./testbed.ts";
 
 export type Scenario = (bed: Testbed) => Promise<void>;
@@ -8,10 +8,12 @@ export type Scenario = (bed: Testbed) => Promise<void>;
 export function describeFailover(storage: Storage, more: Readonly<Record<string, Scenario>> = {}): void {
   const { onPathLoss } = storage;
   const scenarios: Record<string, Scenario> = {
-    "migrates live": liveMigration,
     "fails over after a power cut, and the host returns": powerCut,
     "fails over from an isolated host, and the host returns": partition,
     ...(onPathLoss && { [`${onPathLoss} when its host loses the storage path`]: (bed) => pathLoss(bed, onPathLoss) }),
+    ...(onPathLoss === "moves" && { "gets no late write from a host that loses peers and storage": blackout }),
+    // To the host that has just failed, which must have its storage back.
+    "migrates live": liveMigration,
     ...more,
   };
 
