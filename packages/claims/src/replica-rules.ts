@@ -8,8 +8,6 @@ export const replicaRules = {
   answersHandler: (isChosen: boolean): boolean => isChosen,
   /** A mark of an earlier claim does not count: an owner in between may have cleared it in a record that no majority got. */
   isOwnMark: (isOfThisClaim: boolean): boolean => isOfThisClaim,
-  /** The mark is cleared when the resync has ended. */
-  clears: (isPeerInSync: boolean): boolean => isPeerInSync,
   /** The storage calls no handler for a disk that fails while it is connected, so the owner marks what it sees. */
   marksObserved: (): boolean => true,
   /** Only a replica that the latest record calls stale gives way after a split brain. */

@@ -112,7 +112,7 @@ export class Replicas {
     if (!this.mayRecord || !this.#hasData(resource, grounds)) return undefined;
     const { self, config } = this.#context;
     const both = { resource, config: config.number };
-    if (observed.isUpToDate && this.#rules.clears(observed.isPeerInSync)) return both;
+    if (isInSync(observed)) return both;
     if (!observed.isPrimary || !this.#rules.marksObserved()) return undefined;
     if (observed.isUpToDate) return { ...both, only: self };
     // The other replica cannot have become current through a disk that has failed.

@@ -24,6 +24,7 @@ const usage = `usage: npm run sim -- [options]
   --stores                       hosts that lose only their storage, and guests that fail over for it
   --former                       guests that leave policy and return, with their registers deleted meanwhile
   --mixed                        each seed draws which of the six options above apply
+  --replicas                     disks with a replica on each of two hosts: cut links, failed disks, resyncs
   --keep-going                   with --seeds: continues after a violation, and lists all failing seeds at the end
   --shorten                      with --seed: prints the shortest trace of its violation instead of the log
   --jobs J                       threads; all cores when there are many seeds
@@ -70,6 +71,7 @@ function readArguments() {
         former: { type: "boolean" },
         stores: { type: "boolean" },
         maintenance: { type: "boolean" },
+        replicas: { type: "boolean" },
         data: { type: "boolean" },
         mixed: { type: "boolean" },
         "keep-going": { type: "boolean" },
@@ -98,6 +100,7 @@ function drawOptions(): DrawOptions {
     ...(values.maintenance === undefined ? {} : { maintenance: values.maintenance }),
     ...(values.data === undefined ? {} : { data: values.data }),
     ...(values.stores === undefined ? {} : { stores: values.stores }),
+    ...(values.replicas === undefined ? {} : { replicas: values.replicas }),
     ...(values.former === undefined ? {} : { former: values.former }),
     ...(values.mixed === undefined ? {} : { mixed: values.mixed }),
     ...(values.people === undefined ? {} : { people: values.people }),
@@ -110,7 +113,17 @@ function sameDraw(): string {
   for (const name of ["hosts", "profile", "timing"] as const) {
     if (values[name] !== undefined) parts.push(` --${name} ${values[name]}`);
   }
-  for (const name of ["rare", "lasting", "people", "maintenance", "data", "former", "stores", "mixed"] as const)
+  for (const name of [
+    "rare",
+    "lasting",
+    "people",
+    "maintenance",
+    "data",
+    "former",
+    "replicas",
+    "stores",
+    "mixed",
+  ] as const)
     if (values[name] === true) parts.push(` --${name}`);
   return parts.join("");
 }

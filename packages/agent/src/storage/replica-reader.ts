@@ -64,7 +64,7 @@ export class ReplicaReader {
       const other = pairs.get(state.resource);
       pairs.set(state.resource, {
         disk,
-        isUnmanaged: "unmanaged" in state && state.unmanaged !== undefined,
+        isUnmanaged: state.unmanaged !== undefined,
         isPrimary: state.role === "primary",
         isUpToDate: state.isUpToDate && other?.isUpToDate !== false,
         isPeerInSync: state.peer.isInSync && other?.isPeerInSync !== false,

@@ -59,8 +59,8 @@ export class ReplicaRejoin implements Service {
       const rejoin = async (isStale: boolean) => backend.rejoin?.(location, storageHost, isStale);
       const isStale = [...users].every((user) => replicasOf(this.#deps, user).mayDiscard(resource));
       if (![...users].some((user) => this.#isInUse(user))) await diskAccess.whileIdle(guest, () => rejoin(isStale));
-      // A forced disconnection and a split brain both leave the owner's side disconnected too.
-      else if (pair.isPrimary && replicasOf(this.#deps, guest).isConfirmed(resource)) await rejoin(false);
+      // The owner's side has to reconnect too, and a killed guest cannot end while its I/O is suspended.
+      else await rejoin(false);
     }
   }
 

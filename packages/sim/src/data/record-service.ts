@@ -1,15 +1,19 @@
 /** What one life of an agent does about state records: it makes, stores, replicates and checks them, and reports readiness. */
+
 import {
   type Act,
   compareStateVersions,
   type GuestObservation,
   type Host,
   type HostEvent,
+  hasSoleReplica,
   isRecordCurrent,
   nextStateVersion,
+  type RecordedReplicas,
   type StartObstacle,
 } from "@berth/claims";
 import type { HostPorts, ProcessHost } from "../host/host-ports.ts";
+import { ReplicaService } from "../replicas/replica-service.ts";
 import type { GuestData } from "./guest-data.ts";
 import {
   type Notice,
@@ -37,6 +41,7 @@ const exchangeMs = 30_000;
 const readinessMs = 5_000;
 
 export class RecordService {
+  readonly replicas: ReplicaService;
   readonly #agent: RecordingAgent;
   readonly #machine: ProcessHost;
   readonly #ports: HostPorts;
@@ -53,6 +58,7 @@ export class RecordService {
     this.#agent = agent;
     this.#machine = agent.machine;
     this.#ports = ports;
+    this.replicas = new ReplicaService(agent, ports, this);
     for (const guest of ports.data.keys()) {
       const stored = agent.machine.disk.records.get(storedKey(guest)) as StoredRecord | undefined;
       if (stored !== undefined) this.#held.set(guest, stored);
@@ -60,6 +66,7 @@ export class RecordService {
   }
 
   start(): void {
+    this.replicas.start();
     this.#checkReadiness();
     this.#every(readinessMs, () => {
       this.#checkReadiness();
@@ -114,8 +121,12 @@ export class RecordService {
       return;
     }
     const isCurrent = (): boolean => isRecordCurrent(this.#held.get(guest)?.record, requires);
+    const admitted = (refusal?: string): void => {
+      if (refusal === undefined) this.#serially((done) => this.#restore(data, done, next));
+      else next(refusal);
+    };
     const check = (waitedMs: number): void => {
-      if (isCurrent()) this.#serially((done) => this.#restore(data, done, next));
+      if (isCurrent()) this.replicas.admit(guest, admitted);
       else if (waitedMs < recordWaitMs) this.#after(100, () => check(waitedMs + 100));
       else next(`its last state was recorded on ${requires?.host}, and that record has not reached this host`);
     };
@@ -129,6 +140,51 @@ export class RecordService {
     else this.#record(data, true, next);
   }
 
+  held(guest: string): StateRecord | undefined {
+    return this.#held.get(guest)?.record;
+  }
+
+  /** Records what `find` says about the guest's replicas, and nothing else. */
+  amend(guest: string, find: (found: (replicas: readonly RecordedReplicas[]) => void) => void, next: () => void): void {
+    this.#serially((done) =>
+      find((found) => {
+        const finish = (): void => {
+          done();
+          next();
+        };
+        const stored = this.#held.get(guest);
+        const base = stored?.record ?? this.#describeDefined(guest);
+        const replicas = this.replicas.of(guest).amended(found);
+        if (base === undefined || replicas === undefined) {
+          finish();
+          return;
+        }
+        const view = this.#agent.core.guest(guest);
+        const version = nextStateVersion(
+          this.#machine.identity,
+          view?.claim?.epoch ?? 0,
+          stored?.record,
+          view?.record?.version,
+        );
+        const record = { ...base, ...version, replicas };
+        this.#ports.recorded(record);
+        this.#store(record, stored?.applied ?? true, () => {
+          for (const peer of this.#peers()) this.#send(peer, record);
+          this.#agent.handle({ kind: "recorded", guest, version, hasSoleReplica: hasSoleReplica(replicas) });
+          finish();
+        });
+      }),
+    );
+  }
+
+  #describeDefined(guest: string): Content | undefined {
+    const data = this.#ports.data.get(guest);
+    if (data === undefined) return undefined;
+    const { definition, firmware } = data.on(this.#machine.node);
+    const image = data.at(this.#machine.node, definition);
+    return image && { guest, definition, image, firmwareFile: firmware, firmware: firmware.generation };
+  }
+
   #restore(data: GuestData, done: () => void, next: (refusal?: string) => void): void {
     const { node } = this.#machine;
     const files = data.on(node);
@@ -137,6 +193,7 @@ export class RecordService {
     const refusal = obstacleOf(data, node, held?.record, path)?.why ?? newerOverlay(data, node, path);
     const finish = (): void => {
       done();
+      if (refusal !== undefined) this.replicas.onStartEnded(data.name, false);
       next(refusal);
     };
     if (refusal === undefined) {
@@ -176,8 +233,15 @@ export class RecordService {
     const isOtherData = held?.host !== next.host || held.image !== content.image || held.serial !== claimed?.serial;
     const announce = (): void => {
       const version = { epoch: record.epoch, serial: record.serial, host: record.host };
-      if (!isRecordCurrent(claimed, version))
-        this.#agent.handle({ kind: "recorded", guest, version, blocksResume: isStart && isOtherData });
+      const isSole = hasSoleReplica(record.replicas);
+      if (isSole || !isRecordCurrent(claimed, version))
+        this.#agent.handle({
+          kind: "recorded",
+          guest,
+          version,
+          blocksResume: isStart && isOtherData,
+          ...(isSole && { hasSoleReplica: true }),
+        });
       done();
     };
     if (isCurrent) {
@@ -208,7 +272,8 @@ export class RecordService {
     const isSettled = isOwn && stored?.applied === true && isRecordCurrent(held, claimed);
     const image = isLive ? data.imageOf(node, process) : isSettled ? held?.image : undefined;
     const { definition, firmware } = data.on(node);
-    return image && { guest, definition, image, firmwareFile: firmware, firmware: firmware.generation };
+    const replicas = held?.replicas && { replicas: this.replicas.of(guest).recorded };
+    return image && { guest, definition, image, firmwareFile: firmware, firmware: firmware.generation, ...replicas };
   }
 
   /** A fenced owner may have heard of its successor's claim. */
@@ -262,7 +327,7 @@ export class RecordService {
     const { node, identity, isHypervisor } = this.#machine;
     if (!isHypervisor) return;
     const obstacles = [...this.#ports.data].flatMap(
-      ([guest, data]) => obstacleOf(data, node, this.#held.get(guest)?.record) ?? [],
+      ([guest, data]) => this.replicas.obstacle(guest) ?? obstacleOf(data, node, this.#held.get(guest)?.record) ?? [],
     );
     if (JSON.stringify(obstacles) === JSON.stringify(this.#obstacles)) return;
     this.#obstacles = obstacles;
@@ -307,6 +372,7 @@ function isSame(a: Content, b: Content): boolean {
     a.definition === b.definition &&
     a.image === b.image &&
     a.firmwareFile === b.firmwareFile &&
-    a.firmware === b.firmware
+    a.firmware === b.firmware &&
+    JSON.stringify(a.replicas) === JSON.stringify(b.replicas)
   );
 }

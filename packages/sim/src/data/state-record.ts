@@ -1,5 +1,5 @@
 /** The simulated state record, the notices that carry it, and the start check. The agent's own are in `packages/agent/src/records`. */
-import type { StartObstacle, StateVersion, StoreReport } from "@berth/claims";
+import type { RecordedReplicas, StartObstacle, StateVersion, StoreReport } from "@berth/claims";
 import { chainOf, type Firmware, type GuestData, type Image } from "./guest-data.ts";
 
 export interface StateRecord extends StateVersion {
@@ -12,6 +12,7 @@ export interface StateRecord extends StateVersion {
   readonly firmwareFile: Firmware;
   /** Their content. A witness does not get it. */
   readonly firmware: number | undefined;
+  readonly replicas?: readonly RecordedReplicas[];
 }
 
 /** On a host's disk. */
@@ -36,6 +37,14 @@ export function isNotice(message: { readonly kind: string }): message is Notice 
     message.kind === "state-want" ||
     message.kind === "readiness"
   );
+}
+
+export function replicasText({ replicas = [] }: StateRecord): string {
+  const texts = replicas.map(
+    ({ only, stale, isUnverified }) =>
+      `, current: ${only ?? (stale === undefined ? "both" : `not ${stale}`)}${isUnverified ? "?" : ""}`,
+  );
+  return texts.join("");
 }
 
 export function storedKey(guest: string): string {

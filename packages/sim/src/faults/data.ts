@@ -9,7 +9,7 @@ interface DataWindow {
 }
 
 /** A host that failed to start a guest avoids it for a minute, and a missed record is asked for every 30 s. */
-const catchUpMs = 90_000;
+export const catchUpMs = 90_000;
 
 /**
  * Gives guests data, and draws snapshots, disk moves, firmware writes, stale copies and unlike hosts from a stream of their own. Most come
@@ -30,15 +30,21 @@ export function withData(spec: FleetSpec, window: DataWindow): FleetSpec {
     const atMs = Math.round(random.pick(moments) - random.pick([30, 500, 6_000]) * random.between(-0.5, 1));
     return { atMs: Math.max(0, atMs), ...drawChange(random, spec, random.pick(chosen), window.times) };
   });
-  // libvirt's hook checks a start by hand, and the simulator has no hook; a resume by hand passes no check at all.
-  const isByHand = (fault: Fault) =>
-    (fault.kind === "hand-start" || fault.kind === "hand-resume") && chosen.includes(fault.guest);
-  const faults = [...spec.faults.filter((fault) => !isByHand(fault)), ...changes, ...drawEarly(random, spec, window)];
+  const faults = [
+    ...spec.faults.filter((fault) => !isByHand(fault, chosen)),
+    ...changes,
+    ...drawEarly(random, spec, window),
+  ];
   return { ...spec, guests, faults: faults.sort((a, b) => a.atMs - b.atMs), tailMs: spec.tailMs + catchUpMs };
 }
 
+/** libvirt's hook checks a start by hand, and the simulator has no hook; a resume by hand passes no check at all. */
+export function isByHand(fault: Fault, guests: readonly number[]): boolean {
+  return (fault.kind === "hand-start" || fault.kind === "hand-resume") && guests.includes(fault.guest);
+}
+
 /** Gossip mode, duplicates and renames give up "the state it last wrote" along with "one copy". */
-function hasOneWriter({ guests }: FleetSpec, guest: GuestSpec, index: number): boolean {
+export function hasOneWriter({ guests }: FleetSpec, guest: GuestSpec, index: number): boolean {
   const hasTwin = guest.twinOf !== undefined || guests.some(({ twinOf }) => twinOf === index);
   return guest.mode === "quorum" && guest.changesMode !== true && guest.runsAlreadyOn.length < 2 && !hasTwin;
 }

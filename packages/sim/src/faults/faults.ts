@@ -108,6 +108,12 @@ export interface FaultShapes {
   readonly "stale-copy": GuestOnHost & Lasting;
   /** This host lacks something that the guest needs, such as a bridge. */
   readonly lacks: GuestOnHost & Lasting;
+  /** The link between the guest's two replicas is down. */
+  readonly "link-cut": Lasting & { readonly guest: number };
+  /** The disk below this host's replica fails. With `keepsMetadata` it returns with old data that looks good. */
+  readonly "replica-fails": GuestOnHost & Lasting & { readonly keepsMetadata?: boolean };
+  /** An operator lets the guest start on this host's replica, current or not. */
+  readonly "accept-data": GuestOnHost;
   /** An operator says that a host is off. */
   readonly "confirm-dead": OnHost;
   /** An operator founds a new voter set from this host when no majority is left. */

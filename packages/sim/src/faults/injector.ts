@@ -249,7 +249,22 @@ const dataFaults = {
     }),
 } satisfies Partial<Injectors>;
 
+const replicaFaults = {
+  "link-cut": ({ guest, forMs }, { fleet }) =>
+    during(fleet, forMs, "the link between the replicas is back", (by) => {
+      const mirror = fleet.oracle.replicas.get(guestName(fleet, guest))?.mirror;
+      if (mirror !== undefined) mirror.cuts += by;
+    }),
+  "replica-fails": ({ guest, host, forMs, keepsMetadata = false }, { fleet }) =>
+    during(fleet, forMs, "the failed disk is back", (by) =>
+      fleet.oracle.replicas.get(guestName(fleet, guest))?.mirror.failDisk(host, by, keepsMetadata),
+    ),
+  "accept-data": ({ guest, host }, { fleet }) =>
+    fleet.machineAt(host).agent?.records?.replicas.accept(guestName(fleet, guest)),
+} satisfies Partial<Injectors>;
+
 const injectors: Injectors = {
+  ...replicaFaults,
   ...dataFaults,
   ...maintenance,
   ...networkFaults,

@@ -69,6 +69,9 @@ const texts: { readonly [K in FaultKind]: (fault: FaultShapes[K], names: Names) 
   "firmware-write": (f, n) => `${n.guest(f.guest)} writes its firmware state`,
   "stale-copy": (f, n) => `${n.host(f.host)} has a copy of the disk of ${n.guest(f.guest)}, for ${seconds(f.forMs)}`,
   lacks: (f, n) => `${n.host(f.host)} lacks the bridge of ${n.guest(f.guest)}, for ${seconds(f.forMs)}`,
+  "link-cut": (f, n) => `the link between the replicas of ${n.guest(f.guest)} is down, for ${seconds(f.forMs)}`,
+  "replica-fails": (f, n) => `the disk of ${n.guest(f.guest)} on ${n.host(f.host)} fails, for ${seconds(f.forMs)}`,
+  "accept-data": (f, n) => `an operator accepts the data of ${n.guest(f.guest)} on ${n.host(f.host)}`,
   "confirm-dead": (f, n) => `an operator confirms that ${n.host(f.host)} is dead`,
   "reset-quorum": (f, n) =>
     `an operator founds a new voter set on ${n.host(f.host)}: voters ${n.hosts(f.voters)}; dead: ${n.hosts(f.dead) || "none"}`,

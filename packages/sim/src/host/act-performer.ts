@@ -78,6 +78,7 @@ export class ActPerformer {
       return;
     }
     const started = (answer: ActOutcome | "held"): void => {
+      records.replicas.onStartEnded(act.guest, answer === "done");
       if (answer === "done") this.#agent.whenAwake(() => records.onStarted(act.guest, () => answered(answer)));
       else answered(answer);
     };

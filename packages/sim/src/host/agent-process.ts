@@ -18,6 +18,7 @@ import { type Notice, type StoredRecord, storedKey } from "../data/state-record.
 import { startProbing } from "../storage/store-probing.ts";
 import type { Scheduled } from "../time/event-queue.ts";
 import { ActPerformer } from "./act-performer.ts";
+import { createOldHost } from "./builds.ts";
 import type { HostPorts, ProcessHost } from "./host-ports.ts";
 import { KeeperThread } from "./keeper-thread.ts";
 
@@ -78,7 +79,8 @@ export class AgentProcess {
     this.machine = machine;
     this.#ports = ports;
     const seed = ports.random.bits();
-    this.#core = ports.builds.host({
+    const isOld = [...ports.mirrors.values()].some(({ spec }) => spec.oldReleaseOn === machine.node);
+    this.#core = (isOld ? createOldHost : ports.builds.host)({
       host: machine.identity,
       fleet: ports.fleet,
       seed,

@@ -1,5 +1,6 @@
 import { createDeadMan, createHost, type DeadMan, type Host, type HostInit } from "@berth/claims";
 import { type KeeperPorts, LeaseKeeper } from "@berth/claims/lease-keeper";
+import { createHostWith, productionRules, type Rules } from "@berth/claims/testing";
 
 /** What the simulator needs of a dead-man: a mutant may be something else altogether. */
 export type DeadManCore = Pick<DeadMan, "step" | "takeReady" | "frozen">;
@@ -9,6 +10,8 @@ export interface Builds {
   readonly host: (init: HostInit) => Host;
   readonly deadMan: () => DeadManCore;
   readonly keeper: (ports: KeeperPorts) => LeaseKeeper;
+  /** @default the product's */
+  readonly replicas?: Rules["replicas"];
 }
 
 /** What a careless driver does wrong; all off in the product's loop, each one a mutant. */
@@ -31,6 +34,14 @@ export interface LoopFlaws {
   readonly dropsGrantReports?: boolean;
   /** Does not tell the lease keeper that the voter is sealed. */
   readonly keepsGrants?: boolean;
+  /** Reads the state of a replica before its turn in the queue of the records. */
+  readonly observesOutsideQueue?: boolean;
+  /** Takes the peer of a running guest's replica for in sync before its resync has ended. */
+  readonly clearsEarly?: boolean;
+  /** Starts on a secondary that looks in sync, without the proof of a promotion. */
+  readonly trustsSecondary?: boolean;
+  /** Passes a handler's question on although the guest is not this host's. */
+  readonly marksUnclaimed?: boolean;
 }
 
 /** The protocol as the product runs it. */
@@ -39,3 +50,8 @@ export const productionBuilds: Builds = {
   deadMan: createDeadMan,
   keeper: (ports) => new LeaseKeeper(ports),
 };
+
+/** Releases up to 0.2.0 know no state version. */
+export function createOldHost(init: HostInit): Host {
+  return createHostWith(init, { ...productionRules, inheritedVersion: () => undefined });
+}

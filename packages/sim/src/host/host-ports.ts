@@ -15,6 +15,7 @@ import type {
 } from "@berth/claims";
 import type { GuestData } from "../data/guest-data.ts";
 import type { Notice, StateRecord } from "../data/state-record.ts";
+import type { Mirror } from "../replicas/mirror.ts";
 import type { HostStorage } from "../storage/host-storage.ts";
 import type { EventQueue } from "../time/event-queue.ts";
 import type { Prng } from "../time/prng.ts";
@@ -81,6 +82,8 @@ export interface HostPorts {
   notify(from: number, to: string, notice: Notice): void;
   /** The guests whose data is modelled. */
   readonly data: ReadonlyMap<string, GuestData>;
+  /** By guest, for those with a replicated disk. */
+  readonly mirrors: ReadonlyMap<string, Mirror>;
   /** An owner has made a record, which is not on its disk yet. */
   recorded(record: StateRecord): void;
   /** One line for the journal. Costs nothing when there is none. */

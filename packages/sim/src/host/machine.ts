@@ -48,6 +48,7 @@ export class Machine implements ProcessHost {
   readonly memoryKib: number;
   /** Guests that libvirt itself starts at boot. */
   readonly autostart = new Set<string>();
+  readonly onPowerOff: (() => void)[] = [];
   policy: readonly PromisedGuest[] = [];
   policyHeardMs = Number.POSITIVE_INFINITY;
   configFile: Configuration;
@@ -260,6 +261,7 @@ export class Machine implements ProcessHost {
     this.deadMan = undefined;
     this.hypervisor.powerOff();
     this.disk.powerLoss();
+    for (const listener of this.onPowerOff) listener();
     this.feed = undefined;
     this.extendedLease = undefined;
     this.stoppedMs = 0;

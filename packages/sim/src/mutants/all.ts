@@ -15,6 +15,7 @@ import { outageMutants } from "./outages.ts";
 import { peopleMutants } from "./people.ts";
 import { profileMutants } from "./profile.ts";
 import { quorumMutants } from "./quorum.ts";
+import { replicaMutants } from "./replicas.ts";
 import { storageMutants } from "./storage.ts";
 import { storyMutants } from "./story.ts";
 import { voterSetMutants } from "./voter-set.ts";
@@ -28,6 +29,7 @@ export const mutants: readonly Mutant[] = [
   ...storageMutants,
   ...lostStoreMutants,
   ...dataMutants,
+  ...replicaMutants,
   ...peopleMutants,
   ...changeOfMindMutants,
   ...storyMutants,

@@ -50,5 +50,6 @@ export function buildsWith(changed: Partial<Rules>): Builds {
     host: (init) => createHostWith(init, rules),
     deadMan: () => createDeadManWith(rules),
     keeper: (ports) => new LeaseKeeper(ports, rules),
+    replicas: rules.replicas,
   };
 }

@@ -50,7 +50,7 @@ function lookAt(fleet: Fleet, guest: GuestSpec, index: number, good: readonly Ma
   const wish = fleet.wishes[index];
   if (guest.mode !== "quorum" || wish?.wanted !== "running" || !wish.promised) return undefined;
   const eligible = good.filter(({ node }) => wish.eligible.includes(node) && !fleet.draining.has(node));
-  const able = eligible.filter((machine) => fleet.oracle.data.get(guest.name)?.canStartOn(machine, good) !== false);
+  const able = eligible.filter((machine) => fleet.oracle.canStartOn(guest.name, machine, good));
   if (able.length === 0) return undefined;
   const twin = twinOf(fleet.spec.guests, index);
   if (twin !== undefined && fleet.oracle.executions.copiesOf(twin.name).length === 1) return undefined;

@@ -11,6 +11,7 @@ import { LeaseOracle } from "./leases.ts";
 import type { ObservedFleet } from "./observed-fleet.ts";
 import { ObstacleOracle } from "./obstacles.ts";
 import { OutageOracle } from "./outages.ts";
+import type { ReplicaOracle } from "./replicas.ts";
 import { incarnationOf, voterOf } from "./stored-identity.ts";
 import type { Violation, ViolationCode } from "./violation.ts";
 import { WriteOracle } from "./writes.ts";
@@ -59,6 +60,8 @@ export class Oracle {
   readonly outages: OutageOracle;
   /** By guest, for those whose data is modelled. */
   readonly data = new Map<string, DataOracle>();
+  /** By guest, for those with a replicated disk. */
+  readonly replicas = new Map<string, ReplicaOracle>();
   readonly dataFigures: DataFigures = { windowsMs: [], staleInWindow: 0 };
   obstacles: ObstacleOracle | undefined;
   /** Changes of a guest's chosen owner from one host to another, with the time. */
@@ -109,6 +112,14 @@ export class Oracle {
     if (this.data.size === 0) return;
     const graceMs = this.#times.fenceMs + slowSendMs;
     this.obstacles = new ObstacleOracle({ ...parts, guests: [...this.#facts.keys()], graceMs });
+  }
+
+  /** Whether the machine has the guest's data, and one of `peers` its record. */
+  canStartOn(guest: string, machine: Machine, peers: readonly Machine[]): boolean {
+    return (
+      this.data.get(guest)?.canStartOn(machine, peers) !== false &&
+      this.replicas.get(guest)?.canStartOn(machine) !== false
+    );
   }
 
   report(code: ViolationCode, text: string): void {
@@ -163,6 +174,7 @@ export class Oracle {
     this.#checkCopy(copy);
     // A host that wakes without the claim is stopped at once, and its writes are the write oracle's matter.
     if (planted || this.#owns(machine, process.guest)) this.data.get(process.guest)?.began(machine, process, planted);
+    this.replicas.get(process.guest)?.began(machine);
     this.onExecution?.(process.guest, machine.node, true);
   }
 

@@ -12,6 +12,8 @@ export type ViolationCode =
   | "STALE_MEMORY"
   /** A guest executed on other data than it last wrote, outside the stated window. */
   | "STALE_DATA"
+  /** A guest used a replica that lacks an acknowledged write, or the last replica with one was overwritten. */
+  | "LOST_WRITE"
   /** A host claimed a guest, or fenced another host, although it had found that it cannot start the guest. */
   | "CLAIMED_UNREADY"
   /** Two guests of different names wrote on one disk at the same time. */

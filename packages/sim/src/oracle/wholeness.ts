@@ -21,7 +21,7 @@ export function whatIsMissing(fleet: Fleet): string[] {
   if (fleet.operator.unheard >= unheardMost)
     missing.push("the change of voters that the operator asks for does not happen");
   for (const [index, guest] of fleet.spec.guests.entries()) {
-    const problem = lookAt(fleet, guest, index);
+    const problem = lookAt(fleet, guest, index) ?? replicaProblem(fleet, guest, index);
     if (problem !== undefined) missing.push(problem);
   }
   return missing;
@@ -54,7 +54,7 @@ function lookAt(fleet: Fleet, guest: GuestSpec, index: number): string | undefin
   );
   const data = fleet.oracle.data.get(guest.name);
   const peers = fleet.members().filter(({ answering }) => answering);
-  const able = eligible.filter((machine) => data?.canStartOn(machine, peers) !== false);
+  const able = eligible.filter((machine) => fleet.oracle.canStartOn(guest.name, machine, peers));
   if (
     data?.isInWindow === true &&
     executing.length === 1 &&
@@ -75,12 +75,22 @@ function lookAt(fleet: Fleet, guest: GuestSpec, index: number): string | undefin
   return holders.length === 1 || stuck ? undefined : `${guest.name} executes on ${executing[0]} and exists on ${names}`;
 }
 
+function replicaProblem(fleet: Fleet, { name, replicas }: GuestSpec, index: number): string | undefined {
+  const [copy] = fleet.oracle.executions.copiesOf(name);
+  if (replicas === undefined || copy === undefined || copy.process.unkillable || fleet.wishes[index]?.promised !== true)
+    return undefined;
+  const isAttended = replicas.nodes.every((node) => fleet.machineAt(node).answering);
+  return fleet.oracle.replicas.get(name)?.whatIsMissing(fleet.machineAt(copy.node), isAttended, fleet.queue.nowMs);
+}
+
 /** A guest that stays off for want of its data says why: its owner or a host that may run it names its obstacle, or the start that failed. */
 function unexplained(fleet: Fleet, guest: string, eligible: readonly Machine[]): string | undefined {
   const owner = fleet.oracle.claims.owner(guest)?.value.owner;
   const asked = fleet.machines.filter((machine) => eligible.includes(machine) || machine.identity === owner);
   const reasons = asked.map(({ agent }) => agent?.core.guest(guest)?.reason ?? "");
-  const isExplained = reasons.some((reason) => /missing|data is on|only on|last start here failed/.test(reason));
+  const isExplained = reasons.some((reason) =>
+    /missing|data is on|out of date|only on|last start here failed/.test(reason),
+  );
   return eligible.length === 0 || isExplained ? undefined : `${guest} stays off and says: ${reasons.join(" / ")}`;
 }
 

@@ -11,6 +11,7 @@ import { withPeople } from "../faults/people.ts";
 import { drawFaults } from "../faults/plan.ts";
 import { withProfileChanges } from "../faults/profile-changes.ts";
 import { withRareFault } from "../faults/rare.ts";
+import { withReplicas } from "../faults/replicas.ts";
 import { withStalls } from "../faults/stalls.ts";
 import { withStorage } from "../faults/storage.ts";
 import { Prng } from "../time/prng.ts";
@@ -55,6 +56,8 @@ export interface DrawOptions {
   readonly maintenance?: boolean;
   /** Also the guests' data: snapshots, disk moves, stale copies and hosts that lack something. */
   readonly data?: boolean;
+  /** Also disks with a replica on each of two hosts, and faults of their link. `mixed` does not draw it. */
+  readonly replicas?: boolean;
   /** Also guests that leave policy and return, with their registers deleted meanwhile. */
   readonly former?: boolean;
   /** Also agents that probe the storage, and hosts that lose it for long enough to give their guests up. */
@@ -105,7 +108,8 @@ export function drawFleet(seed: number, given: DrawOptions = {}): FleetSpec {
     options.maintenance === true ? withProfileChanges(withMaintenance(plain, window), window.fromMs) : plain;
   const recorded = options.data === true ? withData(maintained, window) : maintained;
   const probed = options.stores === true ? withLostStores(recorded, window) : recorded;
-  const fleet = options.former === true ? withFormerGuests(probed, window) : probed;
+  const replicated = options.replicas === true ? withReplicas(probed, window) : probed;
+  const fleet = options.former === true ? withFormerGuests(replicated, window) : replicated;
   return options.lasting === true ? withLostHost(fleet, settleMs(leaseMs), 15 * fenceMs) : fleet;
 }
 

@@ -1,6 +1,7 @@
 import type { HostInit, PromisedGuest } from "@berth/claims";
 import type { DataSpec } from "../data/guest-data.ts";
 import type { Fault } from "../faults/faults.ts";
+import type { MirrorSpec } from "../replicas/mirror.ts";
 import type { DiskSpec } from "../storage/guest-disk.ts";
 
 /**
@@ -61,6 +62,8 @@ export interface GuestSpec {
   readonly disk?: DiskSpec;
   /** Its images and firmware state are modelled, and agents keep a state record of it. @default no record */
   readonly data?: DataSpec;
+  /** It has a further disk, with a replica on each of two hosts. Needs `data`. */
+  readonly replicas?: MirrorSpec;
   /** A new owner keeps the old one from the disk before it starts the guest. @default false */
   readonly fencesDisk?: boolean;
   /** Its promise stands under a class guard: other hosts know of it and never want it. @default false */

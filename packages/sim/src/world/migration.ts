@@ -121,6 +121,8 @@ export class Migration {
       return "it is expected no more";
     switch (phase) {
       case "prepare":
+        if (this.#fleet.oracle.replicas.get(source.guest)?.mirror.promoteSecond(to.node) === false)
+          return "its replicas are not in sync";
         this.#copy = to.hypervisor.receive(source);
         if (this.#copy === undefined) return "no process can be made for it";
         source.isMoving = true;

@@ -9,7 +9,7 @@ import {
   profiles,
 } from "@berth/claims";
 import { GuestData } from "../data/guest-data.ts";
-import { isNotice, type Notice } from "../data/state-record.ts";
+import { isNotice, type Notice, replicasText } from "../data/state-record.ts";
 import type { Fault } from "../faults/faults.ts";
 import { injectFault } from "../faults/injector.ts";
 import { type Builds, type LoopFlaws, productionBuilds } from "../host/builds.ts";
@@ -19,6 +19,8 @@ import type { HostPorts } from "../host/host-ports.ts";
 import { Machine } from "../host/machine.ts";
 import { guestFacts, oracleTimes } from "../oracle/facts.ts";
 import { type GuestFacts, Oracle } from "../oracle/oracle.ts";
+import { createMirrors } from "../replicas/fleet-mirrors.ts";
+import type { Mirror } from "../replicas/mirror.ts";
 import { GuestDisk, plainDisk } from "../storage/guest-disk.ts";
 import { EventQueue } from "../time/event-queue.ts";
 import type { Journal } from "../time/journal.ts";
@@ -69,6 +71,7 @@ export class World implements Fleet {
   readonly #ownGuestsOnly: boolean;
   readonly #guardedIsUnknown: boolean;
   readonly #data = new Map<string, GuestData>();
+  readonly #mirrors = new Map<string, Mirror>();
   #disks = new Map<string, GuestDisk>();
   #byName = new Map<string, Machine>();
   #planting = false;
@@ -102,6 +105,7 @@ export class World implements Fleet {
     for (const machine of this.machines) this.#byName.set(machine.name, machine);
     this.oracle = new Oracle(this, oracleTimes(spec, this.profile), this.#facts());
     this.oracle.watchData(this.#data.values());
+    for (const mirror of createMirrors(this, this.oracle)) this.#mirrors.set(mirror.guest, mirror);
     this.oracle.claims.addConfig(config);
     this.operator = new Operator(this);
     foundVoters(config, (host) => this.#byName.get(host)?.disk);
@@ -267,9 +271,14 @@ export class World implements Fleet {
       sendDatagram: (from, to, message) => this.#sendDatagram(this.machineAt(from), to, message),
       notify: (from, to, notice) => this.#send(this.machineAt(from), to, notice),
       data: this.#data,
+      mirrors: this.#mirrors,
       recorded: (record) => {
-        this.say(record.host, `records ${record.guest} on ${record.image.path} as ${record.epoch}.${record.serial}`);
+        this.say(
+          record.host,
+          `records ${record.guest} on ${record.image.path} as ${record.epoch}.${record.serial}${replicasText(record)}`,
+        );
         this.oracle.data.get(record.guest)?.recorded(record);
+        this.oracle.replicas.get(record.guest)?.recorded(record);
       },
       say: (where, text) => this.say(where, text),
       verbose: this.verbose,

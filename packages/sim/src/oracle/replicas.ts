@@ -1,0 +1,67 @@
+/**
+ * No acknowledged write is lost: the mirror reports a read or a resync that lacks one. This is the other half: a guest whose current
+ * replica is alive writes again, and becomes redundant again when both are.
+ */
+import { hasSoleReplica, isRecordCurrent, type StateVersion, stateVersionOf } from "@berth/claims";
+import type { StateRecord } from "../data/state-record.ts";
+import type { Machine } from "../host/machine.ts";
+import { isGood, type Mirror } from "../replicas/mirror.ts";
+import type { ClaimOracle } from "./claims.ts";
+
+/** The longest that the model takes to notice a dead link, and a margin. */
+const stallMs = 20_000;
+
+export class ReplicaOracle {
+  readonly mirror: Mirror;
+  readonly #claims: ClaimOracle;
+  readonly #records: StateRecord[] = [];
+
+  constructor(mirror: Mirror, claims: ClaimOracle) {
+    this.mirror = mirror;
+    this.#claims = claims;
+  }
+
+  recorded(record: StateRecord): void {
+    this.#records.push(record);
+  }
+
+  began({ node }: Machine): void {
+    const replica = this.mirror.on(node);
+    if (replica !== undefined) this.mirror.use(replica);
+  }
+
+  /** Without its peer, a replica has to be current in every record that a start may use, and no reset may lie between. */
+  canStartOn({ node, identity }: Machine): boolean {
+    const replica = this.mirror.on(node);
+    if (replica === undefined || !isGood(replica) || replica.generation < this.mirror.acknowledged) return false;
+    if (this.mirror.isInSync) return true;
+    const { number = 0, reset } = this.#claims.latestConfig() ?? {};
+    const isCurrent = ({ replicas: [pair] = [] }: StateRecord) =>
+      pair !== undefined &&
+      pair.isUnverified !== true &&
+      pair.config >= number - (reset === undefined ? 1 : 0) &&
+      (pair.only ?? identity) === identity &&
+      pair.stale !== identity;
+    const usable = this.#usableRecords();
+    return usable.length > 0 && usable.every(isCurrent);
+  }
+
+  /** Of a guest that executes on this machine in a calm fleet. */
+  whatIsMissing({ node, name }: Machine, isPeerAttended: boolean, nowMs: number): string | undefined {
+    const { mirror } = this;
+    const replica = mirror.on(node);
+    if (replica === undefined || !isGood(replica)) return undefined;
+    if (nowMs - mirror.acknowledgedMs > stallMs) return `${mirror.guest} executes on ${name}, and its writes hang`;
+    if (!mirror.canLink || !isPeerAttended || mirror.replicas.some(({ failures }) => failures > 0)) return undefined;
+    if (!mirror.isInSync) return `the replicas of ${mirror.guest} do not resync`;
+    const isMarked = this.#usableRecords().some(
+      ({ replicas }) => hasSoleReplica(replicas) || replicas?.[0]?.stale !== undefined,
+    );
+    return isMarked ? `the replicas of ${mirror.guest} are in sync, and its record says otherwise` : undefined;
+  }
+
+  #usableRecords(): StateRecord[] {
+    const required: StateVersion | undefined = stateVersionOf(this.#claims.owner(this.mirror.guest)?.value.runId);
+    return required === undefined ? [] : this.#records.filter((record) => isRecordCurrent(record, required));
+  }
+}

@@ -1,0 +1,38 @@
+import type { Oracle } from "../oracle/oracle.ts";
+import { ReplicaOracle } from "../oracle/replicas.ts";
+import { Prng } from "../time/prng.ts";
+import type { Fleet } from "../world/fleet.ts";
+import { Mirror } from "./mirror.ts";
+
+/** Puts the replicated disks of a fleet on its machines, and under its oracle. */
+export function createMirrors(fleet: Fleet, oracle: Oracle): Mirror[] {
+  return fleet.spec.guests.flatMap(({ name, replicas, runsAlreadyOn }) => {
+    if (replicas === undefined) return [];
+    const mirror = new Mirror(name, replicas, {
+      queue: fleet.queue,
+      random: Prng.stream(fleet.spec.seed, `mirror ${name}`),
+      isAwake: (node) => fleet.machineAt(node).powered && !fleet.machineAt(node).frozen,
+      reaches: (from, to) => fleet.network.reaches(from, to),
+      executes: (node) =>
+        oracle.executions
+          .copiesOf(name)
+          .some(
+            (copy) =>
+              copy.node === node &&
+              (copy.excuse !== "wake-up" || oracle.claims.owner(name)?.value.owner === fleet.machineAt(node).identity),
+          ),
+      ask: (node) => {
+        const { agent, answering } = fleet.machineAt(node);
+        return (answering && agent?.records?.replicas.fencePeer(name)) || "pending";
+      },
+      say: (node, text) => fleet.say(fleet.machineAt(node).name, `replica of ${name} ${text}`),
+      lost: (text) => oracle.report("LOST_WRITE", text),
+    });
+    for (const replica of mirror.replicas) {
+      replica.isPrimary = runsAlreadyOn.includes(replica.node);
+      fleet.machineAt(replica.node).onPowerOff.push(() => mirror.powerOff(replica.node));
+    }
+    oracle.replicas.set(name, new ReplicaOracle(mirror, oracle.claims));
+    return [mirror];
+  });
+}
