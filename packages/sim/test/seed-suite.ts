@@ -9,20 +9,22 @@ const circumstances = {
   maintenance: "with live moves and holds under way",
   data: "with snapshots, disk moves, stale copies and unlike hosts",
   former: "with the registers of former guests deleted",
+  replicas: "with replicated disks",
 };
 
 /** One test per hundred seeds; a failure prints the seed, the shortest trace and the command that replays it. */
 export function testSeeds(first: number, count: number, draw: DrawOptions = {}): void {
-  const chosen = (["lasting", "people", "maintenance", "data", "former"] as const).filter(
+  const chosen = (["lasting", "people", "maintenance", "data", "former", "replicas"] as const).filter(
     (name) => draw[name] === true,
   );
   const option = chosen.map((name) => ` --${name}`).join("");
   const lost = chosen.map((name) => `, ${circumstances[name]}`).join("");
   for (let block = first; block < first + count; block += blockSize) {
-    test(`the promise holds in the fleets of seeds ${block} to ${block + blockSize - 1}${lost}`, {
+    const end = Math.min(block + blockSize, first + count);
+    test(`the promise holds in the fleets of seeds ${block} to ${end - 1}${lost}`, {
       timeout: 240_000,
     }, () => {
-      for (let seed = block; seed < block + blockSize; seed++) {
+      for (let seed = block; seed < end; seed++) {
         const failure = runSeed(seed, draw);
         if (failure === undefined) continue;
         expect.fail(describeFailure(shorten(failure), `npm run sim -- --seed ${seed}${option}`));

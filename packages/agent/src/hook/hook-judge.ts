@@ -15,7 +15,7 @@ import { hookVerdict } from "./hook-verdict.ts";
 interface HookKnowledge extends Pick<HostContext, "home" | "policy" | "ownership"> {
   readonly startCheck: StartCheck;
   readonly diskAccess: Pick<DiskAccess, "use">;
-  readonly replicas: Pick<ReplicaKeeper, "admit">;
+  readonly replicas: Pick<ReplicaKeeper, "guard">;
   readonly ownStarts: Pick<OwnStarts, "has">;
   readonly moves: Pick<Moves, "arrivals" | "doubtsDisks">;
   /** By the policy of the agent's previous run. */
@@ -40,12 +40,7 @@ export async function judgeHook(
   const isByHand = verdict.kind === "allowed" && ownership.owns(guest) && !knowledge.ownStarts.has(guest);
   if (isByHand && (operation === "prepare" || operation === "restore"))
     return diskAccess.use(guest, "start", (acquire) =>
-      judgeData(
-        knowledge,
-        guest,
-        xml,
-        inTime((starting) => knowledge.replicas.admit(guest, starting, acquire)),
-      ),
+      judgeData(knowledge, guest, xml, inTime(knowledge.replicas.guard(guest, acquire))),
     );
   if (operation !== "migrate" || verdict.kind === "allowed" || owner === home.self) return verdict;
   try {

@@ -18,7 +18,7 @@ interface Dependencies extends Pick<HostContext, "config" | "policy"> {
   readonly startCheck: StartCheck;
   readonly recorder: Pick<StateRecorder, "recordStart">;
   readonly diskAccess: Pick<DiskAccess, "use">;
-  readonly replicas: Pick<ReplicaKeeper, "admit">;
+  readonly replicas: Pick<ReplicaKeeper, "guard">;
   readonly passes: Pick<FleetPass, "prepare">;
 }
 
@@ -35,7 +35,7 @@ export class StartPreparer {
   /** @throws AgentError REFUSED if the guest would not start from the state it last wrote; DiskAccessError; what the hypervisor throws */
   prepare(guest: GuestId, required: StateVersion | undefined, start: () => Promise<void>): Promise<void> {
     return this.#deps.diskAccess.use(guest, "start", async (acquire) => {
-      await this.#prepare(guest, required, (xml) => this.#deps.replicas.admit(guest, xml, acquire));
+      await this.#prepare(guest, required, this.#deps.replicas.guard(guest, acquire));
       await start();
     });
   }

@@ -14,6 +14,7 @@ import { type ReplicaSources, replicasOf } from "../records/replicas-of.ts";
 import type { StartCheck } from "../records/start-check.ts";
 import type { StateRecordStore } from "../records/state-record-store.ts";
 import type { StateRecorder } from "../records/state-recorder.ts";
+import type { AcquireDisks } from "./disk-access.ts";
 import type { ReplicaPair, ReplicaPairs, ReplicaReader } from "./replica-reader.ts";
 
 interface Dependencies extends ReplicaSources, Pick<HostContext, "eventLog" | "domains"> {
@@ -102,12 +103,21 @@ export class ReplicaKeeper implements Service {
     return this.#startObstacle(guest, [...resources, ...(pairs?.keys() ?? [])], pairs);
   }
 
-  /** Surrounds the acquisition of a start's disks. @throws AgentError REFUSED unless this host's replicas are current */
-  async admit(guest: GuestId, xml: string, acquire: (xml: string) => Promise<void>): Promise<void> {
+  /** The `acquire` of one start, which also throws AgentError REFUSED unless this host's replicas are current. */
+  guard(guest: GuestId, acquire: AcquireDisks): AcquireDisks {
+    let admitted: string | undefined;
+    return async (xml) => {
+      const disks = this.#deps.replicaReader.disksOfDefinition(xml);
+      const key = JSON.stringify(disks.map(({ location }) => location));
+      await (key === admitted ? acquire(xml) : this.#admit(guest, disks, () => acquire(xml)));
+      admitted = key;
+    };
+  }
+
+  async #admit(guest: GuestId, disks: readonly ClassifiedDisk[], acquire: () => Promise<void>): Promise<void> {
     const { replicaReader, startCheck, policy } = this.#deps;
-    const disks = replicaReader.disksOfDefinition(xml);
     const recorded = this.#replicas(guest).recorded.map(({ resource }) => resource);
-    if (disks.length + recorded.length === 0) return acquire(xml);
+    if (disks.length + recorded.length === 0) return acquire();
     const pairs = await replicaReader.read(disks);
     // A resource that is down has no device.
     const resources = [...new Set([...pairs.keys(), ...recorded])];
@@ -116,9 +126,8 @@ export class ReplicaKeeper implements Service {
     const isWaived = startCheck.waiver(guest) !== undefined;
     this.#promoting.set(guest, { resources, isWaived });
     try {
-      await acquire(xml);
-      if (policy.modeOf(guest) === "quorum")
-        await this.#confirmStart(guest, replicaReader.disksOfDefinition(xml), isWaived);
+      await acquire();
+      if (policy.modeOf(guest) === "quorum") await this.#confirmStart(guest, disks, isWaived);
     } finally {
       this.#promoting.delete(guest);
     }
@@ -126,14 +135,15 @@ export class ReplicaKeeper implements Service {
 
   /** DRBD has lost the peer of a resource, and holds back its writes or its promotion. Answers within a few seconds. */
   async fencePeer(resource: string): Promise<PeerFenceAnswer> {
-    const untilMs = performance.now() + answerMs;
+    const beganMs = performance.now();
     for (;;) {
       const answer = await this.#tryFence(resource);
       if (answer.kind === "refused")
         this.#report(resource, `${resource} may not continue without its peer: ${answer.why}`);
       if (answer.kind === "recorded") this.#problems.delete(resource);
-      if (answer.kind !== "pending" || performance.now() >= untilMs) return answer;
-      await delay(pollMs);
+      const waitedMs = performance.now() - beganMs;
+      if (answer.kind !== "pending" || waitedMs >= answerMs) return answer;
+      await delay(pollMs + waitedMs / 10);
     }
   }
 

@@ -1,0 +1,168 @@
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import type { HostEvent, RecordedReplicas, StateVersion } from "@berth/claims";
+import { AgentError } from "@berth/runtime/agent-error";
+import type { ClassifiedDisk, ReplicationState, StorageHost } from "@berth/storage";
+import { expect, onTestFinished, test, vi } from "vitest";
+import { StateRecordStore } from "../../src/records/state-record-store.ts";
+import { StateRecorder } from "../../src/records/state-recorder.ts";
+import { ReplicaKeeper } from "../../src/storage/replica-keeper.ts";
+import { ReplicaReader } from "../../src/storage/replica-reader.ts";
+import { ReplicaRejoin } from "../../src/storage/replica-rejoin.ts";
+
+const uuid = "be570000-0000-4000-8000-000000000001";
+const disk = "<disk type='block' device='disk'><source dev='/dev/drbd0'/><target dev='vda'/></disk>";
+const xml = `<domain><name>db</name><uuid>${uuid}</uuid><devices>${disk}</devices></domain>`;
+const fromH1 = { epoch: 1, serial: 4, host: "h1" };
+
+/** h2 has claimed `db` after h1. The test plays the kernel and the voters; `test/storage` has the real ones. */
+async function h2(pair: Partial<RecordedReplicas> | undefined) {
+  const stateDir = mkdtempSync(join(tmpdir(), "berth-replicas-"));
+  onTestFinished(() => rmSync(stateDir, { recursive: true }));
+  const records = new StateRecordStore({ stateDir });
+  const replicas = [{ resource: "r", config: 1, ...pair }];
+  if (pair)
+    await records.offer({ ...fromH1, guest: "db", uuid, xml, disks: [], firmware: [], replicas, applied: false });
+  const state = {
+    ...{ role: "secondary" as ReplicationState["role"], isInSync: false, owner: "h2", mode: "quorum", waiver: "" },
+    record: pair && { version: fromH1 as StateVersion, isPending: false },
+  };
+  const rejoined: boolean[] = [];
+  const backend = {
+    replication: async () => ({
+      resource: "r",
+      role: state.role,
+      isUpToDate: true,
+      peer: { isInSync: state.isInSync },
+    }),
+    rejoin: async (_location: unknown, _host: unknown, isStale: boolean) => void rejoined.push(isStale),
+  };
+  const view = () => {
+    const owned = state.owner === "h2";
+    return { owned, phase: "starting", claim: { owner: state.owner, epoch: owned ? 2 : 1 }, record: state.record };
+  };
+  const deps = {
+    ...{ config: { stateDir }, home: { self: "h2" }, records, eventLog: { write() {} } },
+    policy: { promises: new Map([["db", {}]]), modeOf: () => state.mode, inForce: { generation: 1 } },
+    domains: { byName: new Map<string, object>(), observation: {}, isReachable: true },
+    ownership: {
+      guest: view,
+      owns: () => view().owned,
+      standing: () => ({ config: { number: 1 }, leaseRemainingMs: 1 }),
+    },
+    hypervisors: {
+      hasMemory: () => false,
+      of: async () => ({ domainXml: async () => ({ texts: new Map([["db", xml]]) }) }),
+    },
+    recordExchange: { publish() {} },
+    events: { emit: () => keeper.onRecordChanged("db") },
+    protocol: {
+      handle(event: HostEvent) {
+        if (event.kind === "recorded") state.record = { version: event.version, isPending: true };
+      },
+    },
+    startCheck: {
+      waiver: () => state.waiver || undefined,
+      enforce(_guest: string, { obstacle }: { obstacle?: string }) {
+        if (obstacle !== undefined && state.waiver === "") throw new AgentError("REFUSED", obstacle);
+      },
+    },
+    diskAccess: { holds: () => false, whileIdle: (_guest: string, work: () => Promise<void>) => work() },
+    replicaReader: new ReplicaReader({} as StorageHost, () => ({ backend, location: {} }) as unknown as ClassifiedDisk),
+  };
+  const keeper: ReplicaKeeper = new ReplicaKeeper({ ...deps, recorder: new StateRecorder(deps as never) } as never);
+  return {
+    ...{ keeper, state, rejoined, domains: deps.domains.byName },
+    rejoin: new ReplicaRejoin({ ...deps, replicas: keeper } as never),
+    stored: () => new StateRecordStore({ stateDir }).get("db"),
+    async confirm() {
+      await vi.waitFor(() => expect(state.record?.isPending).toBe(true));
+      Object.assign(state.record ?? {}, { isPending: false });
+    },
+    /** As DRBD promotes: without its peer, only if the handler agrees. */
+    start: () =>
+      keeper.guard("db", async () => {
+        let answer = state.isInSync ? undefined : await keeper.fencePeer("r");
+        while (answer?.kind === "pending") answer = await keeper.fencePeer("r");
+        if (answer?.kind === "refused") throw new Error(answer.why);
+        state.role = "primary";
+      })(xml),
+  };
+}
+
+test("a promotion without the peer waits in the handler until the mark is on disk and at a majority", async () => {
+  const host = await h2({});
+  const started = host.start();
+  await vi.waitFor(() => expect(host.state.record?.isPending).toBe(true));
+  expect(host.state.role).toBe("secondary");
+  // The definition is still h1's, and still has to be restored.
+  expect(host.stored()).toMatchObject({ epoch: 2, host: "h2", xml, applied: false, replicas: [{ only: "h2" }] });
+  await host.confirm();
+  await started;
+  expect(host.state.role).toBe("primary");
+});
+
+test("the end of the resync clears the mark", async () => {
+  const host = await h2({});
+  await Promise.all([host.start(), host.confirm()]);
+  host.state.isInSync = true;
+  host.keeper.tick();
+  await vi.waitFor(() => expect(host.stored()?.replicas).toEqual([{ resource: "r", config: 1 }]));
+});
+
+test("readiness and the start refuse a stale replica, unless its data is accepted", async () => {
+  const host = await h2({ only: "h1" });
+  const why = "its replica on h2 is out of date; the data is on h1";
+  expect((await host.keeper.obstacles(["db"])).get("db")).toBe(why);
+  await expect(host.start()).rejects.toThrow(why);
+  host.state.waiver = "root accepted other data";
+  await Promise.all([host.start(), host.confirm()]);
+  expect(host.stored()?.replicas).toMatchObject([{ only: "h2" }]);
+});
+
+test("a stale secondary that only seems in sync is not promoted", async () => {
+  const host = await h2({ only: "h1" });
+  host.state.isInSync = true;
+  const answers: string[] = [];
+  const start = host.keeper.guard("db", async () => {
+    host.state.isInSync = false;
+    answers.push((await host.keeper.fencePeer("r")).kind);
+  });
+  await expect(start(xml)).rejects.toThrow("out of date");
+  expect(answers).toEqual(["refused"]);
+});
+
+test("the first start needs the peer, and makes the first record before the guest exists", async () => {
+  const host = await h2(undefined);
+  await expect(host.start()).rejects.toThrow("may be out of date");
+  host.state.isInSync = true;
+  await host.start();
+  expect(host.stored()).toMatchObject({ uuid, replicas: [{ resource: "r", config: 1 }] });
+});
+
+test("the handler is refused for another host's guest, for an unused resource and in gossip mode", async () => {
+  const host = await h2({});
+  expect(await host.keeper.fencePeer("other")).toEqual({ kind: "refused", why: "no guest of the fleet uses it" });
+  host.state.mode = "gossip";
+  expect(await host.keeper.fencePeer("r")).toMatchObject({
+    kind: "refused",
+    why: expect.stringContaining("quorum mode"),
+  });
+  await expect(host.start()).rejects.toThrow("only in quorum mode");
+  host.state.owner = "h1";
+  expect(await host.keeper.fencePeer("r")).toEqual({ kind: "refused", why: "h2 does not own db" });
+  expect(host.stored()).toMatchObject(fromH1);
+});
+
+test.each([
+  ["a stale replica may be discarded", { only: "h1" }, "shutoff", true],
+  ["a current replica may not", {}, "shutoff", false],
+  ["nor may one below a guest's process", { only: "h1" }, "paused", false],
+])("when it rejoins, %s", async (_title, pair, state, isStale) => {
+  const host = await h2(pair);
+  host.state.owner = "h1";
+  host.domains.set("db", { name: "db", state });
+  host.rejoin.tick();
+  await vi.waitFor(() => expect(host.rejoined).toEqual([isStale]));
+});
