@@ -1,4 +1,4 @@
-/** The decisions of `replicas.ts` that safety depends on: protocol, step 19. */
+/** The decisions of `replicas.ts` that safety depends on: protocol, step 20. */
 export const replicaRules = {
   /** A guest starts only on a replica that the record counts as current. */
   mayStart: (isCurrent: boolean): boolean => isCurrent,

@@ -1,5 +1,5 @@
 /**
- * Which replica of a mirrored disk is current (protocol, step 19). The answer is part of the guest's state record, so a majority has it
+ * Which replica of a mirrored disk is current (protocol, step 20). The answer is part of the guest's state record, so a majority has it
  * once it has the record's version. The agent and the simulator gather the facts, and both decide here.
  */
 import type { GuestView } from "./host.ts";

@@ -1,5 +1,5 @@
 /**
- * Keeps the record of which replica is current, and admits starts and unreplicated writes by it (protocol, step 19). Every change goes
+ * Keeps the record of which replica is current, and admits starts and unreplicated writes by it (protocol, step 20). Every change goes
  * through the recorder's queue. Nothing in that queue waits for `acquire` or for the voters, because DRBD calls its handler inside a promotion.
  */
 
