@@ -69,6 +69,20 @@ export interface FailedPromise {
   readonly reason: string;
 }
 
+/** A host's own replica of one of a guest's mirrored resources. For status output only. */
+export interface ReplicaReport {
+  readonly guest: GuestId;
+  readonly resource: string;
+  /** `unknown`: the state cannot be read, and `summary` says why. */
+  readonly role: "primary" | "secondary" | "unknown";
+  /** Connected, and both replicas are up to date. */
+  readonly isInSync: boolean;
+  readonly summary: string;
+  readonly resyncPercent?: number;
+  /** Why Berth leaves the resource to its operator. */
+  readonly unmanaged?: string;
+}
+
 /** The holds in force on a host, and whether its lease has been extended to match them. */
 export interface HoldReport {
   readonly orders: readonly Pick<HoldOrder, "subject" | "serial">[];
@@ -125,6 +139,7 @@ export type AgentNotice =
       readonly stores: readonly StoreReport[];
       readonly guests: readonly { readonly guest: GuestId; readonly why: string }[];
     }
+  | { readonly kind: "replication"; readonly replicas: readonly ReplicaReport[] }
   | ({ readonly kind: "holds" } & HoldReport)
   /** The receiver's store was rolled back: it had reached this position, and has just reported an earlier one. */
   | { readonly kind: "set-back"; readonly disk: StorePosition }

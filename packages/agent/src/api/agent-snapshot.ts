@@ -5,6 +5,7 @@ import type {
   HoldReport,
   HostFactsNotice,
   HostHealth,
+  ReplicaReport,
   ReportedEvent,
   WatchdogReport,
 } from "@berth/p2p/agent-notice";
@@ -66,6 +67,8 @@ export interface AgentSnapshot {
   readonly readiness?: ReadonlyMap<HostId, { readonly obstacles: readonly StartObstacle[] }>;
   /** What each host's probes say of its stores, and its guests that have lost theirs. */
   readonly stores?: ReadonlyMap<HostId, Omit<NoticeOf<"stores">, "kind">>;
+  /** Each host's replicas of mirrored disks, this one's included. Hosts without any are missing. */
+  readonly replication?: ReadonlyMap<HostId, { readonly replicas: readonly ReplicaReport[] }>;
   /** What happened on other hosts lately, oldest first; the last words of those that are silent too. */
   readonly journals?: ReadonlyMap<HostId, readonly ReportedEvent[]>;
   /** What hosts last said of holds, this one included. */

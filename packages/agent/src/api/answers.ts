@@ -60,6 +60,19 @@ export interface Failover {
   readonly obstacles: readonly { readonly host: string; readonly why: string; readonly unknown: boolean }[];
 }
 
+/** A mirrored resource of a guest, by the reports of the reachable hosts. */
+export interface ReplicationItem {
+  readonly guest: string;
+  readonly resource: string;
+  /** `degraded`: the replicas are not connected, or one is not up to date and no resync runs. */
+  readonly state: "in-sync" | "resyncing" | "degraded" | "unknown";
+  readonly resync_percent?: number;
+  /** `summary` is in the storage's own terms. */
+  readonly replicas: readonly { readonly host: string; readonly role: string; readonly summary: string }[];
+  /** Why Berth leaves the resource to its operator. */
+  readonly unmanaged?: string;
+}
+
 /** One host of the fleet. */
 export interface HostItem {
   readonly name: string;
@@ -289,6 +302,8 @@ export interface StatusItem {
   readonly not_kept: readonly { readonly name: string; readonly outcome: string; readonly reason: string }[];
   /** The same for the other reachable hosts. Absent from an agent of an older release. */
   readonly not_kept_elsewhere?: readonly (StatusItem["not_kept"][number] & { readonly host: string })[];
+  /** Absent where no guest has a mirrored disk. */
+  readonly replication?: readonly ReplicationItem[];
   /** Disks that policy no longer describes. Absent from an agent of an older release. */
   readonly drifted?: readonly Readonly<Record<"name" | "host" | "what" | "remedy", string>>[];
   readonly guests: {

@@ -52,6 +52,7 @@ import { DiskAccess } from "../storage/disk-access.ts";
 import { ReplicaKeeper } from "../storage/replica-keeper.ts";
 import { ReplicaReader } from "../storage/replica-reader.ts";
 import { ReplicaRejoin } from "../storage/replica-rejoin.ts";
+import { ReplicationMonitor } from "../storage/replication-monitor.ts";
 import { ScsiFence } from "../storage/scsi-fence.ts";
 import { storageHostOf } from "../storage/storage-host.ts";
 import { StoreProber } from "../storage/store-prober.ts";
@@ -91,6 +92,7 @@ export function createServices(resources: Resources, source: SnapshotSource) {
     services.scsiFence,
     services.leaseChannel,
     services.replicas,
+    services.replication,
     new ReplicaRejoin(services),
     new FormerGuests(services),
     lag,
@@ -167,6 +169,7 @@ function withStatus(base: ReturnType<typeof withGuests>) {
     leaseChannel: new LeaseChannelMonitor(base),
     diskSpace: new DiskSpaceMonitor(base.home.stateDir, base.eventLog),
     guestHealth: new GuestHealth(base, base.guests),
+    replication: new ReplicationMonitor(base),
     rollbacks: new RollbackDetector(base),
   };
   const deps = { ...base, ...monitors, health: new HealthMonitor({ ...base, ...monitors }) };

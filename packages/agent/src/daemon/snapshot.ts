@@ -45,6 +45,7 @@ export function takeSnapshot(services: Services, startedMs: number): AgentSnapsh
     failedPromises: peerStatus.failedPromises.values(),
     readiness: services.readiness.reports(),
     stores: services.stores.reports(),
+    replication: services.replication.reports(),
     journals: new Map(peerStatus.eventFeed.received),
     watchdogs: peerStatus.watchdog.values(),
     holdWords: peerStatus.holds.values(),

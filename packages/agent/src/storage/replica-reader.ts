@@ -5,6 +5,7 @@ import {
   classifyDisk,
   type DiskSource,
   diskHost,
+  type ReplicationState,
   type StorageHost,
   type VolumeResolver,
 } from "@berth/storage";
@@ -13,6 +14,7 @@ import { disksOf } from "../records/start-check.ts";
 /** All of a guest's disks on one resource. */
 export interface ReplicaPair extends ObservedReplicas {
   readonly disk: ClassifiedDisk;
+  readonly state: ReplicationState;
   /** An operator or a hook promotes it. Its state is recorded, but keeps no guest from starting. */
   readonly isUnmanaged: boolean;
 }
@@ -25,6 +27,9 @@ export class ReplicaReader {
   readonly #host: StorageHost;
   readonly #classify: (source: DiskSource) => ClassifiedDisk;
   readonly #sources = new WeakMap<StateRecord, readonly DiskSource[]>();
+
+  /** The last reading of each disk, by its identity. */
+  readonly #readings = new Map<string, { readonly state: ReplicationState | undefined; readonly atMs: number }>();
 
   constructor(host: StorageHost, classify: (source: DiskSource) => ClassifiedDisk) {
     this.#host = host;
@@ -56,21 +61,35 @@ export class ReplicaReader {
   }
 
   /** @throws what the storage's tool reports */
-  async read(disks: readonly ClassifiedDisk[]): Promise<ReplicaPairs> {
+  read(disks: readonly ClassifiedDisk[]): Promise<ReplicaPairs> {
+    return this.recent(disks, 0);
+  }
+
+  /** Like {@link read}, but an earlier reading may stand in. Not for decisions about data. */
+  async recent(disks: readonly ClassifiedDisk[], maxAgeMs: number): Promise<ReplicaPairs> {
     const pairs = new Map<string, ReplicaPair>();
     for (const disk of disks) {
-      const state = await disk.backend.replication?.(disk.location, this.#host);
+      const state = await this.#stateOf(disk, maxAgeMs);
       if (state === undefined) continue;
       const other = pairs.get(state.resource);
       pairs.set(state.resource, {
         disk,
         isUnmanaged: state.unmanaged !== undefined,
+        state,
         isPrimary: state.role === "primary",
         isUpToDate: state.isUpToDate && other?.isUpToDate !== false,
         isPeerInSync: state.peer.isInSync && other?.isPeerInSync !== false,
       });
     }
     return pairs;
+  }
+
+  async #stateOf({ backend, location, identity }: ClassifiedDisk, maxAgeMs: number) {
+    const [last, atMs] = [this.#readings.get(identity ?? ""), performance.now()];
+    if (last !== undefined && atMs - last.atMs < maxAgeMs) return last.state;
+    const state = await backend.replication?.(location, this.#host);
+    if (identity !== undefined) this.#readings.set(identity, { state, atMs });
+    return state;
   }
 
   #replicated(sources: readonly DiskSource[]): ClassifiedDisk[] {

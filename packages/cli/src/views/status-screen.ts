@@ -2,7 +2,7 @@
  * The one screen. Its first line says whether a person must do anything; what must be looked at comes right below, and the rest is
  * there to be trusted or doubted.
  */
-import type { FindingItem, StatusItem } from "@berth/agent/api/answers";
+import type { FindingItem, ReplicationItem, StatusItem } from "@berth/agent/api/answers";
 import { deadManText, leaseText } from "@berth/agent/api/findings/standing-words";
 import type { Painter } from "../output/colour.ts";
 import { printable } from "../output/printable.ts";
@@ -65,6 +65,7 @@ function facts(status: StatusItem): readonly (readonly [string, string])[] {
     ["Promises", promisesText(status)],
     ["Guests", guestsText(status)],
   ];
+  if (status.replication !== undefined) rows.push(["Replicas", replicationText(status.replication)]);
   if (status.acts.length > 0) rows.push(["In progress", actsText(status)]);
   return rows;
 }
@@ -101,6 +102,11 @@ function guestsText({ guests }: StatusItem): string {
       .map(([word, count]) => `${count} ${word}`)
       .join(", ");
   return `here ${list(guests.by_phase) || "none"}; in the fleet ${list(guests.by_state) || "none"}`;
+}
+
+function replicationText(items: readonly ReplicationItem[]): string {
+  const inSync = items.filter(({ state }) => state === "in-sync");
+  return `${inSync.length} of ${formatCount(items.length, "DRBD resource")} in sync`;
 }
 
 function actsText({ acts }: StatusItem): string {

@@ -55,6 +55,16 @@ const event: z.ZodType<ReportedEvent> = z.strictObject({
   host: hostId.exactOptional(),
 });
 
+const replica = z.strictObject({
+  guest: guestId,
+  resource: text,
+  role: z.enum(["primary", "secondary", "unknown"]),
+  isInSync: z.boolean(),
+  summary: text,
+  resyncPercent: z.number().min(0).max(100).exactOptional(),
+  unmanaged: text.exactOptional(),
+});
+
 /** Strict: a notice with an unknown kind or key is refused, so a new field needs a protocol feature. */
 export const noticeSchema: z.ZodType<AgentNotice> = z.discriminatedUnion("kind", [
   z.strictObject({ kind: z.literal("facts"), facts }),
@@ -83,6 +93,7 @@ export const noticeSchema: z.ZodType<AgentNotice> = z.discriminatedUnion("kind",
     stores: z.array(storeReport).max(count),
     guests: z.array(z.strictObject({ guest: guestId, why: text })).max(count),
   }),
+  z.strictObject({ kind: z.literal("replication"), replicas: z.array(replica).max(count) }),
   z.strictObject({ kind: z.literal("set-back"), disk }),
   z.strictObject({ kind: z.literal("powered-off"), host: hostId, inc: counter }),
   z.strictObject({

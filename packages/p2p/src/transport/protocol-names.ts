@@ -25,6 +25,7 @@ export const protocolFeatures: readonly string[] = [
   "readiness",
   "stores",
   "collection",
+  "replication",
   "lease-channel",
   "paths",
   "powered-off",

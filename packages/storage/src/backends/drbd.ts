@@ -4,6 +4,7 @@ import { type DrbdResource, drbdConfig } from "../drbd/config.ts";
 import { DrbdReplica } from "../drbd/replica.ts";
 import { unsafeSettings, unwiseSettings } from "../drbd/settings.ts";
 import { replicationState } from "../drbd/status.ts";
+import { readAttribute } from "../kernel-files.ts";
 import { deviceIdentity } from "./identities.ts";
 
 export const drbd: StorageBackend = {
@@ -43,8 +44,10 @@ export const drbd: StorageBackend = {
 
   async acquire(location, acquisition) {
     const replica = await drivenReplica(location, acquisition);
-    if (typeof replica === "string") acquisition.warn(replica);
-    else await (acquisition.purpose === "start" ? replica.promoteForStart(acquisition) : replica.promoteForMigration());
+    if (typeof replica !== "string")
+      await (acquisition.purpose === "start" ? replica.promoteForStart(acquisition) : replica.promoteForMigration());
+    // A secondary is read-only. A libvirt hook may still promote it.
+    else if (readAttribute(`/sys/block/drbd${minorOf(location)}/ro`) === "1") acquisition.warn(replica);
   },
 
   async release(location, host) {

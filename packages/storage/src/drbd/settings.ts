@@ -22,8 +22,8 @@ export function unsafeSettings({ peers, options }: DrbdResource, running: Runnin
   const policies = running.get("fencing") ?? [options.get("fencing")];
   if (policies.some((policy) => policy !== "resource-and-stonith"))
     reasons.push("`fencing resource-and-stonith` is not in force");
-  if (!/berth.*\bfence-peer\b/.test(options.get("fence-peer") ?? ""))
-    reasons.push("its `fence-peer` handler is not `berth fence-peer`");
+  if (!/\/drbd-fence-peer$/.test(options.get("fence-peer") ?? ""))
+    reasons.push("its `fence-peer` handler is not Berth's `drbd-fence-peer`");
   return reasons;
 }
 

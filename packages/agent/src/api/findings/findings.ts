@@ -16,6 +16,7 @@ import * as memory from "./memory-findings.ts";
 import * as network from "./network-findings.ts";
 import * as policy from "./policy-findings.ts";
 import * as stores from "./store-findings.ts";
+import * as replication from "./replication-findings.ts";
 
 /** All there are, the most pressing first. */
 export const findingRules = {
@@ -126,6 +127,21 @@ export const findingRules = {
     whatToDo:
       "Restore the path, or provide the mount, pool or secret. Until then that host starts no guest on this storage.",
     find: stores.unreachedStores,
+  },
+  ONE_REPLICA: {
+    level: "today",
+    alert: { of: "fleet", after: "5m" },
+    title: "Guests with only one current replica",
+    whatToDo:
+      "Bring the other host, its disk or the replication link back. The resync starts by itself; until it ends, the guest cannot fail over.",
+    find: replication.oneReplica,
+  },
+  REPLICA_UNMANAGED: {
+    level: "today",
+    alert: { of: "fleet", after: "1h" },
+    title: "DRBD resources that Berth does not drive",
+    whatToDo: "Correct what each line names on both hosts, and run `drbdadm adjust RESOURCE`.",
+    find: replication.unmanaged,
   },
   NO_FAILOVER: {
     level: "today",

@@ -1,12 +1,13 @@
 /** Beside the map: what happened, who hears whom, and which changes wait. */
 import type { PeerItem } from "../answers.ts";
 import { listed } from "../findings/finding.ts";
+import { replicasText, stateText } from "../views/replication.ts";
 import { counted, html, type Markup, span } from "./markup.ts";
 import { type Outage, outages } from "./outages.ts";
 import type { PageFacts } from "./page-facts.ts";
 
 const hourMs = 3_600_000;
-const most = { stories: 3, beats: 12, changes: 20, grid: 12 };
+const most = { stories: 3, beats: 12, changes: 20, grid: 12, resources: 20 };
 
 const clock = (ms: number): string => new Date(ms).toISOString().slice(11, 19);
 
@@ -79,6 +80,22 @@ function hearing({ hears, told_age_seconds: toldAge = null }: PeerItem, column: 
   const { state, heard_age_seconds: silentFor } = column;
   const isOlder = state === "unheard" && toldAge !== null && toldAge + 1 >= (silentFor ?? 0);
   return isOlder ? "lately" : "yes";
+}
+
+/** Those that are not in sync come first. */
+export function replication({ status: { replication: items = [] } }: PageFacts): Markup {
+  if (items.length === 0) return html`<section id="replication" data-part hidden></section>`;
+  const rest = items.length - most.resources;
+  const rows = items
+    .toSorted((a, b) => Number(a.state === "in-sync") - Number(b.state === "in-sync"))
+    .slice(0, most.resources)
+    .map((item) => {
+      const bar =
+        item.resync_percent !== undefined && html` <meter min="0" max="100" value="${item.resync_percent}"></meter>`;
+      const details = item.state !== "in-sync" && html`<br><small>${replicasText(item)}</small>`;
+      return html`<tr><th scope="row">${item.guest}<td>${item.resource}<td>${stateText(item)}${bar}${details}`;
+    });
+  return html`<section id="replication" data-part><h2>Replication</h2><table class="plain"><thead><tr><th scope="col">Guest<th scope="col">Resource<th scope="col">State<tbody>${rows}</table>${rest > 0 && html`<p>and ${rest} more</p>`}</section>`;
 }
 
 /** What running guests take at their next start only. */

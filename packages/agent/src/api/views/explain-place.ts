@@ -8,10 +8,13 @@ import { listed } from "../findings/finding.ts";
 import { blockedText, failoverOf, isBlocked } from "./failover.ts";
 import { itemsOf } from "./fleet-guests.ts";
 import type { Question } from "./question.ts";
+import { replicationItems, replicationText } from "./replication.ts";
 
 /** A step says "no" where it is why the guest does not run at all. */
 export function explainPlace(question: Question): ExplainStep[] {
-  return [holdStep, wishStep, orderStep, conditionStep, failoverStep].flatMap((step) => step(question) ?? []);
+  return [holdStep, wishStep, orderStep, conditionStep, replicationStep, failoverStep].flatMap(
+    (step) => step(question) ?? [],
+  );
 }
 
 function holdStep({ snapshot, guest, known, heard }: Question): ExplainStep | undefined {
@@ -60,6 +63,13 @@ function orderStep({ snapshot, known }: Question): ExplainStep | undefined {
 function conditionStep({ snapshot, known, heard }: Question): ExplainStep | undefined {
   const copy = known && itemsOf(known, snapshot, heard).find(({ condition }) => condition !== undefined);
   return copy && { check: "condition", verdict: "no", text: `on ${copy.host}: ${copy.condition_reason}` };
+}
+
+/** Never "no": the start check says whether a replica keeps the guest off. */
+function replicationStep({ snapshot, guest }: Question): ExplainStep | undefined {
+  const items = replicationItems(snapshot).filter((item) => item.guest === guest);
+  if (items.length === 0) return undefined;
+  return { check: "replication", verdict: "yes", text: items.map(replicationText).join("; ") };
 }
 
 /** Only on the host where the guest runs, so that it never reads as the reason why it does not. */

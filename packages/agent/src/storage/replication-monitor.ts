@@ -1,0 +1,87 @@
+import type { GuestId, HostId } from "@berth/claims";
+import type { ReplicaReport } from "@berth/p2p/agent-notice";
+import { reasonOf } from "@berth/runtime/agent-error";
+import type { HostContext } from "../host/host-context.ts";
+import { ReplicatedValue } from "../host/replicated-value.ts";
+import type { NoticeHandlers, NoticeOf, Service } from "../host/service.ts";
+import type { StateRecordStore } from "../records/state-record-store.ts";
+import type { ReplicaKeeper } from "./replica-keeper.ts";
+import type { ReplicaReader } from "./replica-reader.ts";
+
+interface Dependencies extends Pick<HostContext, "clock" | "network"> {
+  readonly policy: Pick<HostContext["policy"], "promises">;
+  readonly records: Pick<StateRecordStore, "get">;
+  readonly replicas: Pick<ReplicaKeeper, "guests">;
+  readonly replicaReader: Pick<ReplicaReader, "disksOfRecord" | "recent">;
+}
+
+/** A little more than the period at which the replicas are read anyway, so that status costs no tool of its own. */
+const maxAgeMs = 3_000;
+/** These keep a notice within its limits. */
+const limits = { reports: 400, chars: 500 };
+
+/** Publishes the state of this host's replicas. A host that never had any sends nothing. */
+export class ReplicationMonitor implements Service {
+  readonly handlers: NoticeHandlers;
+  readonly #deps: Dependencies;
+  readonly #replicated: ReplicatedValue<"replication">;
+  #notice: NoticeOf<"replication"> | undefined;
+  #isReading = false;
+
+  constructor(dependencies: Dependencies) {
+    this.#deps = dependencies;
+    this.#replicated = new ReplicatedValue(dependencies, "replication", () => this.#notice);
+    this.handlers = this.#replicated.handlers;
+  }
+
+  /** By host, this one included. */
+  reports(): ReadonlyMap<HostId, { readonly replicas: readonly ReplicaReport[] }> {
+    return this.#replicated.values();
+  }
+
+  tick(): void {
+    if (this.#isReading || (this.#deps.replicas.guests.size === 0 && !this.#notice?.replicas.length)) return;
+    this.#isReading = true;
+    void this.#refresh().finally(() => {
+      this.#isReading = false;
+    });
+  }
+
+  onPeerUp(host: HostId): void {
+    this.#replicated.onPeerUp(host);
+  }
+
+  onMembersChanged(members: ReadonlySet<HostId>): void {
+    this.#replicated.onMembersChanged(members);
+  }
+
+  async #refresh(): Promise<void> {
+    const { replicas, policy } = this.#deps;
+    const reports: ReplicaReport[] = [];
+    for (const guest of [...replicas.guests])
+      if (policy.promises.has(guest)) reports.push(...(await this.#read(guest)));
+    if (reports.length === 0 && this.#notice === undefined) return;
+    const ordered = reports.toSorted((a, b) => Number(a.isInSync) - Number(b.isInSync));
+    this.#notice = { kind: "replication", replicas: ordered.slice(0, limits.reports) };
+    this.#replicated.publish();
+  }
+
+  async #read(guest: GuestId): Promise<readonly ReplicaReport[]> {
+    const { records, replicaReader } = this.#deps;
+    const record = records.get(guest);
+    if (record === undefined) return [];
+    try {
+      const pairs = await replicaReader.recent(replicaReader.disksOfRecord(record), maxAgeMs);
+      return [...pairs].map(([resource, { isUpToDate, isPeerInSync, state }]) => ({
+        ...{ guest, resource, role: state.role, isInSync: isUpToDate && isPeerInSync },
+        summary: state.summary.slice(0, limits.chars),
+        ...(state.resyncProgress !== undefined && { resyncPercent: Math.floor(100 * state.resyncProgress) }),
+        ...(state.unmanaged !== undefined && { unmanaged: state.unmanaged.slice(0, limits.chars) }),
+      }));
+    } catch (error) {
+      const summary = reasonOf(error).slice(0, limits.chars);
+      const resources = record.replicas?.map(({ resource }) => resource) ?? ["DRBD"];
+      return resources.map((resource) => ({ guest, resource, role: "unknown", isInSync: false, summary }));
+    }
+  }
+}
