@@ -400,6 +400,16 @@ describe("an owned guest whose suspend does not return", () => {
     expect(ends(w)).toEqual(["11000 kill a"]);
   });
 
+  test("that waits for a replica is kept while it is owned, and then killed: only that ends its wait", () => {
+    const w = hung();
+    w.frozen = { kind: "frozen", storage: "waits", holdsLocks: false, isOnReplica: true };
+    w.pass(5_000, 19_950);
+    expect(ends(w)).toEqual([]);
+    w.file = feed(60_000, []);
+    w.pass(20_000, 21_000);
+    expect(ends(w)).toEqual([expect.stringContaining("kill a")]);
+  });
+
   test("is killed after 5 s if it holds locks on storage that responds", () => {
     const w = hung();
     w.frozen = responds(true);

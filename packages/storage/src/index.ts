@@ -45,7 +45,7 @@ export {
 export { listedGroups } from "./lvm/volume-listing.ts";
 export { MountProbes } from "./mount-probes.ts";
 export { type Mount, parseMounts } from "./mounts.ts";
-export { openFiles, type WritableFile, writableFiles } from "./open-files.ts";
+export { isOnReplica, openFiles, type WritableFile, writableFiles } from "./open-files.ts";
 export { runTool, ToolError } from "./run-tool.ts";
 export { ScsiReservations } from "./scsi/reservations.ts";
 export { isOnScsiUnits, type ScsiUnit, scsiUnitsOf } from "./scsi/scsi-units.ts";

@@ -30,6 +30,17 @@ export function writesOutliveProcess(pid: number, files: readonly OpenFile[]): b
   });
 }
 
+/** Whether it uses a replicated device, and no storage on which a kill could let a write land late. */
+export function isOnReplica(pid: number): boolean {
+  const mounts = attempt(() => readMounts(pid)) ?? [];
+  const backends = openFiles(pid)
+    .filter(({ target }) => target.startsWith("/") && !target.startsWith("/memfd:"))
+    .map((file) => backendOf(attempt(() => locate(pid, file, mounts)) ?? {}));
+  return (
+    backends.some(({ replication }) => replication) && !backends.some(({ writesOutliveQemu }) => writesOutliveQemu)
+  );
+}
+
 export interface WritableFile {
   /** In procfs. */
   readonly path: string;

@@ -34,6 +34,8 @@ export type FrozenState =
       readonly kind: "frozen";
       /** `waits`: it has requests in the kernel, or one of its mounts does not respond. `unknown`: ask again. */
       readonly storage: "responds" | "waits" | "unknown";
+      /** It can wait only for a replica on this host, which holds its writes back until the guest is killed. @default false */
+      readonly isOnReplica?: true;
       /** Another host could not open its disks. */
       readonly holdsLocks: boolean;
     };

@@ -51,7 +51,7 @@ export function frozenStep(frozen: Frozen, state: FrozenState, rules: Rules, at:
     if (frozen.isConfirmed) return { kind: "forget" };
     return at.nowMs < frozen.confirmByMs ? { kind: "stay" } : { kind: "kill", why: "it could not be frozen" };
   }
-  if (!rules.mayKillFrozen(state.storage)) return { kind: "stay" };
+  if (!rules.mayKillFrozen(state.storage) && (owned || !state.isOnReplica)) return { kind: "stay" };
   if (!owned) return { kind: "kill", why: "frozen, and it is not to continue on this host" };
   if (at.leased) return { kind: "stay" };
   if (at.mustGoDown) return { kind: "kill", why: "policy says down" };

@@ -1,6 +1,6 @@
 /** Freezes QEMU with SIGSTOP, which unlike the cgroup freezer needs no cgroup of the guest's own and shows which threads still wait in the kernel. */
 import type { FrozenState, GuestId, ProcessIdentity } from "@berth/claims";
-import { type GuestStorage, MountProbes, type WritableFile, writableFiles } from "@berth/storage";
+import { type GuestStorage, isOnReplica, MountProbes, type WritableFile, writableFiles } from "@berth/storage";
 import { isAlive, threadStates } from "./guest-process.ts";
 
 export class QemuFreezer {
@@ -22,7 +22,7 @@ export class QemuFreezer {
     const files = writableFiles(target.pid);
     if (!isAlive(target) || !signal(sleepingThread(target.pid), "SIGSTOP")) return false;
     this.#files.set(guest, files);
-    if (this.#storage.isRemote(guest, target)) this.#allLocal.delete(guest);
+    if (this.#storage.isRemote(guest, target) || isOnReplica(target.pid)) this.#allLocal.delete(guest);
     else this.#allLocal.add(guest);
     this.#askMounts(files);
     return true;
@@ -41,6 +41,7 @@ export class QemuFreezer {
     return {
       kind: "frozen",
       storage: waits ? "waits" : isUnsettled ? "unknown" : "responds",
+      ...((waits || isUnsettled) && isOnReplica(target.pid) && { isOnReplica: true }),
       holdsLocks: files.some(
         ({ isLocked, remoteMount }) => isLocked && (remoteMount !== undefined || this.#allLocal.has(guest)),
       ),
