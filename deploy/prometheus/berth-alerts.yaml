@@ -115,6 +115,22 @@ groups:
           summary: "Storage that a host cannot reach (fleet {{ $labels.fleet }})"
           description: "Restore the path, or provide the mount, pool or secret. Until then that host starts no guest on this storage. `berth status` has the details."
           runbook: "docs/troubleshooting.md#store_unreachable"
+      - alert: BerthOneReplica
+        expr: 'max by (fleet) (berth_finding{code="ONE_REPLICA",level!="itself"}) > 0'
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "Guests with only one current replica (fleet {{ $labels.fleet }})"
+          description: "Bring the other host, its disk or the replication link back. The resync starts by itself; until it ends, the guest cannot fail over. `berth status` has the details."
+          runbook: "docs/troubleshooting.md#one_replica"
+      - alert: BerthReplicaUnmanaged
+        expr: 'max by (fleet) (berth_finding{code="REPLICA_UNMANAGED",level!="itself"}) > 0'
+        for: 1h
+        labels: { severity: warning }
+        annotations:
+          summary: "DRBD resources that Berth does not drive (fleet {{ $labels.fleet }})"
+          description: "Correct what each line names on both hosts, and run `drbdadm adjust RESOURCE`. `berth status` has the details."
+          runbook: "docs/troubleshooting.md#replica_unmanaged"
       - alert: BerthNoFailover
         expr: 'max by (fleet) (berth_finding{code="NO_FAILOVER",level!="itself"}) > 0'
         for: 15m

@@ -1,5 +1,5 @@
 import type { GuestPromise } from "@berth/model";
-import { adviseOn, classifyDisk, type DiskHost, type StorageHost } from "@berth/storage";
+import { adviseOn, type ClassifiedDisk, classifyDisk, type DiskHost, type StorageHost } from "@berth/storage";
 import { listed } from "../api/findings/finding.ts";
 import { promisedDefinition } from "../policy/promised-definition.ts";
 import { type CheckResult, warning } from "./host-check.ts";
@@ -15,18 +15,32 @@ export async function storageAdvice(
 ): Promise<readonly CheckResult[]> {
   const uses = guests
     .filter(({ hostHolds }) => hostHolds)
-    .flatMap((guest) => promisedDefinition(guest).disks.flatMap((disk) => (disk.exclusive ? { guest, disk } : [])));
+    .flatMap((guest) => promisedDefinition(guest).disks.flatMap((disk) => (disk.exclusive ? { guest, disk } : [])))
+    .map(({ guest, disk }) => ({ name: guest.name, disk: classifyDisk(disk, disks) }));
   const advice: { name: string; text: string }[][] = [];
   const waiting = uses.entries();
   const work = async () => {
-    for (const [index, { guest, disk }] of waiting)
-      advice[index] = (await adviseOn(classifyDisk(disk, disks), host)).map((text) => ({ name: guest.name, text }));
+    for (const [index, { name, disk }] of waiting)
+      advice[index] = (await adviseOn(disk, host)).map((text) => ({ name, text }));
   };
   await Promise.all(Array.from({ length: concurrency }, work));
-  return [...Map.groupBy(advice.flat(), ({ text }) => text)].flatMap(([text, group]) =>
+  return [...Map.groupBy([...advice.flat(), ...sharedReplicas(uses)], ({ text }) => text)].flatMap(([text, group]) =>
     warning(
       `${listed([...new Set(group.map(({ name }) => name))], 8)}: ${text}`,
       "correct this before the next failover",
     ),
   );
+}
+
+/** All volumes of a replicated store change their role together. */
+export function sharedReplicas(uses: readonly { readonly name: string; readonly disk: ClassifiedDisk }[]) {
+  const byStore = Map.groupBy(
+    uses,
+    ({ disk: { backend, location } }) => backend.replication && backend.store?.(location),
+  );
+  return [...byStore].flatMap(([store, group]) => {
+    if (store === undefined || new Set(group.map(({ name }) => name)).size < 2) return [];
+    const text = `they share ${store}, so they cannot run on different hosts or migrate: give each guest its own`;
+    return group.map(({ name }) => ({ name, text }));
+  });
 }

@@ -1,4 +1,4 @@
-import { AgentError } from "@berth/runtime/agent-error";
+import { AgentError, reasonOf } from "@berth/runtime/agent-error";
 import type { DiskLocation, StorageBackend, StorageHost } from "../backend.ts";
 import { type DrbdResource, drbdConfig } from "../drbd/config.ts";
 import { DrbdReplica } from "../drbd/replica.ts";
@@ -36,9 +36,9 @@ export const drbd: StorageBackend = {
       const isLost = volumes.some(
         ({ disk, peerDisk }) => /^(?:Diskless|Failed)$/.test(disk) && peerDisk !== "UpToDate",
       );
-      return isLost ? { is: "lacks", why: "DRBD has neither its own disk nor its peer's" } : { is: "responds" };
+      return isLost ? { is: "hangs", why: "DRBD has neither its own disk nor its peer's" } : { is: "responds" };
     } catch (error) {
-      return { is: "unknown", why: (error as Error).message };
+      return { is: "unknown", why: reasonOf(error) };
     }
   },
 

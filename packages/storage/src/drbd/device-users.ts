@@ -1,4 +1,5 @@
 import { readdirSync, readlinkSync } from "node:fs";
+import { basename } from "node:path";
 import { attempt, readAttribute } from "../kernel-files.ts";
 import { readMounts } from "../mounts.ts";
 
@@ -6,10 +7,9 @@ import { readMounts } from "../mounts.ts";
  * Whether anything could still act on a write to one of these devices that completes. A process that has been killed cannot,
  * even while it waits for that write in the kernel.
  */
-export function hasLiveUser(minors: Iterable<number>): boolean {
-  const names = [...minors].map((minor) => `drbd${minor}`);
-  const nodes = new Set(names.map((name) => `/dev/${name}`));
-  if (names.some((name) => entriesOf(`/sys/block/${name}/holders`).length > 0)) return true;
+export function hasLiveUser(devices: readonly string[]): boolean {
+  const nodes = new Set(devices);
+  if (devices.some((node) => entriesOf(`/sys/block/${basename(node)}/holders`).length > 0)) return true;
   if (readMounts().some(({ source }) => nodes.has(source))) return true;
   const hasOpen = (pid: string) =>
     entriesOf(`/proc/${pid}/fd`).some((fd) => nodes.has(attempt(() => readlinkSync(`/proc/${pid}/fd/${fd}`)) ?? ""));

@@ -36,7 +36,7 @@ export class DrbdReplica {
     return parseRunningOptions(await this.#tool("drbdsetup", ["show", "--show-defaults"]));
   }
 
-  promoteForStart({ formerOwners, requireClaim }: Acquisition): Promise<void> {
+  promoteForStart({ formerOwners, requireClaim }: Pick<Acquisition, "formerOwners" | "requireClaim">): Promise<void> {
     return this.#exclusively(async () => {
       let status = await this.status();
       if (!hasGoodData(status)) throw this.#error(`has no up-to-date data on this host (${summarize(status)})`);
@@ -111,7 +111,7 @@ export class DrbdReplica {
   }
 
   #hasLiveUser(): boolean {
-    return hasLiveUser(this.resource.volumes.keys());
+    return hasLiveUser([...this.resource.volumes.keys()].map((minor) => `/dev/drbd${minor}`));
   }
 
   /** DRBD's own refusal is not relied on: a migration may have left two primaries allowed. */

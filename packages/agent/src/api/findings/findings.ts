@@ -15,8 +15,8 @@ import { leaseChannelBlocked } from "./lease-findings.ts";
 import * as memory from "./memory-findings.ts";
 import * as network from "./network-findings.ts";
 import * as policy from "./policy-findings.ts";
-import * as stores from "./store-findings.ts";
 import * as replication from "./replication-findings.ts";
+import * as stores from "./store-findings.ts";
 
 /** All there are, the most pressing first. */
 export const findingRules = {
