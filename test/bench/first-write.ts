@@ -5,6 +5,7 @@
 import { renderTable } from "../../packages/cli/src/output/table.ts";
 import { unmet } from "../setup/prerequisites.ts";
 import { suites } from "../setup/suites.ts";
+import { drbd } from "../storage/scenarios/drbd-storage.ts";
 import { labDirectory, lvm, nfs3, nfs4, nfs4Fenced, nfsLeaseSeconds } from "../storage/scenarios/lab-storages.ts";
 import { ceph, nativeDirectory } from "../storage/scenarios/native-storages.ts";
 import { diagnose, settle, timeFailover } from "../storage/scenarios/scenarios.ts";
@@ -21,6 +22,7 @@ interface Contender {
 const contenders: readonly Contender[] = [
   { storage: ceph, baseline: nativeDirectory, limit: { ratio: 1.5 } },
   { storage: lvm, baseline: labDirectory, limit: { ratio: 1.5 } },
+  { storage: drbd, baseline: labDirectory, limit: { ratio: 1.5 } },
   { storage: nfs4Fenced, baseline: labDirectory, limit: { ratio: 2 } },
   { storage: nfs4, baseline: labDirectory, limit: { seconds: nfsLeaseSeconds + 5 } },
   { storage: nfs3, baseline: labDirectory },
