@@ -1,3 +1,4 @@
+import type { StatusItem } from "@berth/agent/api/answers";
 import { agentClient } from "@berth/agent/api/client";
 import { expect } from "vitest";
 import { drbd, machineOf } from "./scenarios/drbd-storage.ts";
@@ -13,7 +14,11 @@ describeFailover(drbd, {
   "drains live, and leaves one primary allowed": drain,
 });
 
-const statusOn = (bed: Testbed, host: Host) => agentClient({ socketPath: bed.socketOf(host) }).status();
+async function statusOn(bed: Testbed, host: Host): Promise<StatusItem> {
+  const [status] = (await agentClient({ socketPath: bed.socketOf(host) }).status()).items;
+  if (status === undefined) throw new Error(`${host} has no status`);
+  return status;
+}
 
 function replicationIs(bed: Testbed, host: Host, state: string) {
   return until(`${host} reports the replicas as ${state}`, async () => {

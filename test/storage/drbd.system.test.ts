@@ -21,6 +21,8 @@ const resourceFile = `resource r0 {
 interface Node {
   readonly machine: Machine;
   readonly replica: DrbdReplica;
+  /** Reads the state as for DRBD 9. */
+  readonly withoutProc: DrbdReplica;
 }
 
 let lab: Lab;
@@ -36,12 +38,18 @@ async function startNode(name: "h1" | "h2"): Promise<Node> {
   );
   const [resource] = parseDrbdConfig(await machine.run("drbdadm dump-xml all"), name);
   if (typeof resource !== "object") throw new Error("the configuration has no resource");
-  return { machine, replica: new DrbdReplica(resource, (command) => machine.run(command.map(quote).join(" "))) };
+  const run = (command: readonly string[]) => machine.run(command.map(quote).join(" "));
+  const read = async (path: string) => (path === "/proc/drbd" ? machine.run(`cat ${path}`) : undefined);
+  return {
+    machine,
+    replica: new DrbdReplica(resource, run, read),
+    withoutProc: new DrbdReplica(resource, run, () => undefined),
+  };
 }
 
 const start = ({ replica }: Node, formerOwners: readonly string[] = [], requireClaim = () => {}) =>
   replica.promoteForStart({ formerOwners, requireClaim });
-const stateOf = async ({ replica }: Node) => {
+const stateOf = async ({ replica }: Pick<Node, "replica">) => {
   const status = await replica.status();
   return `${status.role}/${status.peerRole}: ${summarize(status)}`;
 };
@@ -105,6 +113,9 @@ describe("a DRBD resource with two volumes", () => {
     await lab.cut("h1", "h2");
     await write(h1, "source");
     await expect.poll(() => stateOf(h2)).toContain("I/O suspended");
+    await expect
+      .poll(() => stateOf({ replica: h2.withoutProc }))
+      .toBe("Primary/Unknown: Connecting, UpToDate/DUnknown, I/O suspended");
     await h2.replica.demote();
     await expect(h2.replica.promoteForMigration()).rejects.toThrow("two connected, up-to-date replicas");
     await lab.heal();

@@ -9,7 +9,7 @@ import { describe, expect, it, onTestFinished } from "vitest";
 import { type DrbdResource, parseDrbdConfig } from "../src/drbd/config.ts";
 import { hasLiveUser } from "../src/drbd/device-users.ts";
 import { parseRunningOptions, unsafeSettings, unwiseSettings } from "../src/drbd/settings.ts";
-import { parseDrbdStatus, replicationState } from "../src/drbd/status.ts";
+import { parseDrbdStatus, parseProcDrbd, replicationState } from "../src/drbd/status.ts";
 
 function stateOf(...lines: readonly string[]) {
   const status = parseDrbdStatus([...lines, "-"].map((line) => `exists ${line}\n`).join(""));
@@ -53,6 +53,23 @@ describe("replication state", () => {
   it("names suspended I/O", () => {
     const state = stateOf(...primary("Connecting", "fencing"), ...volume(0, "UpToDate/DUnknown", "Off"));
     expect(state?.summary).toBe("Connecting, UpToDate/DUnknown, I/O suspended");
+  });
+
+  it("is read from /proc/drbd if that lists every volume", () => {
+    const text = `version: 8.4.11 (api:1/proto:86-101)
+ 0: cs:SyncSource ro:Primary/Secondary ds:UpToDate/Inconsistent C r-----
+    ns:4 nr:0 dw:12 dr:0 al:9 bm:0 lo:0 pe:0 ua:0 ap:0 ep:1 wo:f oos:250
+\t[==============>.....] sync'ed: 75.0% (250/1000)K
+ 1: cs:Unconfigured
+12: cs:StandAlone ro:Primary/Unknown ds:UpToDate/DUnknown   s---F-
+    ns:4 nr:0 dw:12 dr:0 al:9 bm:0 lo:0 pe:0 ua:0 ap:0 ep:1 wo:f oos:4`;
+    const read = (...minors: number[]) => {
+      const status = parseProcDrbd(text, new Map(minors.map((minor) => [minor, 1000])));
+      return status && replicationState("r0", "h2", status);
+    };
+    expect(read(0)).toMatchObject({ summary: "Connected, SyncSource, UpToDate/Inconsistent", resyncProgress: 0.75 });
+    expect(read(12)).toMatchObject({ summary: "StandAlone, UpToDate/DUnknown, I/O suspended" });
+    expect([read(0, 1), read(2)]).toEqual([undefined, undefined]);
   });
 
   it("is unknown for a resource that is down", () => {

@@ -43,7 +43,9 @@ export const drbd: StorageBackend = {
   },
 
   async acquire(location, acquisition) {
-    const replica = await drivenReplica(location, acquisition);
+    let replica = await drivenReplica(location, acquisition);
+    // The operator may have corrected it just now.
+    if (typeof replica === "string") replica = await drivenReplica(location, acquisition, true);
     if (typeof replica !== "string")
       await (acquisition.purpose === "start" ? replica.promoteForStart(acquisition) : replica.promoteForMigration());
     // A secondary is read-only. A libvirt hook may still promote it.
@@ -56,20 +58,20 @@ export const drbd: StorageBackend = {
   },
 
   async rejoin(location, host, isStale) {
-    const replica = await drivenReplica(location, host, verdictMaxAgeMs);
+    const replica = await drivenReplica(location, host);
     if (typeof replica !== "string") await replica.rejoin(isStale);
   },
 
   async replication(location, host) {
     const replica = replicaOf(location, host);
-    const [status, driven] = await Promise.all([replica.status(), drivenReplica(location, host, verdictMaxAgeMs)]);
+    const [status, driven] = await Promise.all([replica.status(), drivenReplica(location, host)]);
     const state = replicationState(replica.resource.name, replica.resource.peers.join(), status);
     return typeof driven === "string" ? { ...state, unmanaged: driven } : state;
   },
 
   async advise(location, host) {
     const resource = resourceOf(location);
-    const driven = await drivenReplica(location, host);
+    const driven = await drivenReplica(location, host, true);
     const refusal = typeof driven === "string" ? [driven] : [];
     if (typeof resource === "string") return refusal;
     const notes = unwiseSettings(resource, await new DrbdReplica(resource, host.run).runningOptions());
@@ -107,12 +109,16 @@ function replicaOf(location: DiskLocation, { run }: StorageHost): DrbdReplica {
   return new DrbdReplica(resource, run);
 }
 
-/** For callers that poll. */
-const verdictMaxAgeMs = 30_000;
+/** The settings in force are read again when a configuration file changes, and otherwise after these times. */
+const verdictMaxAgeMs = { safe: 300_000, unsafe: 30_000 };
 const verdicts = new WeakMap<DrbdResource, { readonly reasons: readonly string[]; readonly atMs: number }>();
 
 /** A string says why Berth leaves the resource to its operator. */
-async function drivenReplica(location: DiskLocation, host: StorageHost, maxAgeMs = 0): Promise<DrbdReplica | string> {
+async function drivenReplica(
+  location: DiskLocation,
+  host: StorageHost,
+  isFresh = false,
+): Promise<DrbdReplica | string> {
   const resource = resourceOf(location);
   if (typeof resource === "string") return `Berth does not promote /dev/drbd${minorOf(location)}: ${resource}`;
   const refusal = `Berth does not promote DRBD resource ${resource.name}, so the guest cannot fail over`;
@@ -120,6 +126,7 @@ async function drivenReplica(location: DiskLocation, host: StorageHost, maxAgeMs
     return `${refusal}: LVM or another layer lies on it. Give the guest a DRBD device of its own`;
   const replica = new DrbdReplica(resource, host.run);
   let verdict = verdicts.get(resource);
+  const maxAgeMs = isFresh ? 0 : verdictMaxAgeMs[verdict?.reasons.length === 0 ? "safe" : "unsafe"];
   if (verdict === undefined || performance.now() - verdict.atMs >= maxAgeMs) {
     verdict = { reasons: unsafeSettings(resource, await replica.runningOptions()), atMs: performance.now() };
     verdicts.set(resource, verdict);

@@ -23,8 +23,8 @@ export type DrbdConfig = readonly DrbdResource[] | string;
 export const drbdEnvironment = { INIT_VERSION: "berth" };
 
 /** Files that are included from other directories are not watched. */
-const maxAgeMs = 60_000;
-const retryMs = 5_000;
+const maxAgeMs = 600_000;
+const retryMs = 30_000;
 
 let cached: { readonly config: DrbdConfig; readonly stamp: string; readonly untilMs: number } | undefined;
 

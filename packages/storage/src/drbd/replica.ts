@@ -2,11 +2,12 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { AgentError } from "@berth/runtime/agent-error";
 import type { Acquisition } from "../backend.ts";
+import { readAttribute } from "../kernel-files.ts";
 import type { RunTool } from "../run-tool.ts";
 import { type DrbdResource, drbdEnvironment } from "./config.ts";
 import { hasLiveUser } from "./device-users.ts";
 import { parseRunningOptions, type RunningOptions } from "./settings.ts";
-import { type DrbdStatus, hasGoodData, isPeerInSync, parseDrbdStatus, summarize } from "./status.ts";
+import { type DrbdStatus, hasGoodData, isPeerInSync, parseDrbdStatus, parseProcDrbd, summarize } from "./status.ts";
 
 /** Includes the `fence-peer` handler, which waits for a majority. */
 const promotionTimeoutMs = 30_000;
@@ -14,20 +15,29 @@ const promotionTimeoutMs = 30_000;
 const settleMs = 3_000;
 const pollMs = 100;
 
+type ReadKernelFile = (path: string) => string | undefined | Promise<string | undefined>;
+
 const queues = new Map<string, Promise<unknown>>();
 
 export class DrbdReplica {
   readonly resource: DrbdResource;
   readonly #run: RunTool;
+  readonly #read: ReadKernelFile;
 
-  constructor(resource: DrbdResource, run: RunTool) {
+  constructor(resource: DrbdResource, run: RunTool, read: ReadKernelFile = readAttribute) {
+    this.#read = read;
     this.resource = resource;
     this.#run = run;
   }
 
   /** Does not wait for role changes: the handler that a promotion calls needs it. @throws if the resource is down */
   async status(): Promise<DrbdStatus> {
-    const status = parseDrbdStatus(await this.#tool("drbdsetup", ["events2", "--now", "--statistics"]));
+    const sizesKiB = new Map<number, number>();
+    for (const minor of this.resource.volumes.keys())
+      sizesKiB.set(minor, Number((await this.#read(`/sys/block/drbd${minor}/size`)) ?? 0) / 2);
+    const status =
+      parseProcDrbd((await this.#read("/proc/drbd")) ?? "", sizesKiB) ??
+      parseDrbdStatus(await this.#tool("drbdsetup", ["events2", "--now", "--statistics"]));
     if (status === undefined) throw this.#error(`is down: run drbdadm up ${this.resource.name}`);
     return status;
   }

@@ -1,4 +1,4 @@
-/** A resource's state in the kernel. `drbdsetup events2` prints it alike for DRBD 8.4 and 9. */
+/** A resource's state in the kernel. */
 import type { ReplicationState } from "../backend.ts";
 
 export interface DrbdVolumeStatus {
@@ -15,6 +15,48 @@ export interface DrbdStatus {
   readonly connection: string;
   readonly isSuspended: boolean;
   readonly volumes: readonly DrbdVolumeStatus[];
+}
+
+/** Of DRBD 8.4, which has one name for the states of the connection and of the replication. */
+const unconnected =
+  /^(?:StandAlone|Disconnecting|Unconnected|Timeout|BrokenPipe|NetworkFailure|ProtocolError|TearDown|WFConnection|WFReportParams)$/;
+
+/**
+ * Parses `/proc/drbd`, which can be polled without starting a process. Undefined unless it lists all of these devices, as in DRBD 9.
+ *
+ * @param sizesKiB by minor number
+ */
+export function parseProcDrbd(text: string, sizesKiB: ReadonlyMap<number, number>): DrbdStatus | undefined {
+  const entries = text.matchAll(/^ *(\d+): cs:(\w+) ro:(\w+)\/(\w+) ds:(\w+)\/(\w+) . (.).*\n.* oos:(\d+)/gm);
+  const devices = [...entries].flatMap(
+    ([, minor, state = "", role = "", peerRole = "", disk = "", peerDisk = "", io, oos]) => {
+      const sizeKiB = sizesKiB.get(Number(minor));
+      if (sizeKiB === undefined) return [];
+      const isConnected = !unconnected.test(state);
+      const replication = isConnected ? state.replace(/^Connected$/, "Established") : "Off";
+      const connection = isConnected ? "Connected" : state.replace(/^WF.*/, "Connecting");
+      const volume = { disk, peerDisk, replication, sizeKiB, outOfSyncKiB: Number(oos) };
+      return [{ role, peerRole, connection, isSuspended: io === "s", volume }];
+    },
+  );
+  if (devices.length === 0 || devices.length < sizesKiB.size) return undefined;
+  const worst = (values: readonly string[], usual: string) => values.find((value) => value !== usual) ?? usual;
+  return {
+    role: worst(
+      devices.map(({ role }) => role),
+      "Secondary",
+    ),
+    peerRole: worst(
+      devices.map(({ peerRole }) => peerRole),
+      "Secondary",
+    ),
+    connection: worst(
+      devices.map(({ connection }) => connection),
+      "Connected",
+    ),
+    isSuspended: devices.some(({ isSuspended }) => isSuspended),
+    volumes: devices.map(({ volume }) => volume),
+  };
 }
 
 /** Parses `drbdsetup events2 --now --statistics RESOURCE`. Undefined if the resource is down. */
