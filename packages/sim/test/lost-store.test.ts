@@ -66,6 +66,22 @@ test.each<[string, FleetSpec]>([
   expect(trouble).toMatch(new RegExp(reason));
 });
 
+test("it stays if the fleet's fence devices do not cover its disk", () => {
+  const world = new World(fencedDisk(probedStory(ownerCut)));
+  world.runUntil(20_000);
+  const agent = world.machineAt(0).agent as NonNullable<ReturnType<World["machineAt"]>["agent"]>;
+  const handle = agent.handle.bind(agent);
+  agent.handle = (event) =>
+    handle(
+      event.kind === "stores" && event.users !== undefined
+        ? { ...event, users: event.users.map((user) => ({ ...user, fenceLeft: "none" })) }
+        : event,
+    );
+  world.runUntil(75_000);
+  expect(world.oracle.executions.copiesOf("web1").map(({ node }) => node)).toEqual([0]);
+  expect(agent.core.view(agent.machine.now()).guests[0]?.trouble).toContain("no fence stops them");
+});
+
 test("an outage that ends later on the owner moves nothing", () => {
   const { hosts, trouble, world } = outcome(probedStory(storageCut([0], 50_000), storageCut(others, 40_000)), 100_000);
   expect({ hosts, trouble }).toEqual({ hosts: "h1", trouble: undefined });

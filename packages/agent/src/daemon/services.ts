@@ -195,6 +195,7 @@ function subscribe(services: ReturnType<typeof withStatus> & { readonly operatio
     if (event.change === "resumed" && policy.isManaged(event.domain)) reconciler.request();
   });
   events.on("frozen-guests-changed", (frozen) => guests.onFrozenGuests(frozen));
+  events.on("frozen-guests-changed", (frozen) => services.fencing.onFrozenGuests(frozen));
   events.on("domain-changed", (guest) => recorder.request(guest));
   events.on("domains-polled", () => recorder.onPolled());
   events.on("record-changed", (guest) => {

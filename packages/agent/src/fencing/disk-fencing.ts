@@ -1,4 +1,4 @@
-import type { GuestId, HostId } from "@berth/claims";
+import type { GuestId, HostId, StoreUser } from "@berth/claims";
 import { AgentError, reasonOf } from "@berth/runtime/agent-error";
 import { diskFenceOf } from "@berth/runtime/config/disk-fence";
 import type { FencingConfig } from "@berth/runtime/config/fencing";
@@ -55,6 +55,10 @@ export class DiskFencing implements Service {
     for (const { timer } of this.#powerOns.values()) clearTimeout(timer);
   }
 
+  onFrozenGuests(guests: readonly GuestId[]): void {
+    this.#unfencing.frozen = guests;
+  }
+
   onPeerUp(peer: HostId): void {
     for (const [host, inc] of this.#poweredOff) this.#deps.network.sendNotice(peer, { kind: "powered-off", host, inc });
   }
@@ -64,6 +68,18 @@ export class DiskFencing implements Service {
     if (!this.#config.devices.some(({ cuts }) => cuts === "san")) return;
     const { coverage, disks } = this.#storageOf(guest);
     await this.#unfencing.verify(coverage.gates(disks, this.#deps.home.self));
+  }
+
+  /** A host must not give up a guest in reliance on devices that would not stop its writes. */
+  gapOf(guest: GuestId): Pick<StoreUser, "fenceLeft"> {
+    const { agent, home } = this.#deps;
+    const fallback = diskFenceOf(agent.diskFence) ?? "none";
+    if (this.#config.devices.length === 0 || fallback === "command") return {};
+    const { coverage, disks } = this.#storageOf(guest);
+    // A share that was unmounted looks local.
+    const exposed = disks.filter(({ backend }) => backend.writesOutliveQemu || !backend.shared);
+    const known = disks.length > 0 ? exposed : [undefined];
+    return known.every((disk) => coverage.levels(disk, home.self).length > 0) ? {} : { fenceLeft: fallback };
   }
 
   describe(guest: GuestId): readonly string[] {

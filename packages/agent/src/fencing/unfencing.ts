@@ -1,3 +1,4 @@
+import type { GuestId } from "@berth/claims";
 import { AgentError, reasonOf } from "@berth/runtime/agent-error";
 import type { FenceDevice, FencingConfig } from "@berth/runtime/config/fencing";
 import { DiskAccessError, type FenceLevel, fenceStatus, runFenceAgent } from "@berth/storage";
@@ -15,6 +16,8 @@ const verifiedForMs = 5_000;
  * gets only after all its former guests have gone.
  */
 export class Unfencing {
+  /** One that this host has given up may still have writes in the kernel, which must meet the fence. */
+  frozen: readonly GuestId[] = [];
   readonly #deps: Dependencies;
   readonly #devices: FenceLevel;
   readonly #admitted = new Map<FenceDevice, { readonly inc: number; readonly atMs: number }>();
@@ -70,6 +73,8 @@ export class Unfencing {
       const isKnown = this.#admitted.get(device)?.inc === inc;
       if (!isKnown || (await fenceStatus(device, home.self, agentTimeoutMs)) === "off") {
         if (ownership.standing().leaseRemainingMs <= 0) throw new AgentError("ABORTED", "this host has no lease");
+        const left = this.frozen.find((guest) => !ownership.owns(guest));
+        if (left !== undefined) throw new AgentError("REFUSED", `the frozen copy of ${left} has not gone yet`);
         await runFenceAgent(device, home.self, "on", agentTimeoutMs);
         eventLog.write({
           level: "info",

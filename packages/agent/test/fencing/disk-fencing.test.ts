@@ -164,6 +164,25 @@ test("a SAN fence admits this host under a lease, once per incarnation, and agai
   expect(calls().slice(2)).toEqual(["scsi status h2", "scsi on h2"]);
 });
 
+test("a host is not admitted while it has a frozen copy that it gave up", async () => {
+  const { fencing, state } = fencingOwner(config(["scsi"]), ["/dev/lun"]);
+  state.owns = false;
+  fencing.onFrozenGuests(["old"]);
+  await expect(fencing.admit("a")).rejects.toThrow("the frozen copy of old has not gone yet");
+  expect(calls()).toEqual([]);
+});
+
+test.each([
+  ["nfs", "/nfs3/d", "none", { fenceLeft: "none" }],
+  ["nfs", "/nfs4/d", "none", { fenceLeft: "none" }],
+  ["scsi", "/nfs3/d", "wait", { fenceLeft: "confirmed" }],
+  ["scsi", "/nfs3/d", "/bin/true", {}],
+  ["scsi", "/dev/lun", "none", {}],
+  ["bmc", "/nfs3/d", "wait", {}],
+])("a host that loses its store knows what %s is worth for %s, with disk_fence %s", (device, disk, disk_fence, gap) => {
+  expect(fencingOwner({ ...config([device]), disk_fence }, [disk]).fencing.gapOf("a")).toEqual(gap);
+});
+
 test("a secret reaches the agent's input, and not the error", async () => {
   writeFileSync(path("secret"), "hunter2\n", { mode: 0o600 });
   breakDevice("bmc");
