@@ -1,11 +1,11 @@
 import { hash } from "node:crypto";
-import { lstatSync, readlinkSync, statSync } from "node:fs";
+import { existsSync, lstatSync, readlinkSync, statSync } from "node:fs";
 import type { DiskLocation, DiskSource, StorageBackend, StorageProbe } from "./backend.ts";
 import { backendOf, canHang } from "./backend-table.ts";
 import { type BlockDevice, readBlockDevice } from "./block-device.ts";
 import { attempt, readAttribute } from "./kernel-files.ts";
 import { inactiveDevice, listedGroups, listVolumes, type VolumeGroups } from "./lvm/volume-listing.ts";
-import { type VolumeName, volumeNameOf } from "./lvm/volume-path.ts";
+import { mapperPathOf, type VolumeName, volumeNameOf } from "./lvm/volume-path.ts";
 import { type Mount, type ResolvedPath, readMounts, resolvePath } from "./mounts.ts";
 
 /** Translates `pool/volume` to the file, device or network disk behind it. Undefined if that is not known. */
@@ -119,8 +119,8 @@ function listedDevice(path: string, host: DiskHost): BlockDevice | undefined {
 export async function findInactiveVolumes(disks: readonly DiskSource[], host: DiskHost, maxAgeMs = 0): Promise<void> {
   const isUnlisted = (disk: DiskSource) => {
     const source = disk.type === "volume" ? host.resolveVolume?.(disk.place) : disk;
-    if (source === undefined || !mayBeVolume(source)) return false;
-    return volumeAt(source.place, host) !== undefined && attempt(() => host.blockDevice(source.place)) === undefined;
+    const name = source !== undefined && mayBeVolume(source) ? volumeAt(source.place, host) : undefined;
+    return name !== undefined && typeof inactiveDevice(name) === "string" && !existsSync(mapperPathOf(name));
   };
   if (disks.some(isUnlisted)) await listVolumes(maxAgeMs);
 }

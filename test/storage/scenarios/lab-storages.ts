@@ -53,6 +53,11 @@ function nfsSetUp(version: 3 | 4, { fenced = false } = {}): LabStorageSetUp {
   };
 }
 
+async function isActiveOnce(hosts: readonly Machine[]): Promise<boolean> {
+  const results = await Promise.all(hosts.map((host) => host.attempt("test -b /dev/mapper/guests-db")));
+  return results.filter(({ status }) => status === 0).length === 1;
+}
+
 const lvmSetUp: LabStorageSetUp = async (lab, [h1, h2]) => {
   const nas = await lab.boot("nas");
   await startLioTarget(nas);
@@ -67,6 +72,7 @@ const lvmSetUp: LabStorageSetUp = async (lab, [h1, h2]) => {
     disk: diskXml("block", `<source dev='${volume}'/>`),
     config: ["scsi_reservations: true"],
     dropIn: withoutUdev,
+    isWhole: () => isActiveOnce([h1, h2]),
     attach,
     cutPath: (host) => lab.cut(host, "nas"),
     read: () => readSectors(nas, "/dev/ubda", `skip=${offset} iflag=skip_bytes,direct`),
@@ -86,6 +92,7 @@ const lvmPoolSetUp: LabStorageSetUp = async (lab, [h1, h2]) => {
   return {
     disk: diskXml("volume", "<source pool='guests' volume='db'/>"),
     attach: (host) => login(host).then(() => startPool(host)),
+    isWhole: () => isActiveOnce([h1, h2]),
     cutPath: (host) => lab.cut(host, "nas"),
     // The first volume follows 1 MiB of metadata.
     read: () => readSectors(nas, "/dev/ubda", "skip=1"),

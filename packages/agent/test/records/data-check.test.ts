@@ -24,6 +24,8 @@ describe("a start", () => {
     expect(judge(present("b"))).toBe("/vm/db is not the disk that it last wrote; the data is on h1");
     expect(judge(missing)).toBe("its disk /vm/db is missing; the data is on h1");
     expect(judge(missing, [written], disk("/vm/db", { shared: true }))).toMatch(/on storage that h1 has$/);
+    const why = "volume group vm has no volume db";
+    expect(judge({ ...missing, status: { is: "missing", why } })).toContain(`is missing (${why})`);
   });
 
   it("is refused on another host's file also if the owner could not inspect its local disk", () => {
