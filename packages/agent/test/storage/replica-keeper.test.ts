@@ -16,14 +16,19 @@ const disk = "<disk type='block' device='disk'><source dev='/dev/drbd0'/><target
 const xml = `<domain><name>db</name><uuid>${uuid}</uuid><devices>${disk}</devices></domain>`;
 const fromH1 = { epoch: 1, serial: 4, host: "h1" };
 
-/** h2 has claimed `db` after h1. The test plays the kernel and the voters; `test/storage` has the real ones. */
-async function h2(pair: Partial<RecordedReplicas> | undefined) {
+async function storeWith(pair: Partial<RecordedReplicas> | undefined) {
   const stateDir = mkdtempSync(join(tmpdir(), "berth-replicas-"));
   onTestFinished(() => rmSync(stateDir, { recursive: true }));
   const records = new StateRecordStore({ stateDir });
   const replicas = [{ resource: "r", config: 1, ...pair }];
   if (pair)
     await records.offer({ ...fromH1, guest: "db", uuid, xml, disks: [], firmware: [], replicas, applied: false });
+  return { stateDir, records };
+}
+
+/** h2 has claimed `db` after h1. The test plays the kernel and the voters; `test/storage` has the real ones. */
+async function h2(pair: Partial<RecordedReplicas> | undefined) {
+  const { stateDir, records } = await storeWith(pair);
   const state = {
     ...{ role: "secondary" as ReplicationState["role"], isInSync: false, owner: "h2", mode: "quorum", waiver: "" },
     record: pair && { version: fromH1 as StateVersion, isPending: false },
