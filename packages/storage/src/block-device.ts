@@ -74,7 +74,11 @@ function activeVolume(sysfsPath: string): LogicalVolume | undefined {
 function layersOf(sysfsPath: string): readonly string[] {
   const directory = realpathSync(sysfsPath);
   const disk = existsSync(`${directory}/partition`) ? dirname(directory) : directory;
-  return [disk, ...slavesOf(disk).flatMap(layersOf), ...nvmeControllers(dirname(disk))];
+  const slaves = slavesOf(disk);
+  // The paths that a multipath device has left still show its transport.
+  const present = slaves.filter((slave) => existsSync(slave));
+  const isMultipath = readAttribute(`${disk}/dm/uuid`)?.startsWith("mpath-") === true && present.length > 0;
+  return [disk, ...(isMultipath ? present : slaves).flatMap(layersOf), ...nvmeControllers(dirname(disk))];
 }
 
 /** With native multipath a namespace belongs to a virtual subsystem, and only its controllers show the transport. */

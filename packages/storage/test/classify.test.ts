@@ -122,7 +122,7 @@ test("sysfs gives a block device's ID and every layer below it", () => {
   add("session1/sdb", { "device/wwid": "naa.1" });
   add("session1/sdb/sdb2", { partition: "2" });
   add("drbd0", {}, { "slaves/sdb2": "session1/sdb/sdb2" });
-  add("dm-0", { "dm/uuid": "mpath-36" }, { "slaves/drbd0": "drbd0" });
+  add("dm-0", { "dm/uuid": "mpath-36" }, { "slaves/drbd0": "drbd0", "slaves/sdy": "removed" });
   add("dm-1", { "dm/uuid": "LVM-x" }, { "slaves/sdz": "removed" });
   add("nvme-fabrics/nvme3");
   add("nvme-subsys0", {}, { nvme3: "nvme-fabrics/nvme3" });

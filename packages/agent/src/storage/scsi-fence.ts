@@ -70,9 +70,11 @@ export class ScsiFence implements Service {
     const preemption = { formerOwners: incarnations.filter(({ host }) => formerOwners.includes(host)), requireClaim };
     const secured = new Map<string, Promise<void>>();
     return async (device) => {
-      if (!isOnScsiUnits(device)) return;
-      for (const unit of scsiUnitsOf(device))
-        if (!secured.has(unit.id)) secured.set(unit.id, this.#reservations.secure(unit, preemption));
+      if (device.layers === undefined) throw new AgentError("OPERATION_FAILED", "a device below it has disappeared");
+      for (const unit of isOnScsiUnits(device) ? scsiUnitsOf(device) : []) {
+        const name = [unit.id, ...unit.paths].join();
+        if (!secured.has(name)) secured.set(name, this.#reservations.secure(unit, preemption));
+      }
       await Promise.all(secured.values());
     };
   }

@@ -1,4 +1,6 @@
-import { expect, test } from "vitest";
+import { mkdirSync, mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { afterAll, expect, test } from "vitest";
 import { fakeHost } from "../../../../test/support/fake-disk-host.ts";
 import { ScsiFence } from "../../src/storage/scsi-fence.ts";
 
@@ -10,6 +12,11 @@ interface Situation {
   readonly unit?: string;
 }
 
+const sysfs = mkdtempSync(`${tmpdir()}/berth-sysfs-`);
+const layer = `${sysfs}/host1/session1/block/sdzz`;
+mkdirSync(layer, { recursive: true });
+afterAll(() => rmSync(sysfs, { recursive: true }));
+
 /** The guest `db` has a volume on the unit `sdzz`. */
 function idleDevices({
   state,
@@ -18,7 +25,7 @@ function idleDevices({
   isReachable = true,
   unit = "sdzz",
 }: Situation) {
-  const device = { id: "db", node: "/dev/dm-0", layers: ["/sys/devices/host99/session99/block/sdzz"] };
+  const device = { id: "db", node: "/dev/dm-0", layers: [layer] };
   const dependencies = {
     policy: { promises: new Map([["db", { kind: "guest", name: "db", resources: {} }]]) },
     records: { get: () => ({ disks: [{ source: { type: "block", place: "/dev/vg/db", servers: [] } }] }) },

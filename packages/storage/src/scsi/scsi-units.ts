@@ -1,3 +1,4 @@
+import { existsSync } from "node:fs";
 import { basename } from "node:path";
 import type { BlockDevice } from "../block-device.ts";
 import { readAttribute } from "../kernel-files.ts";
@@ -21,7 +22,8 @@ export function isOnScsiUnits({ layers = [] }: BlockDevice): boolean {
 /** For a logical volume those of its whole group, onto which it may be extended while its guest runs. Reads sysfs only. */
 export function scsiUnitsOf({ layers = [], volume }: BlockDevice): readonly ScsiUnit[] {
   const ofGroup = (volume && listedGroups().get(volume.group)?.layers) ?? [];
-  const disks = [...new Set([...layers, ...ofGroup])].filter((layer) => scsiPath.test(layer));
+  // The listing may be older than the removal of a path.
+  const disks = [...new Set([...layers, ...ofGroup])].filter((layer) => scsiPath.test(layer) && existsSync(layer));
   const byId = Map.groupBy(disks, (disk) => readAttribute(`${disk}/device/wwid`) ?? basename(disk));
   return [...byId].map(([id, all]) => ({
     id: id.replaceAll(/\s+/g, " "),
