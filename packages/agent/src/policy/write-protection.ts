@@ -34,7 +34,8 @@ export function describeProtection(
   const sentences = disks
     .filter(({ backend }) => backend.shared)
     .map((disk) => {
-      const { name, writesOutliveQemu } = disk.backend;
+      const { name, writesOutliveQemu, replication } = disk.backend;
+      if (replication) return `on ${name} storage, only a primary writes, and late writes stay on its own replica`;
       const locks = hasLocks(disk)
         ? `locks keep a second writer out until ${lockEnd(disk, coverage)}`
         : "only the claim keeps a second writer out";
