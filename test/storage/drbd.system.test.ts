@@ -1,4 +1,6 @@
 /** Berth's role changes against real DRBD, without agents. The handler is a stand-in whose exit code the test sets. */
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from "vitest";
 import { parseDrbdConfig } from "../../packages/storage/src/drbd/config.ts";
 import { DrbdReplica } from "../../packages/storage/src/drbd/replica.ts";
@@ -166,5 +168,30 @@ describe("a DRBD resource with two volumes", () => {
     await answer(h2, 4);
     await h2.machine.run("drbdadm disconnect r0");
     await expect(start(h2, ["h1"])).rejects.toThrow(/no up-to-date data .*Outdated/);
+  });
+
+  it("is recovered by hand as the manual says", async () => {
+    const page = readFileSync(join(import.meta.dirname, "../../docs/drbd.md"), "utf8");
+    const commands = (topic: string) => {
+      const item = page.split("\n- ").find((text) => text.includes(topic)) ?? "";
+      return [...item.matchAll(/`(drbdadm [^`]+)`/g)].map(([, line]) => line?.replaceAll(" db", " r0")).join("\n");
+    };
+    await start(h1);
+    await write(h1, "kept");
+    await h2.machine.run(
+      "drbdadm detach r0; for disk in a b; do dd if=/dev/zero of=/dev/ubd$disk bs=1M count=16 oflag=direct; done",
+    );
+    await h2.machine.run(commands("disk was replaced"));
+    await rejoin();
+    expect(await backingText(h2)).toBe("kept");
+
+    await h2.machine.run("drbdadm disconnect r0");
+    await write(h1, "lost");
+    await h2.machine.run(commands("gone for good"));
+    await start(h2);
+    await h1.replica.demote();
+    await h1.machine.run(commands("Split-Brain"));
+    await rejoin();
+    expect(await backingText(h1)).toBe("kept");
   });
 });
