@@ -2,7 +2,7 @@
 import { type ChildProcess, execFile, spawn } from "node:child_process";
 import { once } from "node:events";
 import { appendFileSync, existsSync, mkdirSync, readFileSync, truncateSync, writeFileSync } from "node:fs";
-import { availableParallelism, getPriority } from "node:os";
+import { availableParallelism } from "node:os";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import type { Fabric } from "../../support/fleet/fabric.ts";
@@ -97,7 +97,6 @@ export class Machine {
       });
     if (!(await Promise.race([up.promise, gone.then(() => false)])))
       throw new Error(`${this.name} did not boot:\n${this.#console.slice(-3_000)}`);
-    inheritPriority(kernel.pid ?? 0);
   }
 
   /** Takes effect at once; resolves when the machine may boot again. Running commands are rejected. */
@@ -163,15 +162,5 @@ export class Machine {
       ...["taskset", "-c", String(hostNumbers[this.name] % availableParallelism())],
       ...["tini", "--", join(labPackages, "usr/bin/linux.uml"), ...parameters],
     ];
-  }
-}
-
-/** The kernel starts a session of its own. Where the scheduler groups by session, that would escape the test's nice value. */
-function inheritPriority(unsharePid: number): void {
-  const childOf = (pid: number) => Number.parseInt(readFileSync(`/proc/${pid}/task/${pid}/children`, "utf8"), 10);
-  try {
-    writeFileSync(`/proc/${childOf(childOf(unsharePid))}/autogroup`, String(getPriority()));
-  } catch {
-    // This scheduler has no such groups.
   }
 }
