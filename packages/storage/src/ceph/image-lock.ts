@@ -32,7 +32,10 @@ export async function breakFormerOwnersLock(disk: DiskSource, acquisition: Acqui
   const owners = formerOwners.join(" or ");
   const failed = (error: unknown) =>
     warn(`the lock of ${owners} on ${disk.place} was not broken (${reasonOf(error)}); ${fallback}`);
-  const locks = (await listLocks(disk, acquisition).catch(failed)) ?? [];
+  const locks = await listLocks(disk, acquisition).catch((error: unknown) => {
+    failed(error);
+    return [];
+  });
   for (const { id, locker, address } of locks) {
     if (!id.startsWith("auto ") || !isAmong(address, formerAddresses)) {
       const holder = `${locker} at ${address} (lock "${id}"), which is not known to be the guest's copy on ${owners}`;
