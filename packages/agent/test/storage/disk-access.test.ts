@@ -1,0 +1,267 @@
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { type GuestView, type HostStanding, type Mode, versionHost } from "@berth/claims";
+import type { GuestPromise, ObservedDomain } from "@berth/model";
+import { type Acquisition, DiskAccessError, runTool, type StorageBackend } from "@berth/storage";
+import { describe, expect, onTestFinished, test, vi } from "vitest";
+import type { StoredRecord } from "../../src/records/state-record-store.ts";
+import { DiskAccess } from "../../src/storage/disk-access.ts";
+import { formerAddresses } from "../../src/storage/former-addresses.ts";
+
+const diskXml = (name: string, more = "") => `<disk type='block'><source dev='/dev/${name}'/>${more}</disk>`;
+const domainXml = (...disks: string[]) => `<domain><devices>${disks.join("")}</devices></domain>`;
+const xml = domainXml(diskXml("a"));
+
+/** A host whose storage is of the kind `inactive` until that back end has acquired it, and of the kind `active` then. */
+function setUp() {
+  const runDir = mkdtempSync(join(tmpdir(), "berth-access-"));
+  onTestFinished(() => rmSync(runDir, { recursive: true }));
+  const calls: string[] = [];
+  const activated = new Set<string | undefined>();
+  const state = {
+    view: { owned: true, phase: "starting", claim: { epoch: 2 }, formerOwners: ["h1"] } as unknown as GuestView,
+    leaseRemainingMs: 1_000,
+    mode: "quorum" as Mode,
+    record: undefined as StoredRecord | undefined,
+    advice: [] as string[],
+    onAcquire: async (_acquisition: Acquisition, _disk: string | undefined) => {},
+    onRelease: async () => {},
+  };
+  const backend = (name: string) =>
+    ({
+      name,
+      async acquire({ device }, acquisition) {
+        calls.push(`acquire ${name} ${device?.id}`);
+        await state.onAcquire(acquisition, device?.id);
+        activated.add(device?.id);
+      },
+      async release({ device }) {
+        await state.onRelease();
+        calls.push(`release ${name} ${device?.id}`);
+        if (name === "inactive") activated.delete(device?.id);
+      },
+      advise: async () => state.advice,
+    }) satisfies Partial<StorageBackend> as unknown as StorageBackend;
+  const [inactive, active] = [backend("inactive"), backend("active")];
+  const startAgent = () =>
+    new DiskAccess(
+      {
+        agent: { runDir },
+        eventLog: { write: () => {} },
+        network: { members: () => [] },
+        policy: {
+          promises: new Map([["db", { resources: {} } as GuestPromise]]),
+          modeOf: () => state.mode,
+          resolveVolume: undefined,
+        },
+        ownership: {
+          guest: () => state.view,
+          standing: () => ({ leaseRemainingMs: state.leaseRemainingMs }) as HostStanding,
+        },
+        records: { get: () => state.record },
+        storageHost: { self: "h2", run: runTool, secret: async () => undefined },
+      },
+      {
+        backends: [inactive, active],
+        classify: ({ place }) => {
+          const id = place.slice("/dev/".length);
+          const location = { device: { id, layers: [] } };
+          return { backend: activated.has(id) ? active : inactive, location, identity: id };
+        },
+      },
+    );
+  return { access: startAgent(), startAgent, state, calls, activated };
+}
+
+const start = (access: DiskAccess, definition = xml) => access.use("db", "start", (acquire) => acquire(definition));
+
+/** Also waits for what the poll has set off. */
+async function poll(access: DiskAccess, domain?: Partial<ObservedDomain>, beganMs = performance.now() + 1) {
+  await access.onPolled({ domains: domain ? [{ name: "db", ...domain } as ObservedDomain] : [] }, beganMs);
+  await new Promise(setImmediate);
+}
+
+const acquired = ["acquire inactive a", "acquire active a"];
+const released = ["release active a", "release inactive a"];
+
+describe("acquire", () => {
+  test("classifies a disk again, calls each back end once per start, and is undone in reverse", async () => {
+    const { access, calls } = setUp();
+    await access.use("db", "start", (acquire) => acquire(xml).then(() => acquire(xml)));
+    await poll(access, { state: "running" });
+    expect(calls).toEqual(acquired);
+    await poll(access);
+    await poll(access);
+    expect(calls).toEqual([...acquired, ...released]);
+    expect(access.holds("db")).toBe(false);
+  });
+
+  test("leaves files, disks that others may use, and guests without a promise alone", async () => {
+    const { access, calls } = setUp();
+    const file = "<disk type='file'><source file='/srv/c'/></disk>";
+    await start(access, domainXml(diskXml("a", "<readonly/>"), diskXml("b", "<shareable/>"), file));
+    await access.use("other", "migration", (acquire) => acquire(xml));
+    expect(calls).toEqual([]);
+  });
+
+  test("works on disks in parallel, fails with the tool's error once all have ended, and all are released", async () => {
+    const { access, calls, state } = setUp();
+    const hasFailed = Promise.withResolvers<void>();
+    state.onAcquire = async (_acquisition, disk) => {
+      if (disk === "a") return hasFailed.promise;
+      setImmediate(hasFailed.resolve);
+      throw new Error("Volume group not found");
+    };
+    const error = await start(access, domainXml(diskXml("a"), diskXml("b"))).catch((thrown: unknown) => thrown);
+    expect(error).toBeInstanceOf(DiskAccessError);
+    expect(error).toMatchObject({ message: "its disk /dev/b cannot be acquired: Volume group not found" });
+    await poll(access);
+    expect(calls.filter((call) => call.startsWith("release")).sort()).toEqual([...released, "release inactive b"]);
+  });
+
+  test("a failover has the former owners and the claim; a migration has neither", async () => {
+    const { access, state } = setUp();
+    const seen = new Set<string>();
+    state.onAcquire = async ({ purpose, formerOwners, requireClaim }) => {
+      seen.add(`${purpose} from [${formerOwners}]`);
+      requireClaim();
+    };
+    await start(access);
+    await expect(access.use("db", "migration", (acquire) => acquire(xml))).rejects.toThrow("no valid claim");
+    expect([...seen]).toEqual(["start from [h1]", "migration from []"]);
+  });
+
+  test.each<[string, (state: ReturnType<typeof setUp>["state"]) => unknown]>([
+    ["the lease has expired", (state) => Object.assign(state, { leaseRemainingMs: 0 })],
+    ["the claim is lost", (state) => Object.assign(state.view, { owned: false })],
+    ["the claim is a later one", (state) => Object.assign(state.view, { claim: { epoch: 4 } })],
+    ["the guest is in gossip mode", (state) => Object.assign(state, { mode: "gossip" })],
+  ])("requireClaim throws if meanwhile %s", async (_title, change) => {
+    const { access, state } = setUp();
+    state.onAcquire = async ({ requireClaim }) => {
+      change(state);
+      requireClaim();
+    };
+    await expect(start(access)).rejects.toThrow("h2 has no valid claim to start db");
+  });
+
+  test("one that its caller has given up affects no other host, and is released when it has ended", async () => {
+    const { access, calls, state } = setUp();
+    const [begun, slow] = [Promise.withResolvers<Acquisition>(), Promise.withResolvers<void>()];
+    state.onAcquire = (acquisition) => {
+      begun.resolve(acquisition);
+      return slow.promise;
+    };
+    await access.use("db", "start", (acquire) => Promise.race([acquire(xml), begun.promise]));
+    expect((await begun.promise).requireClaim).toThrow("no valid claim");
+    await poll(access);
+    expect(calls).toEqual(["acquire inactive a"]);
+    slow.resolve();
+    await vi.waitFor(() => poll(access).then(() => expect(calls).toEqual([...acquired, ...released])));
+  });
+});
+
+describe("release", () => {
+  test("does not follow from a poll during the start, from before its end, or while the guest arrives", async () => {
+    const { access, calls, state } = setUp();
+    let beganMs = 0;
+    await access.use("db", "migration", async (acquire) => {
+      await acquire(xml);
+      await poll(access);
+      beganMs = performance.now();
+    });
+    await poll(access, undefined, beganMs);
+    Object.assign(state.view, { arrival: { from: "h1", ticket: "t" } });
+    await poll(access);
+    expect(calls).toEqual(acquired);
+  });
+
+  test("follows a guest that went while no agent ran", async () => {
+    const { access, startAgent, calls } = setUp();
+    await start(access);
+    await poll(startAgent());
+    expect(calls).toEqual([...acquired, ...released]);
+  });
+
+  test("covers the disks of an adopted guest, but not of one that another host owns", async () => {
+    for (const owned of [true, false]) {
+      const { access, calls, state, activated } = setUp();
+      activated.add("a");
+      Object.assign(state, { record: { xml }, view: { owned } });
+      await poll(access, { state: "running" });
+      await poll(access, { state: "shutoff" });
+      expect(calls).toEqual(owned ? ["release active a"] : []);
+    }
+  });
+
+  test("precedes the news of an orderly stop, and the next start waits for it", async () => {
+    const { access, calls, state } = setUp();
+    await start(access);
+    const slow = Promise.withResolvers<void>();
+    state.onRelease = () => slow.promise;
+    Object.assign(state.view, { phase: "stopping" });
+    const polled = access.onPolled({ domains: [] }, performance.now() + 1).then(() => calls.length);
+    const started = start(access);
+    setImmediate(slow.resolve);
+    expect(await polled).toBeGreaterThanOrEqual(4);
+    await started;
+    expect(calls).toEqual([...acquired, ...released, ...acquired]);
+  });
+
+  test("that hangs does not keep the polls waiting", async () => {
+    const { access, state } = setUp();
+    await start(access);
+    state.onRelease = () => new Promise(() => {});
+    Object.assign(state.view, { phase: "stopping" });
+    await poll(access);
+    expect(access.holds("db")).toBe(true);
+  });
+
+  test("that fails is a warning, and is repeated later", async () => {
+    const { access, calls, state } = setUp();
+    await start(access);
+    state.onRelease = () => Promise.reject(new Error("Logical volume in use"));
+    await poll(access);
+    expect(access.warnings.get("db")).toBe("its disk /dev/a cannot be released: Logical volume in use");
+    state.onRelease = async () => {};
+    await poll(access);
+    expect(calls).toEqual(acquired);
+    await poll(access, undefined, performance.now() + 11_000);
+    expect(calls).toEqual([...acquired, ...released]);
+    expect(access.warnings.size).toBe(0);
+  });
+});
+
+describe("a warning", () => {
+  test("lasts until the back end has no more advice", async () => {
+    const { access, state } = setUp();
+    Object.assign(state, { advice: ["install it"], onAcquire: async ({ warn }: Acquisition) => warn("no tool") });
+    await start(access);
+    await poll(access, { state: "running" }, performance.now() + 400_000);
+    expect(access.warnings.get("db")).toBe("no tool");
+    state.advice = [];
+    await poll(access, { state: "running" }, performance.now() + 800_000);
+    expect(access.warnings.size).toBe(0);
+  });
+
+  test("gives the advice when the guest stops with an I/O error", async () => {
+    const { access, state } = setUp();
+    state.advice = ["the key is weak"];
+    await start(access);
+    await poll(access, { state: "running" });
+    expect(access.warnings.size).toBe(0);
+    await poll(access, { state: "paused", cause: "io-error" });
+    expect(access.warnings.get("db")).toBe("the key is weak");
+  });
+});
+
+test("former owners are known by their listed and recorded addresses, unless this host has one too", () => {
+  const members = [
+    { hostId: "h1", addresses: ["/ip4/192.0.2.1/tcp/7946", "/dns4/h1.example/tcp/7946"] },
+    { hostId: "h3", addresses: ["/ip4/192.0.2.3/tcp/7946"] },
+  ];
+  const record = { host: versionHost("h1"), addresses: ["fd00::1", "192.168.122.1"] };
+  expect(formerAddresses(["h1"], members, record, ["192.168.122.1"])).toEqual(["192.0.2.1", "fd00::1"]);
+  expect(formerAddresses(["h3"], members, record, [])).toEqual(["192.0.2.3"]);
+});
