@@ -1,7 +1,23 @@
 import { hash } from "node:crypto";
-import { describe, expect, test } from "vitest";
+import { once } from "node:events";
+import { type AddressInfo, createServer } from "node:net";
+import { reasonOf } from "@berth/runtime/agent-error";
+import { afterEach, beforeAll, describe, expect, test, vi } from "vitest";
 import { fakeHost } from "../../../test/support/fake-disk-host.ts";
-import { classifyDisk, type DiskHost, type DiskSource, storageBackends } from "../src/index.ts";
+import { backendOf } from "../src/backend-table.ts";
+import * as drbdConfiguration from "../src/drbd/config.ts";
+import {
+  type Acquisition,
+  adviseOn,
+  classifyDisk,
+  type DiskHost,
+  type DiskLocation,
+  type DiskSource,
+  storageBackends,
+  ToolError,
+} from "../src/index.ts";
+import * as probeProcess from "../src/probe-process.ts";
+import { type DrivenStorage, drbdResource, drivenStorage, lostAddress } from "./driven-storage.ts";
 
 /** `identity` is the string that release 0.2.0 hashes for the disk named `a`. Hosts of both releases must agree on it. */
 interface Sample {
@@ -134,6 +150,122 @@ describe.each(storageBackends)("$name", (backend) => {
       const found = classifyDisk(disk("a"), { ...host, fileId: fail, blockDevice: fail });
       const unknown = { backend: storageBackends.at(-1), location: {}, identity: undefined };
       expect([unknown, classifyDisk(disk("a"), host)]).toContainEqual(found);
+    });
+  });
+});
+
+const driven = storageBackends.filter(({ acquire, release, probe, advise }) => acquire ?? release ?? probe ?? advise);
+
+test("the contract covers every back end that acts on its storage", () => {
+  expect(driven.map(({ name }) => name)).toEqual(Object.keys(drivenStorage));
+});
+
+describe.each(driven)("$name, acting on its storage,", (backend) => {
+  const { location: locate, reads, local, takesOver = false, output } = drivenStorage[backend.name] as DrivenStorage;
+  const secret = Buffer.from("the guest's own key");
+  const server = createServer((socket) => socket.destroy());
+  let location: DiskLocation;
+  beforeAll(async () => {
+    await once(server.listen(0, "127.0.0.1"), "listening");
+    location = locate(`127.0.0.1:${(server.address() as AddressInfo).port}`);
+    return () => void server.close();
+  });
+  afterEach(() => void vi.restoreAllMocks());
+
+  const claimCheck = "requireClaim";
+  const changes = (log: readonly string[]) => log.filter((entry) => entry !== claimCheck && !reads?.test(entry));
+  const affectOthers = (log: readonly string[]) => changes(log).filter((entry) => !local?.test(entry));
+
+  /** A failover from h1, unless `change` says otherwise. With `failure`, every tool of `StorageHost.run` fails. */
+  function setUp(change: Partial<Acquisition> = {}, failure?: ToolError) {
+    const [log, warnings, failed]: [string[], string[], string[]] = [[], [], []];
+    const situation = change.formerOwners?.length === 0 && change.purpose !== "migration" ? "orderly" : "held";
+    vi.spyOn(drbdConfiguration, "drbdConfig").mockReturnValue([drbdResource]);
+    vi.spyOn(probeProcess, "runProbe").mockImplementation(async (_key, command) => {
+      log.push(command.join(" "));
+      return { stdout: Buffer.from('{"report":[]}'), stderr: "" };
+    });
+    const acquisition: Acquisition = {
+      ...{ self: "h2", guest: "db", purpose: "start", formerOwners: ["h1"], formerAddresses: [lostAddress] },
+      async run(words) {
+        const command = words.join(" ");
+        expect(command).not.toMatch(new RegExp(`${secret}|${secret.toString("base64")}`));
+        log.push(command);
+        if (failure === undefined) return output?.(command, situation) ?? "";
+        failed.push(command);
+        throw failure;
+      },
+      secret: async () => secret,
+      requireClaim: () => void log.push(claimCheck),
+      warn: (text) => void warnings.push(text),
+      ...change,
+    };
+    return { acquisition, log, warnings, failed };
+  }
+
+  test("detects the sample, and names a store if it probes one", () => {
+    setUp();
+    expect(backendOf(location)).toBe(backend);
+    expect(backend.store?.(location) !== undefined).toBe(backend.probe !== undefined);
+  });
+
+  test("only reads to probe and to advise", async () => {
+    const { acquisition, log } = setUp();
+    await backend.probe?.(location, acquisition);
+    await backend.advise?.(location, acquisition);
+    expect(changes(log)).toEqual([]);
+  });
+
+  test("checks the claim right before each step that affects another host", async () => {
+    const { acquisition, log, warnings } = setUp();
+    await backend.acquire?.(location, acquisition);
+    const before = affectOthers(log).map((command) => log[log.indexOf(command) - 1]);
+    expect(before).toEqual(takesOver ? [claimCheck] : []);
+    expect(warnings).toEqual([]);
+  });
+
+  test("affects no other host without the claim, and fails instead", async () => {
+    const requireClaim = () => {
+      throw new Error("no claim");
+    };
+    const { acquisition, log } = setUp({ requireClaim });
+    const failure = await backend.acquire?.(location, acquisition).then(() => undefined, reasonOf);
+    expect(affectOthers(log)).toEqual([]);
+    expect(failure).toBe(takesOver ? "no claim" : undefined);
+  });
+
+  test.each<[string, Partial<Acquisition>]>([
+    ["a migration", { purpose: "migration", formerOwners: [] }],
+    ["a migration, even if it is given former owners", { purpose: "migration" }],
+    ["a start after an orderly stop", { formerOwners: [] }],
+  ])("affects no other host in %s, or in the release", async (_title, change) => {
+    const { acquisition, log } = setUp(change);
+    await backend.acquire?.(location, acquisition);
+    await backend.release?.(location, acquisition);
+    expect(affectOthers(log)).toEqual([]);
+  });
+
+  describe.each([
+    ["is missing", new ToolError("tool cannot be run (ENOENT): install the package tools", "missing")],
+    ["fails", new ToolError("tool failed with exit code 5", 5, "its own words")],
+    ["hangs", new ToolError("tool did not finish within 10 s", "timeout")],
+  ])("when its tool %s", (_title, failure) => {
+    test.each(["acquire", "release"] as const)("%s passes the error on, and affects no other host", async (step) => {
+      const { acquisition, log, warnings, failed } = setUp({}, failure);
+      const thrown = await backend[step]?.(location, acquisition).then(() => undefined, reasonOf);
+      expect([thrown, ...warnings].join().includes(failure.message)).toBe(failed.length > 0);
+      expect(affectOthers(log)).toEqual([]);
+    });
+
+    test("advice has the error", async () => {
+      const { acquisition, failed } = setUp({}, failure);
+      const advice = await adviseOn({ backend, location }, acquisition);
+      expect(advice.join().includes(failure.message)).toBe(failed.length > 0);
+    });
+
+    test("a probe does not reject, and a missing tool moves no guest", async () => {
+      const state = await backend.probe?.(location, setUp({}, failure).acquisition);
+      expect(state?.is === "hangs" && failure.exit === "missing").toBe(false);
     });
   });
 });
