@@ -117,6 +117,8 @@ export type HostEvent =
       readonly reason?: string;
       /** Of a start that failed: what it waits for. Another host would wait as well, so it is tried again soon, and here. */
       readonly awaits?: StartAwaits;
+      /** With `awaits: "disk"`, if the hypervisor names it. */
+      readonly lockedDisk?: LockedDisk;
       /** Of a move: what the destination gave for it. */
       readonly ticket?: string;
       /** Of a move that failed: it cannot go live, however often it is tried. */
@@ -192,4 +194,10 @@ export interface StartObstacle {
    * is under way. @default something else is missing
    */
   readonly kind?: "local-data" | "unknown" | "unchecked";
+}
+
+export interface LockedDisk {
+  readonly path: string;
+  /** Its server keeps a dead host's lock until that host's lease there ends, as in NFSv4. */
+  readonly isLeased: boolean;
 }

@@ -99,6 +99,8 @@ export interface GuestView {
   readonly reason: string;
   /** What keeps a guest that this host owns from running as policy wants; absent while nothing does, and where a single guest is asked for. */
   readonly trouble?: string;
+  /** What the start of an owned guest waits for, such as another host's lock. */
+  readonly startAwaits?: string;
   /** Why the drain of this host leaves the guest here for now. */
   readonly drainWaits?: string;
   /** It runs here, and a store of it does not respond: which, and what becomes of the guest. */

@@ -322,6 +322,8 @@ export const productionRules = Object.freeze({
   isUp: (asPromised: boolean): boolean => asPromised,
   /** After the second short run in a row 10 s, doubled up to 5 min. After the first none: a guest may reboot by powering off. */
   crashPauseMs: (shortRuns: number): number => (shortRuns < 2 ? 0 : Math.min(300_000, 10_000 * 2 ** (shortRuns - 2))),
+  /** The hypervisor lists a guest while it starts. If the start then fails, that was no run, and its end is no crash. */
+  countsFailedStartAsRun: (): boolean => false,
   /** After the third another host gets it, once: what crashes on two hosts is the guest. */
   triesAnotherHost: (shortRuns: number, hasTried: boolean): boolean => shortRuns >= 3 && !hasTried,
   /** Guests move by themselves only in a fleet that is whole and still. */

@@ -4,6 +4,7 @@ import { shutdownMsOf } from "./guests/acts.ts";
 import { formerOwners } from "./guests/disk-fence.ts";
 import { lossText } from "./guests/lost-store.ts";
 import type { GuestParts } from "./guests/parts.ts";
+import { awaitsText } from "./guests/runs.ts";
 import { type GuestState, isActive } from "./guests/state.ts";
 import { claimedVersion, needsRecord } from "./guests/state-record.ts";
 import { troubleOf } from "./guests/trouble.ts";
@@ -33,6 +34,7 @@ export function guestView(parts: GuestParts, g: GuestState): GuestView {
     ...(needsRecord(g) && { needsRecord: true as const }),
     ...(claim.is === "owned" && claim.claim.staleCopy === true && { hasStaleCopy: true as const }),
     ...expected,
+    ...(claim.is === "owned" && g.awaits !== undefined && { startAwaits: awaitsText(g, g.awaits) }),
     ...(g.storeLoss !== undefined && isActive(g) && { storeLoss: lossText(g.storeLoss) }),
     ...(former.length > 0 && {
       formerOwners: [...new Set(former.map(({ host }) => host))],

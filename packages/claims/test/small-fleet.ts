@@ -263,6 +263,10 @@ export class SmallFleet {
     this.at(times[act.kind], () => {
       if (!m.powered) return;
       if (act.kind === "start-paused" && m.awaits !== undefined) {
+        // libvirt lists the domain until QEMU has given up.
+        this.place(m.name, act.guest, "paused");
+        this.look(m.name);
+        m.domains.delete(act.guest);
         if (m.agent === agent) this.give(m.name, { kind: "act-done", act, outcome: "failed", awaits: m.awaits });
         this.look(m.name);
         return;

@@ -235,6 +235,27 @@ test("a disk that the old owner still holds is no failed start: the claim is kep
   expect(fleet.running("g")).toEqual([next]);
 });
 
+test.each([
+  { title: "is no crash, and causes no pause", rules: {}, isCrash: false },
+  { title: "delays the failover if it counts as a run", rules: { countsFailedStartAsRun: () => true }, isCrash: true },
+])("a refused start that was seen half-way $title", ({ rules, isCrash }) => {
+  const fleet = new SmallFleet({ hosts, guests: [promised("g")], rules });
+  fleet.passUntil(() => fleet.running("g").length === 1, 10_000);
+  fleet.pass(10_000);
+  const [owner = ""] = fleet.running("g");
+  const others = hosts.filter((host) => host !== owner);
+  for (const host of others) fleet.machine(host).awaits = "disk";
+  fleet.machine(owner).cut = true;
+  fleet.pass(90_000);
+  for (const host of others) fleet.machine(host).awaits = undefined;
+  fleet.pass(2_000);
+  const codes = others.flatMap((host) => fleet.machine(host).notes.map(({ code }) => code));
+  expect({ hasEnded: codes.includes("GUEST_ENDED"), isOff: fleet.running("g").length === 0 }).toEqual({
+    hasEnded: isCrash,
+    isOff: isCrash,
+  });
+});
+
 test("a guest that can start nowhere says why on each host that tried", () => {
   const fleet = new SmallFleet({ hosts, guests: [promised("g")] });
   for (const host of hosts) fleet.machine(host).failing.add("start-paused");

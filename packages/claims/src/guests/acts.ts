@@ -100,7 +100,7 @@ export function force(parts: GuestParts, g: GuestState, kind: "suspend" | "destr
 /** An act ended. Without a hypervisor everything fails, and nothing is learnt of the process; nor from what was not begun. */
 export function onActDone(
   g: GuestState,
-  { act, outcome, reason, awaits }: Extract<HostEvent, { kind: "act-done" }>,
+  { act, outcome, reason, awaits, lockedDisk }: Extract<HostEvent, { kind: "act-done" }>,
   hypervisorUp: boolean,
   now: Now,
 ): void {
@@ -121,7 +121,11 @@ export function onActDone(
   // Some hypervisors start a guest running, and it is suspended right after.
   if (act.kind === "start-paused") g.runs.suspendedMs = now.bootMs;
   g.awaits = awaits;
-  if (awaits !== undefined) return;
+  g.lockedDisk = lockedDisk;
+  if (awaits !== undefined) {
+    g.startProblem = undefined;
+    return;
+  }
   g.startFailures = outcome === "failed" ? g.startFailures + 1 : 0;
   g.startProblem = outcome === "failed" ? (reason ?? "no reason given").replaceAll(/\s+/g, " ") : undefined;
 }

@@ -62,6 +62,8 @@ export function noteActDone(parts: GuestParts, done: Extract<HostEvent, { kind: 
   const g = stateOf(parts, act.guest);
   const inFlight = g.resumeInFlight;
   const before = g.awaits;
+  const isFailedStart = act.kind === "start-paused" && outcome === "failed" && g.act?.id === act.id;
+  if (isFailedStart && !parts.rules.countsFailedStartAsRun()) g.runs.sinceMs = undefined;
   onActDone(g, done, parts.here.hypervisorUp, now);
   parts.touch(g);
   if (act.kind === "move") {

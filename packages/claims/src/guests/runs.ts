@@ -120,10 +120,15 @@ export function seconds(ms: number): string {
 }
 
 /** What a start waits for, for status. */
-export function awaitsText({ takenFrom }: GuestState, awaits: StartAwaits): string {
+export function awaitsText({ takenFrom, lockedDisk }: GuestState, awaits: StartAwaits): string {
   if (awaits === "memory")
     return "its memory was saved to a file manually; `virsh restore` resumes it from there, `virsh start` boots it";
-  return `its disk is still locked by ${takenFrom ?? "another process"}; it starts as soon as the lock is released`;
+  const disk = lockedDisk === undefined ? "its disk" : `its disk ${lockedDisk.path}`;
+  const end =
+    lockedDisk?.isLeased === true && takenFrom !== undefined
+      ? "when that host's lease on the NFS server ends, after 90 s by default"
+      : "as soon as the lock is released";
+  return `${disk} is still locked by ${takenFrom ?? "another process"}; it starts ${end}`;
 }
 
 /** Told once for each wait, however often the start is tried. */

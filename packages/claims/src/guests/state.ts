@@ -1,7 +1,7 @@
 /** What this host keeps of one guest: policy, what runs, what it owns, and what it is doing about it. */
 
 import type { Unfenced } from "../claimant/unfenced.ts";
-import type { StartAwaits } from "../events.ts";
+import type { LockedDisk, StartAwaits } from "../events.ts";
 import type { GuestPhase } from "../host.ts";
 import type { Arrival, Departure } from "../move/move-state.ts";
 import type { Act, FeedGuest } from "../ready.ts";
@@ -92,6 +92,7 @@ export interface GuestState {
   startProblem: string | undefined;
   /** Its start waits for something that no host can hurry. */
   awaits: StartAwaits | undefined;
+  lockedDisk: LockedDisk | undefined;
   /** The host that had it before this one. */
   takenFrom: HostId | undefined;
   /** Former owners that the claim no longer names because they are fenced or off. Their locks may remain until the guest has run here. */
@@ -157,6 +158,7 @@ export function newGuestState(guest: GuestId): GuestState {
     startFailures: 0,
     startProblem: undefined,
     awaits: undefined,
+    lockedDisk: undefined,
     takenFrom: undefined,
     fencedOwners: [],
     storeLoss: undefined,

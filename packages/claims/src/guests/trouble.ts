@@ -9,6 +9,8 @@ export function troubleOf(g: GuestState): string | undefined {
   if (promise?.wanted !== "running" || claim.is !== "owned") return undefined;
   if (g.storeLoss !== undefined && isActive(g)) return lossText(g.storeLoss);
   if (runs.short > 1) return runsText(g);
+  // Each further try is listed as paused for a moment.
+  if (g.awaits !== undefined && g.act?.kind === "start-paused") return awaitsText(g, g.awaits);
   if (isActive(g)) return g.phase === "suspended" ? g.reason : undefined;
   return g.awaits === undefined ? g.startProblem : awaitsText(g, g.awaits);
 }
