@@ -1,9 +1,14 @@
 /** What one life of an agent does about replicated disks. The agent's own is in `packages/agent/src/storage`; both decide with `Replicas`. */
-import { type RecordedReplicas, type ReplicaGrounds, Replicas, type StartObstacle } from "@berth/claims";
-import type { RecordingAgent } from "../data/record-service.ts";
+import { type Host, type RecordedReplicas, type ReplicaGrounds, Replicas, type StartObstacle } from "@berth/claims";
 import type { StateRecord } from "../data/state-record.ts";
-import type { HostPorts } from "../host/host-ports.ts";
+import type { HostPorts, ProcessHost } from "../host/host-ports.ts";
 import type { HandlerAnswer, Mirror, Replica } from "./mirror.ts";
+
+interface Agent {
+  readonly machine: ProcessHost;
+  readonly core: Host;
+  whenAwake(work: () => void): void;
+}
 
 interface Records {
   held(guest: string): StateRecord | undefined;
@@ -20,7 +25,7 @@ const releaseMs = 250;
 const outdatedMs = 3_000;
 
 export class ReplicaService {
-  readonly #agent: RecordingAgent;
+  readonly #agent: Agent;
   readonly #ports: HostPorts;
   readonly #records: Records;
   readonly #accepted = new Set<string>();
@@ -30,7 +35,7 @@ export class ReplicaService {
   readonly #promoting = new Map<string, boolean>();
   readonly #busy = new Set<string>();
 
-  constructor(agent: RecordingAgent, ports: HostPorts, records: Records) {
+  constructor(agent: Agent, ports: HostPorts, records: Records) {
     this.#agent = agent;
     this.#ports = ports;
     this.#records = records;
