@@ -31,7 +31,8 @@ function mounted(type: string): DrivenStorage {
 }
 
 const iscsi = "/sys/devices/platform/host3/session1/block/sdb";
-const node = "/dev/no-such-disk";
+/** It must exist, and no real tool runs on it. */
+const node = "/dev/null";
 const volume = { group: "contract", name: "a", isActive: false, layout: "plain", physical: [node] } as const;
 const onVolume = (layer: string): DrivenStorage => ({
   location: () => ({ device: { id: "a", layers: [layer], volume } }),
