@@ -23,8 +23,8 @@ export type LateWrites = "none" | "locked" | "fenced" | "possible";
 
 export interface StoreUser {
   readonly guest: GuestId;
-  /** Set if the fence devices would miss one of its disks: what is left then, in place of its promise's `diskFence`. */
-  readonly fenceLeft?: "none" | "confirmed";
+  /** The fence devices miss one of its disks, and `disk_fence` is `wait`. */
+  readonly needsOperator?: boolean;
   /** `store` is absent where a disk has none that can be probed. */
   readonly disks: readonly { readonly store?: string; readonly lateWrites: LateWrites }[];
 }

@@ -66,7 +66,7 @@ test.each<[string, FleetSpec]>([
   expect(trouble).toMatch(new RegExp(reason));
 });
 
-test("it stays if the fleet's fence devices do not cover its disk", () => {
+test("it stays if the fleet's fence devices leave its disk to an operator", () => {
   const world = new World(fencedDisk(probedStory(ownerCut)));
   world.runUntil(20_000);
   const agent = world.machineAt(0).agent as NonNullable<ReturnType<World["machineAt"]>["agent"]>;
@@ -74,12 +74,12 @@ test("it stays if the fleet's fence devices do not cover its disk", () => {
   agent.handle = (event) =>
     handle(
       event.kind === "stores" && event.users !== undefined
-        ? { ...event, users: event.users.map((user) => ({ ...user, fenceLeft: "none" })) }
+        ? { ...event, users: event.users.map((user) => ({ ...user, needsOperator: true })) }
         : event,
     );
   world.runUntil(75_000);
   expect(world.oracle.executions.copiesOf("web1").map(({ node }) => node)).toEqual([0]);
-  expect(agent.core.view(agent.machine.now()).guests[0]?.trouble).toContain("no fence stops them");
+  expect(agent.core.view(agent.machine.now()).guests[0]?.trouble).toContain("disk_fence is wait");
 });
 
 test("an outage that ends later on the owner moves nothing", () => {

@@ -1,4 +1,4 @@
-import type { GuestId, HostId, StoreUser } from "@berth/claims";
+import type { GuestId, HostId } from "@berth/claims";
 import { AgentError, reasonOf } from "@berth/runtime/agent-error";
 import { diskFenceOf } from "@berth/runtime/config/disk-fence";
 import type { FencingConfig } from "@berth/runtime/config/fencing";
@@ -70,16 +70,12 @@ export class DiskFencing implements Service {
     await this.#unfencing.verify(coverage.gates(disks, this.#deps.home.self));
   }
 
-  /** A host must not give up a guest in reliance on devices that would not stop its writes. */
-  gapOf(guest: GuestId): Pick<StoreUser, "fenceLeft"> {
+  /** Whether a failover from this host would wait for `confirm-dead`, which is refused for a host that is alive. */
+  needsOperator(guest: GuestId): boolean {
     const { agent, home } = this.#deps;
-    const fallback = diskFenceOf(agent.diskFence) ?? "none";
-    if (this.#config.devices.length === 0 || fallback === "command") return {};
+    if (diskFenceOf(agent.diskFence) !== "confirmed") return false;
     const { coverage, disks } = this.#storageOf(guest);
-    // A share that was unmounted looks local.
-    const exposed = disks.filter(({ backend }) => backend.writesOutliveQemu || !backend.shared);
-    const known = disks.length > 0 ? exposed : [undefined];
-    return known.every((disk) => coverage.levels(disk, home.self).length > 0) ? {} : { fenceLeft: fallback };
+    return (disks.length > 0 ? disks : [undefined]).some((disk) => coverage.levels(disk, home.self).length === 0);
   }
 
   describe(guest: GuestId): readonly string[] {

@@ -22,7 +22,7 @@ interface Dependencies
   readonly ownership: Pick<HostContext["ownership"], "guest">;
   readonly protocol: Pick<ProtocolLoop, "handle">;
   readonly storageHost: StorageHost;
-  readonly fencing: { gapOf(guest: GuestId): Pick<StoreUser, "fenceLeft"> };
+  readonly fencing: { needsOperator(guest: GuestId): boolean };
   readonly startCheck: {
     recordOf(guest: GuestId): ReturnType<StateRecordStore["get"]>;
     waiver(guest: GuestId): string | undefined;
@@ -252,7 +252,7 @@ export class StoreProber implements Service {
 
   readonly #userOf = (guest: GuestId): StoreUser => ({
     guest,
-    ...this.#deps.fencing.gapOf(guest),
+    needsOperator: this.#deps.fencing.needsOperator(guest),
     disks: (this.#guests.get(guest)?.disks ?? []).map(({ store, lateWrites, isSeverable }) => ({
       ...(store && { store: store.name }),
       lateWrites: isSeverable && this.#canSever() ? "none" : lateWrites,

@@ -173,14 +173,12 @@ test("a host is not admitted while it has a frozen copy that it gave up", async 
 });
 
 test.each([
-  ["nfs", "/nfs3/d", "none", { fenceLeft: "none" }],
-  ["nfs", "/nfs4/d", "none", { fenceLeft: "none" }],
-  ["scsi", "/nfs3/d", "wait", { fenceLeft: "confirmed" }],
-  ["scsi", "/nfs3/d", "/bin/true", {}],
-  ["scsi", "/dev/lun", "none", {}],
-  ["bmc", "/nfs3/d", "wait", {}],
-])("a host that loses its store knows what %s is worth for %s, with disk_fence %s", (device, disk, disk_fence, gap) => {
-  expect(fencingOwner({ ...config([device]), disk_fence }, [disk]).fencing.gapOf("a")).toEqual(gap);
+  ["nfs", "/nfs4/d", "wait", true],
+  ["scsi", "/nfs3/d", "wait", true],
+  ["scsi", "/nfs3/d", "none", false],
+  ["bmc", "/nfs3/d", "wait", false],
+])("with %s, a disk at %s and disk_fence %s, a failover needs an operator: %s", (device, disk, disk_fence, needs) => {
+  expect(fencingOwner({ ...config([device]), disk_fence }, [disk]).fencing.needsOperator("a")).toBe(needs);
 });
 
 test("a secret reaches the agent's input, and not the error", async () => {

@@ -147,8 +147,8 @@ function whyItStays(parts: GuestParts, g: GuestState): string | undefined {
 }
 
 function whyUnsafe(parts: GuestParts, g: GuestState, user: StoreUser, lateWrites: LateWrites): string | undefined {
-  const { disks, fenceLeft = g.promise?.diskFence } = user;
-  const fence = fenceLeft === "none" ? undefined : fenceLeft;
+  const { disks, needsOperator } = user;
+  const fence = needsOperator === true ? "confirmed" : g.promise?.diskFence;
   if (!parts.rules.outrunsLateWrites(lateWrites, fence))
     return `its writes in flight could land after a failover, and ${fence === "confirmed" ? "disk_fence is wait" : "no fence stops them"}`;
   // The frozen process lasts until all its mounts respond.
