@@ -71,6 +71,8 @@ function releaseOwn(path: string, mine: string): void {
 }
 
 function isStale(held: string): boolean {
+  // A power cut can keep the name of a new file and lose its content.
+  if (/^\0*$/.test(held)) return true;
   const holder = parseHolder(held);
   // A lock is linked complete: one that cannot be read was not written by Berth, so it is not taken over.
   if (holder === undefined) return false;
