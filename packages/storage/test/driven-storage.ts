@@ -31,7 +31,7 @@ function mounted(type: string): DrivenStorage {
 }
 
 const iscsi = "/sys/devices/platform/host3/session1/block/sdb";
-/** It must exist, and no real tool runs on it. */
+/** Probes read it, so it must exist. */
 const node = "/dev/null";
 const volume = { group: "contract", name: "a", isActive: false, layout: "plain", physical: [node] } as const;
 const onVolume = (layer: string): DrivenStorage => ({
