@@ -16,15 +16,24 @@ const lostErrors =
 
 const running = new Map<string, Promise<StoreState>>();
 
-/** Runs a command that touches a store. One that misses its deadline is awaited again by the next probe, so a store that is merely slow still responds. */
-export async function probeByCommand(probe: StoreCommand, deadlineMs = probeDeadlineMs): Promise<StoreState> {
-  const run = running.get(probe.key) ?? start(probe);
-  running.set(probe.key, run);
+/** A probe that misses its deadline is awaited again by the next call, so a store or a host that is merely slow still responds. Undefined until then. */
+export async function awaitProbe(
+  key: string,
+  begin: () => Promise<StoreState>,
+  deadlineMs = probeDeadlineMs,
+): Promise<StoreState | undefined> {
+  const run = running.get(key) ?? begin();
+  running.set(key, run);
   const late = Promise.withResolvers<undefined>();
   const timer = setTimeout(() => late.resolve(undefined), deadlineMs).unref();
   const state = await Promise.race([run, late.promise]);
   clearTimeout(timer);
-  if (state !== undefined && running.get(probe.key) === run) running.delete(probe.key);
+  if (state !== undefined && running.get(key) === run) running.delete(key);
+  return state;
+}
+
+export async function probeByCommand(probe: StoreCommand, deadlineMs?: number): Promise<StoreState> {
+  const state = await awaitProbe(probe.key, () => start(probe), deadlineMs);
   return state ?? { is: "hangs", why: `${probe.path} does not respond` };
 }
 

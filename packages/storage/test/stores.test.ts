@@ -1,8 +1,13 @@
 import { once } from "node:events";
+import { mkdtempSync, rmSync } from "node:fs";
+import { writeFile } from "node:fs/promises";
 import { type AddressInfo, createServer } from "node:net";
-import { expect, it } from "vitest";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { expect, it, onTestFinished } from "vitest";
 import { type DiskLocation, runTool, type StorageHost } from "../src/index.ts";
 import { parseMounts, readMounts } from "../src/mounts.ts";
+import { probeByCommand } from "../src/store-command.ts";
 import { mountStore, serverStore } from "../src/stores.ts";
 
 const host: StorageHost = { self: "h1", run: runTool, secret: async () => undefined };
@@ -50,4 +55,20 @@ it("a network disk responds while one of its servers accepts connections", async
     states.push(await serverStore.probe(location, host));
   }
   expect(states).toEqual([{ is: "responds" }, { is: "hangs", why: expect.stringContaining("ECONNREFUSED") }]);
+});
+
+it("a probe that answers after its deadline counts at the next call", async () => {
+  const directory = mkdtempSync(join(tmpdir(), "berth-stores-"));
+  onTestFinished(() => rmSync(directory, { recursive: true }));
+  const path = join(directory, "pipe");
+  await runTool(["mkfifo", path]);
+  const probe = { key: path, path, command: ["cat", path] } as const;
+  expect(await probeByCommand(probe, 10)).toEqual({ is: "hangs", why: `${path} does not respond` });
+  await writeFile(path, "");
+  expect(await probeByCommand(probe, 60_000)).toEqual({ is: "responds" });
+});
+
+it("a probe whose program is missing proves nothing", async () => {
+  const state = await probeByCommand({ key: "none", path: "/nas", command: ["/nonexistent/stat"] }, 60_000);
+  expect(state).toEqual({ is: "unknown", why: "/nas: /nonexistent/stat cannot be run (ENOENT)" });
 });

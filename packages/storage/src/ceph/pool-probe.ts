@@ -2,9 +2,14 @@ import { constants } from "node:os";
 import { reasonOf } from "@berth/runtime/agent-error";
 import type { DiskLocation, DiskSource, StorageBackend, StorageHost, StoreState } from "../backend.ts";
 import { ToolError } from "../run-tool.ts";
+import { awaitProbe } from "../store-command.ts";
 import { clientName, runCephTool } from "./ceph-tool.ts";
 
 export const poolStore: Required<Pick<StorageBackend, "store" | "probe">> = { store: poolName, probe: probePool };
+
+const hangs: StoreState = { is: "hangs", why: "its monitors or OSDs do not respond" };
+/** An overloaded host may take this long to answer, and is then not without its store. */
+const patienceMs = 40_000;
 
 /** With its namespace. */
 function poolOf({ place }: DiskSource): string {
@@ -21,7 +26,8 @@ function poolName({ network }: DiskLocation): string | undefined {
  * Asks for an image that does not exist. That takes the monitors, the key and the pool, and only an OSD can then say that the image is missing.
  * All hosts ask for the same objects, so a placement group that is down looks the same to all.
  */
-async function probePool({ network: disk }: DiskLocation, host: StorageHost): Promise<StoreState> {
+async function probePool(location: DiskLocation, host: StorageHost): Promise<StoreState> {
+  const disk = location.network;
   if (disk === undefined) return { is: "unknown", why: "it is no network disk" };
   const { auth } = disk;
   // A private secret cannot be read, but QEMU gets it.
@@ -31,19 +37,24 @@ async function probePool({ network: disk }: DiskLocation, host: StorageHost): Pr
     () => undefined,
   );
   if (hasKey === false) return { is: "lacks", why: `libvirt has no secret ${auth?.uuid ?? auth?.usage}` };
+  const ask = () => askOsd(disk, { ...host, secret: async () => secret }, hasKey === true);
+  return (await awaitProbe(`${poolName(location)}`, ask)) ?? hangs;
+}
+
+async function askOsd(disk: DiskSource, host: StorageHost, hasKey: boolean): Promise<StoreState> {
   try {
     const command = ["rbd", "info", "--", `${poolOf(disk)}/berth-probe`] as const;
-    await runCephTool(disk, { ...host, secret: async () => secret }, command);
+    await runCephTool(disk, host, command, { timeoutMs: patienceMs });
     return { is: "responds" };
   } catch (error) {
-    return error instanceof ToolError ? stateOf(error, disk, hasKey === true) : { is: "unknown", why: reasonOf(error) };
+    return error instanceof ToolError ? stateOf(error, disk, hasKey) : { is: "unknown", why: reasonOf(error) };
   }
 }
 
 /** `rbd` exits with the number of the error. */
 function stateOf({ exit, output, message }: ToolError, disk: DiskSource, hasKey: boolean): StoreState {
   const { ENOENT, EPERM, EACCES, ETIMEDOUT } = constants.errno;
-  if (exit === "timeout" || exit === ETIMEDOUT) return { is: "hangs", why: "its monitors or OSDs do not respond" };
+  if (exit === "timeout" || exit === ETIMEDOUT) return hangs;
   // A key that is restricted to certain images is refused by the OSD.
   if (/error opening image/.test(output) && (exit === ENOENT || exit === EPERM)) return { is: "responds" };
   if (/error opening pool/.test(output) && exit === ENOENT) return { is: "lacks", why: "the cluster has no such pool" };
