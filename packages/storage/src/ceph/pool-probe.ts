@@ -58,12 +58,7 @@ function stateOf({ exit, output, message }: ToolError, disk: DiskSource, hasKey:
   // A key that is restricted to certain images is refused by the OSD.
   if (/error opening image/.test(output) && (exit === ENOENT || exit === EPERM)) return { is: "responds" };
   if (/error opening pool/.test(output) && exit === ENOENT) return { is: "lacks", why: "the cluster has no such pool" };
-  if (
-    hasKey &&
-    /couldn't connect to the cluster/.test(output) &&
-    /handle_auth_bad_method/.test(output) &&
-    (exit === EACCES || exit === EPERM)
-  )
+  if (hasKey && /couldn't connect to the cluster/.test(output) && (exit === EACCES || exit === EPERM))
     return { is: "lacks", why: `Ceph refuses the key in libvirt's secret for ${clientName(disk)}` };
   return { is: "unknown", why: message };
 }
