@@ -6,7 +6,7 @@ import { withUnfenced } from "../claimant/unfenced.ts";
 import type { HostEvent } from "../events.ts";
 import { isHeld } from "../hold/held-guests.ts";
 import { planLeaving } from "../placement/plan.ts";
-import type { LateWrites, StoreReport, StoreUser } from "../store-report.ts";
+import type { LateWrites, StoreUser } from "../store-report.ts";
 import type { Now } from "../time.ts";
 import type { GuestId, HostId } from "../words.ts";
 import { booksOf } from "./bookkeeping.ts";
@@ -15,31 +15,8 @@ import type { GuestParts } from "./parts.ts";
 import { whereItGoes } from "./planning.ts";
 import { type GuestState, isActive, say } from "./state.ts";
 import { giveUp, tell } from "./stopping.ts";
+import type { Span, StoreLoss } from "./store-loss.ts";
 import { lostStoreWord } from "./store-word.ts";
-
-/** A store's state on one host, and the boot times here between which it held. */
-interface Span extends StoreReport {
-  readonly fromMs: number;
-  readonly toMs: number;
-}
-
-export interface StoreKnowledge {
-  /** Undefined where guests never move for a lost store. */
-  readonly failoverMs: number | undefined;
-  readonly byHost: Map<HostId, ReadonlyMap<string, Span>>;
-  /** The guests of this host that use a store which does not respond. */
-  users: readonly StoreUser[];
-}
-
-export interface StoreLoss {
-  readonly problem: string;
-  readonly lateWrites: LateWrites;
-  /** What becomes of the guest. */
-  readonly outlook: string;
-  /** The host that is to have it. That decision is void after `untilMs`. */
-  readonly next?: HostId;
-  readonly untilMs: number;
-}
 
 const reportValidMs = 30_000;
 const decisionValidMs = 3_000;

@@ -15,8 +15,8 @@ import type { Rules } from "../rules.ts";
 import type { Now } from "../time.ts";
 import type { GuestId, HostId } from "../words.ts";
 import type { ClaimPace } from "./claim-pace.ts";
-import type { StoreKnowledge } from "./lost-store.ts";
 import { type GuestState, newGuestState, type Portion } from "./state.ts";
+import type { StoreKnowledge } from "./store-loss.ts";
 import type { PlansWanted } from "./vacancy.ts";
 
 /** The surroundings of a look at a guest. */

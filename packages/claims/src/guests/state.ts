@@ -7,8 +7,8 @@ import type { Arrival, Departure } from "../move/move-state.ts";
 import type { Act, FeedGuest } from "../ready.ts";
 import type { ClaimValue, GuestId, GuestObservation, HostId, PromisedGuest } from "../words.ts";
 import { type Claim, free } from "./claim.ts";
-import type { StoreLoss } from "./lost-store.ts";
 import { noRuns, type Runs } from "./run-history.ts";
+import type { StoreLoss } from "./store-loss.ts";
 import type { Vacancy } from "./vacancy.ts";
 
 /** What a host does for only so many guests at a time. */
