@@ -25,7 +25,7 @@ const output = async (host: FleetHost, command: string) => {
 beforeAll(async () => {
   const edit = (xml: string) => xml.replace(/<disk .*<\/disk>/, cephDiskXml(addressOf(3)));
   const guests = [{ name: "db", host: "h1|h2", disk: "locked", edit }] as const;
-  fleet = await Fleet.start({ profile: "standard", guests, config: ["storage_failover_after: 15"], berth: false });
+  fleet = await Fleet.start({ profile: "lan", guests, config: ["storage_failover_after: 15"], berth: false });
   ceph = await startCeph(fleet.host("h3"), join(fleet.folder, "ceph"));
   await ceph.defineSecrets(fleet.hosts);
   await fleet.startBerth();

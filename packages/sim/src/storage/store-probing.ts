@@ -1,13 +1,18 @@
-import { probePeriodMs, StoreHistory } from "@berth/claims";
-import type { AgentProcess } from "../host/agent-process.ts";
-import type { HostPorts } from "../host/host-ports.ts";
+import { type HostEvent, probePeriodMs, StoreHistory } from "@berth/claims";
+import type { HostPorts, ProcessHost } from "../host/host-ports.ts";
+
+interface Agent {
+  readonly machine: ProcessHost;
+  handle(event: HostEvent): void;
+  whenAwake(work: () => void): void;
+}
 
 /** All simulated disks are on one store. */
 const store = "storage";
 const tickMs = 1_000;
 
 /** One agent's probes. A probe waits for the storage until the next is due. */
-export function startProbing(agent: AgentProcess, { queue, settings, notify }: HostPorts): void {
+export function startProbing(agent: Agent, { queue, settings, notify }: HostPorts): void {
   const { machine } = agent;
   const periodMs = probePeriodMs(settings.storeFailoverMs);
   const history = new StoreHistory();
