@@ -108,10 +108,26 @@ it("docs/configuration.md says of each key which values it takes", async () => {
 
 it("docs/storage.md has every storage back end", async () => {
   const path = pathOf("storage.md");
-  const titles = ["Storage", "Shared", "Locks out a second writer", "Writes can land late", "Notes"];
-  const rows = storageBackends.map(({ title, shared, locksReachPeers, writesOutliveQemu, notes }) => {
+  const titles = [
+    "Storage",
+    "Shared",
+    "Locks out a second writer",
+    "Writes can land late",
+    "Failover tested on",
+    "Notes",
+  ];
+  // By the scenarios of test/storage.
+  const tested: Readonly<Record<string, string>> = {
+    drbd: "DRBD 8.4",
+    lvm: "iSCSI (LIO), with reservations",
+    "network-fs": "FUSE only",
+    nfs3: "Linux 6.1, power cut only",
+    nfs4: "Linux 6.1, with and without `fence_nfsd`",
+    rbd: "Ceph 16, one OSD",
+  };
+  const rows = storageBackends.map(({ name, title, shared, locksReachPeers, writesOutliveQemu, notes }) => {
     const hazards = [locksReachPeers ? "Yes" : "No", writesOutliveQemu ? "**Yes**" : "No"];
-    return [title, ...(shared ? ["Yes", ...hazards] : ["No", "-", "-"]), notes];
+    return [title, ...(shared ? ["Yes", ...hazards] : ["No", "-", "-"]), tested[name] ?? "-", notes];
   });
   await expect(withTable(readFileSync(path, "utf8"), titles, rows)).toMatchFileSnapshot(path);
 });
