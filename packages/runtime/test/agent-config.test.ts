@@ -41,6 +41,7 @@ moves: { bandwidth: 80, max_pause: 50, auto_converge: false, post_copy_after: 9,
 remote_orders: false
 power_up_wait: 0
 storage_failover_after: 0
+scsi_reservations: true
 restart_grace: 90
 balance: auto
 `,
@@ -80,6 +81,7 @@ balance: auto
     remoteOrders: false,
     powerUpWaitSeconds: 0,
     storageFailoverSeconds: 0,
+    scsiReservations: true,
     restartGraceSeconds: 90,
     balance: "auto",
   });

@@ -24,6 +24,8 @@ function host(fleetSize = 2) {
     guestHealth: { latest: {}, refresh: () => {}, startFailures: new Map<string, string>() },
     diskSpace: {},
     rollbacks: { problems: [] as string[] },
+    scsiFence: { problems: [] },
+    diskAccess: { warnings: new Map() },
   };
   const typed = sources as unknown as StatusSources;
   const handled: HostEvent[] = [];
