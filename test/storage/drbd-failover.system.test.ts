@@ -12,6 +12,7 @@ describeFailover(drbd, {
   "stays off after a cut link and its host's death, and runs when that host returns": cutLinkThenPowerCut,
   "loses nothing through faults during a resync": faultsDuringResync,
   "drains live, and leaves one primary allowed": drain,
+  "has doctor name an unsafe setting, and none of the manual's": doctor,
 });
 
 async function statusOn(bed: Testbed, host: Host): Promise<StatusItem> {
@@ -101,4 +102,12 @@ async function drain(bed: Testbed): Promise<void> {
       `${host} forbids two primaries`,
       async () => !/two-prim/.test(await machineOf(bed, host).run("drbdsetup show db")),
     );
+}
+
+async function doctor(bed: Testbed): Promise<void> {
+  const standby = machineOf(bed, otherThan(await settle(bed)));
+  await standby.run("drbdadm disk-options --disk-flushes=no db");
+  const { stdout } = await standby.attempt("berth doctor");
+  await standby.run("drbdadm adjust db");
+  expect(stdout.match(/DRBD resource db[:,].*/g)).toEqual([expect.stringContaining("disk-flushes no")]);
 }
