@@ -121,7 +121,7 @@ it("docs/storage.md has every storage back end", async () => {
     drbd: "DRBD 8.4",
     lvm: "iSCSI (LIO), with reservations",
     "network-fs": "FUSE only",
-    nfs3: "Linux 6.1, power cut only",
+    nfs3: "Linux 6.1",
     nfs4: "Linux 6.1, with and without `fence_nfsd`",
     rbd: "Ceph 16, one OSD",
   };
