@@ -1,5 +1,5 @@
 /** libvirt and Berth on a lab machine. */
-import { cpSync, existsSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
+import { cpSync, existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { buildBundle } from "../../../packages/cli/build/bundle.ts";
 import { hostNumbers, type Machine } from "./machine.ts";
@@ -23,7 +23,8 @@ export class Installation {
   async build(): Promise<void> {
     for (const path of ["package.json", "deploy", "packages/cli/bin"])
       cpSync(join(checkout, path), join(this.directory, path), { recursive: true });
-    symlinkSync(process.execPath, join(this.directory, "packages/cli/bin/node"));
+    // A copy, because PrivateTmp hides a checkout under /tmp from the agent.
+    cpSync(process.execPath, join(this.directory, "packages/cli/bin/node"));
     await buildBundle(join(this.directory, "packages/cli/dist"));
     // The launcher takes a bundle as it is when there is neither this list nor a source.
     writeFileSync(join(this.directory, "packages/cli/dist/sources.json"), "[]");
