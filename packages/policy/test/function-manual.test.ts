@@ -19,6 +19,14 @@ Berth implements the functions of CFEngine 3.21 with cf-agent's results, except 
 - \`shuffle\` and \`randomint\` give other values than cf-agent.
 `;
 
+/** A table of what Berth lacks, with one row for each reason. */
+function byReason(title: string, absent: readonly (readonly [name: string, reason: string])[]): string[] {
+  const rows = [...Map.groupBy(absent, ([, reason]) => reason)].map(
+    ([reason, same]) => `| ${same.map(([name]) => `\`${name}\``).join(", ")} | ${reason} |`,
+  );
+  return [`| ${title} | reason |`, "|---|---|", ...rows];
+}
+
 function variableSections(): string {
   const entries = [...systemVariableTable].sort(([left], [right]) => (left < right ? -1 : 1));
   return [
@@ -32,9 +40,10 @@ function variableSections(): string {
     "",
     "## Undefined variables",
     "",
-    "| variable | value in CFEngine | why Berth lacks it |",
-    "|---|---|---|",
-    ...entries.flatMap(([name, row]) => ("absent" in row ? [`| \`${name}\` | ${row.doc} | ${row.absent} |`] : [])),
+    ...byReason(
+      "variables",
+      entries.flatMap(([name, row]) => ("absent" in row ? [[name, row.absent] as const] : [])),
+    ),
     "",
   ].join("\n");
 }
@@ -45,21 +54,20 @@ function signature([name, { parameters, optional = 0, variadic }]: [string, Poli
   return `\`${name}(${[...shown, ...(variadic === true ? ["..."] : [])].join(", ")})\``;
 }
 
-const results: Readonly<Record<string, string>> = { class: "class", any: "as its arguments", range: "range" };
+const results: Readonly<Record<string, string>> = { class: "class", any: "any", range: "range" };
 
 test("the manual lists every function and host variable as the tables have them", async () => {
   const groups = Object.entries(functionGroups).map(([subject, family]) => {
-    const isAbsent = Object.values(family).every(({ absent }) => absent !== undefined);
-    const rows = Object.entries(family)
-      .sort(([left], [right]) => (left < right ? -1 : 1))
-      .map((row) => {
-        const result = row[1].absent ?? results[row[1].returns] ?? row[1].returns;
-        return `| ${signature(row)} | ${result} | ${functionDoc(row[0])} |`;
-      });
-    const heading = `## ${subject.charAt(0).toUpperCase()}${subject.slice(1)}`;
-    return [heading, "", `| function | ${isAbsent ? "why" : "gives"} | what |`, "|---|---|---|", ...rows, ""].join(
-      "\n",
+    const entries = Object.entries(family).sort(([left], [right]) => (left < right ? -1 : 1));
+    const absent = entries.flatMap(([name, row]) => (row.absent === undefined ? [] : [[name, row.absent] as const]));
+    const rows = entries.map(
+      (row) => `| ${signature(row)} | ${results[row[1].returns] ?? row[1].returns} | ${functionDoc(row[0])} |`,
     );
+    const table =
+      absent.length > 0
+        ? byReason("functions", absent)
+        : ["| function | returns | meaning |", "|---|---|---|", ...rows];
+    return [`## ${subject.charAt(0).toUpperCase()}${subject.slice(1)}`, "", ...table, ""].join("\n");
   });
   await expect([opening, ...groups].join("\n")).toMatchFileSnapshot(page("functions"));
   await expect(variableSections()).toMatchFileSnapshot(page("variables"));

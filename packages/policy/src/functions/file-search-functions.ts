@@ -7,7 +7,7 @@ import { folderOf } from "./path-functions.ts";
 import { selectMatching } from "./pattern-argument.ts";
 
 const upwards: FunctionFamily[string] = {
-  parameters: [parameter("folder", "path"), parameter("pattern"), parameter("levels", "int")],
+  parameters: [parameter("directory", "path"), parameter("pattern"), parameter("levels", "int")],
   optional: 1,
   returns: "data",
   apply: (args, context) => {
@@ -28,7 +28,7 @@ export const fileSearchFunctions = {
   search_up: upwards,
   lsdir: {
     parameters: [
-      parameter("folder", "path"),
+      parameter("directory", "path"),
       parameter("names", "regex"),
       parameter("with the path", "string", ["true", "false", "yes", "no", "on", "off"]),
     ],

@@ -6,7 +6,7 @@ import { statFields, statText } from "./file-details.ts";
 import { type FunctionFamily, parameter, textAt } from "./function-types.ts";
 
 const file = parameter("file", "path");
-const twoFiles = [parameter("newer file", "path"), parameter("older file", "path")];
+const twoFiles = [parameter("first file", "path"), parameter("second file", "path")];
 
 /** Functions of what a file is, not of what it holds. */
 export const fileStatusFunctions = {
@@ -61,7 +61,7 @@ export const fileStatusFunctions = {
     },
   },
   diskfree: {
-    parameters: [parameter("folder", "path")],
+    parameters: [parameter("directory", "path")],
     returns: "int",
     apply: (args, { world }) => scalar(String(world.freeKibibytes?.(textAt(args, 0)) ?? 0), "int"),
   },

@@ -26,33 +26,19 @@ import { textFunctions } from "./text-functions.ts";
 import { timeFunctions } from "./time-functions.ts";
 import { versionFunctions } from "./version-functions.ts";
 
-/** Functions by their subject, as the documentation lists them. Each group has a file of its own. */
+/** Functions by their subject, as the documentation lists them. */
 const groups = {
-  texts: textFunctions,
-  "parts of texts": patternFunctions,
-  numbers: numberFunctions,
-  lists: listFunctions,
-  containers: dataFunctions,
-  "something of each item": mappingFunctions,
-  "classes and questions": classFunctions,
-  "what is defined": stateFunctions,
-  "data from files and texts": dataFileFunctions,
-  "lines of fields": tableFunctions,
-  "texts of files": fileFunctions,
-  "names of files": pathFunctions,
-  "looking for files": fileSearchFunctions,
-  "what a file is": fileStatusFunctions,
+  strings: { ...textFunctions, ...patternFunctions },
+  numbers: { ...numberFunctions, ...rangeFunctions },
+  "lists and containers": { ...listFunctions, ...dataFunctions, ...mappingFunctions },
+  "classes and variables": { ...classFunctions, ...stateFunctions },
+  "reading files and data": { ...dataFileFunctions, ...tableFunctions, ...fileFunctions },
+  "paths and file status": { ...pathFunctions, ...fileSearchFunctions, ...fileStatusFunctions },
   digests: hashFunctions,
   time: timeFunctions,
-  ranges: rangeFunctions,
-  "CFEngine's version": versionFunctions,
-  "users and groups": accountFunctions,
-  "kernel and processes": systemFunctions,
-  "addresses and host names": networkFunctions,
-  "groups of hosts": peerFunctions,
-  "other hosts": serverFunctions,
-  commands: commandFunctions,
-  modules: moduleFunctions,
+  system: { ...versionFunctions, ...accountFunctions, ...systemFunctions },
+  network: { ...networkFunctions, ...peerFunctions, ...serverFunctions },
+  "commands and modules": { ...commandFunctions, ...moduleFunctions },
   "not implemented": absentFunctions,
 } satisfies Readonly<Record<string, FunctionFamily>>;
 

@@ -17,7 +17,7 @@ const kind = parameter("kind", "string", digestNames);
 
 /** Functions of digests. */
 export const hashFunctions = {
-  hash: { parameters: [parameter("text"), kind], returns: "string", apply: digestOf("text") },
+  hash: { parameters: [parameter("string"), kind], returns: "string", apply: digestOf("text") },
   file_hash: { parameters: [parameter("file", "path"), kind], returns: "string", apply: digestOf("file") },
   hashmatch: {
     parameters: [parameter("file", "path"), kind, parameter("hash")],
@@ -25,7 +25,7 @@ export const hashFunctions = {
     apply: (args, context) => digestOf("file")(args, context)?.text === textAt(args, 2).toLowerCase(),
   },
   canonifyuniquely: {
-    parameters: [parameter("text")],
+    parameters: [parameter("string")],
     returns: "string",
     apply: (args, { world }) => {
       const text = textAt(args, 0);
@@ -47,7 +47,7 @@ export const hashFunctions = {
     },
   },
   hash_to_int: {
-    parameters: [signedParameter("from"), signedParameter("below"), parameter("text")],
+    parameters: [signedParameter("from"), signedParameter("below"), parameter("string")],
     returns: "int",
     apply: (args, context) => numberIn(textAt(args, 2), args, context),
   },

@@ -21,7 +21,7 @@ export const numberFunctions = {
   }, 1),
   eval: {
     parameters: [
-      parameter("sum"),
+      parameter("expression"),
       parameter("kind", "string", ["math", "class"]),
       parameter("notation", "string", ["infix"]),
     ],

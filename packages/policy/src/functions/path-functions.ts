@@ -7,7 +7,7 @@ import { patternAt, splitByPattern } from "./pattern-argument.ts";
 /** Functions of the names of files. */
 export const pathFunctions = {
   basename: {
-    parameters: [parameter("path"), parameter("ending")],
+    parameters: [parameter("path"), parameter("suffix")],
     optional: 1,
     returns: "string",
     apply: (args) => {

@@ -6,7 +6,7 @@ import { patternAt } from "./pattern-argument.ts";
 /** Functions of the groups in a match. */
 export const patternFunctions = {
   regextract: {
-    parameters: [parameter("pattern", "regex"), parameter("text"), parameter("array", "name")],
+    parameters: [parameter("pattern", "regex"), parameter("string"), parameter("array", "name")],
     returns: "class",
     apply: (args, context) => {
       const groups = groupsIn(args, context);
@@ -17,7 +17,7 @@ export const patternFunctions = {
     },
   },
   data_regextract: {
-    parameters: [parameter("pattern", "regex"), parameter("text")],
+    parameters: [parameter("pattern", "regex"), parameter("string")],
     returns: "data",
     apply: (args, context) => {
       const groups = groupsIn(args, context);

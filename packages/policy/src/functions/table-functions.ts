@@ -56,7 +56,7 @@ interface ArrayOptions {
 /** The number of rows comes back; each row has its fields from 0 on, the key among them. */
 function intoArray(source: "file" | "text", { byIndex = false, isField }: ArrayOptions = {}): FunctionFamily[string] {
   return {
-    parameters: [array, source === "file" ? file : parameter("text"), ...rowParameters],
+    parameters: [array, source === "file" ? file : parameter("string"), ...rowParameters],
     returns: "int",
     apply: (args, context, position) => {
       // As observed: a file that is not there has no rows.

@@ -61,8 +61,8 @@ const program = (name: string): AbsentRow => ({
 });
 const windows = (doc: string): AbsentRow => ({ doc, absent: "it exists only on Windows" });
 const enterprise = (doc: string): AbsentRow => ({ doc, absent: "only CFEngine Enterprise has it" });
-const hub = (doc: string): AbsentRow => ({ doc, absent: "Berth gets its policy from no hub" });
-const restless = (doc: string): AbsentRow => ({ doc, absent: "it changes from one moment to the next" });
+const hub = (doc: string): AbsentRow => ({ doc, absent: "Berth has no policy hub" });
+const restless = (doc: string): AbsentRow => ({ doc, absent: "the value changes too often" });
 
 const isUp = (each: InterfaceFacts) => each.up;
 const outward = ({ facts }: HostPlace) => facts.interfaces.filter((each) => each.up && each.name !== "lo");
@@ -99,13 +99,13 @@ const humanName = ({ facts }: HostPlace) => {
 
 /** Variables of the bundle `sys` by name. */
 export const systemVariableRows = {
-  host: text("The host's name as the kernel has it.", ({ facts }) => facts.hostName),
+  host: text("The kernel's host name.", ({ facts }) => facts.hostName),
   fqhost: text("The host's name with its domain.", ({ facts }) => hostNames(facts).fqhost),
   uqhost: text("The host's name without its domain.", ({ facts }) => hostNames(facts).uqhost),
   domain: text("The host's domain.", ({ facts }) => hostNames(facts).domain),
   os: text("The kernel's name: `linux`.", system),
   class: text("The same as `sys.os`.", system),
-  arch: text("The processor's architecture.", ({ facts }) => facts.arch),
+  arch: text("The CPU architecture.", ({ facts }) => facts.arch),
   ostype: text("Kernel and architecture.", (host) => `${system(host)}_${host.facts.arch}`),
   long_arch: text("Kernel, architecture and version in one word.", (host) => {
     const { arch, kernel } = host.facts;
@@ -113,13 +113,13 @@ export const systemVariableRows = {
   }),
   release: text("The kernel's release.", ({ facts }) => facts.kernel.release),
   version: text("The kernel's version.", ({ facts }) => facts.kernel.version),
-  cpus: text("How many processors the host has.", ({ facts }) => String(facts.cpus)),
+  cpus: text("The number of CPUs.", ({ facts }) => String(facts.cpus)),
   flavor: text("The distribution and its major version: `debian_12`.", flavor),
   flavour: text("The same as `sys.flavor`.", flavor),
-  os_name_human: text("The distribution's name for people.", humanName),
+  os_name_human: text("The distribution's display name.", humanName),
   os_version_major: text("The distribution's major version.", majorVersion),
   os_release: {
-    doc: "What the host's os-release says, by its names.",
+    doc: "The fields of os-release.",
     type: "data",
     value: ({ facts }) => facts.distribution?.values,
   },
@@ -127,7 +127,7 @@ export const systemVariableRows = {
   cdate: text("`sys.date`, canonified.", (host) => canonify(dateText(host))),
   systime: whole("Seconds since 1970.", ({ facts }) => facts.epochSeconds),
   sysday: whole("Days since 1970.", ({ facts }) => Math.floor(facts.epochSeconds / 86_400)),
-  uptime: whole("Minutes since the host was started.", ({ facts }) =>
+  uptime: whole("Minutes since boot.", ({ facts }) =>
     facts.bootSeconds === undefined ? undefined : Math.floor((facts.epochSeconds - facts.bootSeconds) / 60),
   ),
   user_data: {
@@ -145,18 +145,18 @@ export const systemVariableRows = {
       ]),
   },
 
-  interface: text("The first interface that leads outward.", (host) => firstOutward(host)?.name),
+  interface: text("The first non-loopback interface.", (host) => firstOutward(host)?.name),
   interfaces: texts("The interfaces that are up, without `lo`.", (host) => outward(host).map(({ name }) => name)),
   ipv4: {
     ...text(
-      "The first address that leads outward; with an interface as key, that one's.",
+      "The first non-loopback address; with a key, that interface's address.",
       (host) => firstOutward(host)?.ipv4[0],
     ),
     elements: addressStarts(4),
   },
-  ipv4_1: array("The first number of each interface's address.", addressStarts(1)),
-  ipv4_2: array("The first two numbers of each interface's address.", addressStarts(2)),
-  ipv4_3: array("The first three numbers of each interface's address.", addressStarts(3)),
+  ipv4_1: array("The first octet of each interface's address.", addressStarts(1)),
+  ipv4_2: array("The first two octets of each interface's address.", addressStarts(2)),
+  ipv4_3: array("The first three octets of each interface's address.", addressStarts(3)),
   ip2iface: array("The interface of each address.", ({ facts }) =>
     facts.interfaces.filter(isUp).flatMap(({ name, ipv4 }) => ipv4.map((address) => [address, name] as const)),
   ),
@@ -168,43 +168,43 @@ export const systemVariableRows = {
     outward(host).flatMap(({ name, mac }) => (mac === undefined ? [] : [[canonify(name), mac] as const])),
   ),
   inet: {
-    doc: "How the host reaches others: `default_gateway`.",
+    doc: "Routing data: `default_gateway`.",
     type: "data",
     value: ({ facts: { gatewayIpv4 } }) =>
       gatewayIpv4 === undefined ? undefined : new Map([["default_gateway", gatewayIpv4]]),
   },
   inet6: restless("IPv6 addresses and routes."),
-  interfaces_data: restless("What each interface has sent and received."),
-  interface_flags: restless("How each interface stands: `up broadcast running`."),
+  interfaces_data: restless("Traffic counters of each interface."),
+  interface_flags: restless("Each interface's flags: `up broadcast running`."),
 
   workdir: text("Where Berth keeps its state.", ({ facts }) => facts.workDir),
-  statedir: below("The folder `state` in `sys.workdir`.", "/state"),
-  masterdir: below("The folder `masterfiles` in `sys.workdir`.", "/masterfiles"),
-  bindir: below("The folder `bin` in `sys.workdir`.", "/bin"),
+  statedir: below("The directory `state` in `sys.workdir`.", "/state"),
+  masterdir: below("The directory `masterfiles` in `sys.workdir`.", "/masterfiles"),
+  bindir: below("The directory `bin` in `sys.workdir`.", "/bin"),
   logdir: below("The same as `sys.workdir`.", ""),
   piddir: below("The same as `sys.workdir`.", ""),
-  inputdir: text("The folder of the policy that is started.", ({ entryFolder }) => entryFolder),
-  libdir: beside("The folder `lib` beside the policy.", "lib"),
-  local_libdir: fixed("The word `lib`, for `inputs`.", "lib"),
+  inputdir: text("The policy's directory.", ({ entryFolder }) => entryFolder),
+  libdir: beside("The directory `lib` beside the policy.", "lib"),
+  local_libdir: fixed("The string `lib`, for `inputs`.", "lib"),
   default_policy_path: beside("The file `promises.cf` beside the policy.", "promises.cf"),
   failsafe_policy_path: beside("The file `failsafe.cf` beside the policy.", "failsafe.cf"),
   update_policy_path: beside("The file `update.cf` beside the policy.", "update.cf"),
-  policy_entry_filename: text("The policy that is started.", ({ entryFile }) => entryFile),
-  policy_entry_dirname: text("Its folder.", ({ entryFolder }) => entryFolder),
-  policy_entry_basename: text("Its name without the folder.", ({ entryFile }) =>
+  policy_entry_filename: text("The path of the policy's entry file.", ({ entryFile }) => entryFile),
+  policy_entry_dirname: text("The entry file's directory.", ({ entryFolder }) => entryFolder),
+  policy_entry_basename: text("The entry file's name.", ({ entryFile }) =>
     entryFile.slice(entryFile.lastIndexOf("/") + 1),
   ),
 
-  cf_version: fixed("The version of CFEngine whose language this is.", "3.21.0"),
-  cf_version_major: fixed("Its first number.", "3"),
-  cf_version_minor: fixed("Its second number.", "21"),
-  cf_version_patch: fixed("Its third number.", "0"),
-  cf_version_release: fixed("The number of its package.", "1"),
-  crontab: fixed("The table of root's regular commands.", "/var/spool/cron/crontabs/root"),
-  doc_root: fixed("Where a web server's pages lie.", "/var/www"),
-  exports: fixed("What NFS gives to other hosts.", "/etc/exports"),
-  fstab: fixed("What is mounted at boot.", "/etc/fstab"),
-  maildir: fixed("Where mail arrives.", "/var/spool/mail"),
+  cf_version: fixed("The CFEngine version that Berth implements.", "3.21.0"),
+  cf_version_major: fixed("Its major number.", "3"),
+  cf_version_minor: fixed("Its minor number.", "21"),
+  cf_version_patch: fixed("Its patch number.", "0"),
+  cf_version_release: fixed("Its package release.", "1"),
+  crontab: fixed("The path of root's crontab.", "/var/spool/cron/crontabs/root"),
+  doc_root: fixed("The web server's document root.", "/var/www"),
+  exports: fixed("The NFS exports file.", "/etc/exports"),
+  fstab: fixed("The path of fstab.", "/etc/fstab"),
+  maildir: fixed("The mail spool directory.", "/var/spool/mail"),
   resolv: fixed("The resolver's configuration.", "/etc/resolv.conf"),
 
   cf_agent: program("cf-agent"),
@@ -218,17 +218,17 @@ export const systemVariableRows = {
   cf_twin: program("cf-twin"),
   key_digest: {
     doc: "The digest of the host's key.",
-    absent: "it is the digest of CFEngine's key, and Berth has one of its own",
+    absent: "Berth does not use CFEngine's key",
   },
   last_policy_update: hub("When the policy last changed."),
   policy_hub: hub("The host that the policy comes from."),
   policy_hub_port: hub("Its port."),
   enterprise_version: enterprise("The version of CFEngine Enterprise."),
   expires: enterprise("When the licence ends."),
-  windir: windows("The folder of Windows."),
-  winprogdir: windows("The folder of programs."),
-  winprogdir86: windows("The folder of 32-bit programs."),
-  winsysdir: windows("The system's folder."),
+  windir: windows("The Windows directory."),
+  winprogdir: windows("The directory of programs."),
+  winprogdir86: windows("The directory of 32-bit programs."),
+  winsysdir: windows("The Windows system directory."),
 } satisfies Readonly<Record<string, ValueRow | ArrayRow | AbsentRow>>;
 
 /** The same by name, for words that may be none of them. */

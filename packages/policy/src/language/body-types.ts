@@ -77,8 +77,8 @@ export const bodyTypeRows = {
   contain: {
     doc: "The surroundings of a command.",
     attributes: {
-      chdir: [path, "The folder that it runs in."],
-      chroot: [path, "The folder that it sees as the root."],
+      chdir: [path, "The directory that it runs in."],
+      chroot: [path, "The directory that it sees as the root."],
       exec_group: [text, "The group that it runs as."],
       exec_owner: [text, "The user that it runs as."],
       exec_timeout: [int(1, 3600), "Seconds after which it is ended."],
@@ -122,7 +122,7 @@ export const bodyTypeRows = {
       edit_fstab: [yesNo, "Whether it is written into fstab."],
       mount_options: [texts, "Options of mount."],
       mount_server: [text, "The server."],
-      mount_source: [path, "The folder on the server."],
+      mount_source: [path, "The directory on the server."],
       mount_type: [oneOf("nfs", "nfs2", "nfs3", "nfs4", "panfs", "cifs"), "The protocol."],
       unmount: [yesNo, "Whether it is to be unmounted."],
     },
@@ -137,7 +137,7 @@ export const bodyTypeRows = {
       package_default_arch_command: [path, "Prints the architecture of this host."],
       package_delete_command: [filled, "Deletes packages."],
       package_delete_convention: [text, "How a package is named to be deleted."],
-      package_file_repositories: [texts, "Folders with package files."],
+      package_file_repositories: [texts, "Directories with package files."],
       package_installed_regex: [text, "Lines of the list that stand for installed packages."],
       package_list_arch_regex: [text, "Takes the architecture from a line of the list."],
       package_list_command: [filled, "Lists installed packages."],
