@@ -133,7 +133,7 @@ export const fleetPromiseView: ListView<PromiseItem> = {
 };
 
 function holdsOn({ kind, holds_on, holds_here }: PromiseItem): string {
-  if (kind === "guest") return holds_on.join(",") || "no host heard";
+  if (kind === "guest") return holds_on.join(",") || "no reachable host";
   return holds_here ? "here" : "not here";
 }
 
