@@ -44,5 +44,5 @@ COPY test/support/tiny-guest.ts /tmp/
 RUN dpkg -i /tmp/berth.deb && mkdir -p /opt/berth && /usr/lib/berth/current/packages/cli/bin/node -e \
       'import("/tmp/tiny-guest.ts").then((guest) => fs.writeFileSync("/opt/berth/tiny.rom", guest.tinyRom()))' \
  && rm /tmp/berth.deb /tmp/tiny-guest.ts
-# Standing in for what systemd starts on a host.
+# Standing in for what systemd starts on a host. Without tini, destroyed guests would remain as zombies.
 ENTRYPOINT ["tini", "--", "/usr/lib/berth/current/deploy/compose/node.sh"]

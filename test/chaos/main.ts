@@ -2,11 +2,14 @@
  * A campaign of faults on real hosts: private libvirtds with real guests, agents and dead-men as processes, and a recorder
  * that sees every guest execute. Ends with status 1 when two copies executed at once, when a guest was not on exactly one
  * host in time, when a guest was paused or ended without a cause, or when a boot did not continue from the last write.
+ * Slow state disks come from a preloaded library, hung mounts from FUSE without a server, and CPU and memory pressure from cgroup v1.
  *
  *     npm run chaos -- --minutes 30 --seed 7
  *     npm run chaos -- --moves                             guests move live while the faults strike
  *     npm run chaos -- --data                              snapshots, disk moves, stale copies and unlike hosts come first
  *     npm run chaos -- --episodes 100 --fleets 2           two fleets share the episodes
+ *     npm run chaos -- --verbose                           prints each pause and end with its cause
+ *     npm run chaos -- --bound-seconds 120                 time allowed for a guest to recover
  *     npm run chaos -- --seed 7 --from 12 --episodes 1     one episode again
  */
 

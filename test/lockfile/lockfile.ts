@@ -1,5 +1,5 @@
 /**
- * What npm leaves out of a lockfile, and what Debian's npm trips over (docs/architecture.md).
+ * What npm leaves out of a lockfile, and what Debian's npm trips over.
  *
  * A registry mirror may lack optional packages of foreign platforms; `npm install` then drops them from the lockfile and
  * `npm ci` fails elsewhere. And npm 9 skips an optional package whose `engines` its own older node does not meet, although

@@ -26,4 +26,4 @@ const meanwhile = {
   },
 };
 
-replayPage("docs/maintenance.md", { run: (host, command) => room.run(host, command), meanwhile });
+replayPage("docs/placement.md", { run: (host, command) => room.run(host, command), meanwhile });

@@ -24,6 +24,6 @@ const meanwhile = {
 };
 
 // Each page continues with the fleet as the one before left it.
-for (const page of ["writing-policy", "membership", "recovery"]) {
+for (const page of ["writing-policy", "membership", "failures"]) {
   replayPage(`docs/${page}.md`, { run: (host, command) => room.run(host, command), meanwhile });
 }

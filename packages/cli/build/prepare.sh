@@ -1,5 +1,5 @@
 #!/bin/sh
-# Run by `npm ci` and `npm install` in the checkout (docs/architecture.md).
+# Run by `npm ci` and `npm install` in the checkout.
 #
 # Debian's npm 9 forgets to link the command of a package whose twin for another processor it left out, so the link that
 # puts Berth's own node first on the path of every npm script is made here where it is missing.

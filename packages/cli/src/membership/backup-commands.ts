@@ -63,5 +63,5 @@ The agent may keep running.
 const restoreHelp = `
 The old machine must be permanently off: if the systemd unit is installed, the agent starts immediately.
 The fleet readmits the host automatically while a host with the fleet key is running. If all hosts were lost, start
-with one that has the fleet key: see docs/recovery.md.
+with one that has the fleet key: see docs/failures.md, "Backup and recovery".
 `;

@@ -2,6 +2,7 @@
  * One host's way to another, as a TCP proxy that can go dark. Bytes that may not pass are held, not lost, as TCP repeats them
  * once the network is back; connections stay open, and neither side learns that the other has closed one. That is what a
  * pulled cable looks like, where a closed port would be an answer. Datagrams that may not pass are lost.
+ * Network namespaces would need root.
  */
 import { createSocket, type RemoteInfo } from "node:dgram";
 import { once } from "node:events";

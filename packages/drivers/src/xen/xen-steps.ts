@@ -42,7 +42,7 @@ export class XenSteps {
     if (domain?.state === "running") await this.#xl.order("pause", domain);
   }
 
-  /** libvirt takes back its own pause only, and knows nothing of the dead-man's. */
+  /** libvirt takes back its own pause only, and knows nothing of the dead-man's. Xen counts pauses, and the lease is checked before each is undone. */
   async resume(step: StepOf<"resume-domain">, mayBegin: () => void = () => {}): Promise<void> {
     const refusal = await refusalOf(this.#libvirt.perform(step, undefined, mayBegin));
     if (refusal?.code === "ABORTED") throw refusal;

@@ -20,7 +20,13 @@ import { storageMutants } from "./storage.ts";
 import { storyMutants } from "./story.ts";
 import { voterSetMutants } from "./voter-set.ts";
 
-/** Every weakening of the protocol that the suite must catch. */
+/**
+ * Every weakening of the protocol that the suite must catch.
+ *
+ * Three rules are masked by others in every simulated fleet and have unit tests instead: the voter's choice of clock, refusing a
+ * fenced owner's claim, and ignoring a dead-man file from another boot. Two weakenings are equivalent to the original: counting a
+ * late reply (`ackInTime`), and replacing one's own older claim without a fence.
+ */
 export const mutants: readonly Mutant[] = [
   ...clockMutants,
   ...leaseKeeperMutants,

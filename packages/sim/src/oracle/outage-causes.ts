@@ -1,4 +1,4 @@
-/** Every reason for which Berth may pause or end a guest. docs/protocol.md lists the exceptions under the same names. */
+/** Every reason for which Berth may pause or end a guest. docs/failures.md lists the exceptions under the same names. */
 import { type DurableRecord, grantMs, type PromisedGuest } from "@berth/claims";
 import type { GuestProcess } from "../host/guest-process.ts";
 import type { Order } from "../host/hypervisor.ts";
@@ -49,6 +49,7 @@ const allowed: Causes = {
 
 /** What the first guarantee forces. */
 const exceptions: Causes = {
+  // Fenced by a majority, or by a minority while without quorum for D_A, for an operator or a host that may run one of its guests.
   "fenced host": ({ machine, host, oracle }) => {
     const { claims } = oracle.fleet.oracle;
     const inc = incarnationOf(machine);
@@ -60,6 +61,7 @@ const exceptions: Causes = {
     const isCloned = oracle.fleet.clones.some(({ identity }) => identity === machine.identity);
     return machine.wipedAtMs > copy.resumedMs || (isCloned && hasNoQuorum(harm));
   },
+  // Started or resumed with virsh, or left paused by gossip mode or during its adoption, and not resumed under a claim since.
   "unclaimed copy": ({ machine, process, copy, oracle }) => {
     const isAdopted = oracle.fleet.spec.guests.some(
       ({ name, mode, changesMode, runsAlreadyOn }) =>
@@ -71,6 +73,7 @@ const exceptions: Causes = {
     const isUnclaimed = !machine.disk.records.has(`owned/${process.guest}`) || copy.resumedMs < copy.haltedMs;
     return isUnclaimed && (process.handMade || process.byHand || (isAdopted && process.paused));
   },
+  // A migrated copy has not yet run, and its source or destination has stalled or lost the quorum since it was created.
   "interrupted handover": ({ kind, machine, process, copy, oracle }) => {
     const source = oracle.seen(process.restoredFrom)?.machine;
     if (kind !== "end" || process.executions > 0 || source === undefined) return false;
@@ -96,6 +99,7 @@ const exceptions: Causes = {
     const troubleMs = Math.max(oracle.reach.of(machine).lostMs, harm.host.stalledMs);
     return order === "kill" && blocks && (hasNoQuorum(harm) || troubleMs > nowMs - oracle.profile.fenceMs);
   },
+  // A watchdog reset, with a process stuck in the kernel or with dead-man, libvirtd or storage out of order.
   "cannot be stopped": (harm) => {
     const { order, machine, oracle } = harm;
     if (order !== "reset") return false;
