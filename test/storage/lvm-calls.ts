@@ -8,7 +8,8 @@ import type { Reply, Request } from "./lvm-host.ts";
 
 export async function startLvmHost(machine: Machine): Promise<void> {
   const unit = readFileSync(join(import.meta.dirname, "../../deploy/systemd/berth-agent.service"), "utf8");
-  const start = `ExecStart=node ${join(import.meta.dirname, "lvm-host.ts")}`;
+  // It runs from the checkout, which may be under /tmp.
+  const start = `PrivateTmp=no\nExecStart=node ${join(import.meta.dirname, "lvm-host.ts")}`;
   await machine.writeFile("/run/lvm-host.sh", serviceScript([unit, withoutUdev, start].join("\n")));
   await machine.run(`
     mkdir -p /run/lvm
