@@ -62,7 +62,9 @@ export function writableFiles(pid: number): readonly WritableFile[] {
     if (location.device !== undefined) return [];
     const { type = "", source = "", point = file.target } = location.file?.mount ?? {};
     const remoteMount = backendOf(location).shared ? `${type} ${source} ${point}` : undefined;
-    return [{ path: `/proc/${pid}/fd/${file.fd}`, isLocked: /^lock:.* OFDLCK /m.test(info), remoteMount }];
+    // QEMU takes OFD locks, but an NFSv4 client can list them as POSIX locks (seen on Linux 6.1).
+    const isLocked = /^lock:.* (?:OFDLCK|POSIX) /m.test(info);
+    return [{ path: `/proc/${pid}/fd/${file.fd}`, isLocked, remoteMount }];
   });
 }
 
