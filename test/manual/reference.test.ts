@@ -122,7 +122,7 @@ it("docs/storage.md has every storage back end", async () => {
     lvm: "iSCSI (LIO), with reservations",
     "network-fs": "FUSE only",
     nfs3: "Linux 6.1",
-    nfs4: "Linux 6.1, with `fence_nfsd`",
+    nfs4: "Linux 6.1",
     rbd: "Ceph 16, one OSD",
   };
   const rows = storageBackends.map(({ name, title, shared, locksReachPeers, writesOutliveQemu, notes }) => {
