@@ -14,6 +14,7 @@ import { inWords } from "../../../test/support/drivers/domain-words.ts";
 import { guestCells, networkCells, same } from "./contract-cells.ts";
 import { testDefinitions } from "./contract-definitions.ts";
 import { testLives } from "./contract-lives.ts";
+import { testUnknownState } from "./contract-unknown.ts";
 
 /** Declares the suite for one kind of host. */
 export function describeHypervisorContract(
@@ -29,6 +30,7 @@ export function describeHypervisorContract(
     if (traits.inCloud !== true && traits.inVsphere !== true) testNetworkSteps(ground);
     if (traits.inCloud !== true) testDefinitions(ground, traits);
     testLives(ground, traits);
+    testUnknownState(ground);
   });
 }
 

@@ -1,4 +1,7 @@
-/** libvirt's `virDomainState`, by name. `no-state` stands for anything newer than this list. */
+/**
+ * libvirt's `virDomainState`, by name, and `unknown`: the guest exists or may exist, and the driver cannot tell its state.
+ * An unknown guest may be running, so it is never treated as absent or off; it may be dead, so it is never reported as running.
+ */
 export type DomainState =
   | "running"
   | "blocked"
@@ -7,7 +10,8 @@ export type DomainState =
   | "shutoff"
   | "crashed"
   | "pm-suspended"
-  | "no-state";
+  | "no-state"
+  | "unknown";
 
 /**
  * Why a domain does not run. Paused: `io-error`, `crashed` (and kept by `on_crash=preserve`), `watchdog` (its own device's action), `job` (a save, snapshot or migration is
@@ -21,6 +25,8 @@ export interface ObservedDomain {
   /** Lower-case, with dashes. */
   readonly uuid: string;
   readonly state: DomainState;
+  /** Why the state is `unknown`: a sentence with the hypervisor's own words. */
+  readonly unknownReason?: string;
   /** False for a transient domain: it vanishes when it stops. */
   readonly persistent: boolean;
   readonly autostart: boolean;
@@ -60,7 +66,12 @@ export interface Observation {
   readonly memory?: GuestMemory;
 }
 
-/** Whether a hypervisor process exists for a domain in this state. */
+/** Whether a hypervisor process exists, or may exist, for a domain in this state. */
 export function isActive(state: DomainState): boolean {
   return state !== "shutoff" && state !== "crashed";
+}
+
+/** Why the state of an `unknown` domain cannot be told, as a clause without a final period. */
+export function whyUnknown({ unknownReason }: Pick<ObservedDomain, "unknownReason">): string {
+  return unknownReason?.replace(/\.$/, "") ?? "the hypervisor gives no reason";
 }

@@ -22,7 +22,7 @@ import {
   writeXml,
   type XmlElement,
 } from "@berth/domain-xml";
-import { isCloudType, type NetworkPromise, type ObservedDomain, type ObservedNetwork } from "@berth/model";
+import { isCloudType, type NetworkPromise, type ObservedDomain, type ObservedNetwork, whyUnknown } from "@berth/model";
 import { specRoot, statedText, uuidFailure } from "./guest-comparison.ts";
 import { type DefinitionWork, definitionWork, missingVolume } from "./guest-definition.ts";
 import { canBeBuilt, type GuestIntent, seedPath, volumePath, withDefaultVolumeDirectory } from "./guest-intent.ts";
@@ -142,6 +142,7 @@ function prepare(
 ): Preparation {
   const wrongName = nameFailure(intent.promise.name);
   if (wrongName !== undefined) return { steps: [], pending: [], warnings: [], failure: wrongName };
+  if (domain?.state === "unknown") return { steps: [], pending: [], warnings: [], failure: unknownFailure(domain) };
   if (isCloudType(intent.promise.type)) return instanceWork(intent, domain, power, context.xml);
   if (domain === undefined)
     return startsGuest(power) ? newGuest(intent, context) : { steps: [], pending: [], warnings: [] };
@@ -151,6 +152,11 @@ function prepare(
   const staysActive = isActive && (intent.goal === "running" || intent.goal === "suspended");
   const { xml, settings, cache } = context;
   return { warnings: [], ...definitionWork(intent, domain, start, { xml, settings, cache, staysActive }) };
+}
+
+function unknownFailure(domain: ObservedDomain): PlanFailure {
+  const message = `The state of ${domain.name} is unknown: ${whyUnknown(domain)}. It is left untouched until the hypervisor reports its state.`;
+  return { code: "STATE_UNKNOWN", message };
 }
 
 /** libvirt refuses these, and a path made of such a name could lead anywhere. */

@@ -26,7 +26,7 @@ export interface PlanViolation {
  * `RUNS_AGAINST_PROMISE`), too early (`STARTS_UNPAUSED`) or by itself (`AUTOSTARTS_GUEST`); that is stopped though it is
  * promised (`STOPS_PROMISED_GUEST`, `CUTS_PROMISED_NETWORK`) or no host is known to own it (`STOPS_UNDECIDED_GUEST`); that
  * loses its definition (`UNDEFINES_WITHOUT_DELETE`) or its identity (`DEFINES_ANOTHER`); a disk in a place that is no plain
- * path (`VOLUME_PATH`); stages out of order (`STAGE_ORDER`).
+ * path (`VOLUME_PATH`); stages out of order (`STAGE_ORDER`); any step on a guest whose state is unknown (`TOUCHES_UNKNOWN_GUEST`).
  */
 export type PlanViolationCode =
   | "UNDECLARED"
@@ -42,6 +42,7 @@ export type PlanViolationCode =
   | "AUTOSTARTS_GUEST"
   | "CUTS_PROMISED_NETWORK"
   | "VOLUME_PATH"
+  | "TOUCHES_UNKNOWN_GUEST"
   | "STAGE_ORDER";
 
 /** What the checker judges by. */
@@ -131,6 +132,10 @@ class PlanCheck {
 
   #walkGuest(promise: EnvironmentPromise, steps: readonly Step[]): void {
     const observed = this.#domains.get(promise.name);
+    if (observed?.state === "unknown") {
+      this.add("TOUCHES_UNKNOWN_GUEST", promise.name, "its state is unknown, so no step is safe");
+      return;
+    }
     const wasRunning = observed !== undefined && ["running", "blocked", "no-state"].includes(observed.state);
     const guest: ModelGuest = { running: wasRunning, active: wasRunning || observed?.state === "paused" };
     for (const step of steps) this.#walkStep(promise, guest, step, observed);

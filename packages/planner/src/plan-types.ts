@@ -125,6 +125,7 @@ export interface PlanFailure {
  * fetching, and the next pass sees what became of it, or the hypervisor refused to tell it. `OBSERVED_XML_INVALID`: libvirt's XML cannot be read.
  * `NEEDS_SPEC`: no guest of this type can be built from resources alone. `CAPABILITIES_UNUSABLE`: the host's
  * capabilities offer nothing that serves the promise. `DISK_MISSING`: the guest may have run with a disk that is not here. `NETWORK_CANNOT_BE_SUSPENDED`: networks run or not.
+ * `STATE_UNKNOWN`: the hypervisor cannot tell the guest's state.
  */
 export type PlanFailureCode =
   | "NAME_UNUSABLE"
@@ -137,6 +138,7 @@ export type PlanFailureCode =
   | "NEEDS_SPEC"
   | "CAPABILITIES_UNUSABLE"
   | "DISK_MISSING"
+  | "STATE_UNKNOWN"
   | "NETWORK_CANNOT_BE_SUSPENDED";
 
 /** The plan for one promise. */

@@ -58,6 +58,7 @@ export function neededXml(input: {
     }
     const intent = guestIntent(promise, input.ownership, input.settings);
     const domain = domains.get(promise.name);
+    if (domain?.state === "unknown") continue;
     if (isCloudType(promise.type)) {
       const request = domain === undefined && intent.mayRun ? instanceRequest(promise) : undefined;
       if (domain !== undefined) needed.domainsInactive.add(promise.name);

@@ -45,6 +45,7 @@ class PowerMoves {
 
   toRunning(): DomainStep[] {
     switch (this.#start.power) {
+      case "unknown":
       case "running":
         return [];
       case "paused":
@@ -63,6 +64,8 @@ class PowerMoves {
 
   toSuspended(): DomainStep[] {
     switch (this.#start.power) {
+      case "unknown":
+        return [];
       case "running":
         return [this.#suspend()];
       case "paused":
@@ -81,6 +84,8 @@ class PowerMoves {
   /** Suspended where the guest may not run: nothing is started, and nothing may wake by itself. */
   toHarmless(): DomainStep[] {
     switch (this.#start.power) {
+      case "unknown":
+        return [];
       case "running":
         return [this.#suspend()];
       case "absent":
@@ -98,6 +103,7 @@ class PowerMoves {
 
   toOff(): DomainStep[] {
     switch (this.#start.power) {
+      case "unknown":
       case "absent":
       case "off":
         return [];

@@ -5,7 +5,7 @@
 import type { ObservedDomain } from "@berth/model";
 
 /** What matters of a domain's state to a plan that changes it. */
-export type PowerState = "absent" | "off" | "running" | "paused" | "crashed" | "asleep" | "shutting-down";
+export type PowerState = "absent" | "off" | "running" | "paused" | "crashed" | "asleep" | "shutting-down" | "unknown";
 
 /** What the planner has to know of a guest to move it. */
 export interface StartState {
@@ -22,7 +22,7 @@ export function startState(domain: ObservedDomain | undefined): StartState {
   if (domain === undefined) return { power: "absent", transient: false, managedSave: false, autostart: false };
   return {
     power: powerOf(domain),
-    transient: !domain.persistent,
+    transient: !domain.persistent && domain.state !== "unknown",
     managedSave: domain.managedSave,
     autostart: domain.autostart,
   };
@@ -44,6 +44,8 @@ function powerOf(domain: ObservedDomain): PowerState {
       return "crashed";
     case "pm-suspended":
       return "asleep";
+    case "unknown":
+      return "unknown";
   }
 }
 

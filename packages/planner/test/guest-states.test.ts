@@ -181,3 +181,14 @@ test.each(["running", "paused", "shutoff", "crashed"] as const)(
     }
   },
 );
+
+describe("a guest whose state is unknown", () => {
+  test.each(states)("gets no step and fails a promise of %s, wherever it may run", (state) => {
+    for (const [, right, holdsHere] of rights) {
+      for (const transient of [false, true]) {
+        const item = cell({ state: "unknown", transient }, state, right, holdsHere);
+        expect(item).toMatchObject({ steps: [], from: "unknown", failure: { code: "STATE_UNKNOWN" } });
+      }
+    }
+  });
+});

@@ -52,6 +52,15 @@ describe("the checker refuses", () => {
     expect(violations(guest("g"), steps, sole, false)).not.toContain("RUNS_WITHOUT_OWNERSHIP");
   });
 
+  test.each([start, resume, suspend, destroy, shutdown, undefine])("$kind on a guest of unknown state", (step) => {
+    const promise = guest("g", { state: "delete" });
+    const domains = host(true)
+      .observe()
+      .domains.map((domain) => ({ ...domain, state: "unknown" as const }));
+    const context = { promises: [promise], ownership: new Map([["g", sole]]), observation: { domains, networks: [] } };
+    expect(checkPlan({ items: [item(promise, [step])] }, context)).toMatchObject([{ code: "TOUCHES_UNKNOWN_GUEST" }]);
+  });
+
   test("a start under peers that does not wait for the second look", () => {
     expect(violations(guest("g"), [start], holds, false)).toEqual(["STARTS_UNPAUSED"]);
     expect(violations(guest("g"), [startPaused, resume], holds, false)).toEqual([]);

@@ -24,6 +24,11 @@ export interface ContractHost {
   /** Absent where the hypervisor cannot save the memory of a guest. */
   readonly arrangeManagedSave?: (name: string) => Promise<void>;
   arrangeCrashed(name: string): Promise<void>;
+  /**
+   * Makes the state of a running guest unknowable to the adapter, without stopping the guest, and returns what undoes that.
+   * Absent only where a test cannot cause it.
+   */
+  readonly arrangeUnknown?: (name: string) => Promise<() => Promise<void>>;
   /** Absent where a network is active for as long as it is there. */
   readonly arrangeTransientNetwork?: (name: string) => Promise<void>;
   /** Undefining an active network: libvirt's network driver lets it run on, its test driver refuses. */
@@ -72,6 +77,13 @@ export class ContractGround {
   async open(startHost: () => Promise<ContractHost>): Promise<void> {
     this.#host = await startHost();
     this.#hypervisor = await this.#host.open();
+  }
+
+  /** Opens the adapter again if it has lost its connection. */
+  async reconnect(): Promise<void> {
+    if (this.hypervisor.alive) return;
+    await this.hypervisor.close();
+    this.#hypervisor = await this.host.open();
   }
 
   async close(): Promise<void> {

@@ -39,6 +39,7 @@ function guestState({ state, run }: Pick<ObservedDomain, "state" | "run">): Gues
     case "blocked":
     case "shutting-down":
     case "no-state":
+    case "unknown":
       return "running";
     case "paused":
     case "pm-suspended":
