@@ -1,6 +1,6 @@
 /** Whether a script runs this command although a terminal is attached, so that nobody would answer a question. */
-import { readFileSync } from "node:fs";
 import { basename } from "node:path";
+import { readUtf8 } from "@berth/runtime/state/read-file";
 
 type CommandLine = readonly string[];
 
@@ -31,7 +31,7 @@ export function includesScript(ancestors: readonly CommandLine[]): boolean {
 function ancestorsOnTerminal(): readonly CommandLine[] {
   const ancestors: CommandLine[] = [];
   for (let child = statOf(process.pid); child.parent > 1; ) {
-    const commandLine = readFileSync(`/proc/${child.parent}/cmdline`, "utf8").split("\0").filter(Boolean);
+    const commandLine = readUtf8(`/proc/${child.parent}/cmdline`, "state").split("\0").filter(Boolean);
     const parent = statOf(child.parent);
     if (parent.terminal !== child.terminal && basename(commandLine[0] ?? "") !== "sudo") break;
     ancestors.push(commandLine);
@@ -41,7 +41,7 @@ function ancestorsOnTerminal(): readonly CommandLine[] {
 }
 
 function statOf(pid: number): { readonly parent: number; readonly terminal: number } {
-  const stat = readFileSync(`/proc/${pid}/stat`, "utf8");
+  const stat = readUtf8(`/proc/${pid}/stat`, "state");
   const fields = stat.slice(stat.lastIndexOf(")") + 2).split(" ");
   return { parent: Number(fields[1]), terminal: Number(fields[4]) };
 }

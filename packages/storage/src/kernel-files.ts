@@ -1,4 +1,4 @@
-import { readFileSync } from "node:fs";
+import { readUtf8 } from "@berth/runtime/state/read-file";
 
 /** Undefined if `read` throws: processes and devices disappear while they are inspected. */
 export function attempt<T>(read: () => T): T | undefined {
@@ -11,5 +11,5 @@ export function attempt<T>(read: () => T): T | undefined {
 
 /** A file of procfs or sysfs, trimmed. Undefined if it is empty or unreadable. */
 export function readAttribute(path: string): string | undefined {
-  return attempt(() => readFileSync(path, "utf8").trim()) || undefined;
+  return attempt(() => readUtf8(path, "state").trim()) || undefined;
 }

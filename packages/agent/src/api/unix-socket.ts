@@ -3,10 +3,11 @@
  * one host would each show half of the truth.
  */
 import { spawnSync } from "node:child_process";
-import { chmodSync, chownSync, lstatSync, readFileSync, unlinkSync } from "node:fs";
+import { chmodSync, chownSync, lstatSync, unlinkSync } from "node:fs";
 import type { Server } from "node:http";
 import { connect } from "node:net";
 import { AgentError } from "@berth/runtime/agent-error";
+import { readUtf8 } from "@berth/runtime/state/read-file";
 
 /** Bytes that the kernel's `sun_path` holds, its last zero left out (unix(7)). */
 const pathBytesMost = 107;
@@ -57,7 +58,7 @@ export function openToGroup(path: string, group: string): string | undefined {
 
 function groupId(group: string): number | undefined {
   if (/^\d+$/.test(group)) return Number(group);
-  const line = readFileSync("/etc/group", "utf8")
+  const line = readUtf8("/etc/group", "state")
     .split("\n")
     .find((one) => one.startsWith(`${group}:`));
   // One of a directory, such as LDAP. Its server may be a guest that waits for this agent.

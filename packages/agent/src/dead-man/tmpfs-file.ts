@@ -2,8 +2,9 @@
  * A small file in memory that one process replaces and another reads: a checked line of JSON, replaced by rename, so that
  * the reader sees the old one or the new one. Not synced: a tmpfs ends with the boot in any case, which is what is wanted.
  */
-import { readFileSync, renameSync, writeFileSync } from "node:fs";
+import { renameSync, writeFileSync } from "node:fs";
 import { checksummedLine, readChecksummedLine } from "@berth/runtime/state/checksummed-line";
+import { readUtf8 } from "@berth/runtime/state/read-file";
 
 const layout = 1;
 
@@ -18,7 +19,7 @@ export function replaceTmpfsFile(path: string, value: unknown): void {
 export function readTmpfsFile(path: string): unknown {
   let line: string;
   try {
-    line = readFileSync(path, "utf8").replace(/\n$/, "");
+    line = readUtf8(path, "state").replace(/\n$/, "");
   } catch {
     return undefined;
   }

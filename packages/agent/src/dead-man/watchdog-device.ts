@@ -4,8 +4,9 @@
  * How long it waits cannot be set from here (that is an ioctl, which Node does not have): the module's parameter sets it,
  * and `watchdogTimeoutMs` reads what is set.
  */
-import { closeSync, constants, openSync, readFileSync, writeSync } from "node:fs";
+import { closeSync, constants, openSync, writeSync } from "node:fs";
 import { basename, join } from "node:path";
+import { readUtf8 } from "@berth/runtime/state/read-file";
 
 export type WatchdogState = "fed" | "stopped" | "failed" | "absent";
 
@@ -68,7 +69,7 @@ export function watchdogTimeoutMs(path: string, sysfs = "/sys/class/watchdog"): 
   // /dev/watchdog is the first device under its old name.
   const name = basename(path) === "watchdog" ? "watchdog0" : basename(path);
   try {
-    const seconds = Number(readFileSync(join(sysfs, name, "timeout"), "utf8").trim());
+    const seconds = Number(readUtf8(join(sysfs, name, "timeout"), "state").trim());
     return Number.isFinite(seconds) && seconds > 0 ? seconds * 1000 : undefined;
   } catch {
     return undefined;

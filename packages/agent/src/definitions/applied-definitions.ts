@@ -1,10 +1,11 @@
-import { mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
-import { readdir, readFile, rm } from "node:fs/promises";
+import { mkdirSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import { readdir, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { descend, parseXml, textOf } from "@berth/domain-xml";
 import type { AppliedDefinition } from "@berth/planner";
 import { AgentError, reasonOf } from "@berth/runtime/agent-error";
 import { checksummedLine, readChecksummedLine } from "@berth/runtime/state/checksummed-line";
+import { readBytesAsync, readUtf8 } from "@berth/runtime/state/read-file";
 
 /** What one guest or network was when it was last looked at: texts that are kept elsewhere too, so they cost nothing here. */
 interface QuietDefinition {
@@ -44,7 +45,7 @@ export class AppliedDefinitions {
 
   get(uuid: string): AppliedDefinition | undefined {
     try {
-      const text = readChecksummedLine(readFileSync(this.#fileOf(uuid), "utf8").trimEnd());
+      const text = readChecksummedLine(readUtf8(this.#fileOf(uuid), "state").trimEnd());
       return text === undefined ? undefined : (JSON.parse(text) as AppliedDefinition);
     } catch {
       return undefined;
@@ -82,7 +83,9 @@ export class AppliedDefinitions {
 
   /** Removes the file of a guest that was undefined by hand, and leaves a network's. */
   async discardGuest(uuid: string, isFormer: (guest: string) => boolean): Promise<void> {
-    const text = readChecksummedLine((await readFile(this.#fileOf(uuid), "utf8").catch(() => "")).trimEnd());
+    const text = readChecksummedLine(
+      (await readBytesAsync(this.#fileOf(uuid), "state").then(String, () => "")).trimEnd(),
+    );
     const parse = text === undefined ? undefined : parseXml((JSON.parse(text) as AppliedDefinition).applied);
     const name = parse?.ok === true && parse.root.name === "domain" ? descend(parse.root, "name") : undefined;
     if (name !== undefined && isFormer(textOf(name))) await rm(this.#fileOf(uuid), { force: true });

@@ -1,7 +1,8 @@
-import { appendFileSync, readFileSync } from "node:fs";
+import { appendFileSync } from "node:fs";
 import { appendFile } from "node:fs/promises";
 import { join } from "node:path";
 import { AgentError, reasonOf } from "@berth/runtime/agent-error";
+import { readUtf8 } from "@berth/runtime/state/read-file";
 
 export interface AuditEntry {
   /** RFC 3339. */
@@ -33,7 +34,7 @@ export function readActs(stateDir: string): readonly AuditEntry[] {
   const path = join(stateDir, auditFile);
   let text: string;
   try {
-    text = readFileSync(path, "utf8");
+    text = readUtf8(path, "state");
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code === "ENOENT") return [];
     throw new AgentError("STATE_FILE_UNAVAILABLE", `${path} cannot be read: ${reasonOf(error)}`, { cause: error });

@@ -4,10 +4,11 @@
  * The store of the protocol is left out on purpose. What a voter promised and who owned what is true at one moment only: put back later,
  * it could make a guest run twice. A host that is restored begins with an empty store, under a new id of its disk, as after the loss of its disk.
  */
-import { existsSync, mkdirSync, readdirSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, readdirSync, renameSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { hostKeyFile } from "@berth/p2p/identity/host-key";
 import { AgentError, reasonOf } from "@berth/runtime/agent-error";
+import { readBytes } from "@berth/runtime/state/read-file";
 import { z } from "zod";
 import { auditFile } from "./audit-trail.ts";
 import { fleetPaths, lockFleetFiles, readJson } from "./fleet-files.ts";
@@ -131,7 +132,7 @@ function unsealed(bytes: Uint8Array): Record<string, string> {
 }
 
 function read(path: string): string {
-  return readFileSync(path).toString("base64");
+  return readBytes(path, "state").toString("base64");
 }
 
 function write(path: string, text: string): void {

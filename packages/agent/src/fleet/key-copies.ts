@@ -1,7 +1,8 @@
 /** Whether the fleet key is anywhere but on this disk: with the last copy the membership would be frozen for good. */
-import { existsSync, readFileSync } from "node:fs";
+import { existsSync } from "node:fs";
 import { join } from "node:path";
 import type { MemberDocument } from "@berth/p2p/member-document";
+import { readUtf8 } from "@berth/runtime/state/read-file";
 import { z } from "zod";
 import { FileWatch } from "./file-watch.ts";
 import { writeJson } from "./fleet-files.ts";
@@ -28,7 +29,7 @@ export function keyCopiesPath(stateDir: string): string {
 /** Copies that are known here. What cannot be read counts as none: the worst of that is a warning too many. */
 export function readKeyCopies(stateDir: string): readonly KeyCopy[] {
   try {
-    return copiesSchema.parse(JSON.parse(readFileSync(keyCopiesPath(stateDir), "utf8"))).copies;
+    return copiesSchema.parse(JSON.parse(readUtf8(keyCopiesPath(stateDir), "state"))).copies;
   } catch {
     return [];
   }

@@ -1,7 +1,7 @@
-import { readFileSync } from "node:fs";
 import { uptime } from "node:os";
 import { guestProcess, isAlive, type ProcessPaths } from "@berth/drivers/libvirt/guest-process";
 import type { ObservedDomain } from "@berth/model";
+import { readUtf8 } from "@berth/runtime/state/read-file";
 import type { GuestRun } from "./guest-observations.ts";
 
 /** Ticks of `/proc/PID/stat` in a second: 100 on every Linux architecture (sysconf(_SC_CLK_TCK)). */
@@ -79,7 +79,7 @@ function startOf(startTicks: number | undefined): number {
 /** Seconds since boot with two decimals, as the ticks count them. */
 function bootSeconds(): number {
   try {
-    return Number(readFileSync("/proc/uptime", "utf8").split(" ", 1)[0]);
+    return Number(readUtf8("/proc/uptime", "state").split(" ", 1)[0]);
   } catch {
     return uptime();
   }

@@ -3,11 +3,11 @@
  * say that its guests are off; so a hypervisor that was ever used is looked at from the start on, also while no policy is
  * in force that mentions it.
  */
-import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { type GuestType, guestTypes, isGuestType } from "@berth/model";
 import { AgentError, reasonOf } from "@berth/runtime/agent-error";
 import { writeFileAtomically } from "@berth/runtime/state/atomic-file";
+import { readUtf8 } from "@berth/runtime/state/read-file";
 
 /** Where they stand, one per line. An operator who takes a hypervisor off a host for good removes its line. */
 export function knownTypesPath(stateDir: string): string {
@@ -50,7 +50,7 @@ export function mendKnownTypes(stateDir: string): string | undefined {
 function readKnown(stateDir: string): string | undefined {
   const path = knownTypesPath(stateDir);
   try {
-    return readFileSync(path, "utf8");
+    return readUtf8(path, "state");
   } catch (cause) {
     if ((cause as NodeJS.ErrnoException).code === "ENOENT") return undefined;
     throw new AgentError("STATE_FILE_UNAVAILABLE", `${path} cannot be read: ${reasonOf(cause)}`, { cause });

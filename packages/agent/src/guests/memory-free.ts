@@ -1,5 +1,5 @@
-import { readFileSync } from "node:fs";
 import { totalmem } from "node:os";
+import { readUtf8 } from "@berth/runtime/state/read-file";
 
 /** Steps in which it is told: a host that breathes must not speak to the whole fleet. @default 256 MiB */
 const memoryStepKib = 256 * 1024;
@@ -23,7 +23,7 @@ export function memoryForGuestsKib(overcommit: number, totalKib = totalmem() / 1
 export function memoryFreeKib(): number {
   let text: string;
   try {
-    text = readFileSync("/proc/meminfo", "utf8");
+    text = readUtf8("/proc/meminfo", "state");
   } catch {
     return Math.floor(totalmem() / 1024);
   }

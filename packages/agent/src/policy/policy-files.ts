@@ -5,13 +5,13 @@ import {
   constants,
   lstatSync,
   readdirSync,
-  readFileSync,
   readlinkSync,
   realpathSync,
   statfsSync,
   statSync,
 } from "node:fs";
 import type { FileDetails, PolicyWorld } from "@berth/policy";
+import { readBytes } from "@berth/runtime/state/read-file";
 
 type Answer<Name extends keyof PolicyWorld> = NonNullable<PolicyWorld[Name]>;
 
@@ -57,14 +57,9 @@ export const freeKibibytes: Answer<"freeKibibytes"> = (path) => {
   return disk === undefined ? undefined : Math.floor((disk.bavail * disk.bsize) / 1024);
 };
 
-/** Largest file that is hashed: reading 1 GiB takes a second, and a device would never end. */
-const hashedBytesMax = 1024 ** 3;
-
 export const digest: Answer<"digest"> = (name, of) => {
   if ("text" in of) return createHash(name).update(of.text).digest("hex");
-  const status = answerOf(() => statSync(of.file));
-  if (status?.isFile() !== true || status.size > hashedBytesMax) return undefined;
-  return answerOf(() => createHash(name).update(readFileSync(of.file)).digest("hex"));
+  return answerOf(() => createHash(name).update(readBytes(of.file, "hashed")).digest("hex"));
 };
 
 /** Whatever the reason, a question about a file that fails has no answer: a name with a NUL character, a folder that is closed. */

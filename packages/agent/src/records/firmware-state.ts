@@ -2,25 +2,13 @@
  * Reads and installs a guest's UEFI variables and TPM state. libvirt keeps both on the host's own disk, so a failover would
  * otherwise start with blank ones. Places on shared storage are left alone, and are never touched from this process.
  */
-import {
-  access,
-  chmod,
-  chown,
-  constants,
-  mkdir,
-  open,
-  readdir,
-  readFile,
-  rename,
-  rm,
-  stat,
-  writeFile,
-} from "node:fs/promises";
+import { access, chmod, chown, constants, mkdir, open, readdir, rename, rm, stat, writeFile } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
 import { promisify } from "node:util";
 import { gunzip, gzip } from "node:zlib";
 import type { FirmwarePlace } from "@berth/domain-xml";
 import type { RecordedFirmware } from "@berth/p2p/state-record";
+import { readBytesAsync } from "@berth/runtime/state/read-file";
 import { type DiskHost, type InspectedDisk, inspectDisks, isSameDisk } from "@berth/storage";
 
 export const firmwareNames = { nvram: "UEFI variables", tpm: "TPM state" } as const;
@@ -80,7 +68,7 @@ async function readFiles({ path, isDirectory }: FirmwarePlace): Promise<Record<s
   const names = isDirectory ? (await readdir(path)).filter((name) => !transientTpmFile.test(name)).sort() : undefined;
   const files: Record<string, string> = {};
   for (const file of names?.map((name) => join(path, name)) ?? [path]) {
-    files[basename(file)] = (await promisify(gzip)(await readFile(file))).toString("base64");
+    files[basename(file)] = (await promisify(gzip)(await readBytesAsync(file, "state"))).toString("base64");
     // QEMU and swtpm do not sync. After a power cut the original would be older than the record, which `hasOriginal` rules out.
     await sync(file);
   }

@@ -1,4 +1,4 @@
-import { mkdirSync, readdirSync, readFileSync } from "node:fs";
+import { mkdirSync, readdirSync } from "node:fs";
 import { type FileHandle, open, rename, rm } from "node:fs/promises";
 import { basename, join } from "node:path";
 import { unescape as unescapeName } from "node:querystring";
@@ -6,6 +6,7 @@ import { compareStateVersions, type GuestId } from "@berth/claims";
 import type { StateRecord } from "@berth/p2p/state-record";
 import { AgentError, reasonOf } from "@berth/runtime/agent-error";
 import { checksummedLine, readChecksummedLine } from "@berth/runtime/state/checksummed-line";
+import { readUtf8 } from "@berth/runtime/state/read-file";
 import { definitionsPath } from "../store/definitions-path.ts";
 
 export interface StoredRecord extends StateRecord {
@@ -121,7 +122,7 @@ export class StateRecordStore {
       for (const name of readdirSync(this.#directory)) {
         if (!name.endsWith(".definition")) continue;
         const file = join(this.#directory, name);
-        const text = readChecksummedLine(readFileSync(file, "utf8").replace(/\n$/, ""));
+        const text = readChecksummedLine(readUtf8(file, "state").replace(/\n$/, ""));
         if (text === undefined) damaged.push({ file, why: "its checksum does not match" });
         else this.#take(JSON.parse(text) as StoredRecord);
       }

@@ -1,8 +1,9 @@
 /** Which policy a host follows: its own files, or what was pushed to the fleet. Loads nothing, for every command asks. */
-import { readFileSync, rmSync } from "node:fs";
+import { rmSync } from "node:fs";
 import { join } from "node:path";
 import type { BerthConfig } from "@berth/runtime/config/berth-config";
 import { writeFileAtomically } from "@berth/runtime/state/atomic-file";
+import { readUtf8 } from "@berth/runtime/state/read-file";
 import { pushedPolicyPath } from "../fleet/pushed-policy-path.ts";
 
 export interface FollowedPolicy {
@@ -15,7 +16,7 @@ export interface FollowedPolicy {
 /** Undefined where nothing was ever taken, or what this user may not see. */
 export function readFollowed(stateDir: string): FollowedPolicy | undefined {
   try {
-    const { format, number, digest, path } = JSON.parse(readFileSync(markOf(stateDir), "utf8"));
+    const { format, number, digest, path } = JSON.parse(readUtf8(markOf(stateDir), "state"));
     const isKnown = format === 1 && typeof number === "number" && typeof digest === "string";
     if (!isKnown || (path !== null && typeof path !== "string")) return undefined;
     return { number, digest, path: path === null ? null : relocated(path, stateDir, digest) };

@@ -1,6 +1,7 @@
-import { readFileSync, renameSync, writeFileSync } from "node:fs";
+import { renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { GuestId } from "@berth/claims";
+import { readUtf8 } from "@berth/runtime/state/read-file";
 import type { DiskLocation } from "@berth/storage";
 import { z } from "zod";
 
@@ -61,7 +62,7 @@ export class AcquiredDisks {
   /** Without the file, the disks of guests that are still active are found again. */
   #read(): z.infer<typeof schema> {
     try {
-      return schema.parse(JSON.parse(readFileSync(this.#path, "utf8")));
+      return schema.parse(JSON.parse(readUtf8(this.#path, "state")));
     } catch {
       return [];
     }

@@ -1,11 +1,11 @@
 /**
  * A small file with the names of guests, for processes that cannot ask the agent: one line with its checksum, replaced as a whole.
  */
-import { readFileSync } from "node:fs";
 import type { GuestId } from "@berth/claims";
 import { reasonOf } from "@berth/runtime/agent-error";
 import { writeFileAtomically } from "@berth/runtime/state/atomic-file";
 import { checksummedLine, readChecksummedLine } from "@berth/runtime/state/checksummed-line";
+import { readUtf8 } from "@berth/runtime/state/read-file";
 
 /** What is found where the names should be. `absent` before they were ever written. */
 export type GuestNamesReading =
@@ -17,7 +17,7 @@ export type GuestNamesReading =
 export function readGuestNames(path: string): GuestNamesReading {
   let line: string;
   try {
-    line = readFileSync(path, "utf8").replace(/\n$/, "");
+    line = readUtf8(path, "state").replace(/\n$/, "");
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code === "ENOENT") return { kind: "absent" };
     return { kind: "damaged", why: reasonOf(error) };

@@ -2,8 +2,9 @@
  * The file that says "there is a store here", beside level and not in it. Where level's folder is gone or empty although
  * this file exists, records were lost; where neither exists, this disk never had a store.
  */
-import { readFile, writeFile } from "node:fs/promises";
+import { writeFile } from "node:fs/promises";
 import { checksummedLine, readChecksummedLine } from "@berth/runtime/state/checksummed-line";
+import { readBytesAsync } from "@berth/runtime/state/read-file";
 
 export interface StoreMarker {
   readonly schema: number;
@@ -19,6 +20,6 @@ export async function writeMarker(path: string, marker: StoreMarker): Promise<vo
 
 /** Reads the marker. Throws what the file system throws, ENOENT included. */
 export async function readMarker(path: string): Promise<MarkerReading> {
-  const text = readChecksummedLine((await readFile(path, "latin1")).replace(/\n$/, ""));
+  const text = readChecksummedLine((await readBytesAsync(path, "state")).toString("latin1").replace(/\n$/, ""));
   return text === undefined ? { kind: "damaged" } : { kind: "marker", marker: JSON.parse(text) as StoreMarker };
 }

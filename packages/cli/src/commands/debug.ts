@@ -1,16 +1,8 @@
 import { spawnSync } from "node:child_process";
-import {
-  existsSync,
-  mkdirSync,
-  mkdtempSync,
-  readdirSync,
-  readFileSync,
-  rmSync,
-  statSync,
-  writeFileSync,
-} from "node:fs";
+import { existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { release as kernel, tmpdir } from "node:os";
 import { join, resolve } from "node:path";
+import { readUtf8 } from "@berth/runtime/state/read-file";
 import type { Command } from "commander";
 import { type ActOptions, addActOption, tellActs } from "../act-answer.ts";
 import { connect } from "../agent-session.ts";
@@ -128,7 +120,7 @@ function json(value: unknown): string {
 const tailBytes = 4 * 1024 ** 2;
 
 function lastOf(path: string): string {
-  const text = readFileSync(path, "utf8");
+  const text = readUtf8(path, "state");
   return text.length <= tailBytes ? text : text.slice(text.indexOf("\n", text.length - tailBytes) + 1);
 }
 

@@ -1,15 +1,7 @@
-import {
-  chownSync,
-  readdirSync,
-  readFileSync,
-  realpathSync,
-  renameSync,
-  rmSync,
-  statSync,
-  writeFileSync,
-} from "node:fs";
+import { chownSync, readdirSync, realpathSync, renameSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { decodeText } from "@berth/runtime/process/decoded-text";
+import { readBytes, readFailure } from "@berth/runtime/state/read-file";
 import type { Command } from "commander";
 import { type ActOptions, addActOption, wantsData } from "../act-answer.ts";
 import { CliError } from "../cli-error.ts";
@@ -68,7 +60,7 @@ function countOf(outcomes: readonly FormattedFile[], wanted: FormattedFile["outc
 
 async function formatFile(file: string, isCheck: boolean, session: Session): Promise<FormattedFile["outcome"]> {
   const { formatPolicy } = await import("@berth/policy");
-  const decoded = decodeText(readBytes(file));
+  const decoded = decodeText(readPolicyBytes(file));
   if (!decoded.ok || decoded.encoding !== "UTF-8") {
     const why = decoded.ok ? `it is encoded in ${decoded.encoding}; save it as UTF-8` : decoded.error;
     session.note(`${file}: skipped: ${why}`);
@@ -101,11 +93,11 @@ function filesOf(path: string): readonly string[] {
   });
 }
 
-function readBytes(file: string): Uint8Array {
+function readPolicyBytes(file: string): Uint8Array {
   try {
-    return readFileSync(file);
+    return readBytes(file, "policy", { allowPipe: true });
   } catch (error) {
-    throw new CliError("NOT_FOUND", `${file} cannot be read: ${(error as Error).message}`, { cause: error });
+    throw new CliError("NOT_FOUND", `${file} cannot be read: ${readFailure(error)}`, { cause: error });
   }
 }
 

@@ -41,7 +41,12 @@ async function definition(): Promise<{ readonly xml?: string }> {
   const chunks: Buffer[] = [];
   const timer = setTimeout(() => stdin.destroy(), definitionMs);
   try {
-    for await (const chunk of stdin) chunks.push(Buffer.from(chunk));
+    let size = 0;
+    for await (const chunk of stdin) {
+      size += chunk.length;
+      // A character takes up to three bytes. The rest is drained, because libvirt fails on a closed pipe.
+      if (size <= definitionMost * 4) chunks.push(Buffer.from(chunk));
+    }
   } catch {
     // Without the definition the name decides.
   } finally {

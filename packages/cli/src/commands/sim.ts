@@ -1,5 +1,5 @@
-import { readFileSync } from "node:fs";
 import { setTimeout as delay } from "node:timers/promises";
+import { readFailure, readUtf8 } from "@berth/runtime/state/read-file";
 import { type Command, Option } from "commander";
 import { CliError } from "../cli-error.ts";
 import { choiceOption } from "../options.ts";
@@ -79,9 +79,9 @@ const guestStartMs = 300;
 
 function readPolicyFile(file: string): string {
   try {
-    return readFileSync(file, "utf8");
+    return readUtf8(file, "policy", { allowPipe: true });
   } catch (cause) {
-    throw new CliError("NO_POLICY", `${file} cannot be read: ${(cause as Error).message}`, { cause });
+    throw new CliError("NO_POLICY", `${file} cannot be read: ${readFailure(cause)}`, { cause });
   }
 }
 

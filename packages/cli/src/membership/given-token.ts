@@ -1,4 +1,4 @@
-import { text } from "node:stream/consumers";
+import { readUtf8 } from "@berth/runtime/state/read-file";
 import { CliError } from "../cli-error.ts";
 import type { Session } from "../session.ts";
 
@@ -7,8 +7,8 @@ export const tokenSources =
 
 /** The token of a joining host. @throws CliError USAGE where there is none */
 export async function givenToken(typed: string | undefined, { terminal }: Session): Promise<string> {
-  // As a stream: a plain read of a pipe fails while its writer, such as ssh, has not ended.
-  const said = typed === "-" ? await text(process.stdin) : (typed ?? terminal.environment.BERTH_TOKEN);
+  const said =
+    typed === "-" ? readUtf8("/dev/stdin", "secret", { allowPipe: true }) : (typed ?? terminal.environment.BERTH_TOKEN);
   const token = (said ?? (await terminal.person?.ask("Token: ", true)))?.trim();
   if (token) return token;
   throw new CliError("USAGE", "a token is needed: in BERTH_TOKEN, on stdin with `-`, or as the argument", {

@@ -1,5 +1,5 @@
-import { readFileSync } from "node:fs";
 import { agentClient } from "@berth/agent/api/client";
+import { readUtf8 } from "@berth/runtime/state/read-file";
 import { AgentWatch } from "./agent-watch.ts";
 import type { Guardian } from "./guardian.ts";
 import { profileOf } from "./host-files.ts";
@@ -30,7 +30,7 @@ export function simulatedHost(plan: SimulationPlan, name: string, around: HostSu
 }
 
 function lastLine(log: string): string {
-  return readFileSync(log, "utf8").trimEnd().split("\n").at(-1)?.slice(0, 300) ?? "";
+  return readUtf8(log, "state").trimEnd().split("\n").at(-1)?.slice(0, 300) ?? "";
 }
 
 export function agentWatch(host: SimulatedHost, story: Story): AgentWatch {

@@ -1,8 +1,9 @@
 import { spawn } from "node:child_process";
-import { closeSync, mkdtempSync, openSync, readFileSync } from "node:fs";
+import { closeSync, mkdtempSync, openSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
+import { readUtf8 } from "@berth/runtime/state/read-file";
 import { CliError } from "../cli-error.ts";
 import { exitCodes } from "../exit-code.ts";
 import { launcher } from "../launcher.ts";
@@ -71,7 +72,7 @@ export async function detachSimulation(folder: string, args: readonly string[], 
   child.unref();
   const status = await comeUp(folder, () => {
     if (child.exitCode === null && child.signalCode === null && child.pid !== undefined) return;
-    throw new CliError("SIMULATION_FAILED", `the simulation did not start:\n${readFileSync(log, "utf8").trim()}`);
+    throw new CliError("SIMULATION_FAILED", `the simulation did not start:\n${readUtf8(log, "state").trim()}`);
   });
   session.data(renderSimulation(status, { paint: session.paint, degraded: true, storyLines: 0, columns: 200 }));
   session.note(

@@ -1,6 +1,6 @@
-import { readFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { AgentError, reasonOf } from "@berth/runtime/agent-error";
+import { readUtf8 } from "@berth/runtime/state/read-file";
 
 /** What a simulation asks of the embedded hypervisor, in `embedded-options.json` beside its state file. */
 export interface EmbeddedOptions {
@@ -19,7 +19,7 @@ export function readEmbeddedOptions(statePath: string): EmbeddedOptions {
   const path = embeddedOptionsPath(statePath);
   const defaults: EmbeddedOptions = { startMs: 0, journal: false };
   try {
-    return { ...defaults, ...(JSON.parse(readFileSync(path, "utf8")) as Partial<EmbeddedOptions>) };
+    return { ...defaults, ...(JSON.parse(readUtf8(path, "state")) as Partial<EmbeddedOptions>) };
   } catch (error) {
     if (["ENOENT", "ENOTDIR"].includes((error as NodeJS.ErrnoException).code ?? "")) return defaults;
     throw new AgentError("STATE_FILE_CORRUPT", `${path} cannot be read: ${reasonOf(error)}`, { cause: error });

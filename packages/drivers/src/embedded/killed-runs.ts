@@ -3,7 +3,8 @@
  * frozen, as a SIGKILL ends a QEMU without asking libvirtd. So a kill is one appended line, the name of the run, in a file
  * beside the state; each reader of the state counts such a run as stopped, whatever the state says.
  */
-import { appendFileSync, readFileSync } from "node:fs";
+import { appendFileSync } from "node:fs";
+import { readUtf8 } from "@berth/runtime/state/read-file";
 import { stopDomain } from "./domain-steps.ts";
 import type { EmbeddedState } from "./embedded-state.ts";
 
@@ -30,7 +31,7 @@ export function applyKills(statePath: string, state: EmbeddedState): void {
 
 function readKills(statePath: string): ReadonlySet<string> {
   try {
-    return new Set(readFileSync(killedRunsPath(statePath), "utf8").split("\n"));
+    return new Set(readUtf8(killedRunsPath(statePath), "state").split("\n"));
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code === "ENOENT") return new Set();
     throw error;

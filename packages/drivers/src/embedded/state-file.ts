@@ -1,7 +1,8 @@
 import { createHash } from "node:crypto";
-import { type BigIntStats, readFileSync, statSync } from "node:fs";
+import { type BigIntStats, statSync } from "node:fs";
 import { AgentError } from "@berth/runtime/agent-error";
 import { writeFileAtomically } from "@berth/runtime/state/atomic-file";
+import { readUtf8 } from "@berth/runtime/state/read-file";
 import {
   type EmbeddedDomain,
   type EmbeddedNetwork,
@@ -23,7 +24,7 @@ export type FileStamp = string;
 export function readStateFile(path: string): { state: EmbeddedState; stamp: FileStamp } {
   const stamp = stampOf(path);
   if (stamp === "") return { state: emptyState(), stamp };
-  return { state: parseState(path, readFileSync(path, "utf8")), stamp };
+  return { state: parseState(path, readUtf8(path, "state")), stamp };
 }
 
 /** Replaces the file's content. The caller holds the lock. */

@@ -3,10 +3,11 @@
  * would stay on the host when the guest moves.
  */
 import { execFile } from "node:child_process";
-import { mkdtemp, readFile, rm } from "node:fs/promises";
+import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { promisify } from "node:util";
+import { readBytesAsync } from "@berth/runtime/state/read-file";
 
 const run = promisify(execFile);
 
@@ -24,7 +25,7 @@ export async function needsEfi(path: string): Promise<boolean> {
     await run("qemu-img", ["dd", "-U", "-O", "raw", `bs=${tableBytes}`, "count=1", `if=${path}`, `of=${start}`], {
       timeout: patienceMs,
     });
-    return isEfiOnly(await readFile(start));
+    return isEfiOnly(await readBytesAsync(start, "state"));
   } catch {
     return false;
   } finally {

@@ -1,6 +1,7 @@
 /** Whether this host has what a QEMU guest needs. Failover readiness and the check before a live migration both ask here. */
-import { existsSync, readdirSync, readFileSync } from "node:fs";
+import { existsSync, readdirSync } from "node:fs";
 import { attributeOf, childNamed, childrenNamed, descend, parseXml, textOf, type XmlElement } from "@berth/domain-xml";
+import { readUtf8 } from "@berth/runtime/state/read-file";
 import { locatePath, type PathStatus, statPaths } from "@berth/storage";
 import { type Connection, connect } from "node-libvirt";
 import type { FitContext, HostFit, Requirement, Shortfall } from "../host-fit.ts";
@@ -197,7 +198,7 @@ function hostDevice({ bus, id }: Of<"host-device">): Shortfall | undefined {
 
 function usbId(device: string): string | undefined {
   try {
-    return ["idVendor", "idProduct"].map((name) => readFileSync(`${device}/${name}`, "utf8").trim()).join(":");
+    return ["idVendor", "idProduct"].map((name) => readUtf8(`${device}/${name}`, "state").trim()).join(":");
   } catch {
     // An interface of a device, or unplugged meanwhile.
     return undefined;

@@ -1,4 +1,4 @@
-import { readFileSync } from "node:fs";
+import { readUtf8 } from "@berth/runtime/state/read-file";
 
 export function isControlDomain(): boolean {
   // XENFEAT_dom0. Unlike /proc/xen/capabilities it is there before anything is mounted.
@@ -13,7 +13,7 @@ export function isOwnXen(uri: string): boolean {
 /** What Linux tells of the Xen under it; empty where there is none. */
 export function hypervisorFact(name: string): string {
   try {
-    return readFileSync(`/sys/hypervisor/${name}`, "utf8").trim();
+    return readUtf8(`/sys/hypervisor/${name}`, "state").trim();
   } catch {
     return "";
   }

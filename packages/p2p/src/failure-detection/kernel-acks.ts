@@ -2,8 +2,8 @@
  * Whether the peer's kernel acknowledges what this host sends. That separates an overloaded peer from a dead one or a
  * broken path. Node does not expose retransmissions; `/proc/net/tcp` (proc(5)) does, at no cost to the peer.
  */
-import { readFile } from "node:fs/promises";
 import { SocketAddress } from "node:net";
+import { readBytesAsync } from "@berth/runtime/state/read-file";
 import type { Multiaddr } from "@multiformats/multiaddr";
 
 const tables = ["/proc/net/tcp", "/proc/net/tcp6"] as const;
@@ -27,7 +27,14 @@ export type KernelAcks = ReadonlyMap<string, Arrival>;
 
 /** Covers every connection of this host; empty where the kernel has no such table. */
 export async function readKernelAcks(): Promise<KernelAcks> {
-  const texts = await Promise.all(tables.map((path) => readFile(path, "latin1").catch(() => "")));
+  const texts = await Promise.all(
+    tables.map((path) =>
+      readBytesAsync(path, "state").then(
+        (bytes) => bytes.toString("latin1"),
+        () => "",
+      ),
+    ),
+  );
   return parseKernelAcks(texts.join("\n"));
 }
 

@@ -6,10 +6,10 @@
  * machine has slept since boot. That is no fault: deadlines are pairs of readings, one on each clock, so that only
  * differences on the same clock are ever formed.
  */
-import { readFileSync } from "node:fs";
 import { setTimeout as delay } from "node:timers/promises";
 import { clocksUsable, type Now } from "@berth/claims";
 import { AgentError, reasonOf } from "../agent-error.ts";
+import { readUtf8 } from "../state/read-file.ts";
 import { kernelReadings } from "./kernel-clocks.ts";
 
 export interface HostClock {
@@ -99,7 +99,7 @@ const bootIdPath = "/proc/sys/kernel/random/boot_id";
 /** Changes with every boot (random(4)). @throws AgentError CLOCK_UNUSABLE */
 export function readBootId(path: string = bootIdPath): string {
   try {
-    return readFileSync(path, "utf8").trim();
+    return readUtf8(path, "state").trim();
   } catch (cause) {
     throw new AgentError("CLOCK_UNUSABLE", `the boot id ${path} cannot be read: ${reasonOf(cause)}`, { cause });
   }

@@ -1,7 +1,8 @@
-import { readdirSync, readFileSync } from "node:fs";
+import { readdirSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { AgentError } from "../agent-error.ts";
 import { type DecodedText, decodeText } from "../process/decoded-text.ts";
+import { readBytes, readFailure } from "../state/read-file.ts";
 import type { AgentConfig } from "./agent-config.ts";
 import type { PartialAgentConfig } from "./agent-config-file.ts";
 import { environmentAgentConfig, resolveAgentConfig } from "./agent-config-sources.ts";
@@ -91,7 +92,7 @@ function readTexts(named: string | undefined): FileText[] {
   const main = named ?? defaultConfigFile;
   const files = [main, ...listFragments(join(dirname(main), "conf.d"))];
   return files.flatMap((file) => {
-    const text = readText(file, file === main && named === undefined);
+    const text = readText(file, file === main && named === undefined, file === named);
     return text === undefined ? [] : [{ file, text }];
   });
 }
@@ -117,18 +118,18 @@ function listFragments(directory: string): string[] {
   }
 }
 
-function readText(file: string, mayBeAbsent: boolean): string | undefined {
-  const decoded = readDecoded(file, mayBeAbsent);
+function readText(file: string, mayBeAbsent: boolean, allowPipe: boolean): string | undefined {
+  const decoded = readDecoded(file, mayBeAbsent, allowPipe);
   if (decoded === undefined || decoded.ok) return decoded?.text;
   throw new AgentError("CONFIG_INVALID", `${file}: ${decoded.error}`);
 }
 
-function readDecoded(file: string, mayBeAbsent: boolean): DecodedText | undefined {
+function readDecoded(file: string, mayBeAbsent: boolean, allowPipe: boolean): DecodedText | undefined {
   try {
-    return decodeText(readFileSync(file));
+    return decodeText(readBytes(file, "configuration", { allowPipe }));
   } catch (error) {
     if (mayBeAbsent && isMissing(error)) return undefined;
-    throw new AgentError("CONFIG_INVALID", `${file}: cannot be read`, { cause: error });
+    throw new AgentError("CONFIG_INVALID", `${file}: cannot be read: ${readFailure(error)}`, { cause: error });
   }
 }
 

@@ -1,5 +1,5 @@
-import { readFileSync } from "node:fs";
 import { AgentError, reasonOf } from "../agent-error.ts";
+import { FileRefused, readUtf8 } from "./read-file.ts";
 
 /** Errors that do not mean that the file is absent. */
 const transient: ReadonlySet<string | undefined> = new Set(["EMFILE", "ENFILE", "ENOMEM", "EIO"]);
@@ -10,8 +10,9 @@ const transient: ReadonlySet<string | undefined> = new Set(["EMFILE", "ENFILE", 
  */
 export function readTextOrUndefined(path: string): string | undefined {
   try {
-    return readFileSync(path, "utf8");
+    return readUtf8(path, "state");
   } catch (cause) {
+    if (cause instanceof FileRefused && cause.fault === "size") throw cause;
     if (!transient.has((cause as NodeJS.ErrnoException).code)) return undefined;
     throw new AgentError("STATE_FILE_UNAVAILABLE", `${path} cannot be read now: ${reasonOf(cause)}`, {
       cause,
@@ -23,7 +24,7 @@ export function readTextOrUndefined(path: string): string | undefined {
 /** Undefined after any error, transient ones included. */
 export function readOrUndefined(path: string): string | undefined {
   try {
-    return readFileSync(path, "utf8");
+    return readUtf8(path, "state");
   } catch {
     return undefined;
   }

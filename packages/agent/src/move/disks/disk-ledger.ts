@@ -2,10 +2,11 @@
  * While a local disk is copied it lies on two hosts under one name, and only one of them may ever start from it. Both write that down first.
  * One step decides: the source renames its first disk. Until the destination has heard which way that went, it starts nothing from its copy.
  */
-import { existsSync, readdirSync, readFileSync, rmSync } from "node:fs";
+import { existsSync, readdirSync, rmSync } from "node:fs";
 import { mkdir, open, rename, rm, writeFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { AgentError, reasonOf } from "@berth/runtime/agent-error";
+import { readUtf8 } from "@berth/runtime/state/read-file";
 import { z } from "zod";
 import { existing } from "./disk-images.ts";
 
@@ -110,7 +111,7 @@ export class DiskLedger {
 
 function readEntry(file: string): DiskEntry {
   try {
-    return entrySchema.parse(JSON.parse(readFileSync(file, "utf8")));
+    return entrySchema.parse(JSON.parse(readUtf8(file, "state")));
   } catch (cause) {
     const remedy = "make sure that only one host has the disks of the guest that was migrating, then remove this file";
     throw new AgentError("STATE_FILE_CORRUPT", `${file} cannot be read: ${reasonOf(cause)}`, { cause, remedy });
