@@ -1,18 +1,23 @@
 /** What tests need of the machine. Probing changes nothing; only `npm run test:setup` (install.ts) provides what is missing. */
 import { spawnSync } from "node:child_process";
-import { existsSync } from "node:fs";
+import { existsSync, readFileSync } from "node:fs";
 import { findPromtool, unpackPromtool } from "../deploy/prometheus/promtool.ts";
 import { labPackages, unpackLabPackages } from "../storage/lab/packages.ts";
+import { buildRootWith, rootWith } from "../support/debian13/root.ts";
 import { faketimeLibrary } from "../support/faketime.ts";
 import { buildLinuxGuestImage, linuxGuestImage } from "../support/linux-guest/guest.ts";
 import { installReleasedCheckout, releasedCheckout, releasedCommitProblem } from "../support/released-checkout.ts";
 import { systemdHostProblem } from "../support/systemd-host.ts";
 
+/** Debian packages, each with a file that shows that it is installed. */
+type Packages = Readonly<Record<string, string>>;
+
 export interface Prerequisite {
   /** Why this user or machine cannot have it, whatever is installed. */
   readonly obstacle?: () => string | undefined;
-  /** Debian packages, each with a file that shows that it is installed. */
-  readonly packages?: Readonly<Record<string, string>>;
+  readonly packages?: Packages;
+  /** Further packages, by the release of Debian that needs them. */
+  readonly packagesOn?: Readonly<Record<string, Packages>>;
   /** Something that is not installed as a package. */
   readonly download?: { readonly path: () => string; readonly fetch: () => void };
 }
@@ -34,6 +39,11 @@ const table = {
   },
   cfengine: { packages: { cfengine3: "/usr/bin/cf-promises" } },
   chromium: { packages: { chromium: "/usr/bin/chromium" } },
+  debian13: {
+    obstacle: () => (debianRelease() === undefined ? "needs Debian and its mirror" : namespaceProblem()),
+    packages: { mmdebstrap: "/usr/bin/mmdebstrap" },
+    download: { path: debian13Root, fetch: (): void => buildRootWith(debian13Packages()) },
+  },
   docker: {
     obstacle: namespaceProblem,
     packages: {
@@ -43,9 +53,13 @@ const table = {
       iproute2: "/usr/sbin/ip",
       tini: "/usr/bin/tini",
     },
+    packagesOn: { 13: { "docker-cli": "/usr/bin/docker" } },
   },
   dpkg: { packages: { dpkg: "/usr/bin/dpkg-deb" } },
-  emacs: { packages: { "emacs-nox": "/usr/bin/emacs", "elpa-eglot": "/usr/share/doc/elpa-eglot" } },
+  emacs: {
+    packages: { "emacs-nox": "/usr/bin/emacs" },
+    packagesOn: { 12: { "elpa-eglot": "/usr/share/doc/elpa-eglot" } },
+  },
   faketime: { packages: { libfaketime: faketimeLibrary } },
   "fence-agents": {
     packages: {
@@ -68,7 +82,7 @@ const table = {
   libvirt: {
     obstacle: namespaceProblem,
     packages: {
-      "libvirt-daemon-system": "/usr/sbin/libvirtd",
+      "libvirt-daemon-system": "/usr/share/doc/libvirt-daemon-system",
       "libvirt-daemon-driver-lxc": "/usr/lib/libvirt/libvirt_lxc",
       "libvirt-clients": "/usr/bin/virsh",
       "qemu-system-x86": "/usr/bin/qemu-system-x86_64",
@@ -78,6 +92,7 @@ const table = {
       iproute2: "/usr/sbin/ip",
       nftables: "/usr/sbin/nft",
       tini: "/usr/bin/tini",
+      procps: "/usr/bin/ps",
       attr: "/usr/bin/setfattr",
       ovmf: "/usr/share/OVMF",
       "swtpm-tools": "/usr/bin/swtpm_setup",
@@ -101,6 +116,9 @@ const table = {
       "openssh-client": "/usr/bin/ssh",
       socat: "/usr/bin/socat",
       bindfs: "/usr/bin/bindfs",
+    },
+    packagesOn: {
+      13: { "libvirt-daemon-driver-storage-logical": "/usr/share/doc/libvirt-daemon-driver-storage-logical" },
     },
     download: { path: () => labPackages, fetch: unpackLabPackages },
   },
@@ -154,7 +172,30 @@ export function obstacleTo(name: PrerequisiteName): string | undefined {
 }
 
 export function missingPackages(name: PrerequisiteName): string[] {
-  return Object.entries(prerequisites[name].packages ?? {}).flatMap(([pkg, file]) => (existsSync(file) ? [] : [pkg]));
+  return Object.entries(packagesOf(name, debianRelease())).flatMap(([pkg, file]) => (existsSync(file) ? [] : [pkg]));
+}
+
+function packagesOf(name: PrerequisiteName, release = ""): Packages {
+  const { packages, packagesOn } = prerequisites[name];
+  return { ...packages, ...packagesOn?.[release] };
+}
+
+/** This machine's, such as "12"; undefined on another distribution. */
+export function debianRelease(): string | undefined {
+  const text = existsSync("/etc/os-release") ? readFileSync("/etc/os-release", "utf8") : "";
+  return /^ID=debian$/m.test(text) ? /^VERSION_ID="(\d+)"$/m.exec(text)?.[1] : undefined;
+}
+
+/** What the system tier and the hosts of the tutorial need. */
+const debian13Prerequisites = ["libvirt", "systemd-host", "linux-guest", ...taggedPrerequisites] as const;
+
+function debian13Packages(): string[] {
+  return [...new Set(debian13Prerequisites.flatMap((name) => Object.keys(packagesOf(name, "13"))))];
+}
+
+/** The root for `SystemdHost` and `MachineRoom`. A suite gets it by needing `debian13`. */
+export function debian13Root(): string {
+  return rootWith(debian13Packages());
 }
 
 /** Why tests with these needs cannot run here; undefined if they can. */

@@ -41,6 +41,12 @@ export const extendedSuites: Readonly<Record<string, Suite>> = {
     files: ["**/container*.system.test.ts"],
     needs: ["libvirt", "lxc"],
   },
+  debian13: {
+    description: "Debian 13: the system tier, the tutorial's transcript, and a rolling upgrade from Debian 12",
+    files: ["test/debian13/*.test.ts"],
+    needs: ["libvirt", "systemd-host", "debian13"],
+    serial: true,
+  },
   editor: {
     description: "the language server in Emacs",
     files: ["packages/cli/test/emacs.integration.test.ts"],

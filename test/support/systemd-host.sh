@@ -1,9 +1,9 @@
 #!/bin/bash
-# Boots this machine's own root as a private host with systemd as its pid 1: called by systemd-host.ts inside a fresh mount namespace.
+# Boots a root file system, such as this machine's own, as a private host with systemd as its pid 1: called by systemd-host.ts inside a fresh mount namespace.
 # What is written there lies in memory. Nothing of Berth is on it, and no unit of the machine starts but libvirt's.
-#   systemd-host.sh NAME FOLDER SHARE     (FOLDER: its disk, a tmpfs that is empty at the first boot; SHARE: one that the host sees as /share)
+#   systemd-host.sh NAME FOLDER SHARE ROOT     (FOLDER: its disk, a tmpfs that is empty at the first boot; SHARE: one that the host sees as /share)
 set -e
-name=$1 folder=$2 share=$3
+name=$1 folder=$2 share=$3 lower=$4
 mount --make-rprivate /
 # A control group of its own: systemd makes others below it, and must find no other's.
 groups=/sys/fs/cgroup
@@ -12,7 +12,7 @@ mkdir "$groups/$name"
 echo $$ > "$groups/$name/cgroup.procs"
 
 mkdir -p "$folder/written" "$folder/work" "$folder/root"
-mount -t overlay -o "lowerdir=/,upperdir=$folder/written,workdir=$folder/work" overlay "$folder/root"
+mount -t overlay -o "lowerdir=$lower,upperdir=$folder/written,workdir=$folder/work" overlay "$folder/root"
 
 inside='
 root=$1 name=$2 share=$3
@@ -33,6 +33,7 @@ mount --bind "$share" "$root/share"
 mkdir -p "$root/before"
 cd "$root"
 pivot_root . before
+hash -r
 umount -l /before
 
 if [ ! -e /.installed ]; then

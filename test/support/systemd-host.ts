@@ -1,5 +1,5 @@
 /**
- * A host with systemd, libvirt and nothing of Berth: this machine's own root, with all that is written to it kept in memory. It boots in
+ * A host with systemd, libvirt and nothing of Berth: this machine's own root or another, with all that is written to it kept in memory. It boots in
  * seconds, where a whole emulated machine (`test/vm`) takes minutes; the kernel, its clock and its AppArmor are this machine's.
  */
 import { type ChildProcess, spawn, spawnSync } from "node:child_process";
@@ -45,16 +45,23 @@ export class SystemdHost {
   #disk: ChildProcess | undefined;
   #process: ChildProcess | undefined;
   #pid = 0;
+  readonly #root: string;
 
-  private constructor(share: string | undefined) {
+  private constructor(share: string | undefined, root: string) {
+    this.#root = root;
     this.share = share ?? join(this.#folder, "share");
     mkdirSync(this.share, { recursive: true });
     mkdirSync(join(this.#folder, "root"));
   }
 
-  /** Returns when systemd has started all that it starts at a boot. @param share for hosts that share one folder */
-  static async boot(share?: string): Promise<SystemdHost> {
-    const host = new SystemdHost(share);
+  /**
+   * Returns when systemd has started all that it starts at a boot.
+   *
+   * @param share for hosts that share one folder
+   * @param root the file system that it boots from, such as `debian13Root()`
+   */
+  static async boot(share?: string, root = "/"): Promise<SystemdHost> {
+    const host = new SystemdHost(share, root);
     const mount = 'mount -t tmpfs -o size=4G tmpfs "$0" && echo mounted && exec cat';
     const disk = spawn("unshare", ["--mount", "sh", "-c", mount, join(host.#folder, "root")], {
       stdio: ["pipe", "pipe", "inherit"],
@@ -69,7 +76,7 @@ export class SystemdHost {
   /** Boots from the disk as it was left. */
   async powerOn(): Promise<void> {
     const enter = ["nsenter", "--target", String(this.#disk?.pid), "--mount"];
-    const boot = ["unshare", "--mount", script, this.#name, join(this.#folder, "root"), this.share];
+    const boot = ["unshare", "--mount", script, this.#name, join(this.#folder, "root"), this.share, this.#root];
     const child = spawn("setpriv", ["--pdeathsig", "KILL", ...enter, ...boot], { stdio: ["ignore", "ignore", "pipe"] });
     this.#process = child;
     let errors = "";

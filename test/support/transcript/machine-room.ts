@@ -16,6 +16,12 @@ export class MachineRoom {
   #names: readonly string[] = [];
   #share = "";
   #fabric: Fabric | undefined;
+  readonly #rootOf: (name: string) => string;
+
+  /** @param rootOf the file system that a machine boots from, such as `debian13Root`. @default this machine's */
+  constructor(rootOf: (name: string) => string = () => "/") {
+    this.#rootOf = rootOf;
+  }
 
   /** The first one gets 192.0.2.1, and so on. */
   async open(names: readonly string[]): Promise<void> {
@@ -29,9 +35,9 @@ export class MachineRoom {
   }
 
   /** Puts a fresh machine in the place of this one. `/media/stick` is carried from one to the other. */
-  async replace(name: string): Promise<void> {
+  async replace(name: string, root = this.#rootOf(name)): Promise<void> {
     await this.lose(name);
-    const host = await SystemdHost.boot(this.#share);
+    const host = await SystemdHost.boot(this.#share, root);
     this.#hosts.set(name, host);
     await this.#connect(name);
     // Its uptime is that of the machine that runs the test.
