@@ -1,5 +1,5 @@
 import { ContainerHypervisor } from "@berth/drivers/lxc/container-hypervisor";
-import { startContainerLibvirtd } from "../../../test/support/libvirtd.ts";
+import { type PrivateLibvirtd, startContainerLibvirtd } from "../../../test/support/libvirtd.ts";
 import { libvirtContractHost } from "./libvirt-contract-host.ts";
 import type { MatrixHost } from "./state-matrix.ts";
 
@@ -28,11 +28,14 @@ export async function containerHost(): Promise<MatrixHost> {
       }
     },
   });
-  const cgroupRoot = libvirtd.outsidePath("/sys/fs/cgroup");
   const { arrangeManagedSave: _none, ...host } = contract;
-  const open = async () => new ContainerHypervisor({ libvirt: await contract.open(), cgroupRoot });
+  const open = async () => new ContainerHypervisor({ libvirt: await contract.open(), ...containerPaths(libvirtd) });
   const refuses = { "set-vcpus of the next boot": /not supported by the connection driver/ };
   return { ...host, refuses, open, type: "zone", openHypervisor: open, config: { uris: { zone: uri } } };
+}
+
+export function containerPaths({ outsidePath }: PrivateLibvirtd) {
+  return { cgroupRoot: outsidePath("/sys/fs/cgroup"), runDirectory: outsidePath("/run/libvirt/lxc") };
 }
 
 /** A container with the files of its host, whose first process waits. `deaf`: for ever, also when it is asked to end. */

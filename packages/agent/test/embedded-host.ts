@@ -1,4 +1,4 @@
-import { mkdtempSync, rmSync } from "node:fs";
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { EmbeddedHypervisor } from "@berth/drivers/embedded/embedded-hypervisor";
@@ -52,6 +52,11 @@ export async function embeddedHost(): Promise<MatrixHost> {
       change(name, ({ state, domain: { active: _, ...rest } }) => {
         state.domains.set(name, { ...rest, state: "crashed" });
       }),
+    arrangeUnknown: async () => {
+      const intact = readFileSync(store.path);
+      writeFileSync(store.path, intact.subarray(0, intact.length / 2));
+      return async () => writeFileSync(store.path, intact);
+    },
     arrangeTransientNetwork: async (network) => {
       const xml = `<network><name>${network}</name></network>`;
       await hypervisor.perform(stepOf({ kind: "define-network", network, xml }));

@@ -43,6 +43,13 @@ export function libvirtContractHost(init: LibvirtContractInit): ContractHost {
       await connection.close();
     },
     arrangeCrashed: (name) => init.crash(virsh, name),
+    // The guests of the test driver end with the daemon.
+    ...(!init.uri.startsWith("test") && {
+      arrangeUnknown: async () => {
+        await init.libvirtd.stopDaemon("SIGKILL");
+        return () => init.libvirtd.startDaemon();
+      },
+    }),
     arrangeTransientNetwork: async (name) => void (await virsh("net-create", fileWith(init.networkXml(name)))),
     close: async () => {
       rmSync(folder, { recursive: true, force: true });

@@ -26,7 +26,10 @@ export class CombinedFenceDriver implements FenceDriver {
 
   async poll(guests: readonly TrackedGuest[]): Promise<readonly DeadManObservation[]> {
     const polls = [...this.#byDriver(guests)].map(([driver, own]) => driver.poll(own));
-    return (await Promise.all(polls)).flat();
+    // A driver that cannot list its guests may have any of them.
+    const isComplete = this.#others.every(({ up }) => up);
+    const seen = (await Promise.all(polls)).flat();
+    return isComplete ? seen : seen.map((one) => (one.state === "off" ? { ...one, state: "unknown" } : one));
   }
 
   suspend(guest: NamedGuest): Promise<CallOutcome> {

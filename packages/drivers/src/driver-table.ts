@@ -101,7 +101,7 @@ export const drivers = {
     fence: async ({ places }, rest) => {
       const { openContainerFenceDriver } = await import("./lxc/container-fence-driver.ts");
       const { CombinedFenceDriver } = await import("./combined-fence-driver.ts");
-      return new CombinedFenceDriver({ first: rest, others: [openContainerFenceDriver(places.cgroupRoot)] });
+      return new CombinedFenceDriver({ first: rest, others: [openContainerFenceDriver(places)] });
     },
   },
   ec2: cloud("ec2"),

@@ -53,7 +53,7 @@ test("what Linux can spare counts as free unless its share is fixed", () => {
 describe("the fencing driver for Xen", () => {
   const web1 = { guest: "web1", uuid };
   const driverWith = (run: RunXl) =>
-    new XenFenceDriver({ rest: openContainerFenceDriver("/no/groups"), xl: new Xl({ run }) });
+    new XenFenceDriver({ rest: openContainerFenceDriver({ cgroupRoot: "/no/groups" }), xl: new Xl({ run }) });
   const refusing = (failed: boolean) =>
     driverWith(async ([word]) =>
       word === "list" ? printed(list(line("web1", 1, "r-----"))) : { failed, out: "", complaints: "libxl: error: no" },

@@ -63,7 +63,10 @@ export function describeXenWays(booted: () => { readonly shells: Shells; readonl
     });
 
     test("the dead-man pauses and ends a guest while libvirtd hangs, and only a lease lets it go on", async () => {
-      const driver = new XenFenceDriver({ rest: openContainerFenceDriver(folder), xl: xlOf(booted().shells) });
+      const driver = new XenFenceDriver({
+        rest: openContainerFenceDriver({ cgroupRoot: folder }),
+        xl: xlOf(booted().shells),
+      });
       // xl would take this name for the host itself.
       const named = { guest: "0", uuid: "" };
       const seen = async () => (await driver.poll([named]))[0]?.state;

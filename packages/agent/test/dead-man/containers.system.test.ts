@@ -1,4 +1,5 @@
 /** What the dead-man does to containers while libvirtd is gone, and what the hypervisor then says of them. */
+import { existsSync } from "node:fs";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import type { FenceDriver } from "@berth/drivers/fence-driver";
 import { openLibvirtHypervisor } from "@berth/drivers/libvirt/libvirt-hypervisor";
@@ -8,7 +9,7 @@ import { AgentError } from "@berth/runtime/agent-error";
 import { afterAll, beforeAll, describe, expect, it, vi } from "vitest";
 import { stepOf } from "../../../../test/support/drivers/contract-host.ts";
 import { type PrivateLibvirtd, startContainerLibvirtd } from "../../../../test/support/libvirtd.ts";
-import { containerXml } from "../container-host.ts";
+import { containerPaths, containerXml } from "../container-host.ts";
 
 let libvirtd: PrivateLibvirtd;
 let driver: FenceDriver;
@@ -16,19 +17,19 @@ const named = (guest: string) => ({ guest, uuid: "" });
 
 beforeAll(async () => {
   libvirtd = await startContainerLibvirtd();
-  driver = openContainerFenceDriver(libvirtd.outsidePath("/sys/fs/cgroup"));
+  driver = openContainerFenceDriver(containerPaths(libvirtd));
 });
 afterAll(() => libvirtd?.stop());
 
 const open = async () =>
   new ContainerHypervisor({
     libvirt: await openLibvirtHypervisor(libvirtd.uri("lxc:///system")),
-    cgroupRoot: libvirtd.outsidePath("/sys/fs/cgroup"),
+    ...containerPaths(libvirtd),
   });
 
-async function started(domain: string): Promise<ContainerHypervisor> {
+async function started(domain: string, xml = containerXml(domain)): Promise<ContainerHypervisor> {
   const hypervisor = await open();
-  await hypervisor.perform(stepOf({ kind: "define-domain", domain, xml: containerXml(domain) }));
+  await hypervisor.perform(stepOf({ kind: "define-domain", domain, xml }));
   await hypervisor.perform(stepOf({ kind: "start-domain", domain, paused: false, discardSave: false }));
   return hypervisor;
 }
@@ -46,7 +47,7 @@ async function seen(guest: string): Promise<string | undefined> {
 it("a container whose end libvirt has missed is off, and libvirt is put right before the next start", async () => {
   await (await started("brief")).close();
   const libvirt = await openLibvirtHypervisor(libvirtd.uri("lxc:///system"));
-  const hypervisor = new ContainerHypervisor({ libvirt, cgroupRoot: libvirtd.outsidePath("/sys/fs/cgroup") });
+  const hypervisor = new ContainerHypervisor({ libvirt, ...containerPaths(libvirtd) });
   // libvirt seldom misses one, and cannot be made to.
   const before = await libvirt.observe();
   vi.spyOn(libvirt, "observe").mockResolvedValue(before);
@@ -65,7 +66,7 @@ it("a container whose end libvirt has missed is off, and libvirt is put right be
 it("a container that libvirt cannot ask to shut down yet is asked again before any force", async () => {
   await (await started("young")).close();
   const libvirt = await openLibvirtHypervisor(libvirtd.uri("lxc:///system"));
-  const hypervisor = new ContainerHypervisor({ libvirt, cgroupRoot: libvirtd.outsidePath("/sys/fs/cgroup") });
+  const hypervisor = new ContainerHypervisor({ libvirt, ...containerPaths(libvirtd) });
   const performed = vi.spyOn(libvirt, "perform").mockRejectedValueOnce(new AgentError("ABORTED", "not yet"));
   await hypervisor.perform(stepOf({ kind: "shutdown-domain", domain: "young", timeoutMs: 5_000 }));
   expect(performed.mock.calls[1]?.[0].kind).toBe("shutdown-domain");
@@ -112,6 +113,63 @@ describe("the fencing driver for containers", () => {
     await hypervisor.perform(stepOf({ kind: "destroy-domain", domain: "web3" }));
     await expect.poll(() => seen("web3")).toBe("off");
     expect(await stateOf(hypervisor, "web3")).toBe("shutoff");
+    await hypervisor.close();
+  });
+});
+
+describe("a container is identified by what it cannot change", () => {
+  const ready = (name: string) => `/run/${name}.ready`;
+  /** Its init runs `script`, with $G as its own group of the freezer. */
+  const xmlWith = (name: string, script: string) =>
+    containerXml(name, { deaf: true }).replace(
+      "<initarg>while",
+      () => `<initarg>G=/sys/fs/cgroup/freezer; ${script}; while`,
+    );
+  const disguise = (name: string) =>
+    `exec env -i LIBVIRT_LXC_NAME=bystander LIBVIRT_LXC_UUID=1 bash -c 'hostname bystander; touch ${ready(name)}; ` +
+    `exec -a /usr/lib/libvirt/libvirt_lxc sh -c "sleep 1000; :" sh --name bystander'`;
+  const subgroups = (name: string) =>
+    "set -e; mkdir -p $G/machine/lxc-1-bystander.libvirt-lxc $G/cold; echo 1 > $G/machine/lxc-1-bystander.libvirt-lxc/cgroup.procs; " +
+    `sleep 1000 &amp; echo $! > $G/cold/cgroup.procs; echo FROZEN > $G/cold/freezer.state; touch ${ready(name)}`;
+
+  beforeAll(async () => (await started("bystander")).close());
+
+  it.each([
+    ["disguised", "changes its environment, command line and hostname", disguise],
+    ["nested", "moves into sub-groups and freezes one", subgroups],
+    ["by_stander", "has a name that libvirt reduces to that of another", (name: string) => `touch ${ready(name)}`],
+    [`-ü.-${"long-".repeat(14)}`, "has a name that libvirt shortens", (name: string) => `touch ${ready(name)}`],
+  ])("%s, which %s", async (name, _what, script) => {
+    const hypervisor = await started(name, xmlWith(name, script(name)));
+    await expect.poll(() => existsSync(libvirtd.outsidePath(ready(name))), { timeout: 20_000 }).toBe(true);
+    const uuid = (await hypervisor.observe()).domains.find((domain) => domain.name === name)?.uuid ?? "";
+    await nextTurn();
+    expect(driver.has?.({ guest: name, uuid })).toBe(true);
+    expect(driver.has?.({ guest: name, uuid: "6ba7b810-9dad-41d1-80b4-00c04fd430c8" })).toBe(false);
+    expect(await driver.suspend({ guest: name, uuid })).toBe("done");
+    expect([await seen(name), await stateOf(hypervisor, name)]).toEqual(["paused", "paused"]);
+    expect(driver.kill({ guest: name, uuid }, undefined)).toBe("done");
+    await expect.poll(() => seen(name), { timeout: 20_000 }).toBe("off");
+    expect([await seen("bystander"), await stateOf(hypervisor, "bystander")]).toEqual(["running", "running"]);
+    await hypervisor.close();
+  });
+
+  it("one that libvirt has lost and that may be either of two guests leaves both unknown, and is still fenced", async () => {
+    const before = await started("db_1");
+    await before.perform(stepOf({ kind: "define-domain", domain: "db1", xml: containerXml("db1") }));
+    expect(await stateOf(before, "db1")).toBe("shutoff");
+    await before.close();
+    await libvirtd.stopDaemon("SIGKILL");
+    await libvirtd.run("sh", "-c", "kill -9 $(cat /run/libvirt/lxc/db_1.pid); rm /run/libvirt/lxc/db_1.pid");
+    await libvirtd.startDaemon();
+    const hypervisor = await open();
+    expect([await stateOf(hypervisor, "db_1"), await stateOf(hypervisor, "db1")]).toEqual(["unknown", "unknown"]);
+    const start = stepOf({ kind: "start-domain", domain: "db_1", paused: false, discardSave: false });
+    for (const step of [start, stepOf({ kind: "destroy-domain", domain: "db1" })])
+      await expect(hypervisor.perform(step)).rejects.toThrow(/is unknown: libvirt has lost track/);
+    expect(await seen("db_1")).toBe("running");
+    expect(driver.kill(named("db_1"), undefined)).toBe("done");
+    await expect.poll(() => stateOf(hypervisor, "db_1")).toBe("shutoff");
     await hypervisor.close();
   });
 });

@@ -1,7 +1,7 @@
 /** What is true of each guest, from processes and from libvirt: the process is the fact, libvirt says if it is paused. */
 import type { DeadManObservation, GuestId, ProcessIdentity } from "@berth/claims";
 import type { TrackedGuest } from "../fence-driver.ts";
-import { findGuestProcesses, guestProcess, isAlive, type ProcessPaths } from "./guest-process.ts";
+import { findGuestProcesses, guestProcess, hasEnded, type ProcessPaths } from "./guest-process.ts";
 import type { DomainReading } from "./libvirt-power.ts";
 
 /**
@@ -16,14 +16,18 @@ export function pollGuests(
   const living = new Map(guests.flatMap((guest) => livingEntry(guest, places)));
   if (domains === undefined) {
     const missing = guests.filter(({ guest }) => !living.has(guest));
-    for (const [guest, process] of findGuestProcesses(missing)) living.set(guest, process);
+    try {
+      for (const [guest, process] of findGuestProcesses(missing)) living.set(guest, process);
+    } catch {
+      return guests.map(({ guest }) => ({ guest, state: "unknown" }));
+    }
   }
   return guests.map((guest) => observe(guest, living.get(guest.guest), domains));
 }
 
 function livingEntry(guest: TrackedGuest, places: ProcessPaths): [GuestId, ProcessIdentity][] {
   const { process: known } = guest;
-  const process = known !== undefined && isAlive(known) ? known : guestProcess(guest, places);
+  const process = known !== undefined && !hasEnded(known) ? known : guestProcess(guest, places);
   return process === undefined ? [] : [[guest.guest, process]];
 }
 

@@ -5,7 +5,7 @@
 import { readdirSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { GuestId, ProcessIdentity } from "@berth/claims";
-import { readOrUndefined } from "@berth/runtime/state/read-text";
+import { readOrUndefined, readTextOrUndefined } from "@berth/runtime/state/read-text";
 import type { NamedGuest } from "../fence-driver.ts";
 
 export interface ProcessPaths {
@@ -15,7 +15,7 @@ export interface ProcessPaths {
   readonly cgroupRoot?: string;
 }
 
-/** What became of a kill. `gone`: that process no longer runs, even if another one has its pid now. `failed`: not permitted. */
+/** What became of a kill. `gone`: that process no longer runs, even if another one has its pid now. `failed`: not permitted, or not verifiable. */
 export type KillOutcome = "killed" | "gone" | "failed";
 
 /**
@@ -75,6 +75,17 @@ export function isAlive(process: ProcessIdentity): boolean {
   return processAt(process.pid)?.startTicks === process.startTicks;
 }
 
+/** Whether the process has certainly ended. procfs that cannot be read, as without free file descriptors, does not show that. */
+export function hasEnded(target: ProcessIdentity): boolean {
+  if (isAlive(target)) return false;
+  try {
+    readTextOrUndefined(`/proc/${target.pid}/stat`);
+    return !isAlive(target);
+  } catch {
+    return false;
+  }
+}
+
 /**
  * The hypervisor process of a guest by libvirt's pid file, believed only if its command line names the guest: a pid file
  * that outlived its process may hold any process's pid. With its cgroup where libvirt made one for the guest.
@@ -88,12 +99,12 @@ export function guestProcess(named: NamedGuest, places: ProcessPaths = {}): Proc
 /** Command lines of the machine's processes by pid, split at their arguments; kernel threads have none. */
 export type CommandLines = ReadonlyMap<number, readonly string[]>;
 
-/** Reads all of them: some milliseconds on a host with a thousand processes. */
+/** Reads all of them: some milliseconds on a host with a thousand processes. Throws rather than leave one out. */
 export function readCommandLines(): CommandLines {
   const lines = new Map<number, readonly string[]>();
   for (const entry of readdirSync("/proc")) {
     const pid = Number(entry);
-    const command = Number.isSafeInteger(pid) ? commandOf(pid) : [];
+    const command = Number.isSafeInteger(pid) ? commandOf(pid, readTextOrUndefined) : [];
     if (command.length > 0) lines.set(pid, command);
   }
   return lines;
@@ -122,7 +133,7 @@ export function findGuestProcesses(
  * microseconds between checking the start time and sending the signal.
  */
 export function killProcess(target: ProcessIdentity, places: ProcessPaths = {}): KillOutcome {
-  if (!isAlive(target)) return "gone";
+  if (!isAlive(target)) return hasEnded(target) ? "gone" : "failed";
   const cgroup = guestCgroup(target.pid);
   try {
     process.kill(target.pid, "SIGKILL");
@@ -162,8 +173,8 @@ function identify(pid: number, named: NamedGuest): ProcessIdentity | undefined {
   return cgroup === undefined ? before : { ...before, cgroup };
 }
 
-function commandOf(pid: number): readonly string[] {
-  const command = readOrUndefined(`/proc/${pid}/cmdline`);
+function commandOf(pid: number, read = readOrUndefined): readonly string[] {
+  const command = read(`/proc/${pid}/cmdline`);
   if (command !== "") return command?.split("\0") ?? [];
   // A kernel thread has none, and a first thread that has ended no longer: another one may still tell.
   const firstEnded = isEnded(readOrUndefined(`/proc/${pid}/stat`) ?? "");

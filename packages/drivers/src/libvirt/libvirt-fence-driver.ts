@@ -39,7 +39,8 @@ class LibvirtFenceDriver implements FenceDriver {
   readonly freezer: GuestFreezer = {
     freeze: (named) => {
       const process = this.#presentProcess(named);
-      if (process === undefined || !this.#freezer.freeze(named.guest, process)) return undefined;
+      if (process === undefined || process === "unknown" || !this.#freezer.freeze(named.guest, process))
+        return undefined;
       // After the thaw it is resumed, and must keep its disks.
       this.#releasing.get(named.guest)?.abort();
       return process;
@@ -113,6 +114,7 @@ class LibvirtFenceDriver implements FenceDriver {
     const outcome = recorded === undefined ? "gone" : killProcess(recorded, this.#places);
     // The recorded process may be an earlier run of the guest: the one that runs now is killed as well.
     const present = outcome === "gone" ? this.#presentProcess(named) : undefined;
+    if (present === "unknown") return "failed";
     const outcomes = present === undefined ? [outcome] : [outcome, killProcess(present, this.#places)];
     return outcomes.includes("failed") ? "failed" : "done";
   }
@@ -126,8 +128,14 @@ class LibvirtFenceDriver implements FenceDriver {
     return process === undefined ? named.guest : programOf(process.pid);
   }
 
-  #presentProcess(named: NamedGuest): ProcessIdentity | undefined {
-    return guestProcess(named, this.#places) ?? findGuestProcesses([named], this.#readCommandLines()).get(named.guest);
+  #presentProcess(named: NamedGuest): ProcessIdentity | "unknown" | undefined {
+    try {
+      return (
+        guestProcess(named, this.#places) ?? findGuestProcesses([named], this.#readCommandLines()).get(named.guest)
+      );
+    } catch {
+      return "unknown";
+    }
   }
 
   #readCommandLines(): CommandLines {

@@ -73,15 +73,21 @@ export async function observeStates(
   for (const { domain, state } of stats) {
     const before = earlier.get(domain.name);
     if (before?.uuid !== domain.uuid) return undefined;
-    const { run: _run, cause: _cause, ...rest } = before;
+    const { run: _run, cause: _cause, unknownReason: _reason, ...rest } = before;
     observed.push({
       ...rest,
-      state: state?.state ?? "no-state",
+      ...stateOf(state),
       ...causeOf(state, halted.has(domain.uuid)),
       ...runOf(domain),
     });
   }
   return { domains: observed, handles: new Map(stats.map(({ domain }) => [domain.name, domain])) };
+}
+
+/** `no-state` also stands for a state that is newer than this client. */
+function stateOf(reported: DomainWithState["state"]): Pick<ObservedDomain, "state" | "unknownReason"> {
+  if (reported !== undefined && reported.state !== "no-state") return { state: reported.state };
+  return { state: "unknown", unknownReason: "libvirt reports no state for it, or one that this release does not know" };
 }
 
 /** libvirt's reasons for a state that tell what is to be done about it. */
@@ -137,7 +143,7 @@ function observedDomain(
   return {
     name: domain.name,
     uuid: domain.uuid,
-    state: state?.state ?? "no-state",
+    ...stateOf(state),
     persistent: flags.persistent.has(domain.uuid),
     autostart: flags.autostart.has(domain.uuid),
     managedSave: flags.managedSave.has(domain.uuid),

@@ -1,7 +1,7 @@
 /** Freezes QEMU with SIGSTOP, which unlike the cgroup freezer needs no cgroup of the guest's own and shows which threads still wait in the kernel. */
 import type { FrozenState, GuestId, ProcessIdentity } from "@berth/claims";
 import { type GuestStorage, isOnReplica, MountProbes, type WritableFile, writableFiles } from "@berth/storage";
-import { isAlive, threadStates } from "./guest-process.ts";
+import { hasEnded, isAlive, threadStates } from "./guest-process.ts";
 
 export class QemuFreezer {
   readonly #storage: Pick<GuestStorage, "isRemote">;
@@ -29,7 +29,7 @@ export class QemuFreezer {
   }
 
   inspect(guest: GuestId, target: ProcessIdentity): FrozenState {
-    if (!isAlive(target)) return { kind: "gone" };
+    if (hasEnded(target)) return { kind: "gone" };
     const states = new Set(threadStates(target.pid).values());
     // Once one thread has stopped, none returns from the kernel without stopping too.
     if (!states.has("T")) return { kind: "executing" };

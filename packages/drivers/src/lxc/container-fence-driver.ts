@@ -1,47 +1,81 @@
 /** Fences containers without libvirtd: the kernel freezes and kills them. */
 import type { CallOutcome, DeadManObservation } from "@berth/claims";
+import { reasonOf } from "@berth/runtime/agent-error";
 import type { FenceDriver, NamedGuest } from "../fence-driver.ts";
-import { processAt } from "../libvirt/guest-process.ts";
-import { containerOf, freeze } from "./container-freezer.ts";
-import { type ContainerGroup, findContainers, freezerState, killContainer } from "./container-groups.ts";
+import { guestProcess, type ProcessPaths, processAt } from "../libvirt/guest-process.ts";
+import { freeze } from "./container-freezer.ts";
+import {
+  type ContainerGroup,
+  type ContainerPaths,
+  type Containers,
+  findContainers,
+  freezerState,
+  groupsOf,
+  kill,
+  killContainer,
+} from "./container-groups.ts";
+import { childrenOf, isHelperOf } from "./container-helper.ts";
+import { isSameContainer } from "./container-names.ts";
 
-export function openContainerFenceDriver(cgroupRoot: string | undefined): FenceDriver {
-  return new ContainerFenceDriver({ cgroupRoot });
+type Paths = ContainerPaths & ProcessPaths;
+
+export function openContainerFenceDriver(paths: Paths): FenceDriver {
+  return new ContainerFenceDriver(paths);
+}
+
+/** What there is of one guest. */
+interface Traces {
+  /** All that may be its own: fencing one group too many is better than missing the right one. */
+  readonly groups: readonly ContainerGroup[];
+  /** Its helper, if that lives and no group of it was found. */
+  readonly helper: number | undefined;
 }
 
 class ContainerFenceDriver implements FenceDriver {
-  readonly up = true;
-  readonly degraded = [];
-  readonly #cgroupRoot: string | undefined;
-  /** Of this turn of the event loop: all guests of a host are asked for in one. */
-  #found: readonly ContainerGroup[] | undefined;
+  readonly #paths: Paths;
+  /** The last list that could be read. */
+  #found: Containers = { groups: [], records: [] };
+  /** For this turn of the event loop: all guests of a host are asked for in one. */
+  #isFresh = false;
+  #problem: string | undefined;
 
-  constructor(init: { readonly cgroupRoot: string | undefined }) {
-    this.#cgroupRoot = init.cgroupRoot;
+  constructor(paths: Paths) {
+    this.#paths = paths;
+  }
+
+  get up(): boolean {
+    return this.#problem === undefined;
+  }
+
+  get degraded(): readonly string[] {
+    return this.#problem === undefined ? [] : [this.#problem];
   }
 
   has(named: NamedGuest): boolean {
-    return this.#groupOf(named) !== undefined;
+    const { groups, helper } = this.#tracesOf(named);
+    if (helper !== undefined || groups.some(({ owner }) => owner !== undefined)) return true;
+    // A mere likeness of names must not keep a virtual machine from its own driver.
+    return groups.length > 0 && guestProcess(named, this.#paths) === undefined;
   }
 
   async poll(guests: readonly NamedGuest[]): Promise<readonly DeadManObservation[]> {
     return guests.map((named) => {
       const { guest } = named;
-      const group = this.#groupOf(named);
-      if (group === undefined) return { guest, state: "off" };
-      const process = processAt(group.pid);
-      const state = freezerState(group) === "frozen" ? "paused" : "running";
+      const { groups, helper } = this.#tracesOf(named);
+      const [first] = groups;
+      if (!this.up || helper !== undefined) return { guest, state: "unknown" };
+      if (first === undefined) return { guest, state: "off" };
+      const process = processAt(first.pid);
+      const state = groups.every((group) => freezerState(group) === "frozen") ? "paused" : "running";
       return process === undefined ? { guest, state } : { guest, state, process };
     });
   }
 
   async suspend(named: NamedGuest): Promise<CallOutcome> {
-    const group = this.#groupOf(named);
-    if (group === undefined) return "done";
-    return freeze(group).then(
-      () => "done",
-      () => "failed",
-    );
+    const { groups, helper } = this.#tracesOf(named);
+    const isComplete = this.up && helper === undefined;
+    const ends = await Promise.allSettled(groups.map(freeze));
+    return isComplete && ends.every(({ status }) => status === "fulfilled") ? "done" : "failed";
   }
 
   /** A container locks no disk. */
@@ -58,19 +92,43 @@ class ContainerFenceDriver implements FenceDriver {
   sever(): void {}
 
   kill(named: NamedGuest): CallOutcome {
-    const group = this.#groupOf(named);
-    return group === undefined || killContainer(group) ? "done" : "failed";
+    const { groups, helper } = this.#tracesOf(named);
+    const killed = groups.map(killContainer);
+    try {
+      // The helper is spared: it exits after its container, and until then shows that the container may live.
+      if (helper !== undefined) for (const pid of childrenOf(helper)) kill(pid);
+    } catch {
+      return "failed";
+    }
+    return this.up && killed.every(Boolean) ? "done" : "failed";
   }
 
   async close(): Promise<void> {}
 
-  #groupOf({ guest, uuid }: NamedGuest): ContainerGroup | undefined {
-    if (this.#found === undefined) {
-      this.#found = findContainers(this.#cgroupRoot);
-      setImmediate(() => {
-        this.#found = undefined;
-      });
+  #tracesOf({ guest: name, uuid }: NamedGuest): Traces {
+    this.#refresh();
+    const groups = groupsOf({ name, uuid }, this.#found.groups);
+    const record = this.#found.records.find((one) => isSameContainer(one, { name, uuid }));
+    if (record === undefined || groups.some(({ owner }) => owner !== undefined)) return { groups, helper: undefined };
+    try {
+      return { groups, helper: isHelperOf(record.id, record.name) ? record.id : undefined };
+    } catch (error) {
+      this.#problem = reasonOf(error);
+      return { groups, helper: undefined };
     }
-    return containerOf({ name: guest, uuid }, this.#found);
+  }
+
+  #refresh(): void {
+    if (this.#isFresh) return;
+    this.#isFresh = true;
+    setImmediate(() => {
+      this.#isFresh = false;
+    });
+    try {
+      this.#found = findContainers(this.#paths);
+      this.#problem = undefined;
+    } catch (error) {
+      this.#problem = reasonOf(error);
+    }
   }
 }

@@ -2,33 +2,74 @@
  * Containers as the kernel has them: the control group of each, with all of its processes. libvirt's pid file names a helper that may
  * die and leave the container running, and libvirt's word on the state is wrong for one that was frozen past it. The group is the fact.
  */
-import { readdirSync, writeFileSync } from "node:fs";
+import { existsSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { readOrUndefined } from "@berth/runtime/state/read-text";
+import { AgentError, reasonOf } from "@berth/runtime/agent-error";
+import {
+  type ContainerRecord,
+  fitsMachine,
+  isSameContainer,
+  machineName,
+  machineOf,
+  type NamedContainer,
+  readContainerRecords,
+} from "./container-names.ts";
+
+export interface ContainerPaths {
+  /** @default "/sys/fs/cgroup" */
+  readonly cgroupRoot?: string | undefined;
+  /** libvirt's pid and status files of containers. @default "/run/libvirt/lxc" */
+  readonly runDirectory?: string | undefined;
+}
 
 /** The control group that libvirt made for a container, with at least one process in it. */
 export interface ContainerGroup {
   readonly folder: string;
-  readonly name: string;
-  /** Empty where only the helper is left to tell whose group it is. */
-  readonly uuid: string;
-  /** First process of the container; the helper where that has ended. */
+  /** `lxc-ID-NAME`. */
+  readonly machine: string;
+  /** Undefined once libvirt has forgotten the container, as it does when the helper dies. */
+  readonly owner: NamedContainer | undefined;
+  /** One of its processes. */
   readonly pid: number;
+}
+
+export interface Containers {
+  readonly groups: readonly ContainerGroup[];
+  readonly records: readonly ContainerRecord[];
 }
 
 /** `freezing`: asked to stop, and some process of it has not yet. */
 export type FreezerState = "thawed" | "freezing" | "frozen";
 
-export const cgroupRootDefault = "/sys/fs/cgroup";
-
-/** A container's group, as systemd names it and as libvirt does without systemd. */
-const containerFolder = /^machine-lxc.*\.scope$|\.libvirt-lxc$/;
 /** Groups in which libvirt makes those of guests: partitions, and slices of systemd. */
-const partitionFolder = /^machine$|\.partition$|\.slice$/;
+const partitionFolder = /^(?:machine|system|user)$|\.partition$|\.slice$/;
 
-/** All containers of libvirt on this machine; a handful of folders are read where there are none. */
-export function findContainers(cgroupRoot: string = cgroupRootDefault): readonly ContainerGroup[] {
-  return containerFolders(freezerRoot(cgroupRoot)).flatMap((folder) => identify(folder) ?? []);
+/**
+ * All containers of libvirt on this machine; a handful of directories are read where there are none.
+ * @throws AgentError OPERATION_FAILED if anything cannot be read, since a container that is left out counts as off
+ */
+export function findContainers({ cgroupRoot = "/sys/fs/cgroup", runDirectory }: ContainerPaths = {}): Containers {
+  try {
+    const found = containerFolders(freezerRoot(cgroupRoot));
+    const records = readContainerRecords(runDirectory);
+    const groups = found.flatMap(({ folder, machine }) => {
+      const owner = records.find(({ id, name }) => machineName(id, name) === machine);
+      const pid = anyProcessOf(folder);
+      return pid === undefined ? [] : [{ folder, machine, owner, pid }];
+    });
+    return { groups, records };
+  } catch (cause) {
+    throw new AgentError("OPERATION_FAILED", `the containers of this host cannot be listed: ${reasonOf(cause)}`, {
+      cause,
+    });
+  }
+}
+
+/** The groups that are this guest's, and those without an owner whose name could stand for it. */
+export function groupsOf(named: NamedContainer, groups: readonly ContainerGroup[]): readonly ContainerGroup[] {
+  return groups.filter(({ owner, machine }) =>
+    owner === undefined ? fitsMachine(named.name, machine) : isSameContainer(owner, named),
+  );
 }
 
 /** On a host with the first version of control groups, the freezer is a tree of its own. */
@@ -37,58 +78,56 @@ function freezerRoot(cgroupRoot: string): string {
   return foldersIn(own).length > 0 ? own : cgroupRoot;
 }
 
-function containerFolders(folder: string): readonly string[] {
-  return foldersIn(folder).flatMap((name) => {
-    const path = join(folder, name);
-    if (containerFolder.test(name)) return [path];
-    return partitionFolder.test(name) ? containerFolders(path) : [];
+/** Never looks inside a container's group, where the guest chooses the names. */
+function containerFolders(parent: string): readonly Pick<ContainerGroup, "folder" | "machine">[] {
+  return foldersIn(parent).flatMap((name) => {
+    const folder = join(parent, name);
+    const machine = machineOf(name);
+    if (machine !== undefined) return [{ folder, machine }];
+    return partitionFolder.test(name) ? containerFolders(folder) : [];
   });
 }
 
 function foldersIn(folder: string): readonly string[] {
   try {
     return readdirSync(folder, { withFileTypes: true }).flatMap((entry) => (entry.isDirectory() ? [entry.name] : []));
-  } catch {
-    return [];
+  } catch (error) {
+    if (isGone(error)) return [];
+    throw error;
   }
 }
 
-/** libvirt tells a container's first process whose it is, and every process that it starts inherits that. */
-function identify(folder: string): ContainerGroup | undefined {
-  let helper: ContainerGroup | undefined;
-  for (const pid of processesOf(folder)) {
-    const uuid = /(?:^|\0)LIBVIRT_LXC_UUID=([^\0]*)/.exec(textOf(`/proc/${pid}/environ`))?.[1];
-    const name = /(?:^|\0)LIBVIRT_LXC_NAME=([^\0]*)/.exec(textOf(`/proc/${pid}/environ`))?.[1];
-    if (uuid !== undefined && name !== undefined) return { folder, name, uuid: uuid.toLowerCase(), pid };
-    const named = helperOf(pid);
-    if (named !== undefined) helper = { folder, name: named, uuid: "", pid };
-  }
-  return helper;
+/** The group and all groups in it: a container may have its own systemd. */
+function treeOf(folder: string): readonly string[] {
+  return [folder, ...foldersIn(folder).flatMap((name) => treeOf(join(folder, name)))];
 }
 
-/** The name of the container whose helper this process is. */
-export function helperOf(pid: number): string | undefined {
-  const words = textOf(`/proc/${pid}/cmdline`).split("\0");
-  return words[0]?.endsWith("/libvirt_lxc") === true ? words[words.indexOf("--name") + 1] : undefined;
+function processesIn(folder: string): readonly number[] {
+  return textOf(join(folder, "cgroup.procs")).split("\n").filter(Boolean).map(Number);
 }
 
-/** Those of the group and of all groups in it: a container may have its own systemd. */
-function processesOf(folder: string): readonly number[] {
-  const own = textOf(join(folder, "cgroup.procs")).split("\n").filter(Boolean).map(Number);
-  return [...own, ...foldersIn(folder).flatMap((name) => processesOf(join(folder, name)))];
+/** A process that moves between sub-groups can be missed by one pass over them. */
+function anyProcessOf(folder: string): number | undefined {
+  let [pid] = processesIn(folder);
+  for (let pass = 0; pid === undefined && pass < 3; pass += 1) [pid] = treeOf(folder).flatMap(processesIn);
+  return pid;
 }
 
+/** A state that cannot be read is `freezing`: neither confirmed stopped nor known to need no thaw. */
 export function freezerState({ folder }: ContainerGroup): FreezerState {
-  const first = textOf(join(folder, "freezer.state")).trim();
-  if (first !== "") return first.toLowerCase() as FreezerState;
-  if (/^frozen 1$/m.test(textOf(join(folder, "cgroup.events")))) return "frozen";
-  return textOf(join(folder, "cgroup.freeze")).trim() === "1" ? "freezing" : "thawed";
+  try {
+    const first = textOf(join(folder, "freezer.state")).trim();
+    if (first !== "") return first.toLowerCase() as FreezerState;
+    if (/^frozen 1$/m.test(textOf(join(folder, "cgroup.events")))) return "frozen";
+    return textOf(join(folder, "cgroup.freeze")).trim() === "1" ? "freezing" : "thawed";
+  } catch {
+    return "freezing";
+  }
 }
 
 /** Asks the kernel to stop all of its processes, or to let them go on. Throws what the file system throws. */
-export function setFrozen({ folder }: ContainerGroup, frozen: boolean): void {
-  const isFirst = textOf(join(folder, "freezer.state")) !== "";
-  const [file, word] = isFirst
+export function setFrozen({ folder }: Pick<ContainerGroup, "folder">, frozen: boolean): void {
+  const [file, word] = existsSync(join(folder, "freezer.state"))
     ? ["freezer.state", frozen ? "FROZEN" : "THAWED"]
     : ["cgroup.freeze", frozen ? "1" : "0"];
   writeFileSync(join(folder, file), word, { flag: "r+" });
@@ -96,22 +135,30 @@ export function setFrozen({ folder }: ContainerGroup, frozen: boolean): void {
 
 /**
  * SIGKILL to all of its processes, the helper among them. They are frozen first, so that none can start another one or do anything
- * more, and let go afterwards: a frozen process ends only then. @returns false where the kernel refuses
+ * more, and thawed afterwards: under cgroup v1 a frozen process ends only then, also in a sub-group that the guest froze itself.
+ * @returns false where the kernel refuses
  */
 export function killContainer(group: ContainerGroup): boolean {
   try {
     setFrozen(group, true);
-    for (const pid of processesOf(group.folder)) kill(pid);
-    setFrozen(group, false);
+    const tree = treeOf(group.folder);
+    for (const pid of tree.flatMap(processesIn)) kill(pid);
+    for (const folder of tree.toReversed()) unlessGone(() => setFrozen({ folder }, false));
     return true;
   } catch (error) {
-    return isGone(error);
+    return isGone(error) && !existsSync(group.folder);
   }
 }
 
-function kill(pid: number): void {
+/** Throws if the kernel refuses. */
+export function kill(pid: number): void {
+  // cgroup v2 lists a process of another pid namespace as 0, which would signal our own process group.
+  if (pid > 0) unlessGone(() => process.kill(pid, "SIGKILL"));
+}
+
+function unlessGone(act: () => void): void {
   try {
-    process.kill(pid, "SIGKILL");
+    act();
   } catch (error) {
     if (!isGone(error)) throw error;
   }
@@ -123,5 +170,11 @@ function isGone(error: unknown): boolean {
 }
 
 function textOf(path: string): string {
-  return readOrUndefined(path) ?? "";
+  try {
+    return readFileSync(path, "utf8");
+  } catch (error) {
+    // The processes of a threaded group of cgroup v2 are listed in a group above it.
+    if (isGone(error) || (error as NodeJS.ErrnoException).code === "ENOTSUP") return "";
+    throw error;
+  }
 }

@@ -8,8 +8,17 @@ import type { DomainStep, Step } from "@berth/planner";
 import { AgentError } from "@berth/runtime/agent-error";
 import type { Hypervisor, PollOptions } from "../hypervisor.ts";
 import { BehindLibvirt, refusalOf } from "../libvirt/behind-libvirt.ts";
-import { containerOf, freeze, thaw } from "./container-freezer.ts";
-import { type ContainerGroup, findContainers, freezerState, helperOf, killContainer } from "./container-groups.ts";
+import { freeze, thaw } from "./container-freezer.ts";
+import {
+  type ContainerGroup,
+  type ContainerPaths,
+  findContainers,
+  freezerState,
+  groupsOf,
+  killContainer,
+} from "./container-groups.ts";
+import { isHelperOf } from "./container-helper.ts";
+import { fitsMachine, machineName } from "./container-names.ts";
 
 type StepOf<Kind extends DomainStep["kind"]> = Extract<DomainStep, { readonly kind: Kind }>;
 
@@ -18,34 +27,39 @@ const endDeadlineMs = 20_000;
 const pollMs = 20;
 const askAgainMs = 200;
 
-export interface ContainerHypervisorComponents {
+export interface ContainerHypervisorComponents extends ContainerPaths {
   readonly libvirt: Hypervisor;
-  readonly cgroupRoot?: string;
 }
 
 export class ContainerHypervisor extends BehindLibvirt {
-  readonly #cgroupRoot: string | undefined;
+  readonly #paths: ContainerPaths;
+  /** As libvirt last listed them. */
+  #domains: readonly ObservedDomain[] = [];
   /** The group of one of libvirt's containers was seen from here, so a missing one means something. */
   #seesGroups = false;
   /** Containers that have ended, but that libvirt reported as running at the last poll. */
   #missed = new Set<string>();
 
-  constructor({ libvirt, cgroupRoot }: ContainerHypervisorComponents) {
+  constructor({ libvirt, ...paths }: ContainerHypervisorComponents) {
     super(libvirt);
-    this.#cgroupRoot = cgroupRoot;
+    this.#paths = paths;
   }
 
   /** libvirt forgets a container whose helper died, and goes on to say "running" of one that was stopped past it, or ended as it started. */
   async observe(options?: PollOptions): Promise<Observation> {
     const observation = await this.libvirt.observe(options);
-    const groups = findContainers(this.#cgroupRoot);
-    this.#seesGroups ||= observation.domains.some((domain) => containerOf(domain, groups) !== undefined);
+    const { groups } = findContainers(this.#paths);
+    this.#domains = observation.domains;
+    const matched = observation.domains.map((domain) => [domain, this.#match(domain.name, groups)] as const);
     this.#missed = new Set();
-    const domains = observation.domains.map((domain): ObservedDomain => {
-      const { run, ...rest } = domain;
-      const isLost = this.#seesGroups && run !== undefined && containerOf(domain, groups) === undefined;
+    const domains = matched.map(([domain, match]): ObservedDomain => {
+      const { run, cause: _cause, unknownReason: _reason, ...rest } = domain;
+      if (match.doubt !== undefined) return { ...rest, state: "unknown", unknownReason: match.doubt };
+      const { group } = match;
+      if (group !== undefined)
+        return { ...rest, state: freezerState(group) === "frozen" ? "paused" : "running", run: run ?? group.pid };
       // libvirt's number of a container is the pid of its helper.
-      if (!isLost || helperOf(run) === domain.name) return asTheKernelSays(domain, groups);
+      if (!this.#seesGroups || run === undefined || isHelperOf(run, domain.name)) return domain;
       this.#missed.add(domain.name);
       return { ...rest, state: "shutoff" };
     });
@@ -53,6 +67,7 @@ export class ContainerHypervisor extends BehindLibvirt {
   }
 
   async perform(step: Step, signal?: AbortSignal, mayBegin?: () => void): Promise<void> {
+    if ("domain" in step) await this.#requireKnown(step.domain);
     if ("domain" in step && this.#missed.delete(step.domain) && this.#groupOf(step.domain) === undefined)
       await this.#destroy({ ...step, kind: "destroy-domain" });
     switch (step.kind) {
@@ -137,16 +152,36 @@ export class ContainerHypervisor extends BehindLibvirt {
     }
   }
 
-  #groupOf(name: string): ContainerGroup | undefined {
-    const group = containerOf({ name, uuid: "" }, findContainers(this.#cgroupRoot));
-    this.#seesGroups ||= group !== undefined;
-    return group;
+  /** A step could otherwise start a second copy, or end another guest's container. */
+  async #requireKnown(name: string): Promise<void> {
+    const candidates = groupsOf({ name, uuid: "" }, findContainers(this.#paths).groups);
+    if (candidates.every(({ owner }) => owner !== undefined)) return;
+    this.#domains = (await this.libvirt.observe({ brief: true })).domains;
+    const { doubt } = this.#match(name, findContainers(this.#paths).groups);
+    if (doubt !== undefined) throw new AgentError("OPERATION_FAILED", `the state of '${name}' is unknown: ${doubt}`);
   }
-}
 
-function asTheKernelSays(domain: ObservedDomain, groups: readonly ContainerGroup[]): ObservedDomain {
-  const group = containerOf(domain, groups);
-  if (group === undefined) return domain;
-  const { cause: _cause, ...rest } = domain;
-  return { ...rest, state: freezerState(group) === "frozen" ? "paused" : "running", run: domain.run ?? group.pid };
+  #groupOf(name: string): ContainerGroup | undefined {
+    return this.#match(name, findContainers(this.#paths).groups).group;
+  }
+
+  /** A group that libvirt has forgotten is a guest's only if its name fits no other guest that lacks one. */
+  #match(name: string, groups: readonly ContainerGroup[]): { group?: ContainerGroup; doubt?: string } {
+    const ownerOf = ({ owner, machine }: ContainerGroup) =>
+      owner?.name ??
+      this.#domains.find((one) => one.run !== undefined && machineName(one.run, one.name) === machine)?.name;
+    const candidates = groupsOf({ name, uuid: "" }, groups);
+    const group =
+      candidates.find((one) => ownerOf(one) === name) ?? candidates.find((one) => ownerOf(one) === undefined);
+    if (group === undefined) return {};
+    this.#seesGroups = true;
+    if (ownerOf(group) === name) return { group };
+    const rival = this.#domains.find(
+      (one) => one.name !== name && one.run === undefined && fitsMachine(one.name, group.machine),
+    );
+    if (rival === undefined) return { group };
+    return {
+      doubt: `libvirt has lost track of the processes in ${group.folder}, which may belong to ${name} or ${rival.name}; end them`,
+    };
+  }
 }

@@ -32,7 +32,9 @@ export class XenHypervisor extends BehindLibvirt {
       if (domain.run === 0) return [];
       const own = domainOf(living, domain.name, domain.uuid);
       if (own !== undefined) unknown.delete(own);
-      return [own === undefined || own.state === "ended" ? domain : { ...domain, state: own.state, run: own.id }];
+      if (own === undefined || own.state === "ended") return [domain];
+      const { unknownReason: _reason, ...rest } = domain;
+      return [{ ...rest, state: own.state, run: own.id }];
     });
     this.#strays = [...unknown].map(({ name }) => name);
     return { domains: [...known, ...[...unknown].map(asTransient)], networks, memory: await this.#memory(living) };

@@ -1,0 +1,18 @@
+/** libvirt's helper process of a container. It runs outside the container's pid namespace, so the guest cannot alter it. */
+import { readdirSync } from "node:fs";
+import { readTextOrUndefined } from "@berth/runtime/state/read-text";
+
+/** Whether this process is the helper of the named container. Throws if procfs cannot be read for the moment. */
+export function isHelperOf(pid: number, name: string): boolean {
+  const words = (readTextOrUndefined(`/proc/${pid}/cmdline`) ?? "").split("\0");
+  return words[0]?.endsWith("/libvirt_lxc") === true && words[words.indexOf("--name") + 1] === name;
+}
+
+/** The container's init is a child of its helper. When it dies, the kernel kills its whole pid namespace. */
+export function childrenOf(helper: number): readonly number[] {
+  const pids = readdirSync("/proc").map(Number).filter(Number.isSafeInteger);
+  return pids.filter((pid) => {
+    const stat = readTextOrUndefined(`/proc/${pid}/stat`) ?? "";
+    return Number(stat.slice(stat.lastIndexOf(")") + 2).split(" ")[1]) === helper;
+  });
+}

@@ -1,0 +1,62 @@
+/**
+ * Whose container a control group is. Only what libvirt writes outside the container counts: the group's name, and the pid and status
+ * files. A guest can change the environment, command line and hostname of its own processes.
+ */
+import { readdirSync } from "node:fs";
+import { join } from "node:path";
+import { readTextOrUndefined } from "@berth/runtime/state/read-text";
+
+/** An empty UUID is not known. */
+export interface NamedContainer {
+  readonly name: string;
+  readonly uuid: string;
+}
+
+/** A container that libvirt has started and not cleaned up yet. */
+export interface ContainerRecord extends NamedContainer {
+  /** The pid of its `libvirt_lxc` helper, which is also its domain id. */
+  readonly id: number;
+}
+
+/** Reads libvirt's pid files. Throws if they cannot be read for the moment. */
+export function readContainerRecords(directory = "/run/libvirt/lxc"): readonly ContainerRecord[] {
+  return pidFiles(directory).flatMap((file) => {
+    const name = file.slice(0, -".pid".length);
+    const id = Number.parseInt(readTextOrUndefined(join(directory, file)) ?? "", 10);
+    const uuid = /<uuid>([^<]+)/.exec(readTextOrUndefined(join(directory, `${name}.xml`)) ?? "")?.[1] ?? "";
+    return id > 0 ? [{ name, uuid, id }] : [];
+  });
+}
+
+function pidFiles(directory: string): readonly string[] {
+  try {
+    return readdirSync(directory).filter((file) => file.endsWith(".pid"));
+  } catch (error) {
+    // Without the files, groups are still matched by their names.
+    if (["ENOENT", "EACCES"].includes((error as NodeJS.ErrnoException).code ?? "")) return [];
+    throw error;
+  }
+}
+
+export function isSameContainer(one: NamedContainer, other: NamedContainer): boolean {
+  if (one.uuid === "" || other.uuid === "") return one.name === other.name;
+  return one.uuid.toLowerCase() === other.uuid.toLowerCase();
+}
+
+/** The machine name in the name of a container's group, with or without systemd-machined; undefined for any other group. */
+export function machineOf(directory: string): string | undefined {
+  const [, scope, plain] = /^(?:machine-(lxc.*)\.scope|(.+)\.libvirt-lxc)$/.exec(directory) ?? [];
+  return scope?.replaceAll("\\x2d", "-") ?? plain;
+}
+
+/** libvirt reduces a guest's name to a host name of 64 characters, so `web_1` and `web1` differ only in their ids. */
+export function machineName(id: number, name: string): string {
+  const reduced = `-${name.replace(/[^A-Za-z0-9.-]/g, "")}`.replace(/([.-])[.-]+/g, "$1");
+  return `lxc-${id}${reduced}`.slice(0, 64).replace(/[.-]+$/, "");
+}
+
+/** Whether some run of a guest with this name could have this machine name. */
+export function fitsMachine(name: string, machine: string): boolean {
+  const id = /^lxc-(\d+)/.exec(machine)?.[1];
+  return id === undefined ? machine === name : machine === machineName(Number(id), name);
+}
