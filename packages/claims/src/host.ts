@@ -75,7 +75,8 @@ export type GuestPhase =
   | "losing"
   | "adopting"
   | "moving"
-  | "arriving";
+  | "arriving"
+  | "unknown";
 
 /** One guest in a {@link HostView}. */
 export interface GuestView {

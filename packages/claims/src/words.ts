@@ -183,6 +183,8 @@ export interface GuestObservation {
   readonly uuid: string;
   /** `off` means that no process exists, and that was confirmed. */
   readonly state: "running" | "paused" | "off";
+  /** Why the hypervisor cannot tell the state. `state` is then `running`, so that every rule of fencing assumes the worst. */
+  readonly unknownReason?: string;
   readonly process?: ProcessIdentity;
   /** Signed start by the host's wall clock, as data for the survivor order; never compared with a local clock. */
   readonly startedAtMs?: number;

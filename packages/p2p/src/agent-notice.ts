@@ -130,6 +130,8 @@ export type AgentNotice =
   | { readonly kind: "facts"; readonly facts: HostFactsNotice }
   | ({ readonly kind: "troubles"; readonly disk: StorePosition } & HostHealth)
   | ({ readonly kind: "watchdog" } & WatchdogReport)
+  /** Guests whose state the sender's hypervisor cannot tell. Adverts have no word for that. */
+  | { readonly kind: "unknown-guests"; readonly guests: readonly { readonly guest: string; readonly why: string }[] }
   | { readonly kind: "failed-promises"; readonly promises: readonly FailedPromise[] }
   /** The guests that the sender may run by policy, but could not start. */
   | { readonly kind: "readiness"; readonly obstacles: readonly StartObstacle[] }

@@ -22,7 +22,7 @@ export interface GuestItem {
   /** Why it is unknown, such as `h3 unreachable 42s`. */
   readonly state_reason?: string;
   /** What its host says is wrong with it, whatever its state at this moment. */
-  readonly condition?: "crashing" | "crashed" | "io-error" | "storage-lost";
+  readonly condition?: "crashing" | "crashed" | "io-error" | "storage-lost" | "state-unknown";
   readonly condition_reason?: string;
   /** The end of its own hold. */
   readonly held_until?: string;

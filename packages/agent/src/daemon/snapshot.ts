@@ -43,6 +43,7 @@ export function takeSnapshot(services: Services, startedMs: number): AgentSnapsh
     places: managedPlaces(services.config),
     troubles: peerStatus.problems.values(),
     failedPromises: peerStatus.failedPromises.values(),
+    unknownGuests: peerStatus.unknownGuests.values(),
     readiness: services.readiness.reports(),
     stores: services.stores.reports(),
     replication: services.replication.reports(),

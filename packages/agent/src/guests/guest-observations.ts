@@ -1,12 +1,12 @@
 /**
  * What the hypervisors have, in the protocol's words: running, paused or off, with the process that runs it.
  *
- * A guest that is on its way down, or whose state libvirt has no name for, may still execute, so it counts as running; one
+ * A guest that is on its way down, or whose state is unknown, may still execute, so it counts as running; one
  * that sleeps or has crashed executes nothing until it is woken or cleared away. A crashed one whose process libvirt
  * keeps (`on_crash=preserve`) is not off: it holds its memory and its disks' locks.
  */
 import type { GuestObservation, ProcessIdentity } from "@berth/claims";
-import type { ObservedDomain } from "@berth/model";
+import { type ObservedDomain, whyUnknown } from "@berth/model";
 
 /** What belongs to one run of a guest: looked up once per run, not at every look. */
 export interface GuestRun {
@@ -27,7 +27,8 @@ export function guestObservations(
     const state = guestState(domain);
     // Domains that are off for no special reason and do not start by themselves say no more than those that are not there.
     if (state === "off" && !autostart && cause === undefined) continue;
-    const why = cause === undefined ? {} : { cause };
+    const why =
+      domain.state === "unknown" ? { unknownReason: whyUnknown(domain) } : cause === undefined ? {} : { cause };
     guests.push({ guest, uuid, state, autostart, ...why, ...(state === "off" ? {} : runOf(domain)) });
   }
   return guests;

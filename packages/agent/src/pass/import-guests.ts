@@ -11,7 +11,7 @@ import {
   withoutSecrets,
   writeXml,
 } from "@berth/domain-xml";
-import { isActive, type ObservedDomain, type ObservedNetwork } from "@berth/model";
+import { isActive, type ObservedDomain, type ObservedNetwork, whyUnknown } from "@berth/model";
 import { describeStep } from "@berth/planner";
 import { canonify } from "@berth/policy";
 import type { BerthHost, HostObservation } from "./converge.ts";
@@ -59,7 +59,10 @@ async function readPlace(
 ): Promise<Found> {
   const { type, uri } = answer;
   if (uri === undefined || !("observation" in answer)) return { existing: [], notes: [] };
-  const domains = answer.observation.domains.filter(isWanted).sort((a, b) => (a.name < b.name ? -1 : 1));
+  const wanted = answer.observation.domains.filter(isWanted).sort((a, b) => (a.name < b.name ? -1 : 1));
+  const { domains = [], unknown = [] } = Object.groupBy(wanted, ({ state }) =>
+    state === "unknown" ? state : "domains",
+  );
   const guests = await host.guestDefinitions(uri, namesOf(domains));
   const used = new Set([...guests.texts.values()].flatMap(networksIn));
   // A promised network starts with its host: one that does not would be changed.
@@ -81,6 +84,7 @@ async function readPlace(
       }),
     ],
     notes: [
+      ...unknown.map((domain) => `${domain.name} was skipped because its state is unknown: ${whyUnknown(domain)}`),
       ...refused.map(([name, reason]) => `${name} was skipped: ${reason}`),
       ...needed.filter((network) => !kept.includes(network)).map(leftOutNote),
       ...[...(guests.redacted ?? [])].map(

@@ -1,4 +1,5 @@
 import { availableParallelism, totalmem } from "node:os";
+import { isManagedType, whyUnknown } from "@berth/model";
 import type { HostHealth } from "@berth/p2p/agent-notice";
 import { driftTag } from "@berth/p2p/agent-notice";
 import { diskOwnerProblem } from "@berth/storage";
@@ -42,6 +43,7 @@ const clip = (text: string) => text.slice(0, limits.text);
 export class OwnStatus {
   readonly #sources: StatusSources;
   readonly #keyCopies: KeyCopyWatch;
+  #hadUnknownGuests = false;
 
   constructor(sources: StatusSources) {
     this.#sources = sources;
@@ -116,6 +118,22 @@ export class OwnStatus {
       reason: clip(reason),
     }));
     return { kind: "failed-promises", promises };
+  }
+
+  /** Undefined until there has been one. Managed guests are observed only by passes. */
+  unknownGuests(): NoticeOf<"unknown-guests"> | undefined {
+    const { domains, policy, reconciler } = this.#sources;
+    const local = [...domains.byName.values()].flatMap((domain) =>
+      domain.state === "unknown" && policy.promises.has(domain.name)
+        ? [{ guest: domain.name, why: whyUnknown(domain) }]
+        : [],
+    );
+    const managed = (reconciler.lastReport?.promises ?? []).flatMap(({ name, type, failure }) =>
+      failure?.code === "STATE_UNKNOWN" && isManagedType(type) ? [{ guest: name, why: failure.message }] : [],
+    );
+    const guests = [...local, ...managed].slice(0, limits.guests).map(({ guest, why }) => ({ guest, why: clip(why) }));
+    this.#hadUnknownGuests ||= guests.length > 0;
+    return this.#hadUnknownGuests ? { kind: "unknown-guests", guests } : undefined;
   }
 
   /** The holds themselves spread through the voters; this confirms them. Undefined on a host that has never known one. */

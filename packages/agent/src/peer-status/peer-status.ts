@@ -25,6 +25,7 @@ export class PeerStatus implements Service {
   readonly facts: ReplicatedValue<"facts">;
   readonly problems: ReplicatedValue<"troubles">;
   readonly failedPromises: ReplicatedValue<"failed-promises">;
+  readonly unknownGuests: ReplicatedValue<"unknown-guests">;
   readonly holds: ReplicatedValue<"holds">;
   readonly watchdog: ReplicatedValue<"watchdog">;
   readonly eventFeed: EventFeed;
@@ -56,13 +57,23 @@ export class PeerStatus implements Service {
       (problems) => ({ ...problems, disk: undefined }),
     );
     this.failedPromises = new ReplicatedValue(context, "failed-promises", () => own.failedPromises());
+    this.unknownGuests = new ReplicatedValue(context, "unknown-guests", () => own.unknownGuests());
     this.holds = new ReplicatedValue(context, "holds", () => own.holds());
     this.watchdog = new ReplicatedValue(context, "watchdog", () => own.watchdog());
     this.eventFeed = new EventFeed({ channel: context.network, wallMs: () => Date.now() });
   }
 
   get services(): readonly Service[] {
-    return [this.facts, this.problems, this.failedPromises, this.holds, this.watchdog, this.eventFeed, this];
+    return [
+      this.facts,
+      this.problems,
+      this.failedPromises,
+      this.unknownGuests,
+      this.holds,
+      this.watchdog,
+      this.eventFeed,
+      this,
+    ];
   }
 
   /** For how long a peer has been reporting that a hypervisor does not respond; undefined if it does not. */
@@ -80,6 +91,7 @@ export class PeerStatus implements Service {
     // `berth hold` and a policy rollout wait for these, in a fleet of any size.
     this.holds.publish();
     this.watchdog.publish();
+    this.unknownGuests.publish();
     if (isDue || digest !== this.#publishedDigest) this.facts.publish(refreshMs * period);
     this.#publishedDigest = digest;
     if (isDue) {

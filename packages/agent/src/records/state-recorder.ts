@@ -86,7 +86,7 @@ export class StateRecorder implements Service {
   /** Finds guests that were adopted, migrated here or started by hand. */
   onPolled(): void {
     for (const { name, state } of this.#deps.domains.byName.values())
-      if (isActive(state) && this.#inputs.get(name)?.isLive !== true) this.request(name);
+      if (isActive(state) && state !== "unknown" && this.#inputs.get(name)?.isLive !== true) this.request(name);
   }
 
   tick(): void {
@@ -229,7 +229,7 @@ export class StateRecorder implements Service {
     const state = domains.byName.get(guest)?.state;
     // A paused copy in phase `starting` may be a stale one that is about to be destroyed.
     const isLive =
-      isStart || (state !== undefined && isActive(state) && !["starting", "isolated"].includes(view.phase));
+      isStart || (state !== undefined && isActive(state) && !["starting", "isolated", "unknown"].includes(view.phase));
     const held = records.get(guest);
     // A fenced owner may have heard of its successor's claim. A record under that epoch could outrank the successor's.
     const epoch = view.claim?.owner === home.self ? view.claim.epoch : 0;

@@ -1,6 +1,8 @@
 /** What is worth a person's attention, judged once for all views. */
 import { driftTag } from "@berth/p2p/agent-notice";
 import { describe, expect, it } from "vitest";
+import { explainGuest } from "../../src/api/views/explain-guest.ts";
+import { guestItems } from "../../src/api/views/fleet-guests.ts";
 import { statusItem } from "../../src/api/views/status-item.ts";
 import { changesElsewhere } from "../../src/api/views/waiting-changes.ts";
 import { fleetKeyTrouble } from "../../src/fleet/key-copies.ts";
@@ -33,6 +35,22 @@ describe("health", () => {
     expect(first).toMatchObject({
       ...{ code: "GUEST_NOWHERE", level: "now", guests: ["db1"], headline: "db1 runs on no host" },
       command: "berth explain guest/db1",
+    });
+  });
+
+  it("shows a guest whose state its hypervisor cannot tell as unknown, with the reason, on this host or another", () => {
+    const unknownGuests = new Map([
+      ["h1", { guests: [{ guest: "web1", why: "no state" }] }],
+      ["h2", { guests: [{ guest: "web2", why: "no answer" }] }],
+    ]);
+    const snapshot = fleetMoment({ ...three, change: { unknownGuests } });
+    expect(statusItem(snapshot, []).findings).toMatchObject([
+      { code: "GUEST_STATE_UNKNOWN", lines: ["web1 on h1: no state", "web2 on h2: no answer"] },
+    ]);
+    expect(guestItems(snapshot).map(({ state }) => state)).toEqual(["unknown", "unknown", "running"]);
+    expect(explainGuest(snapshot, "web2", "h2")).toMatchObject({
+      runs: "unknown",
+      conclusion: expect.stringContaining("no answer"),
     });
   });
 

@@ -138,7 +138,7 @@ describe("a container is identified by what it cannot change", () => {
     ["disguised", "changes its environment, command line and hostname", disguise],
     ["nested", "moves into sub-groups and freezes one", subgroups],
     ["by_stander", "has a name that libvirt reduces to that of another", (name: string) => `touch ${ready(name)}`],
-    [`-ü.-${"long-".repeat(14)}`, "has a name that libvirt shortens", (name: string) => `touch ${ready(name)}`],
+    [`-ü.-${"long".repeat(14)}end`, "has a name that libvirt shortens", (name: string) => `touch ${ready(name)}`],
   ])("%s, which %s", async (name, _what, script) => {
     const hypervisor = await started(name, xmlWith(name, script(name)));
     await expect.poll(() => existsSync(libvirtd.outsidePath(ready(name))), { timeout: 20_000 }).toBe(true);

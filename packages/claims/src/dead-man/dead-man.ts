@@ -360,6 +360,8 @@ export class DeadMan {
     this.#lookingMs = undefined;
     for (const w of this.#watched.values()) {
       const o = seen.get(w.guest.guest);
+      // It was listed after this poll began, so the poll did not ask about it.
+      if (o === undefined && w.sinceMs > sinceMs) continue;
       if (o?.process !== undefined && o.process.startTicks !== w.process?.startTicks) forgetStop(w);
       if (o?.process !== undefined) w.process = o.process;
       w.kernelStorage = o?.kernelStorage ?? w.kernelStorage;

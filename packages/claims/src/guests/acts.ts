@@ -7,7 +7,7 @@ import { after, type Now } from "../time.ts";
 import type { HostId } from "../words.ts";
 import { isFrozen } from "./frozen.ts";
 import type { GuestParts } from "./parts.ts";
-import { type GuestState, ruling } from "./state.ts";
+import { type GuestState, isUnknown, ruling } from "./state.ts";
 
 /** An act that neither ended nor failed for this long is given up: ten times a slow start. */
 const actLimitMs = 60_000;
@@ -138,6 +138,12 @@ function failedAgainMs({ failures }: GuestState, hypervisorUp: boolean): number 
 
 /** A new observation: what was awaited has been seen. A guest seen running, or gone, has no resume that could still land. */
 export function onLook(g: GuestState): void {
+  if (isUnknown(g)) {
+    // It may have executed, and a resume may still land.
+    g.hasRun = true;
+    g.awaitsLook = false;
+    return;
+  }
   const state = g.observed?.state ?? "off";
   const found = state === "paused" && g.act === undefined && !g.awaitsLook;
   g.hasRun = state === "running" || (state === "paused" && (g.hasRun || found));

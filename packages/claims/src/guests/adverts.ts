@@ -9,7 +9,7 @@ import type { ClaimValue, HostId } from "../words.ts";
 import { ownedClaim } from "./claim.ts";
 import { isFresh } from "./copies.ts";
 import { type GuestParts, memoryLeftKib } from "./parts.ts";
-import { type GuestState, isActive, ruling } from "./state.ts";
+import { type GuestState, isActive, isUnknown, ruling } from "./state.ts";
 
 /** Free memory is told in steps of 64 MiB, so that it is not news all the time. */
 const memoryStepKib = 65_536;
@@ -32,10 +32,19 @@ export function guestAdvert(parts: GuestParts, g: GuestState): GuestAdvert | nul
     epoch: claim?.epoch ?? 0,
     runId: claim?.runId ?? "",
     startedAtMs: g.observed?.startedAtMs ?? 0,
-    state: g.observed?.state ?? "off",
+    state: advertisedState(g),
     classMatch: promise?.classMatch ?? false,
   };
   return claim?.next === undefined ? advert : { ...advert, next: claim.next };
+}
+
+/**
+ * The wire has no `unknown`. `paused` makes no healthy copy yield and no dependent guest start, but only a claim keeps other hosts
+ * from starting the guest then.
+ */
+function advertisedState(g: GuestState): GuestAdvert["state"] {
+  if (isUnknown(g) && (g.claim.is === "owned" || ruling(g)?.mode === "gossip")) return "paused";
+  return g.observed?.state ?? "off";
 }
 
 /** Its own claim; a release until a host takes it; or another host's claim that its owner seems not to know of. */

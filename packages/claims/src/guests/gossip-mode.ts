@@ -19,7 +19,7 @@ import { evaluateOwned } from "./owned.ts";
 import { deadManAlive, type GuestParts, memoryLeftKib } from "./parts.ts";
 import { isOwnTurn, noteOccupied, noteVacant } from "./planning.ts";
 import { ownObstacle } from "./readiness.ts";
-import { type GuestState, guestKey, isActive, say } from "./state.ts";
+import { type GuestState, guestKey, isActive, isUnknown, say } from "./state.ts";
 import { tell } from "./stopping.ts";
 import { type Copy, survivor } from "./survivor-order.ts";
 
@@ -197,7 +197,7 @@ function isOverThere({ gossip, rules }: GuestParts, host: HostId, advert: GuestA
 }
 
 function ownCopy(parts: GuestParts, g: GuestState, promise: PromisedGuest): Copy {
-  const running = g.observed?.state === "running";
+  const running = g.observed?.state === "running" && !isUnknown(g);
   return {
     host: parts.self,
     holdsClaim: false,

@@ -11,7 +11,7 @@ import { become } from "./claim-change.ts";
 import { onDiskFenced } from "./disk-fence.ts";
 import { type GuestParts, stateOf } from "./parts.ts";
 import { noteAwaits, noteRun } from "./runs.ts";
-import type { GuestState } from "./state.ts";
+import { type GuestState, isUnknown } from "./state.ts";
 
 /** The whole list. A guest that is not in it is off. */
 export function lookAtAll(parts: GuestParts, observed: readonly GuestObservation[], now: Now): void {
@@ -37,6 +37,7 @@ function look(parts: GuestParts, g: GuestState, observation: GuestObservation | 
     before?.state !== g.observed?.state ||
     before?.process?.pid !== g.observed?.process?.pid ||
     before?.agentUp !== g.observed?.agentUp ||
+    before?.unknownReason !== g.observed?.unknownReason ||
     before?.cause !== g.observed?.cause;
   if (!changed && !g.awaitsLook && g.forced === undefined && !g.resumeInFlight && observation?.autostart !== true)
     return;
@@ -51,7 +52,7 @@ function look(parts: GuestParts, g: GuestState, observation: GuestObservation | 
     if (g.claim.is === "lost" || g.claim.is === "adopting") become(parts, g, free);
     g.earlier = undefined;
   }
-  if (observation?.autostart === true && g.promise !== undefined)
+  if (observation?.autostart === true && g.promise !== undefined && !isUnknown(g))
     parts.outbox.act({ kind: "clear-autostart", guest: g.guest, why: "Berth decides where it starts" });
   parts.touch(g);
 }

@@ -13,7 +13,7 @@ import { booksOf } from "./bookkeeping.ts";
 import { ownedClaim } from "./claim.ts";
 import type { GuestParts } from "./parts.ts";
 import { whereItGoes } from "./planning.ts";
-import { type GuestState, isActive, say } from "./state.ts";
+import { type GuestState, isActive, isUnknown, say } from "./state.ts";
 import { giveUp, tell } from "./stopping.ts";
 import type { Span, StoreLoss } from "./store-loss.ts";
 import { lostStoreWord } from "./store-word.ts";
@@ -116,6 +116,7 @@ function whyItStays(parts: GuestParts, g: GuestState): string | undefined {
   if (parts.here.stores.failoverMs === undefined) return "storage_failover_after is 0";
   if (promise?.mode === "gossip") return "in gossip mode nothing fences its copy";
   if (isHeld(parts, g) || parts.holds.holdsHost(parts.self)) return "it is held";
+  if (isUnknown(g)) return "its state is unknown";
   if (promise?.onIsolated.kind === "hold") return "on_isolated=hold keeps its memory";
   const isKeptPaused = ownedClaim(g)?.pausedByHand === true || (observed?.cause ?? "io-error") !== "io-error";
   if (promise?.wanted !== "running" || isKeptPaused) return "it is not meant to be running";

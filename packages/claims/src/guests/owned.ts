@@ -17,7 +17,7 @@ import { deadManAlive, type GuestParts, roomLeft } from "./parts.ts";
 import { noteDiskWell, staysPaused } from "./pauses.ts";
 import { awaitsText, forgetPause, runsText, seconds } from "./runs.ts";
 import { awaitsDependencies } from "./start-order.ts";
-import { type GuestState, isActive, say } from "./state.ts";
+import { type GuestState, isActive, isUnknown, say } from "./state.ts";
 import { claimedVersion } from "./state-record.ts";
 
 /** Owners repeat their claims this often while a voter of the set has not acknowledged them: it may lag. */
@@ -55,6 +55,13 @@ export function evaluateOwned(parts: GuestParts, g: GuestState, promise: Promise
   // Not even a handover: it would destroy a guest that can still shut down or migrate once it is thawed.
   if (isFrozen(parts, g) && promise.wanted !== "down") {
     sayFrozen(g, true);
+    return;
+  }
+  if (isUnknown(g) && g.act?.kind !== "move") {
+    const why = `its state is unknown: ${g.observed?.unknownReason}`;
+    g.drainWaits = parts.here.draining ? why : undefined;
+    say(g, "unknown", why);
+    refresh(parts, g, now);
     return;
   }
   if (leave(parts, g, promise, now)) return;

@@ -26,6 +26,7 @@ const endings: Readonly<Record<string, string>> = {
 
 /** Takes note of a look at the guest, before anything else learns of it. */
 export function noteRun(parts: GuestParts, g: GuestState, seen: GuestObservation | undefined, now: Now): void {
+  if (seen?.unknownReason !== undefined) return;
   const { runs } = g;
   if (seen?.state === "running") runs.runningMs = now.bootMs;
   const isThere = seen !== undefined && seen.state !== "off";

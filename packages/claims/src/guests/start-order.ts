@@ -6,7 +6,7 @@
 import type { Now } from "../time.ts";
 import type { GuestId, PromisedGuest } from "../words.ts";
 import type { GuestParts } from "./parts.ts";
-import { type GuestState, say } from "./state.ts";
+import { type GuestState, isUnknown, say } from "./state.ts";
 
 const lookMs = 250;
 
@@ -55,7 +55,7 @@ function stageOf(
 export function noteStage(parts: GuestParts, g: GuestState, now: Now): void {
   const { runs, observed, promise } = g;
   const up = promise?.up ?? 0;
-  if (observed?.state === "running") {
+  if (observed?.state === "running" && !isUnknown(g)) {
     g.startWait = undefined;
     const upMs = up === "agent" ? Number.POSITIVE_INFINITY : (runs.sinceMs ?? now.bootMs) + up;
     runs.isUp ||= parts.rules.isUp(up === "agent" ? observed.agentUp === true : now.bootMs >= upMs);

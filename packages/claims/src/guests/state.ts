@@ -178,6 +178,11 @@ export function isActive(g: GuestState): boolean {
   return g.observed !== undefined && g.observed.state !== "off";
 }
 
+/** It may be running, and it may be dead: it is fenced like a running guest, and nothing else is done to it. */
+export function isUnknown(g: GuestState): boolean {
+  return g.observed?.unknownReason !== undefined;
+}
+
 /** The promise that governs it: the present one, or the last one of a guest that is still owned. */
 export function ruling(g: GuestState): PromisedGuest | undefined {
   return g.promise ?? g.lastPromise;

@@ -27,7 +27,8 @@ export const fleetGuestView: ListView<GuestItem> = {
 };
 
 export function guestState({ state, state_reason, duplicate, place, condition, held_until }: GuestItem): string {
-  if (place !== undefined) return `${state === "running" ? "managed" : "unmanaged"} at ${place}`;
+  if (place !== undefined && condition !== "state-unknown")
+    return `${state === "running" ? "managed" : "unmanaged"} at ${place}`;
   if (state_reason !== undefined) return `${state} (${state_reason})`;
   if (duplicate) return `${state} (twice)`;
   return `${condition ?? state}${held_until === undefined ? "" : " (held)"}`;

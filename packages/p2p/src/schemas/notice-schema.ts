@@ -94,6 +94,10 @@ export const noticeSchema: z.ZodType<AgentNotice> = z.discriminatedUnion("kind",
     guests: z.array(z.strictObject({ guest: guestId, why: text })).max(count),
   }),
   z.strictObject({ kind: z.literal("replication"), replicas: z.array(replica).max(count) }),
+  z.strictObject({
+    kind: z.literal("unknown-guests"),
+    guests: z.array(z.strictObject({ guest: guestId, why: text })).max(count),
+  }),
   z.strictObject({ kind: z.literal("set-back"), disk }),
   z.strictObject({ kind: z.literal("powered-off"), host: hostId, inc: counter }),
   z.strictObject({

@@ -29,6 +29,7 @@ export const protocolFeatures: readonly string[] = [
   "lease-channel",
   "paths",
   "powered-off",
+  "unknown-guests",
 ];
 
 /** Added to the features of one hello, so that the peer knows before it sends anything large. See `mtu-probes.ts`. */

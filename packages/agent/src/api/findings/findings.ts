@@ -57,6 +57,14 @@ export const findingRules = {
       "Bring the unreachable host back, or check the guests on it. `berth explain guest/NAME` shows what failover is waiting for.",
     find: guests.mayRunNowhere,
   },
+  GUEST_STATE_UNKNOWN: {
+    level: "now",
+    alert: { of: "fleet", after: "2m" },
+    title: "Guest state cannot be read",
+    whatToDo:
+      "Fix what each line names. Until then the guest keeps its claim, and is neither started, stopped nor changed.",
+    find: guests.hasUnknownState,
+  },
   GUEST_CRASHING: {
     level: "now",
     alert: { of: "fleet", after: "2m" },

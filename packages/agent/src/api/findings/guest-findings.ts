@@ -79,6 +79,15 @@ export function lacksDisk({ guests }: FleetLook): Found | undefined {
   );
 }
 
+/** Its hypervisor responds, but cannot tell its state. */
+export function hasUnknownState({ guests }: FleetLook): Found | undefined {
+  const found = ailing(
+    guests.filter((copy) => copy.condition === "state-unknown" && copy.protected),
+    ["is in an unknown state", "are in an unknown state"],
+  );
+  return found && { ...found, command: `berth explain guest/${found.guests?.[0]}` };
+}
+
 function ailing(copies: readonly GuestItem[], words: readonly [one: string, several: string]): Found | undefined {
   if (copies.length === 0) return undefined;
   const names = copies.map(({ name }) => name);

@@ -15,7 +15,8 @@ export const explainedMost = 20;
 /** Word and class of one copy. One that runs needs no word: it is the rule. */
 function shown(copy: GuestItem): readonly [kind: string, word: string] {
   if (copy.duplicate) return ["twice", "twice"];
-  if (copy.condition !== undefined) return [copy.state === "paused" ? "paused" : "off", copy.condition];
+  if (copy.condition !== undefined && copy.state !== "unknown")
+    return [copy.state === "paused" ? "paused" : "off", copy.condition];
   if (copy.held_until !== undefined && copy.state === "off") return ["paused", "off, held"];
   if (copy.state === "running") return ["runs", ""];
   if (isStarting(copy)) return ["starts", "starts"];

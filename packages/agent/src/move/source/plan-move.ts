@@ -1,7 +1,7 @@
 /** How a guest would go, and where: what an operator is shown before anything is done. */
 
 import { type GuestId, type HostId, migratingLive, planLeaving } from "@berth/claims";
-import { isActive } from "@berth/model";
+import { isActive, whyUnknown } from "@berth/model";
 import { reasonOf } from "@berth/runtime/agent-error";
 import { copyBytes } from "../disks/disk-images.ts";
 import type { MovePlan, Question } from "../move-calls.ts";
@@ -67,5 +67,6 @@ function whyNeverLive(parts: MoveParts, guest: GuestId): { reason: string; remed
   if (parts.policy.modeOf(guest) !== "quorum")
     return { reason: "in gossip mode there are no voters to transfer its claim", remedy: "give it mode=quorum" };
   if (domain === undefined || !isActive(domain.state)) return { reason: "it is not running" };
+  if (domain.state === "unknown") return { reason: `its state is unknown: ${whyUnknown(domain)}` };
   return (domain.cause ?? "job") === "job" ? undefined : { reason: `it is paused (${domain.cause})` };
 }
