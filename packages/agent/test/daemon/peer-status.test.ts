@@ -63,6 +63,19 @@ describe("a host's status", () => {
     expect(published).toEqual([0, 2, 5, 15, 25]);
   });
 
+  it("names guests of unknown state while there are any, in a notice that older releases are not sent", () => {
+    const h = host();
+    const failure = { code: "STATE_UNKNOWN", message: "its host is disconnected" };
+    const published = h.run(4, "unknown-guests", (second) => {
+      h.reconciler.lastReport.promises = second === 1 ? [{ name: "vm1", type: "esx", failure, pending: [] }] : [];
+      if (second !== 1) return;
+      const notice = noticeSchema.parse(h.status.unknownGuests.values().get("h0"));
+      expect(notice).toMatchObject({ guests: [{ guest: "vm1", why: failure.message }] });
+      expect(featureOfNotice(notice)).toBe("unknown-guests");
+    });
+    expect(published).toEqual([1, 2]);
+  });
+
   it("fits the wire however many and long the problems are, and uses a feature that older releases lack for failed promises", () => {
     const h = host();
     const long = "x".repeat(3_000);

@@ -22,6 +22,7 @@ import { needsEfi } from "./image-firmware.ts";
 import { LibvirtChanges } from "./libvirt-changes.ts";
 import { isLibvirtCode, libvirtFailure, unreachable } from "./libvirt-failure.ts";
 import { observeConnection, observeStates, withSizes } from "./libvirt-observation.ts";
+import { withUntrackedGuests } from "./untracked-guests.ts";
 import { volumeCapacity, volumeExists } from "./volume-performer.ts";
 import { XmlCache } from "./xml-cache.ts";
 
@@ -120,6 +121,11 @@ class LibvirtHypervisor implements Hypervisor {
   }
 
   observe(options: PollOptions = {}): Promise<Observation> {
+    const poll = () => this.#poll(options);
+    return /^qemu(?:\+unix)?:\/\/\/system$/.test(this.uri) ? withUntrackedGuests(poll) : poll();
+  }
+
+  #poll(options: PollOptions): Promise<Observation> {
     return this.#translated(async () => {
       this.#cache.beginPoll();
       const brief = options.brief === true ? await this.#observeBriefly() : undefined;

@@ -1,0 +1,42 @@
+/** libvirtd calls a guest shut off if it cannot read the guest's status file when it restarts, and leaves its QEMU running. */
+import { readdirSync } from "node:fs";
+import type { Observation, ObservedDomain } from "@berth/model";
+import { AgentError, reasonOf } from "@berth/runtime/agent-error";
+import { guestProcess, isAlive } from "./guest-process.ts";
+
+/** Polls, and reports as unknown each guest that libvirt calls shut off while its process lives. */
+export async function withUntrackedGuests(
+  poll: () => Promise<Observation>,
+  pidDirectory = "/run/libvirt/qemu",
+): Promise<Observation> {
+  const first = await poll();
+  const files = filesIn(pidDirectory);
+  const suspects = new Map(
+    first.domains.flatMap(({ name, uuid, state }) => {
+      if (state !== "shutoff" || !files.has(`${name}.pid`)) return [];
+      const process = guestProcess({ guest: name, uuid }, { pidDirectory });
+      return process === undefined ? [] : [[uuid, process] as const];
+    }),
+  );
+  if (suspects.size === 0) return first;
+  // A guest may just have started. Only a process that lived before and after a poll contradicts it.
+  const second = await poll();
+  const domains = second.domains.map((domain): ObservedDomain => {
+    const process = suspects.get(domain.uuid);
+    if (domain.state !== "shutoff" || process === undefined || !isAlive(process)) return domain;
+    const { cause: _cause, ...rest } = domain;
+    const unknownReason = `libvirt reports it as shut off, but its QEMU process ${process.pid} is alive; shut the guest down from inside, or end that process`;
+    return { ...rest, state: "unknown", unknownReason };
+  });
+  return { ...second, domains };
+}
+
+/** Empty for a user who may not read it, who has only libvirt's word. */
+function filesIn(directory: string): ReadonlySet<string> {
+  try {
+    return new Set(readdirSync(directory));
+  } catch (error) {
+    if (["ENOENT", "EACCES"].includes((error as NodeJS.ErrnoException).code ?? "")) return new Set();
+    throw new AgentError("OPERATION_FAILED", `${directory} cannot be read: ${reasonOf(error)}`, { cause: error });
+  }
+}
