@@ -43,6 +43,14 @@ groups:
           summary: "Guests in an unknown state (fleet {{ $labels.fleet }})"
           description: "Bring the unreachable host back, or check the guests on it. `berth explain guest/NAME` shows what failover is waiting for. `berth status` has the details."
           runbook: "docs/troubleshooting.md#guest_unseen"
+      - alert: BerthGuestStateUnknown
+        expr: 'max by (fleet) (berth_finding{code="GUEST_STATE_UNKNOWN",level!="itself"}) > 0'
+        for: 2m
+        labels: { severity: critical }
+        annotations:
+          summary: "Guest state cannot be read (fleet {{ $labels.fleet }})"
+          description: "Fix what each line names. Until then the guest keeps its claim, and is neither started, stopped nor changed. `berth status` has the details."
+          runbook: "docs/troubleshooting.md#guest_state_unknown"
       - alert: BerthGuestCrashing
         expr: 'max by (fleet) (berth_finding{code="GUEST_CRASHING",level!="itself"}) > 0'
         for: 2m
