@@ -97,7 +97,8 @@ describe("inputs", () => {
     const text = `body common control { inputs => { "no.cf" }; ignore_missing_inputs => "true"; ignore_missing_bundles => "yes";
       bundlesequence => { "gone", "main" }; } bundle agent main { reports: "r"; }`;
     const { reports, diagnostics } = evaluate(text);
-    expect([reports, diagnostics]).toEqual([["r"], []]);
+    expect(reports).toEqual(["r"]);
+    expect(diagnostics).toMatchObject([{ severity: "warning", code: "POLICY_UNDEFINED_BUNDLE" }]);
   });
 
   test("are found in the library's folder", () => {
@@ -120,11 +121,7 @@ describe("a file that may be part of a policy", () => {
 
   test("lacks names without an error, and need not say what runs", () => {
     expect(errorCodes(evaluate(library, {}, { options: { mayBePart: true } }))).toEqual([]);
-    expect(errorCodes(evaluate(library))).toEqual([
-      "POLICY_NO_BUNDLESEQUENCE",
-      "POLICY_UNDEFINED_BUNDLE",
-      "POLICY_UNKNOWN_PROMISE_TYPE",
-    ]);
+    expect(errorCodes(evaluate(library))).toEqual(["POLICY_NO_BUNDLESEQUENCE", "POLICY_UNKNOWN_PROMISE_TYPE"]);
   });
 
   test("has every body that it uses where it has a body common control", () => {

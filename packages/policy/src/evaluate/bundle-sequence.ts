@@ -1,9 +1,9 @@
 import type { SourcePosition } from "@berth/model";
 import type { Attribute, Bundle, PolicyFile, Value } from "../syntax/ast.ts";
-import { closestWord } from "../syntax/closest-word.ts";
-import { controlBodies, controlContext, heldAttributes, isControlSet } from "./control-context.ts";
+import { controlBodies, controlContext, heldAttributes } from "./control-context.ts";
 import { evaluateValue } from "./evaluate-value.ts";
 import { type EvaluationContext, type EvaluationState, qualifiedName } from "./evaluation-state.ts";
+import { reportArgumentCount, reportMissingBundle } from "./missing-bundle.ts";
 import type { PolicyValue } from "./policy-value.ts";
 
 /**
@@ -35,9 +35,7 @@ export function bundleSequence(
     return meant.map((attribute) => ({ attribute, context }));
   });
   if (sequences.length === 0) return isMeant ? findMain(start, state) : [];
-  const mayLack = isControlSet("ignore_missing_bundles", files, state);
-  const found = () => sequences.flatMap(({ attribute, context }) => entries(attribute, context));
-  return mayLack ? state.findings.withoutFindings(found) : found();
+  return sequences.flatMap(({ attribute, context }) => entries(attribute, context));
 }
 
 /** Whether the files say what is to run: a sequence, or `main`. A file of a library does not. */
@@ -80,31 +78,18 @@ function find(
 ): readonly SequencedBundle[] {
   const bundle = state.bundles.get(qualifiedName(name, namespace));
   if (bundle === undefined) {
-    const hint = closestWord(
-      name,
-      [...state.bundles.keys()].map((key) => key.replace(/^default:/, "")),
-    );
-    const message = `there is no bundle ${name}, which the bundlesequence names`;
-    state.findings.add("POLICY_UNDEFINED_BUNDLE", position, message, {
-      severity: missing(state),
-      ...(hint === undefined ? {} : { hint }),
-    });
+    reportMissingBundle(name, "the bundlesequence", position, state);
     return [];
   }
   if (bundle.parameters.length === args.length) return [{ bundle, args }];
-  const message = `bundle ${name} takes ${bundle.parameters.length} arguments; the bundlesequence gives ${args.length}`;
-  state.findings.add("POLICY_WRONG_ARGUMENT_COUNT", position, message, { severity: missing(state) });
+  reportArgumentCount(bundle, `the bundlesequence gives ${args.length}`, position, state.ignoresMissingBundles, state);
   return [];
-}
-
-function missing({ mayBePart }: EvaluationState): "error" | "warning" {
-  return mayBePart ? "warning" : "error";
 }
 
 function findMain(start: SourcePosition, state: EvaluationState): readonly SequencedBundle[] {
   const bundle = state.bundles.get("default:main");
   if (bundle !== undefined) return [{ bundle, args: [] }];
   const message = "no bundles to run: add bundle agent main, or body common control with a bundlesequence";
-  state.findings.add("POLICY_NO_BUNDLESEQUENCE", start, message, { severity: missing(state) });
+  state.findings.add("POLICY_NO_BUNDLESEQUENCE", start, message, { severity: state.mayBePart ? "warning" : "error" });
   return [];
 }

@@ -42,7 +42,7 @@ export function callFunction(call: Call, context: EvaluationContext, evaluate: V
       position: call.position,
     };
   const apply = () => called.apply(args, functionContext(context, evaluate), call.position);
-  const result = context.state.calls.remembered(call.name.text, args, apply);
+  const result = context.state.calls.remembered(call.name.text, args, context.state.findings, apply);
   context.state.budget.takeCharacters(lengthOf(result));
   return result === noValue ? undefined : result;
 }

@@ -13,7 +13,7 @@ import { checkClassCase } from "./check-class-case.ts";
 import { checkSelfReference } from "./check-self-reference.ts";
 import { checkValues } from "./check-values.ts";
 import { ClassTable } from "./class-table.ts";
-import { defineControlVariables } from "./control-context.ts";
+import { defineControlVariables, isControlSet } from "./control-context.ts";
 import { evaluationLimits } from "./evaluation-budget.ts";
 import { EvaluationState } from "./evaluation-state.ts";
 import { type LoadedPolicy, loadPolicy } from "./load-policy.ts";
@@ -193,6 +193,7 @@ function run(request: EvaluationRequest, state: EvaluationState, sink: RunSink, 
   rehearseAll(state, sink);
   defineControlVariables(files, state);
   defineAddedClasses(state);
+  state.ignoresMissingBundles = isControlSet("ignore_missing_bundles", files, state);
   armAborts(state);
   warnOfDoubtfulControls(files, state);
   for (const { bundle, args } of bundleSequence(state, files, request.options?.bundleSequence)) {

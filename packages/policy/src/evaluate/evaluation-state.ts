@@ -33,6 +33,8 @@ export class EvaluationState {
   readonly places: PolicyPlaces;
   /** What is missing may stand in another file, so it is a warning. */
   readonly mayBePart: boolean;
+  /** `ignore_missing_bundles`, known once all files are read. */
+  ignoresMissingBundles = false;
   readonly classes: ClassTable;
   readonly variables = new VariableTable();
   findings = new FindingList();

@@ -18,6 +18,12 @@ export class FindingList {
   #dropped = 0;
   #droppedErrors = false;
   #muted = false;
+  /** Findings that did not count, because of {@link withoutFindings}. */
+  mutedCount = 0;
+
+  get isMuted(): boolean {
+    return this.#muted;
+  }
 
   /** Adds an error at a place, or a finding of another severity. */
   add(code: string, position: SourcePosition, message: string, extras: FindingExtras = {}): void {
@@ -33,9 +39,11 @@ export class FindingList {
   }
 
   addDiagnostic(diagnostic: Diagnostic): void {
-    if (this.#muted) return;
-    const { code, message, position } = diagnostic;
-    const key = `${code} ${position.file}:${position.line}:${position.column} ${message}`;
+    if (this.#muted) {
+      this.mutedCount += 1;
+      return;
+    }
+    const key = keyOf(diagnostic);
     if (this.#seen.has(key)) return;
     if (this.#findings.length >= findingsMax) {
       this.#dropped += 1;
@@ -44,6 +52,18 @@ export class FindingList {
     }
     this.#seen.add(key);
     this.#findings.push(diagnostic);
+  }
+
+  /** Adds a finding in place of the warning that the check of the text gave, with the same code at the same word. */
+  supersede(diagnostic: Diagnostic): void {
+    if (this.#muted || this.#seen.has(keyOf(diagnostic))) return;
+    // Only the check of the text marks a word by its length.
+    const at = this.#findings.findIndex(
+      ({ code, position, severity, length }) =>
+        code === diagnostic.code && position === diagnostic.position && severity === "warning" && length !== undefined,
+    );
+    const [earlier] = at < 0 ? [] : this.#findings.splice(at, 1);
+    this.addDiagnostic({ ...earlier, ...diagnostic });
   }
 
   /** Runs something whose findings do not count, because the same text is evaluated again in earnest. */
@@ -64,4 +84,8 @@ export class FindingList {
     const severity = this.#droppedErrors ? "error" : "warning";
     return [...this.#findings, { severity, code: "POLICY_TOO_MANY_FINDINGS", message, position: last.position }];
   }
+}
+
+function keyOf({ code, message, position }: Diagnostic): string {
+  return `${code} ${position.file}:${position.line}:${position.column} ${message}`;
 }

@@ -1,9 +1,9 @@
-import type { Value } from "../syntax/ast.ts";
-import { closestWord } from "../syntax/closest-word.ts";
+import type { Bundle, Value } from "../syntax/ast.ts";
 import type { BundleCaller, BundleRun } from "./bundle-run.ts";
 import { evaluateValue } from "./evaluate-value.ts";
 import { type EvaluationContext, passes, qualifiedName } from "./evaluation-state.ts";
 import { expandText, resolveName } from "./expand-text.ts";
+import { reportArgumentCount, reportMissingBundle, skippedNote } from "./missing-bundle.ts";
 import { isUnresolved, type PolicyValue, scalar } from "./policy-value.ts";
 import { promiseIdentity } from "./promise-identity.ts";
 import { changesNothing, defineOutcome } from "./promise-outcome.ts";
@@ -22,11 +22,13 @@ export function runMethod(round: PromiseRound, run: BundleRun, callBundle: Bundl
 export interface CalledBundle {
   readonly called: Value;
   readonly context: EvaluationContext;
+  /** The policy does not name this bundle itself, and it holds no guests: it may be absent. */
+  readonly isImplicit?: boolean;
 }
 
 /** Runs the bundle that a promise names, and defines the classes that wait for its outcome. */
 export function runCall(
-  { called, context }: CalledBundle,
+  { called, context, isImplicit = false }: CalledBundle,
   round: PromiseRound,
   run: BundleRun,
   callBundle: BundleCaller,
@@ -35,10 +37,9 @@ export function runCall(
   const args = called.kind === "call" ? called.args.map((argument) => argumentValue(argument, context)) : [];
   const waiting = name === undefined || args.some((argument) => argument === undefined || isUnresolved(argument));
   if (waiting && context.pass < passes) return false;
-  if (name === undefined || args.some((argument) => argument === undefined)) return false;
+  const bundle = isImplicit ? lookUp(name ?? "", context) : bundleToRun(name, called, context);
+  if (name === undefined || bundle === undefined || args.some((argument) => argument === undefined)) return false;
   const known = args.filter((argument) => argument !== undefined);
-  const bundle = context.state.bundles.get(qualifiedName(name, context.bundle.namespace));
-  if (bundle === undefined) return reportUndefined(name, called, context);
   const key = promiseIdentity("methods", run.scope, round);
   if (run.sink.done.has(key)) return true;
   run.sink.done.add(key);
@@ -88,17 +89,26 @@ function rawValue(argument: Value): PolicyValue | undefined {
   return argument.kind === "variable" ? scalar(argument.raw) : undefined;
 }
 
-function reportUndefined(name: string, called: Value, context: EvaluationContext): boolean {
-  if (called.kind === "name" || (called.kind === "call" && name === called.name.text)) return false;
-  const names = [...context.state.bundles.keys()].map((key) => key.replace(/^default:/, ""));
-  const hint = closestWord(name, names);
-  const message = `there is no bundle ${name} for this promise to run`;
-  const severity = context.state.mayBePart ? "warning" : "error";
-  context.state.findings.add("POLICY_UNDEFINED_BUNDLE", called.position, message, {
-    severity,
-    ...(hint === undefined ? {} : { hint }),
-  });
-  return false;
+function lookUp(name: string, { state, bundle }: EvaluationContext): Bundle | undefined {
+  return state.bundles.get(qualifiedName(name, bundle.namespace));
+}
+
+/** Reports why there is none. */
+function bundleToRun(name: string | undefined, called: Value, context: EvaluationContext): Bundle | undefined {
+  const { state } = context;
+  if (name === undefined) {
+    // Only a warning: cf-agent may know the variable, from a module for instance.
+    const message = `the name of this promise's bundle is not known; ${skippedNote}`;
+    state.findings.add("POLICY_UNDEFINED_BUNDLE", called.position, message, { severity: "warning" });
+    return undefined;
+  }
+  const bundle = lookUp(name, context);
+  if (bundle === undefined) reportMissingBundle(name, "this promise", called.position, state);
+  const isBare = (called.kind === "name" || called.kind === "string") && called.text === name;
+  if (bundle === undefined || !isBare || bundle.parameters.length === 0 || called === context.promise?.promiser)
+    return bundle;
+  reportArgumentCount(bundle, "this promise gives none", called.position, false, state);
+  return undefined;
 }
 
 function isTrue(round: PromiseRound, name: string): boolean {

@@ -21,7 +21,12 @@ export function runService(round: PromiseRound, run: BundleRun, callBundle: Bund
   const body = method === undefined ? undefined : resolveBody("service_method", method.value, context);
   const named = body?.attributes.get("service_bundle");
   const called = named?.attribute.value ?? standardServices(round, wanted);
-  return runCall({ called, context: named?.context ?? context }, round, run, callBundle);
+  return runCall(
+    { called, context: named?.context ?? context, isImplicit: named === undefined },
+    round,
+    run,
+    callBundle,
+  );
 }
 
 function standardServices({ promiser, promise }: PromiseRound, wanted: string): Value {

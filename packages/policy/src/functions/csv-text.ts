@@ -4,7 +4,23 @@
  */
 export function parseCsv(text: string): string[][] {
   const { separator, start } = separatorOf(text);
-  return rowsOf(text, start, separator);
+  const rows = rowsOf(text, start, separator);
+  // Editors leave blank lines at the end, and spreadsheets rows of empty fields.
+  return rows.slice(0, rows.findLastIndex((row) => !isBlank(row)) + 1);
+}
+
+/** The line of the first blank row that other rows follow. */
+export function blankRowLine(text: string): number | undefined {
+  let line = separatorOf(text).start === 0 ? 1 : 2;
+  for (const row of parseCsv(text)) {
+    if (isBlank(row)) return line;
+    line += row.join(",").split(/\r\n|\n|\r/).length;
+  }
+  return undefined;
+}
+
+function isBlank(row: readonly string[]): boolean {
+  return row.every((field) => field.trim() === "");
 }
 
 /** What stands between the fields, and where the first row begins. */
@@ -25,7 +41,7 @@ export function separatorOf(text: string): CsvSeparator {
   const heading = /^[^\r\n]*/.exec(text)?.[0] ?? "";
   const separator = otherSeparators.find((each) => heading.includes(each) && !heading.includes(","));
   if (separator === undefined) return { separator: ",", start: 0 };
-  const rows = rowsOf(text, 0, separator).filter((row) => row.join("").trim() !== "");
+  const rows = rowsOf(text, 0, separator).filter((row) => !isBlank(row));
   const isTable = rows.every((row) => row.length === rows[0]?.length);
   return { separator: isTable ? separator : ",", start: 0 };
 }

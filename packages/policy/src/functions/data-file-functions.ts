@@ -1,7 +1,7 @@
 /** Functions that read containers: JSON, YAML, CSV and files of `NAME=value`. */
 import { isJsonArray, isJsonObject, type JsonParse, type JsonValue, parseJson } from "../evaluate/json-value.ts";
 import { data } from "../evaluate/policy-value.ts";
-import { parseCsv, separatorOf } from "./csv-text.ts";
+import { blankRowLine, parseCsv, separatorOf } from "./csv-text.ts";
 import { readText, upTo } from "./file-functions.ts";
 import {
   type Argument,
@@ -81,7 +81,10 @@ function readData(read: Reader, args: readonly Argument[], context: FunctionCont
   }
   // As observed: of lines the whole ones count.
   const whole = part.length < text.length ? part.replace(/[^\r\n]*$/, "") : part;
-  if (read === readers.CSV) tellSeparator(whole, textAt(args, 0), context, position);
+  if (read === readers.CSV) {
+    tellSeparator(whole, textAt(args, 0), context, position);
+    warnOfBlankRow(whole, textAt(args, 0), context, position);
+  }
   return fileContainerOf(read(whole, context), textAt(args, 0), context, position);
 }
 
@@ -103,6 +106,18 @@ function tellSeparator(text: string, path: string, context: FunctionContext, pos
   const heading = start === 0 ? "" : ", as its first line says";
   const message = `the fields of ${path} are taken to be separated by ${separatorNames[separator]}${heading}; cf-agent reads commas only, so save it as plain CSV`;
   context.fail("POLICY_CSV_SEPARATOR", message, position, "warning");
+}
+
+/** It stays a row, because leaving it out would renumber those after it. */
+function warnOfBlankRow(text: string, path: string, context: FunctionContext, position: Argument["position"]): void {
+  const line = blankRowLine(text);
+  if (line === undefined) return;
+  context.fail(
+    "POLICY_CSV_ROW",
+    `line ${line} of ${path} is blank and counts as a row; remove it`,
+    position,
+    "warning",
+  );
 }
 
 function containerOf(

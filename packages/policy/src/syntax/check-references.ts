@@ -49,6 +49,11 @@ function checkRow(
     if (shape !== "body" && shape !== "bundle") continue;
     const finding = checkReference(attribute, shape, block, definitions);
     if (finding === undefined) continue;
+    // As in cf-agent, these matter only if the promise is reached, which evaluation finds out.
+    if (shape === "bundle" && (finding.code === "POLICY_UNDEFINED_BUNDLE" || attribute.value.kind !== "call")) {
+      findings.add({ ...finding, severity: "warning" });
+      continue;
+    }
     const severity =
       block.kind === "body" && shape === "body"
         ? findings.severityOfInheritance(block.bodyType.text)

@@ -33,7 +33,7 @@ export const differences: readonly Difference[] = [
   onlyOurs("An attribute given twice in a guest's promise, or twice under one guard of its body, is an error", [
     "POLICY_DUPLICATE_ATTRIBUTE",
   ]),
-  onlyOurs("A bundle or body that is used must exist, and must get as many arguments as it takes", [
+  onlyOurs("A bundle that is reached or a body that is used must exist, and must get as many arguments as it takes", [
     "POLICY_UNDEFINED_BUNDLE",
     "POLICY_UNDEFINED_BODY",
     "POLICY_WRONG_ARGUMENT_COUNT",
