@@ -99,9 +99,30 @@ install_its_parts() {
   install_units
 }
 
+# warn_of_downgrade VERSION: fails, after a warning, if that release would ignore the pushed policy that this host follows
+warn_of_downgrade() {
+  case $1 in 0.[01].*) ;; *) return 0 ;; esac
+  state=$(cat "$root/etc/berth/config.yaml" "$root"/etc/berth/conf.d/*.yaml 2> /dev/null |
+    sed -n "s|^state_dir: *[\"']\{0,1\}\(/[^\"'#[:space:]]*\).*|\1|p" | tail -n 1)
+  pushed=$(sed -n 's/.*"path": *"\([^"]*\)".*/\1/p' "$root${BERTH_STATE_DIR:-${state:-/var/lib/berth}}/pushed-policy/followed.json" 2> /dev/null || true)
+  [ -n "$pushed" ] || return 0
+  say "warning: release $1 ignores the pushed policy that this host follows: the host's own old policy counts again, and may shut guests down." >&2
+  say "  Copy the files in $(dirname "$pushed") to /etc/berth/policy first." >&2
+  return 1
+}
+
+# Only a person is asked: scripts keep working.
+confirm_downgrade() {
+  [ -t 0 ] && [ -t 2 ] || return 0
+  printf 'Go back now? [y/N] ' >&2
+  read -r answer || answer=
+  case $answer in [yY]*) ;; *) fail "nothing was changed"; exit 1 ;; esac
+}
+
 # Back to the release before, and with a second call forth again.
 go_back() {
   [ -d "$root$releases/previous/" ] || { fail "cannot roll back: no earlier release is installed on this host"; exit 1; }
+  warn_of_downgrade "$(readlink "$root$releases/previous")" || confirm_downgrade
   use_release "$(readlink "$root$releases/previous")"
   install_its_parts
   restart_both
