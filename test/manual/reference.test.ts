@@ -4,11 +4,18 @@ import { readFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { metricDescriptions } from "@berth/agent/api/agent-metrics";
 import { type FindingCode, findingRules, manualSection } from "@berth/agent/api/findings/findings";
+import { requestLimits } from "@berth/agent/api/http-connection";
 import { routes } from "@berth/agent/api/route-table";
+import { unpackedMax } from "@berth/agent/rollout/policy-bundle";
+import { maxJoinRequestBytes } from "@berth/p2p/schemas/join-schema";
+import { jsonDepthMax } from "@berth/policy";
 import { fileSchema } from "@berth/runtime/config/config-file";
 import { plainDirectory } from "@berth/runtime/config/config-sources";
+import { fileLimits, formatSize } from "@berth/runtime/state/read-file";
 import { storageBackends } from "@berth/storage";
 import { expect, it } from "vitest";
+import { maxMessageBytes } from "../../packages/cli/src/editor/message-limit.ts";
+import { xmlDepthMax, xmlLengthMax } from "../../packages/domain-xml/src/xml-tree.ts";
 import { commandReference } from "./command-reference.ts";
 
 const pathOf = (page: string) => fileURLToPath(new URL(`../../docs/${page}`, import.meta.url));
@@ -63,6 +70,24 @@ it("docs/api.md has every route", async () => {
   });
   const titles = ["request", "permission", "query or body", "response"];
   await expect(withTable(readFileSync(path, "utf8"), titles, rows)).toMatchFileSnapshot(path);
+});
+
+it("docs/api.md has every limit", async () => {
+  const path = pathOf("api.md");
+  const { bodyBytes, headerBytes, listItems, fields, depth } = requestLimits;
+  const capital = (text: string) => text.replace(/^./, (letter) => letter.toUpperCase());
+  const rows = [
+    ["Request body", `${formatSize(bodyBytes)}, ${listItems} list items, ${depth} levels`],
+    ["Path, query and headers", formatSize(headerBytes)],
+    ["Fields per object or query", String(fields)],
+    ["Join request", formatSize(maxJoinRequestBytes)],
+    ["Language server message", formatSize(maxMessageBytes)],
+    ...Object.values(fileLimits).map(({ subject, bytes }) => [capital(subject), formatSize(bytes)]),
+    ["Pushed policy, unpacked", formatSize(unpackedMax)],
+    ["XML", `${formatSize(xmlLengthMax)}, ${xmlDepthMax} levels`],
+    ["JSON and YAML data", `${jsonDepthMax} levels`],
+  ];
+  await expect(withTable(readFileSync(path, "utf8"), ["input", "limit"], rows)).toMatchFileSnapshot(path);
 });
 
 it("docs/monitoring.md has every metric", async () => {

@@ -17,6 +17,7 @@ export type CliErrorCode =
   | "REFUSED"
   /** What was asked for was begun and did not end within the time given. */
   | "NOT_DONE_YET"
+  | "MESSAGE_TOO_LARGE"
   | "MOVE_FAILED"
   | "DEMO_FAILED"
   /** A simulation could not be started, or did not come to what was waited for. */

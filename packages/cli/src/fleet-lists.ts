@@ -1,4 +1,5 @@
 import type { AgentClient, ListItems } from "@berth/agent/api/client";
+import { nameFinder } from "@berth/agent/api/typed-name";
 import { refuseMissing } from "./host-lists.ts";
 import { outputChoice } from "./options.ts";
 import type { ListView } from "./output/list-view.ts";
@@ -34,13 +35,14 @@ export interface FleetListRequest<Kind extends Kinds> {
 
 /** One look at the fleet. @throws CliError NOT_FOUND for a name that no host speaks of */
 export async function lookAtFleet<Kind extends Kinds>(
-  { kind, names, choice }: FleetListRequest<Kind>,
+  { kind, names: typed, choice }: FleetListRequest<Kind>,
   client: AgentClient,
   session: Session,
 ): Promise<Screen> {
   const { items, asSeenBy, unreachable } = await client.list(kind);
   const view: ListView<ListItems[Kind]> = views[kind];
   const nameOf = (item: ListItems[Kind]): string => view.name(item).replace(/^[a-z]+\//, "");
+  const names = typed.map(nameFinder(items.map(nameOf)));
   const chosen = names.length === 0 ? items : items.filter((item) => names.includes(nameOf(item)));
   const text = await session.render(view, chosen, outputChoice(choice), { asSeenBy, unreachable });
   const noun = kind.replace(/s$/, "");

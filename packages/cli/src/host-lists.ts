@@ -1,3 +1,4 @@
+import { nameFinder } from "@berth/agent/api/typed-name";
 import { CliError } from "./cli-error.ts";
 import { exitCodes } from "./exit-code.ts";
 import { readHostView } from "./host-view.ts";
@@ -48,9 +49,10 @@ export async function listHost(
 async function show<T extends { readonly name: string }>(
   view: ListView<T>,
   items: readonly T[],
-  { names, options, unreachable = [] }: Request,
+  { names: typed, options, unreachable = [] }: Request,
   session: Session,
 ): Promise<void> {
+  const names = typed.map(nameFinder(items.map(({ name }) => name)));
   const chosen = names.length === 0 ? items : items.filter((item) => names.includes(item.name));
   await session.list(view, chosen, outputChoice(options), { unreachable });
   const noun = view.kind.replace(/List$/, "").toLowerCase();

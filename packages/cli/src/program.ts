@@ -1,5 +1,6 @@
 import { Command } from "commander";
 import { type CommandEntry, commandTable } from "./command-table.ts";
+import { resolveGuestArguments } from "./guest-arguments.ts";
 import { choiceOption } from "./options.ts";
 import { colourModes } from "./output/colour.ts";
 import type { Session } from "./session.ts";
@@ -31,6 +32,7 @@ export async function buildProgram(session: Session, wanted: (entry: CommandEntr
     if (wanted(entry)) (await entry.load()).define(command, session);
   }
   program.hook("preAction", (_program, command) => session.useOptionsOf(command));
+  program.hook("preAction", (_program, command) => resolveGuestArguments(command, session));
   return program;
 }
 

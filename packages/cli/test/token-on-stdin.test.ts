@@ -8,9 +8,8 @@ it("a token on stdin is waited for, however late its writer is", async () => {
   // The look at the terminal is what makes the pipe one that does not block.
   const program = `import { givenToken } from "${source}";
     process.stdin.isTTY;
-    const token = givenToken("-", { terminal: {} });
     console.error("reads");
-    console.log(await token);`;
+    console.log(await givenToken("-", { terminal: {} }));`;
   const child = spawn(process.execPath, ["--input-type=module", "--eval", program]);
   const said = text(child.stdout);
   await once(child.stderr, "data");

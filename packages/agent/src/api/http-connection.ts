@@ -1,9 +1,22 @@
 /** HTTP/1.1 around the routes: limits, parsing, answers. Nothing that a caller sends can cost more than these limits. */
-import type { IncomingMessage, Server, ServerResponse } from "node:http";
+import { type IncomingMessage, type Server, type ServerResponse, STATUS_CODES } from "node:http";
+import type { Socket } from "node:net";
+import type { Duplex } from "node:stream";
 import { RefusedRequest } from "./api-failure.ts";
 
-/** Body of a request: a member list of 1,024 hosts with their addresses stays below this. */
-export const bodyBytesMost = 1_048_576;
+/** They hold for every route on every listener, and are checked before its schema. */
+export const requestLimits = {
+  /** A member list of 1,024 hosts with their addresses stays below this. */
+  bodyBytes: 1_048_576,
+  /** With the path and the query. */
+  headerBytes: 16_384,
+  /** Twice the guests of the largest fleet. Validation reports every wrong item, which for longer lists can outlast a lease. */
+  listItems: 20_000,
+  /** Of one object, or of the query. */
+  fields: 64,
+  depth: 16,
+} as const;
+
 /** A caller writes its headers at once; one that does not holds a slot for this long only. */
 const headersMs = 5_000;
 const requestMs = 10_000;
@@ -17,27 +30,56 @@ export function limitServer(server: Server): void {
   server.keepAliveTimeout = headersMs;
   server.maxConnections = connectionsMost;
   server.maxHeadersCount = 64;
+  server.on("clientError", refuseConnection);
+}
+
+/** Node's own answers to these have no body. */
+function refuseConnection({ code }: NodeJS.ErrnoException, socket: Duplex): void {
+  const [status, message] =
+    code === "HPE_HEADER_OVERFLOW"
+      ? [431, `the path, query and headers exceed the limit of ${requestLimits.headerBytes} bytes; shorten them`]
+      : code === "ERR_HTTP_REQUEST_TIMEOUT"
+        ? [
+            408,
+            `the request was not complete within ${requestMs / 1000} s, or its headers within ${headersMs / 1000} s`,
+          ]
+        : [400, "the request is not valid HTTP"];
+  const body = `${JSON.stringify({ error: { code: "OPERATION_INVALID", message } })}\n`;
+  const head = `HTTP/1.1 ${status} ${STATUS_CODES[status]}\r\nconnection: close\r\ncontent-type: application/json`;
+  // After other bytes it could land in the middle of an answer.
+  if (socket.writable && (socket as Socket).bytesWritten === 0)
+    socket.write(`${head}\r\ncontent-length: ${body.length}\r\n\r\n${body}`);
+  socket.destroy();
 }
 
 /** Options of `createServer`. */
-export const serverOptions = { maxHeaderSize: 16_384, connectionsCheckingInterval: 1_000 } as const;
+export const serverOptions = { maxHeaderSize: requestLimits.headerBytes, connectionsCheckingInterval: 1_000 } as const;
+
+/** @throws RefusedRequest 413 */
+export function checkDeclaredSize(request: IncomingMessage): void {
+  const declared = Number(request.headers["content-length"] ?? 0);
+  if (declared > requestLimits.bodyBytes) throw tooLarge(`of ${declared} bytes `);
+}
 
 /** The whole body as text. @throws RefusedRequest 413 */
 export async function readBody(request: IncomingMessage): Promise<string> {
-  const declared = Number(request.headers["content-length"] ?? 0);
-  if (declared > bodyBytesMost) throw tooLarge();
   const chunks: Buffer[] = [];
   let size = 0;
   for await (const chunk of request as AsyncIterable<Buffer>) {
     size += chunk.length;
-    if (size > bodyBytesMost) throw tooLarge();
+    if (size > requestLimits.bodyBytes) throw tooLarge();
     chunks.push(chunk);
   }
   return Buffer.concat(chunks).toString("utf8");
 }
 
-function tooLarge(): RefusedRequest {
-  return new RefusedRequest(413, "OPERATION_INVALID", `the request body exceeds ${bodyBytesMost} bytes`);
+function tooLarge(size = ""): RefusedRequest {
+  const message = `the request body ${size}exceeds ${requestLimits.bodyBytes} bytes; send several smaller requests`;
+  return new RefusedRequest(413, "OPERATION_INVALID", message);
+}
+
+function invalid(message: string): RefusedRequest {
+  return new RefusedRequest(400, "OPERATION_INVALID", message);
 }
 
 /** JSON of a body; an empty one is an empty object. @throws RefusedRequest 400 */
@@ -47,38 +89,46 @@ export function parseBody(text: string): unknown {
   try {
     body = JSON.parse(text);
   } catch {
-    throw new RefusedRequest(400, "OPERATION_INVALID", "the body is not JSON");
+    throw invalid("the body is not JSON");
   }
-  if (countListItems(body) > maxListItems)
-    throw new RefusedRequest(400, "OPERATION_INVALID", `the body's lists have more than ${maxListItems} items`);
+  checkShape(body);
   return body;
 }
 
-/** Twice the guests of the largest fleet. Validation reports every wrong item, which for longer lists can outlast a lease. */
-const maxListItems = 20_000;
+function checkShape(body: unknown): void {
+  const { listItems, fields, depth } = requestLimits;
+  let items = 0;
+  const visit = (value: unknown, level: number) => {
+    if (typeof value !== "object" || value === null) return;
+    if (level > depth) throw invalid(`the body is nested deeper than ${depth} levels; see docs/api.md for its fields`);
+    const members = Array.isArray(value) ? value : Object.values(value);
+    if (Array.isArray(value)) items += members.length;
+    else if (members.length > fields) throw tooManyFields("an object of the body", members.length);
+    if (items > listItems)
+      throw invalid(
+        `the body's lists have more than ${listItems} items (at least ${items}); send several smaller requests`,
+      );
+    for (const member of members) visit(member, level + 1);
+  };
+  visit(body, 1);
+}
 
-function countListItems(body: unknown): number {
-  let count = 0;
-  for (const pending = [body]; pending.length > 0 && count <= maxListItems; ) {
-    const value = pending.pop();
-    if (Array.isArray(value)) count += value.length;
-    if (typeof value === "object" && value !== null) for (const member of Object.values(value)) pending.push(member);
-  }
-  return count;
+function tooManyFields(what: string, count: number): RefusedRequest {
+  return invalid(
+    `${what} has ${count} fields, and the limit is ${requestLimits.fields}; send only those that the route takes`,
+  );
 }
 
 /** The decoded parts of a path and its query. @throws RefusedRequest 400 */
 export function parseTarget(target: string): { readonly path: readonly string[]; readonly query: URLSearchParams } {
   const split = target.indexOf("?");
-  const path = split === -1 ? target : target.slice(0, split);
+  const query = new URLSearchParams(split === -1 ? "" : target.slice(split + 1));
+  if (query.size > requestLimits.fields) throw tooManyFields("the query", query.size);
+  const parts = (split === -1 ? target : target.slice(0, split)).split("/").filter((part) => part !== "");
   try {
-    const parts = path.split("/").filter((part) => part !== "");
-    return {
-      path: parts.map(decodeURIComponent),
-      query: new URLSearchParams(split === -1 ? "" : target.slice(split + 1)),
-    };
+    return { path: parts.map(decodeURIComponent), query };
   } catch {
-    throw new RefusedRequest(400, "OPERATION_INVALID", "the path is malformed");
+    throw invalid("the path is malformed");
   }
 }
 

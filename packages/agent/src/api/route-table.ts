@@ -90,7 +90,7 @@ export const routes: readonly Route[] = [
     schema: z.object({ guest: z.string().min(1), on: z.string().optional() }),
     handle({ agent }, { guest, on }) {
       const snapshot = agent.snapshot();
-      const item = explainGuest(snapshot, nameOf("guest", guest, snapshot), on && nameOf("host", on, snapshot));
+      const item = explainGuest(snapshot, guest, on && nameOf("host", on, snapshot));
       if (item === undefined) throw new RefusedRequest(404, "NOT_FOUND", `the fleet has no host "${on}"`);
       return list("Explanation", snapshot, [item]);
     },
@@ -146,12 +146,15 @@ export const routes: readonly Route[] = [
       return { taken: "leave" };
     },
   ),
-  post(
-    "/v1/hook",
-    "libvirt's hook asks whether a guest may start here",
-    z.strictObject({ guest: name, operation: z.string().min(1).max(64), xml: z.string().max(hookXmlMax).optional() }),
-    ({ agent }, { guest, operation, xml }) => agent.hook(guest, operation, xml),
-  ),
+  {
+    ...post(
+      "/v1/hook",
+      "libvirt's hook asks whether a guest may start here",
+      z.strictObject({ guest: name, operation: z.string().min(1).max(64), xml: z.string().max(hookXmlMax).optional() }),
+      ({ agent }, { guest, operation, xml }) => agent.hook(guest, operation, xml),
+    ),
+    exactNames: true,
+  },
   post(
     "/v1/fence-peer",
     "DRBD's handler asks whether a resource may continue without its peer: `recorded`, `pending` or `refused`",
@@ -183,9 +186,13 @@ function describe(kind: DescribedKind, listKind: string): View {
   };
 }
 
-/** Resolves a guest or host name that was typed slightly differently. */
+/** Resolves a name that was typed slightly differently. */
 function nameOf(kind: DescribedKind, typed: string, snapshot: AgentSnapshot): string {
-  if (kind === "network") return typed;
+  if (kind === "network")
+    return knownName(
+      typed,
+      networkItems(snapshot).map(({ name }) => name),
+    );
   const known = kind === "host" ? hearings(snapshot).keys() : knownGuests(snapshot).keys();
   return knownName(typed, known, kind === "guest");
 }

@@ -3,7 +3,8 @@ import type { AgentLog } from "@berth/runtime/process/agent-log";
 import type * as z from "zod";
 import type { AgentMetrics } from "./agent-metrics.ts";
 import { RefusedRequest } from "./api-failure.ts";
-import { parseBody, readBody, send } from "./http-connection.ts";
+import { checkDeclaredSize, parseBody, readBody, send } from "./http-connection.ts";
+import { withKnownNames } from "./request-names.ts";
 import type { RunningAgent } from "./running-agent.ts";
 
 /** Each includes those before it. `public`: `http_listen`. `observer`: the read-only socket. `admin`: the main socket. */
@@ -34,6 +35,8 @@ export interface Route<Input = unknown> {
   readonly schema?: z.ZodType<Input>;
   /** For input that does not match the schema. @default 400 */
   readonly invalidStatus?: number;
+  /** The names come from libvirt, to which another Unicode form is another domain. @default false: people type them */
+  readonly exactNames?: boolean;
   /** @returns a JSON value or its text, sent with `response.statusCode`; undefined if it has responded itself */
   handle(context: RouteContext, input: Input): Reply | Promise<Reply>;
 }
@@ -75,7 +78,9 @@ export async function serveRoute(
   { request, response, query }: { request: IncomingMessage; response: ServerResponse; query: URLSearchParams },
   services: RouteServices,
 ): Promise<void> {
-  const input = route.method === "POST" ? parseBody(await readBody(request)) : Object.fromEntries(query);
+  checkDeclaredSize(request);
+  const typed = route.method === "POST" ? parseBody(await readBody(request)) : Object.fromEntries(query);
+  const input = route.exactNames ? typed : withKnownNames(typed, () => services.agent.snapshot());
   const parsed = route.schema?.safeParse(input);
   const issue = parsed?.error?.issues[0];
   if (issue !== undefined) {

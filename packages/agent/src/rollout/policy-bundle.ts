@@ -13,7 +13,7 @@ export type PolicyContent = Pick<PolicyDocument, "entry" | "bundle" | "digest">;
 export const ownFiles: PolicyContent = { entry: null, bundle: "", digest: digestOf("") };
 
 /** What a bundle may grow to when it is unpacked, bytes. */
-const unpackedMax = 64 * 1024 ** 2;
+export const unpackedMax = 64 * 1024 ** 2;
 
 /** The entry of a bundle that names its executable files, separated by NUL. Release 0.2.0 unpacks it as an ordinary file. */
 const executablesEntry = ".berth-executables";

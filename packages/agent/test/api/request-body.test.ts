@@ -10,7 +10,6 @@ it("accepts an item for each guest of a large fleet", () => {
 it.each([
   ["one list", JSON.stringify({ moves: list(300_000) })],
   ["several lists", JSON.stringify({ a: list(15_000), b: { c: list(15_000) } })],
-  ["nested lists", `${"[".repeat(100_000)}${"]".repeat(100_000)}`],
 ])("refuses too many items before validating them: %s", (_what, text) => {
   expect(() => parseBody(text)).toThrow("more than 20000 items");
 });

@@ -1,3 +1,4 @@
+import { nameFinder } from "@berth/agent/api/typed-name";
 import type { HostObservation } from "@berth/agent/pass/converge";
 import type { Existing } from "@berth/agent/pass/imported-policy";
 import { isActive, isCloudType, type ObservedDomain } from "@berth/model";
@@ -21,9 +22,9 @@ export function define(command: Command, session: Session): void {
     .action((guests: string[], options: ImportOptions) => writePolicy(guests, options, session));
 }
 
-async function writePolicy(names: readonly string[], options: ImportOptions, session: Session): Promise<void> {
+async function writePolicy(typed: readonly string[], options: ImportOptions, session: Session): Promise<void> {
   const all = options.all === true;
-  if (all && names.length > 0) throw new CliError("USAGE", "give either guest names or --all, not both");
+  if (all && typed.length > 0) throw new CliError("USAGE", "give either guest names or --all, not both");
   const config = await readHostConfig(options, session);
   const { BerthHost } = await import("@berth/agent/pass/converge");
   const { typesToAsk } = await import("@berth/runtime/config/berth-config");
@@ -32,8 +33,9 @@ async function writePolicy(names: readonly string[], options: ImportOptions, ses
   const answers = await host.observations(typesToAsk(config).filter((type) => !isCloudType(type)));
   for (const answer of answers)
     if ("error" in answer) session.note(unreachableText(answer.type, answer.uri, answer.error.message));
-  const isWanted = ({ name, state }: ObservedDomain) => (all ? isActive(state) : names.includes(name));
   const domains = answers.flatMap(domainsOf);
+  const names = typed.map(nameFinder(domains.map(({ name }) => name)));
+  const isWanted = ({ name, state }: ObservedDomain) => (all ? isActive(state) : names.includes(name));
   refuseMissing("guest", "on this host", names, new Set(domains.map(({ name }) => name)));
   if (!domains.some(isWanted)) throw nothingWanted(domains, all);
   const request = { answers, isWanted, hostname: session.host, environmentHost: options.host };

@@ -8,15 +8,24 @@ export function define(command: Command, session: Session): void {
     .option("--stdio", "use standard input and output (always the case; accepted because many editors pass it)")
     .addHelpText("after", help)
     .action(async (options: ClassOptions) => {
-      const [{ createConnection }, { EditedPolicies }, { serve }] = await Promise.all([
+      const [{ createConnection }, { EditedPolicies }, { serve }, { limitMessages }] = await Promise.all([
         import("vscode-languageserver/node"),
         import("@berth/agent/policy/edited-policies"),
         import("../editor/language-server.ts"),
+        import("../editor/message-limit.ts"),
       ]);
       const config = await readHostConfig(options, session);
       const classes = [...config.classes, ...(options.define ?? [])];
-      const connection = createConnection(process.stdin, process.stdout);
-      const ended = new Promise<void>((done) => process.stdin.once("close", done));
+      const messages = process.stdin.pipe(limitMessages());
+      const connection = createConnection(messages, process.stdout);
+      const ended = new Promise<void>((done, fail) => {
+        messages.once("end", done).once("error", (error) => {
+          // The library would end the process on this, before the refusal is printed.
+          messages.removeAllListeners("close");
+          process.stdin.destroy();
+          fail(error);
+        });
+      });
       serve(connection, new EditedPolicies({ ...config, classes }));
       await ended;
     });

@@ -1,0 +1,42 @@
+import { expect, it } from "vitest";
+import { withKnownNames } from "../../src/api/request-names.ts";
+import { ApiGround } from "./api-ground.ts";
+import { oneHost, shownAgent } from "./shown-agent.ts";
+
+const [stored, typed] = ["l\u00e4den", "la\u0308den"];
+
+function fleetOf(...names: string[]) {
+  const { claims } = oneHost();
+  return oneHost({
+    claims: { ...claims, guests: names.flatMap((guest) => claims.guests.map((view) => ({ ...view, guest }))) },
+  });
+}
+
+it("resolves guests wherever a request names them, and nothing else", () => {
+  const request = (name: string) => ({
+    command: { moves: [{ guest: name }] },
+    among: [name],
+    subject: `guest/${name}`,
+    operator: typed,
+  });
+  expect(withKnownNames(request(typed), () => fleetOf(stored))).toEqual(request(stored));
+  expect(withKnownNames(request(typed), () => fleetOf(stored, typed))).toEqual(request(typed));
+});
+
+it("guesses nothing between two guests whose names look the same", () => {
+  const request = { guest: "\u212b" };
+  expect(withKnownNames(request, () => fleetOf("\u00c5", "A\u030a"))).toEqual(request);
+});
+
+it("executes a command for the stored name, but passes on the name from libvirt's hook as it is", async () => {
+  const shown = shownAgent(() => fleetOf(stored));
+  const asked: string[] = [];
+  const hook: typeof shown.hook = (guest, ...rest) => {
+    asked.push(guest);
+    return shown.hook(guest, ...rest);
+  };
+  const { client } = await new ApiGround().serve({ agent: { ...shown, hook } });
+  await client.operate({ command: { kind: "retry", guest: typed } });
+  await client.hook(typed, "prepare");
+  expect([shown.operated, asked]).toEqual([[{ kind: "retry", guest: stored }], [typed]]);
+});
