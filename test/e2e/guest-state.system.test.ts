@@ -19,7 +19,7 @@ const uefi = (xml: string) =>
     .replace("type='rom'", "type='pflash'")
     .replace(
       "</os>",
-      `<nvram template='/usr/share/OVMF/OVMF_VARS.fd'>${variables}</nvram></os><features><acpi/></features>`,
+      `<nvram template='/usr/share/OVMF/OVMF_VARS_4M.fd'>${variables}</nvram></os><features><acpi/></features>`,
     );
 const promised: readonly Omit<GuestPromise, "host">[] = [
   { name: "snap", disk: "locked", edit: flushed, devices: "<controller type='scsi' model='virtio-scsi'/>" },

@@ -165,8 +165,8 @@ it("the host's own processor moves to an equal host; one that the host cannot of
 });
 
 it("UEFI variables and the state of the TPM travel along", async () => {
-  const template = "/usr/share/OVMF/OVMF_VARS.fd";
-  const firmware = `<loader readonly='yes' type='pflash'>/usr/share/OVMF/OVMF_CODE.fd</loader><nvram template='${template}'/></os><features><acpi/></features>`;
+  const template = "/usr/share/OVMF/OVMF_VARS_4M.fd";
+  const firmware = `<loader readonly='yes' type='pflash'>/usr/share/OVMF/OVMF_CODE_4M.fd</loader><nvram template='${template}'/></os><features><acpi/></features>`;
   const edit = (xml: string) =>
     xml
       .replace(/<loader.*<\/os>/, firmware)
