@@ -1,4 +1,5 @@
 /** What tests need of the machine. Probing changes nothing; only `npm run test:setup` (install.ts) provides what is missing. */
+import "./temporary-directory.ts";
 import { spawnSync } from "node:child_process";
 import { existsSync, readFileSync } from "node:fs";
 import { findPromtool, unpackPromtool } from "../deploy/prometheus/promtool.ts";
@@ -213,7 +214,7 @@ export function unmet(needs: readonly PrerequisiteName[]): string | undefined {
 function namespaceProblem(): string | undefined {
   if (process.getuid?.() !== 0) return "needs root";
   const namespaces = ["--mount", "--net", "--uts", "--ipc", "--pid", "--fork", "--propagation=private"];
-  const { status, stderr, error } = spawnSync("unshare", [...namespaces, "mount", "-t", "proc", "proc", "/proc"], {
+  const { status, stderr, error } = spawnSync("unshare", [...namespaces, "--mount-proc", "true"], {
     encoding: "utf8",
   });
   if (status === 0) return undefined;
