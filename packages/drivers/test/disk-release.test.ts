@@ -28,9 +28,24 @@ test.each([
   expect(await releaseWayOf(monitor(commands(...names)).execute)).toBe(way);
 });
 
+/** As QEMU 10.0 lists a qcow2 disk, reduced to the members that matter. */
+const nodes = (format: boolean | undefined, file: boolean | undefined) => ({
+  "query-named-block-nodes": [
+    { "node-name": "libvirt-1-format", drv: "qcow2", active: format },
+    { "node-name": "libvirt-1-storage", drv: "file", active: file },
+  ],
+});
+
+test.each([
+  ["the file below an inactive format is still active", nodes(false, true)],
+  ["QEMU does not say whether a node is active", nodes(false, undefined)],
+])("disks are not released although the command succeeds, if %s", async (_title, answer) => {
+  expect(await releaseDisks(monitor({ "query-block-jobs": [[]], ...answer }).execute, "set-active")).toBe(false);
+});
+
 test("a QEMU that can set disks inactive is told so, after block jobs have ended", async () => {
   const jobs = [[{ device: "copy-1", status: "running" }], [{ device: "copy-1", status: "running" }], []];
-  const { execute, told } = monitor({ "query-block-jobs": jobs });
+  const { execute, told } = monitor({ "query-block-jobs": jobs, ...nodes(false, false) });
   expect(await releaseDisks(execute, "set-active")).toBe(true);
   expect(told).toEqual([
     "query-block-jobs",
@@ -38,17 +53,22 @@ test("a QEMU that can set disks inactive is told so, after block jobs have ended
     "query-block-jobs",
     "query-block-jobs",
     'blockdev-set-active {"active":false}',
+    expect.stringMatching(/^chardev-add .*qemu-vdagent/),
+    'query-named-block-nodes {"flat":true}',
   ]);
 });
 
 test("a job that has ended and waits to be taken note of is not waited for", async () => {
-  const { execute, told } = monitor({ "query-block-jobs": [[{ device: "copy-1", status: "concluded" }]] });
+  const { execute, told } = monitor({
+    "query-block-jobs": [[{ device: "copy-1", status: "concluded" }]],
+    ...nodes(false, false),
+  });
   expect(await releaseDisks(execute, "set-active")).toBe(true);
   expect(told.join()).not.toContain("cancel");
 });
 
 test.each([
-  ["that hold their disks", graph(["write", "consistent-read"], ["consistent-read"]), true, true],
+  ["that still hold their disks afterwards", graph(["write", "consistent-read"], ["consistent-read"]), true, false],
   ["that have given them up: doing it twice would end an older QEMU", graph([], []), false, true],
   ["that only read", graph(["consistent-read"]), false, true],
   ["without disks", graph(), false, true],
@@ -57,6 +77,16 @@ test.each([
   const { execute, told } = monitor({ "query-block-jobs": [[]], "x-debug-query-block-graph": answer });
   expect(await releaseDisks(execute, "save-devices")).toBe(released);
   expect(told.some((line) => line.startsWith("xen-save-devices-state"))).toBe(asked);
+});
+
+test("by the older way, disks are released once the graph shows no writer", async () => {
+  const answers = { "query-block-jobs": [[]], "x-debug-query-block-graph": graph(["write"]) };
+  const { execute } = monitor(answers);
+  const obeying: Execute = (command, args) => {
+    if (command === "xen-save-devices-state") answers["x-debug-query-block-graph"] = graph([]);
+    return execute(command, args);
+  };
+  expect(await releaseDisks(obeying, "save-devices")).toBe(true);
 });
 
 const refused = (answers: Readonly<Record<string, unknown>>) => {
@@ -86,5 +116,9 @@ test.each([
 test("under a lease again, a newer QEMU is told that the disks of a guest that stays paused are its own", async () => {
   const { execute, told } = refused({ "query-status": { status: "paused" } });
   expect(await takeDisks(execute, "set-active", true)).toBe(true);
-  expect(told).toEqual(["query-status", 'blockdev-set-active {"active":true}']);
+  expect(told).toEqual([
+    "query-status",
+    'blockdev-set-active {"active":true}',
+    expect.stringMatching(/^chardev-remove/),
+  ]);
 });

@@ -26,20 +26,24 @@ export async function releaseDisks(execute: Execute, way: ReleaseWay): Promise<b
   if (way === "none") return false;
   if (way === "set-active") {
     await endBlockJobs(execute);
-    await execute("blockdev-set-active", { active: false });
-    return true;
+    await Promise.all([execute("blockdev-set-active", { active: false }), refuseSaves(execute)]);
+    // After an attempt that failed half way, QEMU reports success and leaves the lower nodes active, with their locks.
+    const nodes = (await execute("query-named-block-nodes", { flat: true })) as readonly {
+      readonly active?: boolean;
+    }[];
+    return nodes.every(({ active }) => active === false);
   }
   const graph = async () => (await execute("x-debug-query-block-graph")) as BlockGraph;
   const [jobsEnded, before] = await Promise.all([endBlockJobs(execute), graph()]);
   const hold = holdOf(jobsEnded ? await graph() : before);
-  if (hold === "all")
-    await Promise.all([execute("xen-save-devices-state", { filename: "/dev/null", live: true }), refuseSaves(execute)]);
-  return hold !== "some";
+  if (hold !== "all") return hold === "none";
+  await Promise.all([execute("xen-save-devices-state", { filename: "/dev/null", live: true }), refuseSaves(execute)]);
+  return holdOf(await graph()) === "none";
 }
 
 /**
- * An older QEMU ends itself when memory is saved, dumped or migrated while the disks are given up, and with it goes that memory. A channel for
- * a SPICE agent is all that can be added to it that makes it refuse: it cannot be migrated. Where it was built without, the danger stays.
+ * Memory must not be saved, dumped or migrated while the disks are released: an older QEMU aborts, and QEMU 10 writes an image that is stale once
+ * another host starts the guest. A channel for a SPICE agent cannot be migrated, so adding one makes QEMU refuse. A build without it stays exposed.
  */
 async function refuseSaves(execute: Execute): Promise<void> {
   await unlessRefused(execute("chardev-add", { id: savesRefused, backend: { type: "qemu-vdagent", data: {} } }));
@@ -55,7 +59,7 @@ export async function takeDisks(execute: Execute, way: ReleaseWay, staysPaused: 
   if (way === "none") return true;
   const { status } = (await execute("query-status")) as { readonly status: string };
   if (status !== "running" && !(staysPaused && (await activate(execute, way)))) return false;
-  if (way === "save-devices") await unlessRefused(execute("chardev-remove", { id: savesRefused }));
+  await unlessRefused(execute("chardev-remove", { id: savesRefused }));
   return true;
 }
 
