@@ -6,14 +6,15 @@ import { Channel, dial } from "./channel.ts";
 import { checkpointProcedures } from "./checkpoint.ts";
 import { type DomainLifecycleEvent, domainLifecycle, domainLifecycleEvent, domainProcedures } from "./domain.ts";
 import { clientError, type LibvirtError } from "./errors.ts";
-import { EventHub, type Subscription } from "./events.ts";
-import type { Domain, Network } from "./handle.ts";
+import { EventHub, eventLifecycle, type Subscription } from "./events.ts";
+import type { Domain } from "./handle.ts";
 import { connectionProcedures, hostProcedures } from "./host.ts";
 import { type KeepAliveInit, keepAliveDefault } from "./keepalive.ts";
 import { migrationProcedures } from "./migration.ts";
-import { type NetworkLifecycleEvent, networkLifecycle, networkLifecycleEvent, networkProcedures } from "./network.ts";
+import { type Networks, networkDriver } from "./network-driver.ts";
 import { bind, type Methods } from "./procedure.ts";
 import { type QemuMonitor, qemuMonitor } from "./qemu.ts";
+import { SecondaryDriver, type SecondaryDriverInit } from "./secondary-driver.ts";
 import { secretProcedures } from "./secret.ts";
 import { parseUri, type Target } from "./sockets.ts";
 import { poolProcedures, volumeProcedures } from "./storage.ts";
@@ -43,12 +44,6 @@ export interface Domains extends Methods<typeof domainProcedures> {
   onLifecycle(listener: (event: DomainLifecycleEvent) => void, domain?: Domain): Promise<Subscription>;
 }
 
-/** Networks: every procedure of {@link networkProcedures} as a method, and events. */
-export interface Networks extends Methods<typeof networkProcedures> {
-  /** Calls `listener` at each lifecycle event: of `network`, or of all. */
-  onLifecycle(listener: (event: NetworkLifecycleEvent) => void, network?: Network): Promise<Subscription>;
-}
-
 /** An open connection. It decides nothing: each method is one call of libvirt's. */
 export interface Connection {
   /** The URI that was asked for. */
@@ -76,11 +71,20 @@ export interface Connection {
  * @throws LibvirtError `INVALID_URI`, `CONNECT_FAILED`, `AUTH_UNSUPPORTED`, `DEADLINE`, `ABORTED`, or why libvirt cannot open it
  */
 export async function connect(uri: string, options: ConnectOptions = {}): Promise<Connection> {
-  const { readOnly = false, deadlineMs = deadlineDefaultMs, keepAlive = keepAliveDefault } = options;
   const target = targetOf(uri, options);
   const socketPath = target.socketPaths.find((path) => existsSync(path)) ?? target.socketPaths[0];
+  const open = (patience?: CallOptions) => openChannel(socketPath, target, options, patience?.signal);
+  return openConnection(await open(options), open, uri, socketPath);
+}
+
+async function openChannel(
+  socketPath: string,
+  target: Target,
+  { readOnly = false, deadlineMs = deadlineDefaultMs, keepAlive = keepAliveDefault }: ConnectOptions,
+  signal: AbortSignal | undefined,
+): Promise<Channel> {
   const until = performance.now() + deadlineMs;
-  const patience = () => ({ signal: options.signal, deadlineMs: until - performance.now() });
+  const patience = () => ({ signal, deadlineMs: until - performance.now() });
   const channel = new Channel(await dial(socketPath, patience()), deadlineMs);
   try {
     await authenticate(channel, socketPath, patience());
@@ -91,7 +95,7 @@ export async function connect(uri: string, options: ConnectOptions = {}): Promis
     channel.close();
     throw error;
   }
-  return openConnection(channel, uri, socketPath);
+  return channel;
 }
 
 /** Where {@link connect} will go, as this process. @throws LibvirtError `INVALID_URI` */
@@ -117,9 +121,14 @@ async function authenticate(channel: Channel, socketPath: string, options: CallO
   );
 }
 
-function openConnection(channel: Channel, uri: string, socketPath: string): Connection {
+function openConnection(
+  channel: Channel,
+  open: SecondaryDriverInit["open"],
+  uri: string,
+  socketPath: string,
+): Connection {
   const domainEvents = new EventHub(channel, domainLifecycle);
-  const networkEvents = new EventHub(channel, networkLifecycle);
+  const storage = new SecondaryDriver(channel, { open });
   const close = async () => {
     if (channel.free) {
       // The daemon closes the socket itself after this; a failure means that it is gone already.
@@ -137,22 +146,15 @@ function openConnection(channel: Channel, uri: string, socketPath: string): Conn
       onLifecycle: (listener, domain) =>
         domainEvents.subscribe([eventLifecycle, domain], (message) => listener(domainLifecycleEvent(message))),
     },
-    networks: {
-      ...bind(channel, networkProcedures),
-      onLifecycle: (listener, network) =>
-        networkEvents.subscribe([eventLifecycle, network], (message) => listener(networkLifecycleEvent(message))),
-    },
+    networks: networkDriver(channel, open),
     migration: bind(channel, migrationProcedures),
     checkpoints: bind(channel, checkpointProcedures),
-    pools: bind(channel, poolProcedures),
-    volumes: bind(channel, volumeProcedures),
-    secrets: bind(channel, secretProcedures),
+    pools: bind(storage, poolProcedures),
+    volumes: bind(storage, volumeProcedures),
+    secrets: bind(new SecondaryDriver(channel, { open }), secretProcedures),
     monitor: qemuMonitor(channel),
     closed: channel.closed,
     close,
     [Symbol.asyncDispose]: close,
   };
 }
-
-/** VIR_DOMAIN_EVENT_ID_LIFECYCLE and VIR_NETWORK_EVENT_ID_LIFECYCLE */
-const eventLifecycle = 0;

@@ -53,6 +53,7 @@ const reasons: Readonly<Record<DomainState, readonly string[]>> = {
     "starting-up",
     "postcopy",
     "postcopy-failed",
+    "api-error",
   ],
   "shutting-down": ["unknown", "user"],
   shutoff: ["unknown", "shutdown", "destroyed", "crashed", "migrated", "saved", "failed", "from-snapshot", "daemon"],

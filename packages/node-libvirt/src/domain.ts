@@ -141,6 +141,9 @@ const diskErrors = struct({
   count: int32,
 });
 
+/** Since 1970, in UTC. */
+const guestTime = struct({ seconds: uint64, nanoseconds: uint32 });
+
 /** The methods of `connection.domains`. */
 export const domainProcedures = {
   /** All domains which pass the filter. */
@@ -268,6 +271,10 @@ export const domainProcedures = {
   jobStats: procedure("DOMAIN_GET_JOB_STATS", 298, [domain, flags({ completed: bit(0), keepCompleted: bit(1) })], job),
   /** @throws LibvirtError `VIR_ERR_OPERATION_INVALID` where there is no job */
   abortJob: procedure("DOMAIN_ABORT_JOB", 164, [domain], nothing),
+  /** The guest's clock, from its guest agent. */
+  time: procedure("DOMAIN_GET_TIME", 337, [withoutFlags(domain)], guestTime),
+  /** Steps the guest's clock, through its guest agent. */
+  setTime: procedure("DOMAIN_SET_TIME", 338, [domain, withoutFlags(guestTime)], nothing),
   /** Statistics of all domains which pass the filter, in one call. No group at all means every group. */
   allStats: procedure(
     "CONNECT_GET_ALL_DOMAIN_STATS",

@@ -6,6 +6,9 @@ import type { Channel } from "./channel.ts";
 import { type Codec, decodeWhole, int32, nothing } from "./codec.ts";
 import { type Procedure, procedure } from "./procedure.ts";
 
+/** VIR_DOMAIN_EVENT_ID_LIFECYCLE and VIR_NETWORK_EVENT_ID_LIFECYCLE */
+export const eventLifecycle = 0;
+
 /** A running subscription. */
 export interface Subscription {
   /** Ends it: the listener is not called any more from now on. Resolves when the daemon knows too, or is gone. */

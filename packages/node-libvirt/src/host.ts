@@ -88,6 +88,8 @@ export const hostProcedures = {
     [domainCapabilitiesRequest, text, flags({ failIncompatible: 1 })],
     enumeration(["incompatible", "identical", "superset"], "incompatible"),
   ),
+  /** Format, such as `qemu-argv`, and domain XML: how the hypervisor would be started. Defines nothing. */
+  nativeConfig: procedure("CONNECT_DOMAIN_XML_TO_NATIVE", 136, [text, withoutFlags(text)], text),
   nodeInfo: procedure("NODE_GET_INFO", 6, [], nodeInfo),
   freeMemoryBytes: procedure("NODE_GET_FREE_MEMORY", 102, [], uint64),
 } as const;

@@ -1,7 +1,7 @@
 export type { CallOptions } from "./call-options.ts";
 export type { Checkpoint } from "./checkpoint.ts";
 export type { Flags } from "./codec.ts";
-export { type Connection, type ConnectOptions, connect, type Domains, type Networks } from "./connection.ts";
+export { type Connection, type ConnectOptions, connect, type Domains } from "./connection.ts";
 export type { DomainLifecycleEvent } from "./domain.ts";
 export type { DomainState, DomainStateReason, LifecycleEventName } from "./domain-state.ts";
 export type { DomainStats, TypedValue } from "./domain-stats.ts";
@@ -14,5 +14,6 @@ export { type ConnectionKeeper, type KeepConnectedOptions, keepConnected } from 
 export type { KeepAliveInit } from "./keepalive.ts";
 export type { MigrationFlags, MigrationParameters } from "./migration.ts";
 export type { NetworkLifecycleEvent } from "./network.ts";
+export type { Networks } from "./network-driver.ts";
 export type { QemuMonitor } from "./qemu.ts";
 export type { Secret } from "./secret.ts";

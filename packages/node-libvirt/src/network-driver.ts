@@ -1,0 +1,66 @@
+/** Network calls and events that outlast a restart of `virtnetworkd`. */
+import type { Channel } from "./channel.ts";
+import { EventHub, eventLifecycle, type Subscription } from "./events.ts";
+import type { Network } from "./handle.ts";
+import { type NetworkLifecycleEvent, networkLifecycle, networkLifecycleEvent, networkProcedures } from "./network.ts";
+import { bind, type Methods } from "./procedure.ts";
+import { SecondaryDriver, type SecondaryDriverInit } from "./secondary-driver.ts";
+
+/** Networks: every procedure of {@link networkProcedures} as a method, and events. */
+export interface Networks extends Methods<typeof networkProcedures> {
+  /**
+   * Calls `listener` at each lifecycle event: of `network`, or of all. Events stop when the network daemon restarts; the next
+   * network call renews the subscription and calls `onGap`.
+   */
+  onLifecycle(
+    listener: (event: NetworkLifecycleEvent) => void,
+    network?: Network,
+    onGap?: () => void,
+  ): Promise<Subscription>;
+}
+
+interface Subscriber {
+  readonly register: (channel: Channel) => Promise<void>;
+  readonly onGap: (() => void) | undefined;
+}
+
+export function networkDriver(primary: Channel, open: SecondaryDriverInit["open"]): Networks {
+  const subscribers = new Set<Subscriber>();
+  const newHub = (channel: Channel) => new EventHub(channel, networkLifecycle);
+  const hubs = new WeakMap<Channel, ReturnType<typeof newHub>>();
+  const driver = new SecondaryDriver(primary, {
+    open,
+    async onReopened(channel) {
+      for (const { register, onGap } of subscribers) {
+        await register(channel);
+        onGap?.();
+      }
+    },
+  });
+  return {
+    ...bind(driver, networkProcedures),
+    async onLifecycle(listener, network, onGap) {
+      let current: { subscription?: Subscription } | undefined;
+      const register = async (channel: Channel) => {
+        const hub = hubs.get(channel) ?? newHub(channel);
+        hubs.set(channel, hub);
+        const own: typeof current = {};
+        current = own;
+        own.subscription = await hub.subscribe([eventLifecycle, network], (message) => {
+          if (current === own) listener(networkLifecycleEvent(message));
+        });
+      };
+      const subscriber = { register, onGap };
+      await driver.use(register);
+      subscribers.add(subscriber);
+      return {
+        async unsubscribe() {
+          const subscription = current?.subscription;
+          current = undefined;
+          subscribers.delete(subscriber);
+          await subscription?.unsubscribe();
+        },
+      };
+    },
+  };
+}
