@@ -1,5 +1,6 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
+import { libvirtDaemon } from "@berth/runtime/process/libvirt-daemon";
 import { readTextOrUndefined } from "@berth/runtime/state/read-text";
 
 export const qemuHooks = ["/etc/libvirt/hooks/qemu.d/50-berth", "/etc/libvirt/hooks/qemu"];
@@ -13,7 +14,7 @@ export function diskOwnerProblem(root = "/"): string | undefined {
     return undefined;
   const harm = "a guest that stops here can take a shared disk from its copy on another host";
   if (!qemuHooks.some((path) => read(path)?.includes("protect_disks"))) {
-    return `libvirt's hook is missing or outdated, so ${harm}: set Berth up again, then restart libvirtd`;
+    return `libvirt's hook is missing or outdated, so ${harm}: set Berth up again, then restart ${libvirtDaemon("qemu", root)}`;
   }
   if (exists("/sys/fs/selinux/enforce") && !exists("/usr/bin/setfattr")) {
     return `setfattr is missing, so ${harm}: install the package attr`;

@@ -4,6 +4,7 @@ import { createServer } from "node:net";
 import { join } from "node:path";
 import { defaultListen } from "@berth/p2p/discovery/addresses";
 import { AgentError } from "@berth/runtime/agent-error";
+import { libvirtDaemon } from "@berth/runtime/process/libvirt-daemon";
 import { readDiskSpace, spaceProblem } from "@berth/runtime/state/disk-space";
 import { readTextOrUndefined } from "@berth/runtime/state/read-text";
 import { diskHost, isRemoteMount, locatePath, qemuHooks } from "@berth/storage";
@@ -64,7 +65,7 @@ async function hook({ root, isMember }: CheckedHost): Promise<readonly CheckResu
   if (!isMember) return ok("not installed, and not needed without a fleet");
   return failure(
     "libvirt's hook is not installed: `virsh start` can start a guest that another host runs",
-    "run the set-up again (docs/installation.md), then restart libvirtd, which loads hooks only at start",
+    `run the set-up again (docs/installation.md), then restart ${libvirtDaemon("qemu", root)}, which loads hooks only at start`,
   );
 }
 

@@ -1,4 +1,5 @@
 import { AgentError, type AgentErrorCode } from "@berth/runtime/agent-error";
+import { libvirtDaemon } from "@berth/runtime/process/libvirt-daemon";
 import { LibvirtError } from "node-libvirt";
 
 /**
@@ -36,10 +37,11 @@ export function libvirtFailure(error: unknown): AgentError {
 /** The error of a connection that could not be opened: whatever libvirt's code, the hypervisor cannot be reached. */
 export function unreachable(uri: string, error: unknown): AgentError {
   if (!(error instanceof LibvirtError)) throw error;
-  const remedy =
-    error.code === "CONNECT_FAILED"
-      ? "start libvirtd (virtqemud with modular daemons), or set the URI of this type in the configuration"
-      : undefined;
+  const daemon = libvirtDaemon(/^[a-z]*/.exec(uri)?.[0]);
+  const remedy = {
+    CONNECT_FAILED: `start ${daemon}, or set the URI of this type in the configuration`,
+    DEADLINE: `restart ${daemon}; guests keep running`,
+  }[error.code];
   return new AgentError("HYPERVISOR_UNREACHABLE", `${uri}: ${error.message}`, {
     cause: error,
     ...(remedy !== undefined && { remedy }),

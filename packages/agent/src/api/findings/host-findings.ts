@@ -186,7 +186,7 @@ export function silentHypervisors({ status }: FleetLook): Found | undefined {
       ...others.map(({ name }) => `reported by ${name}`),
     ],
     on: first,
-    command: "systemctl status libvirtd",
+    command: "berth doctor",
   };
 }
 
