@@ -16,6 +16,8 @@ export type Requirement =
   | { readonly kind: "network-device"; readonly name: string }
   | { readonly kind: "secret"; readonly uuid?: string; readonly usage?: string }
   | { readonly kind: "host-device"; readonly bus: "pci" | "mdev" | "usb"; readonly id: string }
+  /** A device model that libvirt must know. @property xml the device with nothing but that model */
+  | { readonly kind: "device-model"; readonly device: string; readonly model: string; readonly xml: string }
   | {
       readonly kind: "machine";
       readonly machine: Readonly<Record<"emulator" | "arch" | "machine" | "type", string | undefined>>;

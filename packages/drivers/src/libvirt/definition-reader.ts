@@ -7,6 +7,7 @@ import { disguised, parseXml, undisguised } from "@berth/domain-xml";
 import type { Connection } from "node-libvirt";
 import type { ReadDefinition } from "../hypervisor.ts";
 import { isAnswer, isUnknownFlag } from "./libvirt-failure.ts";
+import { defineDomain } from "./older-libvirt.ts";
 
 /** What such a domain or network is called, with a random end. */
 export const readingPrefix = "berth-reading-";
@@ -45,7 +46,7 @@ export class DefinitionReader {
 
   async #readDomain(xml: string): Promise<string> {
     const { domains } = this.#connection;
-    const domain = await domains.define(xml);
+    const domain = await defineDomain(this.#connection, xml);
     try {
       return await domains.xml(domain, { inactive: true, secure: true });
     } finally {

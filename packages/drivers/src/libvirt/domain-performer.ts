@@ -16,6 +16,7 @@ import { isAnswer, isLibvirtCode, isUnknownFlag } from "./libvirt-failure.ts";
 import { changeLive, isLiveStep } from "./live-changes.ts";
 import { listActivatedVolumes } from "./logical-pools.ts";
 import { rootOf, writtenFiles } from "./migration/running-disks.ts";
+import { defineDomain } from "./older-libvirt.ts";
 
 /** How long libvirt may take to destroy a guest. @default 2 min: a frozen QEMU takes 10 s, a slow host 80 s */
 const destroyDeadlineMs = 120_000;
@@ -84,12 +85,11 @@ export class DomainPerformer {
 
   /** Where both are refused, the reason for the first tells what is wrong. */
   async #define({ xml, otherwise }: Extract<DomainStep, { kind: "define-domain" }>): Promise<void> {
-    const { domains } = this.#connection;
     try {
-      await domains.define(xml);
+      await defineDomain(this.#connection, xml);
     } catch (error) {
       if (otherwise === undefined || !isAnswer(error)) throw error;
-      await domains.define(otherwise).catch((other: unknown) => {
+      await defineDomain(this.#connection, otherwise).catch((other: unknown) => {
         throw isAnswer(other) ? error : other;
       });
     }

@@ -11,6 +11,9 @@ import { diskRequirements, hostRequirements } from "./requirements.ts";
 
 type Of<Kind extends Requirement["kind"]> = Extract<Requirement, { readonly kind: Kind }>;
 
+/** VIR_FROM_XML and VIR_FROM_DOMAIN; the QEMU driver reports what a machine type lacks as its own. */
+const parserDomains = [5, 20];
+
 export function libvirtHostFit(uri: string): HostFit {
   return {
     requirementsOf(xml) {
@@ -112,6 +115,8 @@ class HostProbe {
           return this.#secret(requirement);
         case "host-device":
           return hostDevice(requirement);
+        case "device-model":
+          return this.#deviceModel(requirement);
         case "machine":
           return this.#machine(requirement);
       }
@@ -144,6 +149,26 @@ class HostProbe {
     const secrets = await this.#once("secrets", () => this.#libvirt.secrets.list());
     if (secrets.some((secret) => secret.uuid === uuid || secret.usageId === usage)) return undefined;
     return { why: `libvirt has no secret ${uuid ?? usage}`, remedy: "define it on both hosts (`virsh secret-define`)" };
+  }
+
+  /** libvirt lists no such models, but its parser names one that it does not know. The conversion defines nothing. */
+  async #deviceModel({ device, model, xml }: Of<"device-model">): Promise<Shortfall | undefined> {
+    const base = "<name>berth-probe</name><memory>1024</memory><os><type>hvm</type></os>";
+    try {
+      await this.#libvirt.host.nativeConfig(
+        "qemu-argv",
+        `<domain type='qemu'>${base}<devices>${xml}</devices></domain>`,
+      );
+      return undefined;
+    } catch (error) {
+      if (!isAnswer(error)) throw error;
+      if (!parserDomains.includes(error.libvirt?.domain ?? 0) || !error.message.includes(`'${model}'`))
+        return undefined;
+      return {
+        why: `libvirt is too old for the ${device} device ${model}`,
+        remedy: "upgrade libvirt there, or remove the device",
+      };
+    }
   }
 
   async #machine({ machine, needsEfi, cpu }: Of<"machine">): Promise<Shortfall | undefined> {

@@ -5,6 +5,7 @@ import {
   childrenNamed,
   descend,
   elementsOf,
+  newElement,
   normalUuid,
   readDisk,
   textOf,
@@ -13,6 +14,7 @@ import {
 } from "@berth/domain-xml";
 import type { Requirement } from "../host-fit.ts";
 import { devicesOf, stated } from "./migration/running-disks.ts";
+import { withoutAdditions } from "./older-libvirt.ts";
 
 export function diskRequirements(domain: XmlElement): Requirement[] {
   return devicesOf(domain, "disk").flatMap((disk) => {
@@ -42,6 +44,7 @@ export function hostRequirements(domain: XmlElement): Requirement[] {
     ...devicesOf(domain, "interface").flatMap(interfaceRequirements),
     ...secretsIn(childNamed(domain, "devices") ?? domain),
     ...devicesOf(domain, "hostdev").flatMap(hostDeviceRequirements),
+    ...modelRequirements(withoutAdditions(domain)),
     ...shares.flatMap((share) => pathRequirement("shared directory", stated(share, "source", "dir"))),
     ...pathRequirement("emulator", text("devices", "emulator")),
     ...pathRequirement("firmware", text("os", "loader")),
@@ -63,6 +66,21 @@ export function machineOf(domain: XmlElement) {
     machine: machine?.get("machine"),
     type: domain.attributes.get("type"),
   };
+}
+
+/** Devices that have gained models since libvirt 9.0, by the attribute that names the model. */
+const modelAttributes = { watchdog: "model", panic: "model", sound: "model", audio: "type" };
+
+function modelRequirements(domain: XmlElement): Requirement[] {
+  return Object.entries(modelAttributes).flatMap(([device, attribute]) =>
+    devicesOf(domain, device).flatMap((element): Requirement[] => {
+      const model = attributeOf(element, attribute);
+      // libvirt gives nearly every guest an audio back end of type `none`.
+      if (model === undefined || model === "none") return [];
+      const xml = writeXml(newElement(device, { [attribute]: model, ...(device === "audio" && { id: "1" }) }));
+      return [{ kind: "device-model", device, model, xml }];
+    }),
+  );
 }
 
 /** At a boot libvirt drops the device if its source is missing. `requisite` allows that only in a migration. */

@@ -17,6 +17,7 @@ import type {
 } from "../../guest-mover.ts";
 import { isLibvirtCode, unreachable } from "../libvirt-failure.ts";
 import { listActivatedVolumes } from "../logical-pools.ts";
+import { defineDomain } from "../older-libvirt.ts";
 import { hostObstacle, refusal, withRealProcessor } from "./host-fit.ts";
 import { libvirtCheckpoints } from "./libvirt-checkpoints.ts";
 import { makeEmptyDisk, migrationSockets } from "./migration-places.ts";
@@ -102,7 +103,7 @@ class LibvirtMover implements GuestMover {
     const { migration, domains } = this.#libvirt;
     // libvirt could do it in the last phase, but the guest stands still then.
     if (offer.definition !== undefined) {
-      const domain = await domains.define(withoutBacking(offer.definition, terms.copied));
+      const domain = await defineDomain(this.#libvirt, withoutBacking(offer.definition, terms.copied));
       if (await domains.hasManagedSave(domain)) await domains.removeManagedSave(domain);
     }
     await listActivatedVolumes(this.#libvirt, rootOf(offer.xml));

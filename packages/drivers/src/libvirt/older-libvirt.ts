@@ -1,0 +1,58 @@
+/**
+ * libvirt adds to every definition that it stores, and an older libvirt refuses some of these additions. Definitions travel between hosts in state records,
+ * migrations and imported policy, so a guest that was once on an upgraded host could not return to the others.
+ */
+import {
+  attributeOf,
+  childNamed,
+  parseXml,
+  textOf,
+  withAttribute,
+  withChild,
+  withoutChildren,
+  writeXml,
+  type XmlElement,
+} from "@berth/domain-xml";
+import type { Connection, Domain } from "node-libvirt";
+import { isAnswer } from "./libvirt-failure.ts";
+
+/** Defines the text as it is or, if libvirt refuses that, without a newer libvirt's additions. */
+export async function defineDomain({ domains }: Pick<Connection, "domains">, xml: string): Promise<Domain> {
+  try {
+    return await domains.define(xml);
+  } catch (error) {
+    const parse = isAnswer(error) ? parseXml(xml) : undefined;
+    if (parse?.ok !== true) throw error;
+    const older = withoutAdditions(parse.root);
+    if (older === parse.root) throw error;
+    return domains.define(writeXml(older));
+  }
+}
+
+/** The same guest hardware. Returns its argument if there is nothing to remove. */
+export function withoutAdditions(domain: XmlElement): XmlElement {
+  return withChosenFirmware(withoutBuiltInWatchdog(domain));
+}
+
+/** libvirt 9.1 lists the watchdog that is part of every q35 machine. */
+function withoutBuiltInWatchdog(domain: XmlElement): XmlElement {
+  const devices = childNamed(domain, "devices");
+  if (devices === undefined) return domain;
+  const children = devices.children.filter(
+    (device) =>
+      typeof device === "string" ||
+      device.name !== "watchdog" ||
+      attributeOf(device, "model") !== "itco" ||
+      (attributeOf(device, "action") ?? "reset") !== "reset",
+  );
+  return children.length === devices.children.length ? domain : withChild(domain, { ...devices, children });
+}
+
+/** libvirt 9.2 stores the firmware that it chose beside the request to choose one. The choice is kept, because the UEFI variables fit it. */
+function withChosenFirmware(domain: XmlElement): XmlElement {
+  const os = childNamed(domain, "os");
+  const loader = os && childNamed(os, "loader");
+  if (os === undefined || loader === undefined || textOf(loader) === "" || !os.attributes.has("firmware"))
+    return domain;
+  return withChild(domain, withoutChildren(withAttribute(os, "firmware", undefined), "firmware"));
+}
