@@ -80,6 +80,8 @@ export interface Hypervisor {
   efiImages(paths: readonly string[]): Promise<ReadonlySet<string>>;
   /** Describes the disks whose I/O errors have paused a domain. Absent if the hypervisor does not report them. */
   failedDisks?(name: string): Promise<readonly string[]>;
+  /** Advances the clock of a guest that is behind after a pause, if it has a guest agent. Returns at once, and delays no other call. */
+  correctClock?(name: string): void;
   capabilitiesXml(): Promise<string>;
   /**
    * Carries out exactly this step, and returns when its effect is there. A step whose effect is there already succeeds,

@@ -17,6 +17,7 @@ import { watchDefinitionFiles } from "./definition-files.ts";
 import { DefinitionTexts } from "./definition-texts.ts";
 import { DomainStops } from "./domain-stops.ts";
 import { failedDisks } from "./failed-disks.ts";
+import { GuestClocks } from "./guest-clocks.ts";
 import { HaltedGuests } from "./halted-guests.ts";
 import { needsEfi } from "./image-firmware.ts";
 import { LibvirtChanges } from "./libvirt-changes.ts";
@@ -72,6 +73,7 @@ class LibvirtHypervisor implements Hypervisor {
   readonly #stops = new DomainStops();
   readonly #changes: LibvirtChanges;
   readonly #halts: HaltedGuests;
+  readonly #clocks: GuestClocks;
   readonly #texts: DefinitionTexts;
   readonly #listeners = new Set<(event: LifecycleEvent) => void>();
   #alive = true;
@@ -88,6 +90,7 @@ class LibvirtHypervisor implements Hypervisor {
     this.#reads = components.reads;
     this.#changes = new LibvirtChanges({ stops: this.#stops }, { uri: this.uri });
     this.#halts = new HaltedGuests(this.uri);
+    this.#clocks = new GuestClocks({ reads: this.#reads, open: () => connect(this.uri) });
     this.#texts = new DefinitionTexts({
       reads: this.#reads,
       changes: this.#changes,
@@ -102,6 +105,7 @@ class LibvirtHypervisor implements Hypervisor {
     void this.#reads.closed.then(() => {
       this.#alive = false;
       this.#stops.lost();
+      this.#clocks.close();
     });
   }
 
@@ -113,7 +117,11 @@ class LibvirtHypervisor implements Hypervisor {
   async listen(): Promise<void> {
     try {
       await this.#reads.domains.onLifecycle((event) => this.#onEvent(event));
-      await this.#reads.networks.onLifecycle(({ network }) => this.#cache.invalidate(network.uuid));
+      await this.#reads.networks.onLifecycle(
+        ({ network }) => this.#cache.invalidate(network.uuid),
+        undefined,
+        () => this.#cache.clear(),
+      );
       this.#receivesEvents = true;
     } catch (error) {
       if (!isLibvirtCode(error, "VIR_ERR_NO_SUPPORT", "VIR_ERR_OPERATION_UNSUPPORTED")) throw error;
@@ -200,6 +208,10 @@ class LibvirtHypervisor implements Hypervisor {
 
   failedDisks(name: string): Promise<readonly string[]> {
     return failedDisks(this.uri, name);
+  }
+
+  correctClock(name: string): void {
+    if (this.uri.startsWith("qemu")) this.#clocks.correct(name);
   }
 
   capabilitiesXml(): Promise<string> {

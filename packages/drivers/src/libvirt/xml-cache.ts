@@ -52,6 +52,11 @@ export class XmlCache {
     this.#entries.delete(uuid);
   }
 
+  /** After events may have been lost. */
+  clear(): void {
+    for (const uuid of [...this.#entries.keys()]) this.invalidate(uuid);
+  }
+
   /** Forgets what is gone, so that the cache does not grow for ever. */
   retain(isThere: (uuid: string) => boolean): void {
     for (const uuid of this.#entries.keys()) if (!isThere(uuid)) this.#entries.delete(uuid);

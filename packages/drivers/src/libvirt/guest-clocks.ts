@@ -1,0 +1,107 @@
+/**
+ * A guest's clock stands still while it is paused. This advances it afterwards, through the guest agent.
+ *
+ * Since libvirt 6.0 a call to a guest agent holds only the domain's agent job, for which suspend and destroy do not wait. But it occupies one of the
+ * daemon's 20 workers, without a time limit if the guest is paused again in the middle. So few guests are asked at a time, on a connection of their own,
+ * and a call is never abandoned: that would free its place here but not its worker.
+ */
+import { setTimeout as delay } from "node:timers/promises";
+import { parseXml } from "@berth/domain-xml";
+import { type Connection, type Domain, LibvirtError } from "node-libvirt";
+import { devicesOf, stated } from "./migration/running-disks.ts";
+
+const concurrency = 4;
+/** Less is left to the guest's time service, which is more exact than a step. */
+const toleranceMs = 1_000;
+const attempts = 4;
+/** A guest that was just resumed may be too busy to answer. */
+const retryMs = 2_000;
+const endless = { deadlineMs: Number.POSITIVE_INFINITY };
+
+interface Dependencies {
+  readonly reads: Connection;
+  /** Opens a writable connection. */
+  readonly open: () => Promise<Connection>;
+}
+
+export class GuestClocks {
+  readonly #deps: Dependencies;
+  readonly #due = new Set<string>();
+  readonly #running = new Set<string>();
+  readonly #closed = new AbortController();
+
+  constructor(dependencies: Dependencies) {
+    this.#deps = dependencies;
+  }
+
+  /** A guest that is being corrected is checked again afterwards: a call that spanned its pause has set an old time. */
+  correct(name: string): void {
+    this.#due.add(name);
+    this.#next();
+  }
+
+  close(): void {
+    this.#closed.abort();
+  }
+
+  #next(): void {
+    for (const name of this.#due) {
+      if (this.#running.size >= concurrency || this.#closed.signal.aborted) return;
+      if (this.#running.has(name)) continue;
+      this.#due.delete(name);
+      this.#running.add(name);
+      // Any failure leaves the clock to the guest's own time service.
+      void this.#correct(name)
+        .catch(() => {})
+        .finally(() => {
+          this.#running.delete(name);
+          this.#next();
+        });
+    }
+  }
+
+  async #correct(name: string): Promise<void> {
+    const { reads, open } = this.#deps;
+    const domain = await reads.domains.lookupByName(name);
+    if (!followsHostClock(await reads.domains.xml(domain))) return;
+    await using connection = await open();
+    const { signal } = this.#closed;
+    for (let attempt = 0; attempt < attempts; attempt += 1) {
+      try {
+        if (!(await advance(connection, domain, signal))) return;
+      } catch (error) {
+        if (!(error instanceof LibvirtError) || !isAgentSilent(error)) throw error;
+        await delay(retryMs, undefined, { signal, ref: false });
+      }
+    }
+  }
+}
+
+/** @returns whether the clock was behind. It is then to be read again, because the call may have been slow. */
+async function advance({ domains }: Connection, domain: Domain, signal: AbortSignal): Promise<boolean> {
+  const askedMs = Date.now();
+  const { seconds, nanoseconds } = await domains.time(domain, { ...endless, signal });
+  if (seconds * 1e3 + nanoseconds / 1e6 > askedMs - toleranceMs) return false;
+  const nowMs = Date.now();
+  const now = { seconds: Math.floor(nowMs / 1e3), nanoseconds: (nowMs % 1e3) * 1e6 };
+  await domains.setTime(domain, now, { ...endless, signal });
+  return true;
+}
+
+function isAgentSilent({ code }: LibvirtError): boolean {
+  return ["VIR_ERR_AGENT_UNRESPONSIVE", "VIR_ERR_AGENT_UNSYNCED", "VIR_ERR_OPERATION_TIMEOUT"].includes(code);
+}
+
+/** The guest has a running agent, and its definition gives it no time of its own. */
+function followsHostClock(xml: string): boolean {
+  const parse = parseXml(xml);
+  if (!parse.ok) return false;
+  const { root } = parse;
+  const offset = stated(root, "clock", "offset");
+  if (offset === "absolute" || offset === "variable") return false;
+  return devicesOf(root, "channel").some(
+    (channel) =>
+      stated(channel, "target", "name") === "org.qemu.guest_agent.0" &&
+      stated(channel, "target", "state") === "connected",
+  );
+}
