@@ -87,3 +87,16 @@ it("says what there is where no guest is named, or one that is not there", async
   });
   expect(await run(["import", "web2", ...there])).toMatchObject({ exitCode: 4, stdout: "" });
 });
+
+it("writes a named bundle that an earlier import can include, although both use one network", async () => {
+  const first = await run(["import", "web 1", "--host", "any", ...there]);
+  const second = await run(["import", "spare", "--host", "any", "--bundle", "later", ...there]);
+  expect(second.stderr).toContain('"later" to its `bundlesequence`');
+  const file = join(folder, "site.cf");
+  writeFileSync(join(folder, "later.cf"), second.stdout);
+  writeFileSync(file, first.stdout.replace('{ "imported" };', '{ "imported", "later" }; inputs => { "later.cf" };'));
+  const promises = await run(["promises", file]);
+  expect(promises, promises.stderr).toMatchObject({ exitCode: 0, stdout: expect.stringContaining("spare") });
+  expect(promises.stdout).toContain("web 1");
+  expect(await run(["import", "spare", "--bundle", "a b", ...there])).toMatchObject({ exitCode: 64 });
+});

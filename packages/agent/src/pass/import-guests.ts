@@ -23,6 +23,8 @@ export interface ImportRequest {
   readonly hostname: string;
   /** Class of the hosts that may have the guests. @default that of this host's name */
   readonly environmentHost?: string | undefined;
+  /** Writes a bundle of this name to add to an existing policy. @default a whole policy */
+  readonly bundle?: string | undefined;
 }
 
 export interface ImportedGuests {
@@ -33,7 +35,7 @@ export interface ImportedGuests {
 
 /** Changes nothing. */
 export async function importGuests(host: BerthHost, request: ImportRequest): Promise<ImportedGuests> {
-  const { answers, isWanted, hostname } = request;
+  const { answers, isWanted, hostname, bundle } = request;
   const found = await Promise.all(answers.map((answer) => readPlace(host, answer, isWanted)));
   const existing = found.flatMap((one) => one.existing);
   const environmentHost = request.environmentHost ?? canonify(hostname.split(".")[0] ?? hostname);
@@ -46,7 +48,9 @@ export async function importGuests(host: BerthHost, request: ImportRequest): Pro
       : [`The policy contains passwords of ${secret.join(", ")}: make it readable by root only.`]),
     ...(await changesOf(host, policy, environmentHost)),
   ];
-  return { existing, policy, notes };
+  if (bundle === undefined) return { existing, policy, notes };
+  const usage = `Add this file to the policy's \`inputs\`, and "${bundle}" to its \`bundlesequence\`.`;
+  return { existing, policy: importedPolicy({ existing, environmentHost, bundle }), notes: [...notes, usage] };
 }
 
 type Found = Pick<ImportedGuests, "existing" | "notes">;

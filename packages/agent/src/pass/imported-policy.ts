@@ -12,19 +12,22 @@ export interface Existing {
 export interface ImportInit {
   readonly existing: readonly Existing[];
   readonly environmentHost: string;
+  /** Names the bundle of a file that another policy includes. It then has no control body, and its bodies have this prefix. */
+  readonly bundle?: string | undefined;
 }
 
-export function importedPolicy({ existing, environmentHost }: ImportInit): string {
+export function importedPolicy({ existing, environmentHost, bundle }: ImportInit): string {
   const bodies = new Map<Existing, string>();
   const taken = new Set<string>();
-  for (const one of existing) bodies.set(one, freeName(canonify(one.name), taken));
+  for (const one of existing)
+    bodies.set(one, freeName(canonify(bundle === undefined ? one.name : `${bundle}_${one.name}`), taken));
   const promises = existing.map((one) => promiseOf(one, bodies.get(one) ?? "", environmentHost));
   const definitions = existing.map((one) => {
     return `body environment_resources ${bodies.get(one)}\n{\n  env_spec => ${quoted(one.xml.trimEnd())};\n}\n`;
   });
   return [
-    `body common control\n{\n  bundlesequence => { "imported" };\n}\n`,
-    `bundle agent imported\n{\nguest_environments:\n${promises.join("\n")}}\n`,
+    ...(bundle === undefined ? [`body common control\n{\n  bundlesequence => { "imported" };\n}\n`] : []),
+    `bundle agent ${bundle ?? "imported"}\n{\nguest_environments:\n${promises.join("\n")}}\n`,
     ...definitions,
   ].join("\n");
 }

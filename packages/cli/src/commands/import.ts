@@ -11,13 +11,15 @@ import type { ListView } from "../output/list-view.ts";
 import { unreachableText } from "../pass-notes.ts";
 import type { OutputChoice, Session } from "../session.ts";
 
-type ImportOptions = HostOptions & OutputChoice & { readonly all?: true; readonly host?: string };
+type ImportOptions = HostOptions &
+  OutputChoice & { readonly all?: true; readonly host?: string; readonly bundle?: string };
 
 export function define(command: Command, session: Session): void {
   command.argument("[guest...]", "guests to generate policy for; their networks are included");
   addHostOptions(addOutputOptions(command))
     .option("--all", "all running and paused guests")
     .option("--host <class>", "class of the hosts that may run them (default: this host's name)")
+    .option("--bundle <name>", "write only a bundle of this name, to add to an existing policy")
     .addHelpText("after", help)
     .action((guests: string[], options: ImportOptions) => writePolicy(guests, options, session));
 }
@@ -25,6 +27,9 @@ export function define(command: Command, session: Session): void {
 async function writePolicy(typed: readonly string[], options: ImportOptions, session: Session): Promise<void> {
   const all = options.all === true;
   if (all && typed.length > 0) throw new CliError("USAGE", "give either guest names or --all, not both");
+  const { bundle } = options;
+  if (bundle !== undefined && !/^[A-Za-z_]\w*$/.test(bundle))
+    throw new CliError("USAGE", `--bundle ${bundle}: use letters, digits and underscores, and no digit first`);
   const config = await readHostConfig(options, session);
   const { BerthHost } = await import("@berth/agent/pass/converge");
   const { typesToAsk } = await import("@berth/runtime/config/berth-config");
@@ -38,7 +43,7 @@ async function writePolicy(typed: readonly string[], options: ImportOptions, ses
   const isWanted = ({ name, state }: ObservedDomain) => (all ? isActive(state) : names.includes(name));
   refuseMissing("guest", "on this host", names, new Set(domains.map(({ name }) => name)));
   if (!domains.some(isWanted)) throw nothingWanted(domains, all);
-  const request = { answers, isWanted, hostname: session.host, environmentHost: options.host };
+  const request = { answers, isWanted, hostname: session.host, environmentHost: options.host, bundle };
   const { existing, policy, notes } = await importGuests(host, request);
   const choice = outputChoice(options);
   if (choice.output === "table" || choice.output === "wide") session.data(policy);
