@@ -6,6 +6,7 @@ import { findPromtool, unpackPromtool } from "../deploy/prometheus/promtool.ts";
 import { labPackages, unpackLabPackages } from "../storage/lab/packages.ts";
 import { buildRootWith, rootWith } from "../support/debian13/root.ts";
 import { faketimeLibrary } from "../support/faketime.ts";
+import { agentGuestFiles, buildAgentGuest } from "../support/linux-guest/agent-guest.ts";
 import { buildLinuxGuestImage, linuxGuestImage } from "../support/linux-guest/guest.ts";
 import { installReleasedCheckout, releasedCheckout, releasedCommitProblem } from "../support/released-checkout.ts";
 import { systemdHostProblem } from "../support/systemd-host.ts";
@@ -98,6 +99,10 @@ const table = {
       ovmf: "/usr/share/OVMF",
       "swtpm-tools": "/usr/bin/swtpm_setup",
     },
+  },
+  "agent-guest": {
+    packages: { kmod: "/usr/sbin/depmod" },
+    download: { path: agentGuestFiles, fetch: buildAgentGuest },
   },
   "linux-guest": {
     packages: {

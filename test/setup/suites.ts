@@ -44,7 +44,7 @@ export const extendedSuites: Readonly<Record<string, Suite>> = {
   debian13: {
     description: "Debian 13: the system tier, the tutorial's transcript, and a rolling upgrade from Debian 12",
     files: ["test/debian13/*.test.ts"],
-    needs: ["libvirt", "systemd-host", "debian13"],
+    needs: ["libvirt", "systemd-host", "debian13", "agent-guest"],
     serial: true,
   },
   editor: {
@@ -75,7 +75,7 @@ export const extendedSuites: Readonly<Record<string, Suite>> = {
   },
   package: {
     description: "installation, upgrade, rollback and removal of the Debian package under systemd",
-    files: ["test/deploy/package-life.system.test.ts"],
+    files: ["test/deploy/package-life.system.test.ts", "test/deploy/shutdown-order.system.test.ts"],
     needs: ["libvirt", "systemd-host"],
   },
   placement: {
