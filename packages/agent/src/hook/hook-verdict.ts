@@ -49,6 +49,7 @@ function protectedVerdict({ guest, self, promise, isGuarded, view, leased, polic
     return refused(`${guest} is promised and no host is known to own it: ${until}`);
   }
   if (!leased) return refused(`${self} owns ${guest} but has lost its lease: the guest may fail over at any time`);
+  if (view.phase === "unknown") return refused(`${guest} may be running already, because ${view.reason}`);
   if (promise !== undefined && (promise.state === "down" || promise.state === "delete"))
     return refused(`policy wants ${guest} ${promise.state === "down" ? "down" : "deleted"}`);
   return allowed;

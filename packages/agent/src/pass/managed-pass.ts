@@ -152,6 +152,7 @@ export class ManagedPass {
     if (this.#running === undefined && last !== undefined) {
       return last.reason === "" ? { ...last, reason: promise.kind === "guest" ? "this host manages it" : "" } : last;
     }
+    if (last?.failure?.code === "STATE_UNKNOWN") return last;
     return plain(promise, last?.outcome ?? "skipped", "waiting for the cloud's response");
   }
 }

@@ -40,6 +40,11 @@ describe("a start that libvirt asks about", () => {
     expect(verdict({ isOwnStart: true, leased: false, view: owned })).toContain("has lost its lease");
   });
 
+  test("is refused on the owner while the guest's state is unknown", () => {
+    const unknown = view({ claim: claim("h1"), owned: true, phase: "unknown", reason: "its state is unknown: why" });
+    expect(verdict({ view: unknown })).toBe("web1 may be running already, because its state is unknown: why");
+  });
+
   test("names the owner and the way where the guest is another host's", () => {
     expect(verdict({ view: view({ claim: claim("h2") }) })).toBe(
       "web1 is owned by h2, not by h1: start it there, or move it here with `berth move web1 --to h1`",

@@ -1,3 +1,4 @@
+import { type ObservedDomain, whyUnknown } from "@berth/model";
 import type { GuestRow } from "../host-view.ts";
 import type { ListView } from "../output/list-view.ts";
 import { formatBytes } from "../output/units.ts";
@@ -8,7 +9,7 @@ export const guestView: ListView<GuestRow> = {
   columns: [
     { title: "NAME", cell: (row) => row.name },
     { title: "TYPE", cell: (row) => row.type },
-    { title: "STATE", cell: (row) => stateOf(row, ({ state }) => state), coloured: true },
+    { title: "STATE", cell: (row) => stateOf(row, stateText), coloured: true },
     { title: "PROMISED", cell: promisedCell },
     { title: "CPUS", cell: ({ observed }) => String(observed?.vcpus.current ?? "-") },
     { title: "MEMORY", cell: ({ observed }) => memoryCell(observed?.memoryKib.current) },
@@ -27,6 +28,7 @@ export const guestView: ListView<GuestRow> = {
     ...(row.observed === undefined
       ? {}
       : {
+          ...(row.observed.state === "unknown" && { state_reason: whyUnknown(row.observed) }),
           uuid: row.observed.uuid,
           vcpus: row.observed.vcpus.current,
           vcpus_maximum: row.observed.vcpus.maximum,
@@ -39,6 +41,10 @@ export const guestView: ListView<GuestRow> = {
     ...commonJson(row),
   }),
 };
+
+function stateText(domain: ObservedDomain): string {
+  return domain.state === "unknown" ? `unknown (${whyUnknown(domain)})` : domain.state;
+}
 
 function memoryCell(kib: number | undefined): string {
   return kib === undefined ? "-" : formatBytes(kib * 1024);
