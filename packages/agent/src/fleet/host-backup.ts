@@ -16,7 +16,7 @@ import { openFleetHome, recordVoter, refuseSecondFleet } from "./fleet-home.ts";
 import { fleetKeyFile } from "./fleet-key.ts";
 import { keyCopiesPath } from "./key-copies.ts";
 import { pushedPolicyPath } from "./pushed-policy-path.ts";
-import { openSealed, sealBytes, sealedSchema } from "./sealed-bytes.ts";
+import { openSealed, type Passphrase, sealBytes, sealedSchema } from "./sealed-bytes.ts";
 
 const backupSchema = z.object({
   format: z.literal("berth-host-backup"),
@@ -75,7 +75,7 @@ export async function backUpHost(stateDir: string, { file, nowMs, passphrase }: 
  */
 export async function restoreHost(
   stateDir: string,
-  { file, passphrase }: { readonly file: string; readonly passphrase: () => Promise<string> },
+  { file, passphrase }: { readonly file: string; readonly passphrase: () => Promise<Passphrase> },
 ): Promise<HostBackup> {
   refuseSecondFleet(stateDir);
   const { fleet, host, at, files } = await readBackup(file, passphrase);
@@ -109,8 +109,8 @@ function partsOf(stateDir: string): readonly string[] {
   return [...named, ...kept, ...pushed].filter(existsSync).map((path) => path.slice(stateDir.length + 1));
 }
 
-async function readBackup(file: string, passphrase: () => Promise<string>) {
-  const found = readJson(file, backupSchema);
+async function readBackup(file: string, passphrase: () => Promise<Passphrase>) {
+  const found = readJson(file, backupSchema, "use a file written by `berth fleet backup`");
   if (found === undefined) throw new AgentError("NOT_FOUND", `${file} does not exist`);
   const { fleet, host, at, sealed } = found;
   if (sealed === undefined && (statSync(file).mode & 0o077) !== 0) {

@@ -1,8 +1,10 @@
 /**
  * The fleet key in a file that can be carried away: protected by a passphrase, or by its mode alone.
  */
+
 import { existsSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { AgentError, reasonOf } from "@berth/runtime/agent-error";
+import { decodeSecret } from "@berth/runtime/process/decoded-text";
 import { z } from "zod";
 import { lockFleetFiles, readJson } from "./fleet-files.ts";
 import { openFleetHome } from "./fleet-home.ts";
@@ -16,7 +18,7 @@ import {
 } from "./fleet-key.ts";
 import { fleetKeyOf } from "./fleet-ledger.ts";
 import { recordKeyCopy } from "./key-copies.ts";
-import { openSealed, sealBytes, sealedSchema } from "./sealed-bytes.ts";
+import { openSealed, type Passphrase, sealBytes, sealedSchema } from "./sealed-bytes.ts";
 
 const base64 = z.string().max(256);
 const exportSchema = z.object({
@@ -81,7 +83,7 @@ export async function exportFleetKey(stateDir: string, { file, nowMs, passphrase
  */
 export async function importFleetKey(
   stateDir: string,
-  init: { readonly file: string; readonly nowMs: number; readonly passphrase: () => Promise<string> },
+  init: { readonly file: string; readonly nowMs: number; readonly passphrase: () => Promise<Passphrase> },
 ): Promise<CopiedKey> {
   const raw = await readCopy(init.file, init.passphrase);
   const key = toFleetKey(raw);
@@ -110,10 +112,10 @@ function wrongKey(
       });
 }
 
-async function readCopy(file: string, passphrase: () => Promise<string>): Promise<Uint8Array> {
+async function readCopy(file: string, passphrase: () => Promise<Passphrase>): Promise<Uint8Array> {
   if (!existsSync(file)) throw new AgentError("NOT_FOUND", `${file} does not exist`);
   if (!isJson(file)) return readCopiedKeyFile(file) as Uint8Array;
-  const found = readJson(file, exportSchema) as KeyExport;
+  const found = readJson(file, exportSchema, "use a file written by `berth fleet key export`") as KeyExport;
   if (found.sealed !== undefined) {
     return await openSealed(found.sealed, [found.fleet, found.fingerprint], await passphrase());
   }
@@ -133,7 +135,7 @@ async function readCopy(file: string, passphrase: () => Promise<string>): Promis
 /** A plain `fleet.key` begins with a word. */
 function isJson(file: string): boolean {
   try {
-    return readFileSync(file, "utf8").trimStart().startsWith("{");
+    return decodeSecret(readFileSync(file)).trimStart().startsWith("{");
   } catch (error) {
     throw new AgentError("OPERATION_FAILED", `${file} cannot be read: ${reasonOf(error)}`, { cause: error });
   }

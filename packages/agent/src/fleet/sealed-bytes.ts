@@ -26,22 +26,28 @@ export async function sealBytes(bytes: Uint8Array, bound: readonly string[], pas
   return { salt: word(salt), nonce: word(nonce), tag: word(cipher.getAuthTag()), text: word(text) };
 }
 
+/** A passphrase, or several readings of one, which are tried in order. */
+export type Passphrase = string | readonly string[];
+
 /** @throws AgentError NOT_AUTHORISED for another passphrase, or a file that was changed */
 export async function openSealed(
   { salt, nonce, tag, text }: SealedBytes,
   bound: readonly string[],
-  passphrase: string,
+  passphrase: Passphrase,
 ): Promise<Uint8Array> {
   const bytes = (word: string) => Buffer.from(word, "base64");
-  const key = await stretched(passphrase, bytes(salt));
-  try {
-    const decipher = createDecipheriv("aes-256-gcm", key, bytes(nonce), { authTagLength: 16 });
-    decipher.setAAD(Buffer.from(JSON.stringify(bound))).setAuthTag(bytes(tag));
-    return Buffer.concat([decipher.update(bytes(text)), decipher.final()]);
-  } catch (error) {
-    const message = "the passphrase is wrong, or the file is damaged";
-    throw new AgentError("NOT_AUTHORISED", message, { cause: error });
+  let cause: unknown;
+  for (const reading of new Set([passphrase].flat())) {
+    const key = await stretched(reading, bytes(salt));
+    try {
+      const decipher = createDecipheriv("aes-256-gcm", key, bytes(nonce), { authTagLength: 16 });
+      decipher.setAAD(Buffer.from(JSON.stringify(bound))).setAuthTag(bytes(tag));
+      return Buffer.concat([decipher.update(bytes(text)), decipher.final()]);
+    } catch (error) {
+      cause = error;
+    }
   }
+  throw new AgentError("NOT_AUTHORISED", "the passphrase is wrong, or the file is damaged", { cause });
 }
 
 function stretched(passphrase: string, salt: Uint8Array): Promise<Buffer> {

@@ -1,4 +1,5 @@
-import { readUtf8 } from "@berth/runtime/state/read-file";
+import { decodeSecret } from "@berth/runtime/process/decoded-text";
+import { readBytes } from "@berth/runtime/state/read-file";
 import { CliError } from "../cli-error.ts";
 import type { Session } from "../session.ts";
 
@@ -8,7 +9,9 @@ export const tokenSources =
 /** The token of a joining host. @throws CliError USAGE where there is none */
 export async function givenToken(typed: string | undefined, { terminal }: Session): Promise<string> {
   const said =
-    typed === "-" ? readUtf8("/dev/stdin", "secret", { allowPipe: true }) : (typed ?? terminal.environment.BERTH_TOKEN);
+    typed === "-"
+      ? decodeSecret(readBytes("/dev/stdin", "secret", { allowPipe: true }))
+      : (typed ?? terminal.environment.BERTH_TOKEN);
   const token = (said ?? (await terminal.person?.ask("Token: ", true)))?.trim();
   if (token) return token;
   throw new CliError("USAGE", "a token is needed: in BERTH_TOKEN, on stdin with `-`, or as the argument", {

@@ -1,5 +1,7 @@
 /** Passphrases for files with keys in them: from a person or from a file, and never from the command line, which every user can read. */
+
 import { readFileSync } from "node:fs";
+import { decodeSecret } from "@berth/runtime/process/decoded-text";
 import type { Command } from "commander";
 import { CliError } from "../cli-error.ts";
 import type { Session } from "../session.ts";
@@ -17,7 +19,8 @@ export function addPassphraseOptions(command: Command): Command {
 
 /** For a file that is written; undefined where its mode alone shall protect it. @throws CliError USAGE */
 export async function newPassphrase(options: PassphraseOptions, session: Session): Promise<string | undefined> {
-  const given = fromFile(options);
+  const given = fromFile(options)?.[0];
+  if (given === "") throw emptyFile(options);
   if (given !== undefined || options.passphrase !== true) return given;
   const typed = await asked("Passphrase: ", session);
   if (typed === "") throw new CliError("USAGE", "the passphrase must not be empty");
@@ -26,20 +29,26 @@ export async function newPassphrase(options: PassphraseOptions, session: Session
 }
 
 /** For a file that is read. @throws CliError USAGE */
-export async function oldPassphrase(options: PassphraseOptions, session: Session): Promise<string> {
-  return fromFile(options) ?? (await asked("Passphrase: ", session));
+export async function oldPassphrase(options: PassphraseOptions, session: Session): Promise<readonly string[]> {
+  const readings = fromFile(options)?.filter((reading) => reading !== "");
+  if (readings?.length === 0) throw emptyFile(options);
+  return readings ?? [await asked("Passphrase: ", session)];
 }
 
-function fromFile({ passphraseFile: file }: PassphraseOptions): string | undefined {
+/** The first line, and the same as releases up to 0.2.0 read it: as UTF-8, with any byte order mark. Their files must still open. */
+function fromFile({ passphraseFile: file }: PassphraseOptions): readonly string[] | undefined {
   if (file === undefined) return undefined;
-  let line: string;
+  let bytes: Buffer;
   try {
-    line = readFileSync(file, "utf8").split(/\r?\n/, 1)[0] ?? "";
+    bytes = readFileSync(file);
   } catch (error) {
     throw new CliError("USAGE", `--passphrase-file: ${file} cannot be read`, { cause: error });
   }
-  if (line !== "") return line;
-  throw new CliError("USAGE", `--passphrase-file: the first line of ${file} is empty`);
+  return [decodeSecret(bytes), bytes.toString("utf8")].map((text) => text.split(/\r?\n/, 1)[0] ?? "");
+}
+
+function emptyFile({ passphraseFile }: PassphraseOptions): CliError {
+  return new CliError("USAGE", `--passphrase-file: the first line of ${passphraseFile} is empty`);
 }
 
 async function asked(question: string, { terminal }: Session): Promise<string> {

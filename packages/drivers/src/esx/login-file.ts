@@ -1,6 +1,8 @@
 /** User and password for vSphere, from a file that no one else can read. */
+
 import { closeSync, fstatSync, openSync, readFileSync } from "node:fs";
 import { AgentError, reasonOf } from "@berth/runtime/agent-error";
+import { decodeSecret } from "@berth/runtime/process/decoded-text";
 import { parse } from "yaml";
 import { z } from "zod";
 
@@ -38,7 +40,7 @@ function readPrivately(path: string): string {
     if ((mode & 0o077) !== 0) throw refused(path, "it is readable by other users", `chmod 600 ${path}`);
     if (uid !== 0 && uid !== process.getuid?.())
       throw refused(path, "it belongs to another user", `chown root ${path}`);
-    return readFileSync(file, "utf8");
+    return decodeSecret(readFileSync(file));
   } catch (cause) {
     if (cause instanceof AgentError) throw cause;
     throw refused(path, reasonOf(cause), "write user and password for vSphere into it, with mode 600");

@@ -13,6 +13,7 @@ import {
 } from "node:fs";
 import { dirname } from "node:path";
 import { AgentError } from "@berth/runtime/agent-error";
+import { decodeSecret } from "@berth/runtime/process/decoded-text";
 import { syncDirectory } from "@berth/runtime/state/atomic-file";
 
 export interface KeyFileKind {
@@ -96,7 +97,7 @@ function readPrivateFile(path: string, { noun }: KeyFileKind): string | undefine
         remedy: `run chmod 0600 ${path} if no other user has read it`,
       });
     }
-    return readFileSync(file, "utf8");
+    return decodeSecret(readFileSync(file));
   } finally {
     closeSync(file);
   }

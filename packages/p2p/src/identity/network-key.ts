@@ -1,6 +1,7 @@
 import { randomBytes } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { AgentError } from "@berth/runtime/agent-error";
+import { decodeSecret } from "@berth/runtime/process/decoded-text";
 
 const shape = /^\/key\/swarm\/psk\/1\.0\.0\/\n\/base16\/\n[0-9a-f]{64}\n?$/;
 
@@ -12,7 +13,7 @@ const shape = /^\/key\/swarm\/psk\/1\.0\.0\/\n\/base16\/\n[0-9a-f]{64}\n?$/;
 export function loadNetworkKey(path: string): Uint8Array {
   let text: string;
   try {
-    text = readFileSync(path, "utf8");
+    text = decodeSecret(readFileSync(path));
   } catch (error) {
     throw new AgentError("CONFIG_INVALID", `the private-network key ${path} cannot be read`, { cause: error });
   }

@@ -35,6 +35,18 @@ export function withPlainLineEnds(text: string): string {
   return text.includes("\r") ? text.replace(/\r\n?/g, "\n") : text;
 }
 
+/**
+ * A key, token, passphrase or login, from a file or a pipe: decoded like policy, with LF line endings and none at the end.
+ * Bytes of no known encoding are read as UTF-8, and left to the caller's own check of the secret.
+ */
+export function decodeSecret(bytes: Uint8Array): string {
+  const decoded = decodeText(bytes);
+  const text = withPlainLineEnds(decoded.ok ? decoded.text : utf8(bytes));
+  let end = text.length;
+  while (text[end - 1] === "\n") end -= 1;
+  return text.slice(0, end);
+}
+
 function withoutMark(bytes: Uint8Array): DecodedText {
   const wide = wideEncoding(bytes);
   if (wide !== undefined) return decodedAs(bytes, wide);

@@ -1,8 +1,10 @@
 /** The protocol of the ClusterLabs fence agents: no arguments, and one `name=value` per line on standard input. */
+
 import { closeSync, constants, fstatSync, openSync, readFileSync } from "node:fs";
 import type { HostId } from "@berth/claims";
 import { AgentError } from "@berth/runtime/agent-error";
 import type { FenceDevice, FenceParameters } from "@berth/runtime/config/fencing";
+import { decodeSecret } from "@berth/runtime/process/decoded-text";
 import { runTool, ToolError } from "../run-tool.ts";
 
 export type FenceAction = "off" | "on" | "status" | "metadata";
@@ -60,7 +62,7 @@ export function readSecret(file: string): string {
     if (!status.isFile()) throw invalid("is not a regular file");
     if ((status.mode & 0o077) !== 0 || (status.uid !== 0 && status.uid !== process.geteuid?.()))
       throw invalid("is open to other users: give it to root, with mode 600");
-    const secret = readFileSync(descriptor, "utf8").replace(/\r?\n$/, "");
+    const secret = decodeSecret(readFileSync(descriptor));
     if (secret === "" || /\p{Cc}/u.test(secret)) throw invalid("must be exactly one line");
     if (/^\s|\s$|^".*"$/.test(secret)) throw invalid("has spaces or quotes around it, which fence agents remove");
     return secret;
