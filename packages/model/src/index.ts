@@ -1,4 +1,4 @@
-/** Words that every package shares. Nothing here does anything: shapes, tables and their spelling. */
+/** Words that every package shares. Shapes, tables, and how they are printed. */
 export * from "./diagnostic.ts";
 export * from "./environment-promise.ts";
 export * from "./environment-type.ts";
@@ -6,4 +6,6 @@ export * from "./guest-attributes.ts";
 export * from "./observed.ts";
 export * from "./outcome.ts";
 export * from "./ownership.ts";
+export * from "./redaction.ts";
+export * from "./shell-words.ts";
 export * from "./source-position.ts";

@@ -1,0 +1,48 @@
+import { expect, it } from "vitest";
+import { redact, redactJson } from "../src/index.ts";
+
+const texts = [
+  "<graphics type='vnc' passwd='hunter2' port='-1'/>",
+  '<graphics passwd = "it\'s hunter2"/>',
+  "<graphics passwd='hunter2\\'/>",
+  String.raw`env_spec => "<graphics passwd=\"hunter2\"/>";`,
+  "cut off: <graphics passwd='hunter2",
+  "<cookies><cookie name='session'>hunter2</cookie></cookies>",
+  "<qemu:env name='DB_PASSWORD' value='hunter2'/>",
+  "<initenv name='API_TOKEN'>hunter2</initenv>",
+  String.raw`{"UserData": "echo \"x\" hunter2"} and <graphics passwd='hunter2'/>`,
+  '{"SecretAccessKey":"hunter2"}',
+  "aws_secret_access_key=hunter2",
+  "esx://root:hun@hunter2@vcenter/dc",
+  "https://host/disk?password=hunter2&x=1",
+  "fence --password hunter2 --plug 3",
+  "berth-fleet-key-1 hunter2+/= 0123",
+  "berth fleet join berth1-hunter2hunter2hunter2",
+  "-----BEGIN RSA PRIVATE KEY-----\nhunter2\n-----END RSA PRIVATE KEY-----",
+];
+
+it.each(texts)("hides the secret in %s", (text) => {
+  expect(redact(text)).toContain("***");
+  expect(redact(text)).not.toContain("hunter2");
+  expect(redact(redact(text))).toBe(redact(text));
+  expect(JSON.parse(redactJson(JSON.stringify({ nested: [text] })))).toEqual({ nested: [redact(text)] });
+});
+
+it("keeps what surrounds a secret", () => {
+  expect(redact("<graphics passwd='a b' port='5900'/>")).toBe("<graphics passwd='***' port='5900'/>");
+  expect(redactJson('{"password":"a","tokens":3}')).toBe('{"password":"***","tokens":3}');
+});
+
+it.each([
+  "berth token: specify one token, or --all",
+  "--passphrase-file FILE",
+  "qemu+ssh://root@host:22/system",
+  "<secret type='ceph' uuid='1234'/>",
+  "guest secret: started",
+])("leaves %s alone", (text) => {
+  expect(redact(text)).toBe(text);
+});
+
+it("also hides what only looks like a secret, if asked to be thorough", () => {
+  expect(redact("password: hunter2, port: 1", { thorough: true })).toBe("password: ***, port: 1");
+});
