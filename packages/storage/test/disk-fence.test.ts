@@ -2,7 +2,7 @@ import { chmodSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "nod
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { readAgentConfig } from "@berth/runtime/config/config-reader";
-import { diskFenceFault } from "@berth/runtime/config/disk-fence";
+import { diskFenceFault, diskFencePattern } from "@berth/runtime/config/disk-fence";
 import { afterAll, describe, expect, test } from "vitest";
 import { runDiskFence } from "../src/fencing/fence-command.ts";
 
@@ -18,6 +18,30 @@ function command(name: string, lines: string): string {
 }
 
 describe("the command that keeps a host from a guest's disks", () => {
+  test.each([
+    [`--name "rack 3" --plug='a b' ''`, "--name|rack 3|--plug=a b||"],
+    [String.raw`it's a"b"c "open back\slash`, String.raw`it's|a"b"c|"open|back\slash|`],
+    [`'"kept"'`, '"kept"|'],
+  ])("has quotes removed only around a whole argument: %s", async (args, expected) => {
+    const received = join(folder, "received");
+    const setting = `"${command("my fence", `printf '%s|' "$@" > ${received}`)}" ${args}`;
+    expect(setting).toMatch(diskFencePattern);
+    expect(diskFenceFault(setting)).toBeUndefined();
+    await runDiskFence(setting, "h1", "web");
+    expect(readFileSync(received, "utf8")).toBe(`${expected}h1|web|`);
+  });
+
+  test("cannot take a guest's name for an option, and succeed by printing its help", async () => {
+    const file = command("helpful", 'for word; do [ "$word" != -h ] || exit 0; done; echo "$2"; exit 1');
+    await expect(runDiskFence(file, "h1", "-h")).rejects.toThrow("guest/-h");
+  });
+
+  test("has its arguments hidden where its output repeats them", async () => {
+    const file = command("verbose", 'echo "failed: $*"; exit 1');
+    const failure = runDiskFence(`${file} --plug 3 -p hunter2 --auth=hunter3 -Phunter4`, "h1", "web");
+    await expect(failure).rejects.toThrow("failed: --plug 3 -p *** --auth=*** -P*** h1 web");
+  });
+
   test("is given its own arguments, the host and the guest, none of them read by a shell", async () => {
     const told = join(folder, "told");
     const file = command("fence", `printf '%s|' "$@" > ${told}`);

@@ -59,7 +59,7 @@ export function environmentAgentConfig(env: Readonly<Record<string, string | und
 
 function diskFence(variable: string, text: string): string {
   if (diskFencePattern.test(text)) return text;
-  throw new AgentError("CONFIG_INVALID", `${variable}: "${text}": ${diskFenceNeeds}`);
+  throw new AgentError("CONFIG_INVALID", `${variable}: ${diskFenceNeeds}`);
 }
 
 function positive(variable: string, text: string): number {

@@ -1,7 +1,7 @@
 import { accessSync, constants, statSync } from "node:fs";
 import type { PromisedGuest } from "@berth/claims";
 
-export const diskFencePattern = /^(?:none|wait|\/\S+(?: +\S+)*)$/;
+export const diskFencePattern = /^(?:none|wait|(?:\/\S+|"\/[^"\n]+"|'\/[^'\n]+')(?: +\S+)*)$/;
 
 export const diskFenceNeeds = "one of none, wait, or a command with its absolute path is needed";
 
@@ -11,10 +11,22 @@ export function diskFenceOf(setting: string): PromisedGuest["diskFence"] {
   return setting === "wait" ? "confirmed" : "command";
 }
 
+/**
+ * The program and its arguments. Quotes count only around a whole word or the value of `name=`. Any other quote, and every
+ * backslash, is an ordinary character, as in earlier releases: a password may contain one.
+ */
+export function diskFenceWords(setting: string): readonly string[] {
+  const words = setting.matchAll(/([\w-]+=)?(?:"([^"]*)"|'([^']*)')(?= |$)|\S+/g);
+  return [...words].map(([word, name = "", double, single]) => {
+    const quoted = double ?? single;
+    return quoted === undefined ? word : name + quoted;
+  });
+}
+
 /** Why the command cannot be run on this host; undefined where it can, and where there is none. */
 export function diskFenceFault(setting: string): string | undefined {
   if (diskFenceOf(setting) !== "command") return undefined;
-  return programFault(setting.split(" ")[0] ?? "");
+  return programFault(diskFenceWords(setting)[0] ?? "");
 }
 
 export function programFault(file: string): string | undefined {

@@ -2,6 +2,7 @@
 
 import { closeSync, constants, fstatSync, openSync, readFileSync } from "node:fs";
 import type { HostId } from "@berth/claims";
+import { redactValues } from "@berth/model";
 import { AgentError } from "@berth/runtime/agent-error";
 import type { FenceDevice, FenceParameters } from "@berth/runtime/config/fencing";
 import { decodeSecret } from "@berth/runtime/process/decoded-text";
@@ -31,8 +32,8 @@ export async function runFenceAgent(
   } catch (error) {
     if (!(error instanceof ToolError)) throw error;
     // Agents repeat the line of a parameter that they do not know, and log commands when they are verbose.
-    const secrets = lines.filter(({ isSecret }) => isSecret).sort((a, b) => b.value.length - a.value.length);
-    const output = secrets.reduce((text, { value }) => text.replaceAll(value, "*****"), error.output);
+    const secrets = lines.filter(({ isSecret }) => isSecret).map(({ value }) => value);
+    const output = redactValues(error.output, secrets);
     throw new ToolError(`${device.name}: ${error.summary}`, error.exit, output);
   }
 }
