@@ -24,6 +24,7 @@ export interface Act {
 
 const actView: ListView<Act> = {
   kind: "ActList",
+  revealsSecrets: true,
   columns: [],
   name: ({ target }) => target,
   json: ({ act, target, outcome, details }) => ({ act, target, outcome, ...details }),

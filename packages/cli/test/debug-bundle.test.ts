@@ -2,7 +2,6 @@
 import { spawnSync } from "node:child_process";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { withoutKeys } from "@berth/agent/doctor/without-keys";
 import { describe, expect, it } from "vitest";
 import { useFleetFiles } from "./support/fleet-files.ts";
 import type { ShownAgent } from "./support/shown-agent.ts";
@@ -27,20 +26,11 @@ describe("berth debug bundle", () => {
     for (const name of ["about.json", "doctor.json", "status.json", "events.jsonl", "state-files.txt"]) {
       expect(names).toContain(name);
     }
-    expect(text).toContain("berth fleet join berth1-*****");
+    expect(text).toContain("berth fleet join berth1-***");
     for (const name of ["host.key", "fleet.key"]) {
       const secret = readFileSync(join(folder, "h1", name), "utf8").split(" ")[1] ?? "none";
       expect(text).not.toContain(secret);
       expect(text).toContain(name);
     }
   }, 90_000);
-});
-
-describe("a text without keys", () => {
-  it("has no passwords, in whichever form they are written, and is otherwise the same", () => {
-    const text = `{"password": "a b", "port": 7946, "tokens": 3} db_passwd=hunter2 https://ann:pw1@host/x <graphics passwd='vnc1'/>`;
-    const told = withoutKeys(text);
-    for (const secret of ["a b", "hunter2", "pw1", "vnc1"]) expect(told).not.toContain(secret);
-    expect(told).toContain(`"port": 7946, "tokens": 3`);
-  });
 });

@@ -1,6 +1,7 @@
 /** Elements and values in a few words, for a person who reads a plan. No secret stands in them. */
+import { hiddenSecret } from "@berth/model";
 import { formOf } from "./element-kinds.ts";
-import { hiddenSecret, isSecretAttribute, isSecretElement } from "./secrets.ts";
+import { isSecretAttribute, isSecretElement } from "./secrets.ts";
 import { attributeOf, childNamed, elementsOf, textOf, type XmlElement } from "./xml-tree.ts";
 
 /** The value, or `hidden` in place of a secret. */

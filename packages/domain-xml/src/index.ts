@@ -15,7 +15,7 @@ export * from "./host-capabilities.ts";
 export * from "./memory-size.ts";
 export * from "./patient-disks.ts";
 export * from "./portable-network.ts";
-export { mayHaveSecrets, withoutSecretParts, withoutSecrets } from "./secrets.ts";
+export { mayHaveSecrets, withoutSecretParts } from "./secrets.ts";
 export * from "./spec-check.ts";
 export * from "./spec-place.ts";
 export * from "./uuid.ts";

@@ -8,9 +8,6 @@ import type { XmlElement, XmlNode } from "./xml-tree.ts";
 /** Attributes that are secrets, or say how long one holds. */
 const secretAttributes: ReadonlySet<string> = new Set(["passwd", "passwdValidTo"]);
 
-/** What stands in place of a secret. */
-export const hiddenSecret = "***";
-
 /** Whether a value of this attribute is never told. */
 export function isSecretAttribute(name: string): boolean {
   return secretAttributes.has(name);
@@ -34,18 +31,4 @@ export function withoutSecretParts(element: XmlElement): XmlElement {
 /** Whether a definition as it is told to readers may have secrets that were left out. May be true where there are none. */
 export function mayHaveSecrets(xml: string): boolean {
   return xml.includes("<graphics") || /protocol=['"](?:https?|ftps?)['"]/.test(xml);
-}
-
-/** What a new instance in a cloud is given to set itself up, which is where people put passwords. */
-const userData = /("UserData"\s*:\s*)"(?:[^"\\]|\\.)*"/gs;
-
-const secretText = /(passwd=)(?:"[^"]*"|'[^']*')|(<cookie\b[^>]*>)[^<]*(?=<\/cookie>)/g;
-
-/** A text with a definition in it, without its secrets. */
-export function withoutSecrets(text: string): string {
-  if (text.includes('"UserData"')) return text.replace(userData, (_whole, key: string) => `${key}"${hiddenSecret}"`);
-  if (!text.includes("passwd=") && !text.includes("<cookie")) return text;
-  return text.replace(secretText, (_whole, attribute?: string, cookie?: string) => {
-    return attribute === undefined ? `${cookie}${hiddenSecret}` : `${attribute}'${hiddenSecret}'`;
-  });
 }

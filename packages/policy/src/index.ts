@@ -40,5 +40,6 @@ export { renderDiagnostic } from "./render-diagnostic.ts";
 export * from "./syntax/ast.ts";
 export { checkFiles } from "./syntax/check-files.ts";
 export { closestWord } from "./syntax/closest-word.ts";
+export { blockWords } from "./syntax/parse-context.ts";
 export { type ParseResult, parsePolicy, policyLengthMax } from "./syntax/parse-policy.ts";
 export { positionInString } from "./syntax/parse-string.ts";

@@ -1,4 +1,5 @@
 import type { ServerResponse } from "node:http";
+import { redactJson } from "@berth/model";
 import type { AgentEvent } from "../events/event-file.ts";
 import { type EventsQuery, isAskedFor } from "./event-query.ts";
 import type { RunningAgent } from "./running-agent.ts";
@@ -54,5 +55,5 @@ export function followEvents(agent: RunningAgent, query: EventsQuery, response: 
 }
 
 function lineOf(event: AgentEvent | undefined): string {
-  return `${JSON.stringify(event)}\n`;
+  return `${redactJson(JSON.stringify(event))}\n`;
 }

@@ -1,4 +1,5 @@
 import type { IncomingMessage, ServerResponse } from "node:http";
+import { redactJson } from "@berth/model";
 import type { AgentLog } from "@berth/runtime/process/agent-log";
 import type * as z from "zod";
 import type { AgentMetrics } from "./agent-metrics.ts";
@@ -89,5 +90,5 @@ export async function serveRoute(
   }
   const reply = await route.handle({ ...services, name, query, response }, parsed?.data);
   if (reply === undefined) return;
-  send(response, response.statusCode, `${typeof reply === "string" ? reply : JSON.stringify(reply)}\n`);
+  send(response, response.statusCode, `${typeof reply === "string" ? reply : redactJson(JSON.stringify(reply))}\n`);
 }

@@ -1,4 +1,5 @@
 import type { Note } from "@berth/claims";
+import { redact } from "@berth/model";
 import { reasonOf } from "@berth/runtime/agent-error";
 import type { AgentEvent } from "../events/event-file.ts";
 import { EventFile, type KeptEvent } from "./event-file.ts";
@@ -53,7 +54,8 @@ export class EventLog {
     }
   }
 
-  write(note: Note): void {
+  write(given: Note): void {
+    const note = { ...given, text: redact(given.text) };
     this.#lastId += 1;
     const { bootId: boot, log } = this.#init;
     const at = new Date(this.#init.wallMs()).toISOString();

@@ -2,20 +2,12 @@
 import { mkdtemp, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import {
-  attributeOf,
-  childNamed,
-  childrenNamed,
-  parseXml,
-  portableNetwork,
-  withoutSecrets,
-  writeXml,
-} from "@berth/domain-xml";
-import { isActive, type ObservedDomain, type ObservedNetwork, whyUnknown } from "@berth/model";
+import { attributeOf, childNamed, childrenNamed, parseXml, portableNetwork, writeXml } from "@berth/domain-xml";
+import { isActive, type ObservedDomain, type ObservedNetwork, operands, redact, whyUnknown } from "@berth/model";
 import { describeStep } from "@berth/planner";
 import { canonify } from "@berth/policy";
 import type { BerthHost, HostObservation } from "./converge.ts";
-import { type Existing, importedPolicy } from "./imported-policy.ts";
+import { canBePromised, type Existing, importedPolicy } from "./imported-policy.ts";
 
 export interface ImportRequest {
   readonly answers: readonly HostObservation[];
@@ -37,12 +29,16 @@ export interface ImportedGuests {
 export async function importGuests(host: BerthHost, request: ImportRequest): Promise<ImportedGuests> {
   const { answers, isWanted, hostname, bundle } = request;
   const found = await Promise.all(answers.map((answer) => readPlace(host, answer, isWanted)));
-  const existing = found.flatMap((one) => one.existing);
+  const all = found.flatMap((one) => one.existing);
+  const existing = all.filter(({ name }) => canBePromised(name));
   const environmentHost = request.environmentHost ?? canonify(hostname.split(".")[0] ?? hostname);
   const policy = importedPolicy({ existing, environmentHost });
-  const secret = existing.filter(({ xml }) => withoutSecrets(xml) !== xml).map(({ name }) => name);
+  const secret = existing.filter(({ xml }) => redact(xml) !== xml).map(({ name }) => name);
   const notes = [
     ...found.flatMap((one) => one.notes),
+    ...all
+      .filter(({ name }) => !canBePromised(name))
+      .map(({ name }) => `${name} was skipped: policy takes its name for a variable. Rename it, and import again.`),
     ...(secret.length === 0
       ? []
       : [`The policy contains passwords of ${secret.join(", ")}: make it readable by root only.`]),
@@ -105,9 +101,9 @@ function portableXml(network: string): string {
 
 function leftOutNote({ name, active, persistent }: ObservedNetwork): string {
   const commands = [
-    ...(persistent ? [] : [`virsh net-dumpxml ${name} | virsh net-define /dev/stdin`]),
-    ...(active ? [] : [`virsh net-start ${name}`]),
-    `virsh net-autostart ${name}`,
+    ...(persistent ? [] : [`virsh net-dumpxml ${operands(name)} | virsh net-define /dev/stdin`]),
+    ...(active ? [] : [`virsh net-start ${operands(name)}`]),
+    `virsh net-autostart ${operands(name)}`,
   ];
   const why = active ? "is not set to autostart" : "is inactive";
   return `Network ${name} was skipped because it ${why}. Its guests cannot start on a host where it is inactive. To include it, run \`${commands.join("; ")}\` and import again.`;

@@ -1,4 +1,4 @@
-import { canonify } from "@berth/policy";
+import { blockWords, canonify } from "@berth/policy";
 
 export interface Existing {
   readonly name: string;
@@ -16,9 +16,15 @@ export interface ImportInit {
   readonly bundle?: string | undefined;
 }
 
+/** However it is escaped, a promiser with `$(` or `${` counts as holding an unknown variable. */
+export function canBePromised(name: string): boolean {
+  return !/\$[({]/.test(name);
+}
+
 export function importedPolicy({ existing, environmentHost, bundle }: ImportInit): string {
   const bodies = new Map<Existing, string>();
-  const taken = new Set<string>();
+  // CFEngine takes any body named `control` for a control body.
+  const taken = new Set([...blockWords, "control"]);
   for (const one of existing)
     bodies.set(one, freeName(canonify(bundle === undefined ? one.name : `${bundle}_${one.name}`), taken));
   const promises = existing.map((one) => promiseOf(one, bodies.get(one) ?? "", environmentHost));

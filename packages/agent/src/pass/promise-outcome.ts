@@ -1,5 +1,5 @@
-import { withoutSecrets } from "@berth/domain-xml";
 import type { EnvironmentPromise, Outcome } from "@berth/model";
+import { redact } from "@berth/model";
 import { describeStep, explainPlan, type PlanViolation, type PolicyDrift, type PromisePlan } from "@berth/planner";
 import type { FailureReport, PromiseReport, StepReport } from "./pass-report.ts";
 import type { ItemResult } from "./plan-execution.ts";
@@ -42,7 +42,7 @@ function withoutPasswords(report: StepReport): StepReport {
     return withoutPasswords({ ...report, step: shown });
   }
   if (!("xml" in step)) return report;
-  const xml = withoutSecrets(step.xml);
+  const xml = redact(step.xml);
   return xml === step.xml ? report : { ...report, step: { ...step, xml } };
 }
 

@@ -2,6 +2,10 @@ import { spawnSync } from "node:child_process";
 import { existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { release as kernel, tmpdir } from "node:os";
 import { join, resolve } from "node:path";
+import { hiddenSecret, redact, redactJson } from "@berth/model";
+import type { AgentConfig } from "@berth/runtime/config/agent-config";
+import { diskFenceWords } from "@berth/runtime/config/disk-fence";
+import type { FenceParameters } from "@berth/runtime/config/fencing";
 import { readUtf8 } from "@berth/runtime/state/read-file";
 import type { Command } from "commander";
 import { type ActOptions, addActOption, tellActs } from "../act-answer.ts";
@@ -41,13 +45,12 @@ async function bundle(file: string | undefined, options: Options, session: Sessi
   const name = `berth-debug-${session.host}-${time}`;
   const path = resolve(file ?? `${name}.tar.gz`);
   if (existsSync(path)) throw new CliError("USAGE", `${path} already exists`);
-  const { withoutKeys } = await import("@berth/agent/doctor/without-keys");
   const folder = mkdtempSync(join(tmpdir(), "berth-debug-"));
   try {
     mkdirSync(join(folder, name));
     for (const part of await partsOf(options, session)) {
       session.note(part.name);
-      writeFileSync(join(folder, name, part.name), withoutKeys(await textOf(part)), { mode: 0o600 });
+      writeFileSync(join(folder, name, part.name), redactPart(part.name, await textOf(part)), { mode: 0o600 });
     }
     pack(folder, name, path);
   } finally {
@@ -66,6 +69,19 @@ async function textOf({ read }: Part): Promise<string> {
   } catch (error) {
     return `not available: ${error instanceof Error ? error.message : String(error)}\n`;
   }
+}
+
+function redactPart(name: string, text: string): string {
+  const redactRecord = (record: string, indent: number) => {
+    try {
+      return redactJson(record, { thorough: true, indent });
+    } catch {
+      return redact(record, { thorough: true });
+    }
+  };
+  if (name.endsWith(".json")) return `${redactRecord(text.trimEnd(), 2)}\n`;
+  if (name.endsWith(".jsonl")) return text.replace(/^.+$/gm, (line) => redactRecord(line, 0));
+  return redact(text, { thorough: true });
 }
 
 function pack(folder: string, name: string, path: string): void {
@@ -91,7 +107,7 @@ async function partsOf(options: Options, session: Session): Promise<readonly Par
   return [
     { name: "about.json", read: () => json({ version, node: process.version, kernel: kernel(), host: session.host }) },
     { name: "doctor.json", read: examined },
-    { name: "configuration.json", read: () => json({ config, agent }) },
+    { name: "configuration.json", read: () => json({ config, agent: withoutFenceArguments(agent) }) },
     ofAgent("status.json", (known) => known.status()),
     ofAgent("snapshot.json", (known) => known.snapshot()),
     { name: "events.jsonl", read: () => lastOf(join(stateDir, "events.jsonl")) },
@@ -100,6 +116,28 @@ async function partsOf(options: Options, session: Session): Promise<readonly Par
     { name: "agent.log", read: () => journal("berth-agent") },
     { name: "dead-man.log", read: () => journal("berth-dead-man") },
   ];
+}
+
+/** Parameters that only say what to fence. */
+const addressParameters = new Set(["ip", "ipaddr", "ipport", "plug", "port", "nodename"]);
+
+/** Any other argument may be a password, whatever its name. */
+function withoutFenceArguments({ diskFence, fencing, ...rest }: AgentConfig): object {
+  const [program, ...args] = diskFenceWords(diskFence);
+  const shown = (parameters: FenceParameters) =>
+    mapValues(parameters, (value, name) =>
+      typeof value === "string" && !addressParameters.has(name) ? hiddenSecret : value,
+    );
+  const devices = fencing?.devices.map((device) => ({ ...device, hosts: mapValues(device.hosts, shown) }));
+  return {
+    ...rest,
+    diskFence: args.length === 0 ? program : `${program} ${hiddenSecret}`,
+    fencing: fencing && { ...fencing, devices },
+  };
+}
+
+function mapValues<T>(record: Readonly<Record<string, T>>, map: (value: T, key: string) => unknown): object {
+  return Object.fromEntries(Object.entries(record).map(([key, value]) => [key, map(value, key)]));
 }
 
 /** Maps and sets as lists; the definitions of guests are their owners' matter. */

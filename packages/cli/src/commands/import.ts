@@ -70,6 +70,7 @@ function nothingWanted(domains: readonly ObservedDomain[], all: boolean): CliErr
 
 const importView: ListView<Existing> = {
   kind: "ImportList",
+  revealsSecrets: true,
   columns: [],
   name: ({ name }) => name,
   json: ({ name, type, state, xml }) => ({ name, type, state, xml }),

@@ -1,3 +1,4 @@
+import { redactJson } from "@berth/model";
 import type { Painter } from "./colour.ts";
 import { envelope, type Unreachable } from "./envelope.ts";
 import type { Column } from "./table.ts";
@@ -14,6 +15,8 @@ export interface ListView<T> {
   readonly name: (item: T) => string;
   /** The item in JSON and YAML: units in the names (`memory_bytes`), times in RFC 3339 UTC. */
   readonly json: (item: T) => object;
+  /** Handing out a secret is the command's purpose, so its JSON and YAML are not redacted. */
+  readonly revealsSecrets?: true;
 }
 
 export interface ListOptions {
@@ -51,5 +54,6 @@ export async function renderList<T>(view: ListView<T>, items: readonly T[], opti
 
 function answer<T>(view: ListView<T>, items: readonly T[], options: ListOptions): object {
   const frame = envelope(view.kind, options.asSeenBy, items.map(view.json), options.unreachable);
-  return { ...frame, ...options.extra };
+  const whole = { ...frame, ...options.extra };
+  return view.revealsSecrets ? whole : JSON.parse(redactJson(JSON.stringify(whole)));
 }

@@ -1,19 +1,21 @@
 /**
  * Names and reasons come from policies, from libvirt and from the person who named a domain. A terminal obeys control
- * characters, so none of them reaches it: they are shown instead.
+ * characters, so none of them reaches it: they are shown instead. Secrets are hidden.
  */
+
+import { redact } from "@berth/model";
 
 // biome-ignore lint/suspicious/noControlCharactersInRegex: finding them is the purpose
 const controls = /[\u0000-\u001f\u007f-\u009f\u2028\u2029\u202a-\u202e\u2066-\u2069]/g;
 
 /** One line of text with every control character shown as `\xNN` or `\uNNNN`. */
 export function printable(text: string): string {
-  return text.replace(controls, (character) => escapeOf(character));
+  return redact(text).replace(controls, (character) => escapeOf(character));
 }
 
 /** As {@link printable}, keeping line feeds and tabs. */
 export function printableLines(text: string): string {
-  return text.replace(controls, (character) =>
+  return redact(text).replace(controls, (character) =>
     character === "\n" || character === "\t" ? character : escapeOf(character),
   );
 }

@@ -1,4 +1,5 @@
 /** The agent's log: JSON lines on stderr, each with a stable `code` and a human-readable `msg`. */
+import { hiddenSecret, redactJson } from "@berth/model";
 import pino, { type DestinationStream, type Logger } from "pino";
 
 /** Must contain no secrets; keys named like secrets are redacted as a precaution. */
@@ -29,7 +30,8 @@ export function createAgentLog({ level, destination }: AgentLogInit): AgentLog {
       base: { pid: process.pid },
       timestamp: () => `,"time":"${new Date().toISOString()}"`,
       formatters: { level: (label) => ({ level: label }) },
-      redact: { paths: secretKeys.flatMap((key) => [key, `*.${key}`]), censor: "***" },
+      redact: { paths: secretKeys.flatMap((key) => [key, `*.${key}`]), censor: hiddenSecret },
+      hooks: { streamWrite: (line) => `${redactJson(line.trimEnd())}\n` },
       serializers: { error: pino.stdSerializers.err },
     },
     destination ?? pino.destination({ dest: 2, sync: true }),

@@ -3,6 +3,8 @@
  * browser must never take them for anything else.
  */
 
+import { redact } from "@berth/model";
+
 /** A piece of HTML that was made by {@link html}. */
 export class Markup {
   readonly text: string;
@@ -24,7 +26,8 @@ const escapes: Readonly<Record<string, string>> = {
 };
 
 /** Text for anywhere in a document, attributes in quotes included. */
-export function escaped(text: string): string {
+export function escaped(raw: string): string {
+  const text = redact(raw);
   return /[&<>"']/.test(text) ? text.replace(/[&<>"']/g, (sign) => escapes[sign] ?? "") : text;
 }
 
