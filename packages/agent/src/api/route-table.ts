@@ -2,6 +2,7 @@
  * Every route of the API; `npm run reference` writes the manual's table from it. A GET is answered from one snapshot and waits for
  * no hypervisor or peer, so status works while both are unreachable.
  */
+import { redact } from "@berth/model";
 import * as z from "zod";
 import { operatorCalls } from "../move/move-calls.ts";
 import { authoriseCallTo, type OperationRequest, type Plan } from "../operations/check-request.ts";
@@ -31,6 +32,9 @@ import { policyItem } from "./views/status-item.ts";
 
 /** Characters of the domain XML that the hook sends; a real one has a few thousand. */
 const hookXmlMax = 500_000;
+
+/** Any other body is accepted and ignored, as in earlier releases. */
+const reloadBody = z.object({ operator: text.optional() }).catch({});
 
 export const routes: readonly Route[] = [
   get("/", "public", "the status page", (_, { query, response, agent }) => sendPage("", query, response, agent)),
@@ -131,10 +135,16 @@ export const routes: readonly Route[] = [
   moveQuery("list", "the host's current and recent migrations"),
   moveCommand("start", "move", "starts migrations from the host"),
   moveCommand("cancel", "cancel-move", "cancels a migration"),
-  post("/v1/reload", "reloads the policy and returns the one in force", z.unknown(), async ({ agent, log }) => {
-    log.info("RELOAD_ASKED", "policy reload requested on the local socket", { audit: true });
-    return policyItem(await agent.reload());
-  }),
+  post(
+    "/v1/reload",
+    "reloads the policy and returns the one in force",
+    reloadBody,
+    async ({ agent, log }, { operator }) => {
+      agent.audit?.("reload", operator);
+      log.info("RELOAD_ASKED", "policy reload requested on the local socket", { audit: true });
+      return policyItem(await agent.reload());
+    },
+  ),
   post(
     "/v1/leave",
     "the last host leaves its fleet with its guests running; 202 once the agent is stopping",
@@ -202,7 +212,7 @@ function sendReadiness(snapshot: AgentSnapshot, { response }: RouteContext): voi
   const { claims, hypervisorProblem, deadMan, policy, members, self } = snapshot;
   const missing: string[] = [];
   if (members.members.find(({ hostId }) => hostId === self)?.hypervisor !== false) {
-    if (hypervisorProblem !== undefined) missing.push(`hypervisor: ${hypervisorProblem}`);
+    if (hypervisorProblem !== undefined) missing.push(`hypervisor: ${redact(hypervisorProblem)}`);
     if (deadMan.sign !== "alive") missing.push(`dead-man: ${deadMan.sign}`);
     if (claims.leaseRemainingMs <= 0)
       missing.push(`lease: none, ${claims.votersHeard} of ${claims.votersNeeded} voters`);

@@ -4,8 +4,10 @@
  * The store of the protocol is left out on purpose. What a voter promised and who owned what is true at one moment only: put back later,
  * it could make a guest run twice. A host that is restored begins with an empty store, under a new id of its disk, as after the loss of its disk.
  */
+
 import { existsSync, mkdirSync, readdirSync, renameSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
+import { operands } from "@berth/model";
 import { hostKeyFile } from "@berth/p2p/identity/host-key";
 import { AgentError, reasonOf } from "@berth/runtime/agent-error";
 import { readBytes } from "@berth/runtime/state/read-file";
@@ -17,6 +19,7 @@ import { fleetKeyFile } from "./fleet-key.ts";
 import { keyCopiesPath } from "./key-copies.ts";
 import { pushedPolicyPath } from "./pushed-policy-path.ts";
 import { openSealed, type Passphrase, sealBytes, sealedSchema } from "./sealed-bytes.ts";
+import { revokeAllTokens } from "./token-book.ts";
 
 const backupSchema = z.object({
   format: z.literal("berth-host-backup"),
@@ -69,7 +72,7 @@ export async function backUpHost(stateDir: string, { file, nowMs, passphrase }: 
 }
 
 /**
- * Makes this machine the host of a backup, with an empty store.
+ * Makes this machine the host of a backup, with an empty store and no open tokens.
  *
  * @throws AgentError FLEET_EXISTS where a fleet is; FLEET_INVALID for what is no backup, or one that others may have read; NOT_AUTHORISED
  */
@@ -91,8 +94,10 @@ export async function restoreHost(
     await recordVoter(stateDir, {});
     // Last the file that makes it a member: after a crash in between nothing has begun, and it can be done again.
     const home = paths.fleet.slice(stateDir.length + 1);
-    const names = Object.keys(files).sort((a, b) => Number(a === home) - Number(b === home));
-    for (const name of names) write(join(stateDir, name), files[name] ?? "");
+    const { [home]: membership, ...others } = files;
+    for (const [name, text] of Object.entries(others)) write(join(stateDir, name), text);
+    revokeAllTokens(stateDir, Date.now());
+    if (membership !== undefined) write(paths.fleet, membership);
     openFleetHome(stateDir);
     return { fleet, host, at };
   } finally {
@@ -115,7 +120,7 @@ async function readBackup(file: string, passphrase: () => Promise<Passphrase>) {
   const { fleet, host, at, sealed } = found;
   if (sealed === undefined && (statSync(file).mode & 0o077) !== 0) {
     throw new AgentError("FLEET_INVALID", `${file} is readable by other users, and contains the keys of ${host}`, {
-      remedy: `run chmod 0600 ${file} if no other user has read it; otherwise replace the host's key (\`berth keys rotate --host-key\`)`,
+      remedy: `run chmod 0600 ${operands(file)} if no other user has read it; otherwise replace the host's key (\`berth keys rotate --host-key\`)`,
     });
   }
   const text =

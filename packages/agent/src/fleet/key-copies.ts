@@ -1,12 +1,11 @@
 /** Whether the fleet key is anywhere but on this disk: with the last copy the membership would be frozen for good. */
-import { existsSync } from "node:fs";
 import { join } from "node:path";
 import type { MemberDocument } from "@berth/p2p/member-document";
 import { readUtf8 } from "@berth/runtime/state/read-file";
 import { z } from "zod";
 import { FileWatch } from "./file-watch.ts";
 import { writeJson } from "./fleet-files.ts";
-import { fleetKeyFile } from "./fleet-key.ts";
+import { fleetKeyFile, loadFleetKey } from "./fleet-key.ts";
 
 const copiesSchema = z.object({
   format: z.literal(1),
@@ -63,20 +62,31 @@ export function fleetKeyTrouble({ members, isHere, copies }: KeySituation): stri
 export class KeyCopyWatch {
   readonly #stateDir: string;
   readonly #watch: FileWatch;
+  #keyWatch: FileWatch;
+  #publicKey: string | undefined;
   #copies: readonly KeyCopy[] = [];
 
   constructor(stateDir: string) {
     this.#stateDir = stateDir;
     this.#watch = new FileWatch(keyCopiesPath(stateDir));
+    this.#keyWatch = new FileWatch(join(stateDir, fleetKeyFile));
   }
 
-  get isHere(): boolean {
-    return existsSync(join(this.#stateDir, fleetKeyFile));
+  /** False also for a key that was rotated elsewhere, or that cannot be read: neither can sign. */
+  holdsKey({ fleetKey }: MemberDocument): boolean {
+    try {
+      if (this.#keyWatch.hasChanged()) this.#publicKey = loadFleetKey(this.#stateDir)?.publicKey;
+    } catch {
+      this.#publicKey = undefined;
+      // A repair by chmod is no change to the watch.
+      this.#keyWatch = new FileWatch(join(this.#stateDir, fleetKeyFile));
+    }
+    return this.#publicKey === fleetKey;
   }
 
   /** @returns as {@link fleetKeyTrouble} */
   trouble(members: MemberDocument): string | undefined {
     if (this.#watch.hasChanged()) this.#copies = readKeyCopies(this.#stateDir);
-    return fleetKeyTrouble({ members, isHere: this.isHere, copies: this.#copies });
+    return fleetKeyTrouble({ members, isHere: this.holdsKey(members), copies: this.#copies });
   }
 }

@@ -38,6 +38,8 @@ export interface SnapshotSource {
 
 type Entry = Omit<AuditEntry, "at">;
 
+const anonymous = "a user of the local socket";
+
 export class Operations implements Service {
   readonly handlers: NoticeHandlers = {
     order: (from, notice) => this.orders.take(from, notice),
@@ -95,6 +97,11 @@ export class Operations implements Service {
     if (command.kind === "drain" || command.kind === "undrain") this.draining = command.kind === "drain";
     protocol.handle({ kind: "operator", command });
     if (command.kind === "undrain") moves.departures.requests.cancelDrain();
+  }
+
+  /** For a local request that is not in the command table. */
+  audit(act: string, operator = anonymous): void {
+    this.#recordInBackground({ operator, act, reason: `requested on ${this.#deps.home.self}` });
   }
 
   /** Another host's command is executed only once it is on disk. */
@@ -177,7 +184,7 @@ function auditEntry({ command, operator }: OperationRequest, from: HostId): Entr
   const { describe, detail } = operationOf(command);
   const reason = [`requested on ${from}`, detail?.(command)].filter((part) => part !== undefined).join(", ");
   return {
-    operator: ("operator" in command ? command.operator : operator) ?? "a user of the local socket",
+    operator: ("operator" in command ? command.operator : operator) ?? anonymous,
     act: describe(command),
     reason: "reason" in command ? command.reason : reason,
   };

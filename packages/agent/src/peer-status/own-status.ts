@@ -106,7 +106,7 @@ export class OwnStatus {
       host: host.slice(0, limits.hostProblems).map(clip),
       guests: [...guestHealth.startFailures].slice(0, limits.guests).map(([guest, why]) => ({ guest, why: clip(why) })),
       pending: this.#pendingChanges(),
-      signs: this.#keyCopies.isHere,
+      signs: this.#keyCopies.holdsKey(membership.members),
     };
   }
 

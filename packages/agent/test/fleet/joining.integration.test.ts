@@ -24,6 +24,20 @@ async function startFounder(ground: FleetGround, fleet?: string): Promise<Runnin
 }
 
 describe("joining", () => {
+  it.each(["member", "observer"] as const)(
+    "takes the role of a token for one %s, unless it needs more",
+    async (role) => {
+      await using ground = new FleetGround();
+      const first = await startFounder(ground);
+      const token = await ground.token(first.stateDir, { role });
+      const refusal = { ...refused(/admits a host as/), remedy: expect.stringContaining(`--${role}`) };
+      await expect(ground.join(token, "w", { hypervisor: false })).rejects.toMatchObject(refusal);
+      await expect(ground.join(token, "h2", { role: "voter" })).rejects.toMatchObject(refusal);
+      const { members } = await ground.join(token, "h2");
+      expect(members.members.at(-1)).toMatchObject({ hostId: "h2", role, hypervisor: role === "member" });
+    },
+  );
+
   it("brings a host and a witness into a fleet, and all three hear each other", async () => {
     await using ground = new FleetGround();
     const first = await startFounder(ground);
@@ -209,7 +223,6 @@ describe("a token", () => {
         formatToken({ ...parseToken(await g.token(stateDir)), inviter: (await createHostKey()).peerId }),
       /not the one that created the token/,
     ],
-    ["for less than the host wants to be", (g, { stateDir }) => g.token(stateDir, { role: "observer" }), /as observer/],
   ])("%s is refused with its reason, and nothing is spent", async (_title, make, why) => {
     await using ground = new FleetGround();
     const first = await startFounder(ground);

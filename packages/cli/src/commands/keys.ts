@@ -69,11 +69,12 @@ async function show(options: FleetOptions & OutputChoice, session: Session): Pro
   const { loadHostKey } = await import("@berth/p2p/identity/host-key");
   const { fleet, self, members } = openFleetHome(stateDir);
   const network = networkKeyHash(stateDir);
+  const held = loadFleetKey(stateDir)?.publicKey;
   const rows: KeyRow[] = [
     { name: `host ${self}`, where: "yes", fingerprint: (await loadHostKey(stateDir)).peerId },
     {
       name: `fleet ${fleet}`,
-      where: loadFleetKey(stateDir) === undefined ? "public part" : "yes",
+      where: held === members.fleetKey ? "yes" : "public part",
       fingerprint: `sha256:${fleetKeyHash(members.fleetKey)}`,
     },
     ...(network === undefined ? [] : [{ name: "private network", where: "yes", fingerprint: `sha256:${network}` }]),
@@ -82,6 +83,10 @@ async function show(options: FleetOptions & OutputChoice, session: Session): Pro
     asSeenBy: self,
     extra: { rotations: members.rotations.length },
   });
+  if (held !== undefined && held !== members.fleetKey)
+    session.note(
+      "This host's copy of the fleet key is obsolete: the key was rotated elsewhere. Install the new one with `berth fleet key import FILE`.",
+    );
 }
 
 async function rotate(options: RotateOptions, session: Session): Promise<void> {
@@ -92,6 +97,7 @@ async function rotate(options: RotateOptions, session: Session): Promise<void> {
       ...{ token: await givenToken(options.hostKey, session), release: version, nowMs: session.terminal.nowMs },
       waitMs: parsePeriod("--wait", options.wait) * 1_000,
     });
+    await recordDone("keys rotate --host-key", {}, options, session);
     session.note(`${self} has a new key; the old one is no longer accepted. Start its agent again.`);
     const act = { act: "keys rotate", target: `host/${self}`, outcome: "done" } as const;
     return tellActs([act], options, session, self);

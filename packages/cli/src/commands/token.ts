@@ -101,6 +101,7 @@ async function revoke(id: string | undefined, options: RevokeOptions, session: S
   const { revokeTokens } = await import("@berth/agent/fleet/token-book");
   const nowMs = session.terminal.nowMs();
   const revoked = await revokeTokens(await stateDirOf(options, session), { ...(id !== undefined && { id }), nowMs });
+  for (const token of revoked) await recordDone(`token revoke ${token}`, {}, options, session);
   const count = revoked.length;
   session.note(
     count === 0 ? "There were no open tokens." : `${count === 1 ? "1 token was" : `${count} tokens were`} revoked.`,

@@ -62,6 +62,7 @@ The agent may keep running.
 `;
 const restoreHelp = `
 The old machine must be permanently off: if the systemd unit is installed, the agent starts immediately.
+Join tokens in the backup are revoked.
 The fleet readmits the host automatically while a host with the fleet key is running. If all hosts were lost, start
 with one that has the fleet key: see docs/failures.md, "Backup and recovery".
 `;

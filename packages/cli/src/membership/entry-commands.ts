@@ -7,6 +7,7 @@ import { parsePeriod } from "../period.ts";
 import type { Session } from "../session.ts";
 import { version } from "../version.ts";
 import { startAgentUnit } from "./agent-unit.ts";
+import { recordDone } from "./fleet-knowledge.ts";
 import { addFleetOptions, collect, type FleetOptions, stateDirOf } from "./fleet-options.ts";
 import { givenToken, tokenSources } from "./given-token.ts";
 import { profileNames } from "./profile-command.ts";
@@ -112,6 +113,7 @@ async function initFleet(options: InitOptions, session: Session): Promise<void> 
     ...(await placeOf(options)),
     ...{ fleet, host, profile, hypervisor: witness !== true, networkKey: networkKey === true },
   });
+  await recordDone(`fleet init ${home.fleet}`, {}, options, session);
   session.note(`Fleet ${home.fleet} created: ${home.self} has its key and is its first voter. Files: ${stateDir}.`);
   session.note(`Peers reach it at ${addressesText(home.members.members[0]?.addresses ?? [])}.`);
   const made: MadeToken[] = [];
@@ -119,6 +121,8 @@ async function initFleet(options: InitOptions, session: Session): Promise<void> 
     const { invite } = await import("@berth/agent/fleet/invite");
     const nowMs = session.terminal.nowMs();
     while (made.length < options.tokens) made.push(await invite(stateDir, { ttlMs, nowMs }));
+    for (const { record } of made)
+      await recordDone(`token create ${record.id}`, { reason: "lets one voter in" }, options, session);
     noteTokens(made, options, session);
   }
   const agent = startAgentUnit(stateDir, session);
@@ -133,12 +137,12 @@ export async function enterFleet(typed: string | undefined, options: JoinOptions
   const token = await givenToken(typed, session);
   const stateDir = await stateDirOf(options, session);
   const agent = await import("@berth/agent/fleet/join-fleet");
-  const role = options.observer === true ? "observer" : options.member === true ? "member" : "voter";
+  const wanted = options.observer === true ? "observer" : options.member === true ? "member" : undefined;
   let told = "";
   const { self, fleet, members } = await agent.joinFleet(stateDir, {
     ...(await placeOf(options)),
-    ...{ token, role, release: version, host: options.host },
-    hypervisor: options.witness !== true && role !== "observer",
+    ...{ token, role: wanted, release: version, host: options.host },
+    hypervisor: options.witness !== true && wanted !== "observer",
     waitMs: parsePeriod("--wait", options.wait) * 1_000,
     nowMs: session.terminal.nowMs,
     onWaiting: (reason) => {
@@ -146,6 +150,8 @@ export async function enterFleet(typed: string | undefined, options: JoinOptions
       told = reason;
     },
   });
+  const role = members.members.find(({ hostId }) => hostId === self)?.role;
+  await recordDone(`fleet join ${fleet}`, { reason: `as ${role}` }, options, session);
   const others = members.members.map(({ hostId }) => hostId).filter((host) => host !== self);
   const what = options.witness === true ? "witness" : role;
   session.note(`${self} joined fleet ${fleet} as ${what}, with ${others.join(", ")}. Files: ${stateDir}.`);

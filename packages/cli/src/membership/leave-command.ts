@@ -9,7 +9,7 @@ import { fleetSign } from "../fleet-sign.ts";
 import { operatorName } from "../operation.ts";
 import type { Session } from "../session.ts";
 import { waitUntil } from "../wait-until.ts";
-import { type Insistence, recordInsistence } from "./fleet-knowledge.ts";
+import { type Insistence, recordDone, recordInsistence } from "./fleet-knowledge.ts";
 import { addFleetOptions, type FleetOptions, stateDirOf } from "./fleet-options.ts";
 
 type LeaveOptions = FleetOptions & ActOptions & ConfirmOptions & Insistence;
@@ -80,6 +80,7 @@ async function leaveByFiles(leaver: Leaver, options: LeaveOptions, session: Sess
       remedy: `Run \`berth fleet remove ${self}\` on a host with the fleet key, while the agent here is running.`,
     });
   }
+  if (options.force !== true) await recordDone(`leave ${fleet}`, options, options, session);
   return await leaveFleet(stateDir, session.terminal.nowMs());
 }
 
