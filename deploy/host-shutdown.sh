@@ -36,10 +36,10 @@ leave() {
 
 # switch_off URI [OPTION]: the guests there that this host owns
 switch_off() {
-  virsh -q -c "$1" list --name 2> /dev/null | while read -r guest; do
+  virsh -q -c "$1" list --name 2> /dev/null | while IFS= read -r guest; do
     [ -n "$guest" ] && grep -qF "\"$guest\"" "$state/owned-guests" || continue
     echo "host-shutdown: powering off $guest, which was not moved to another host"
-    virsh -q -c "$1" destroy ${2:-} "$guest"
+    virsh -q -c "$1" destroy ${2:-} -- "$guest"
   done
 }
 

@@ -29,18 +29,21 @@ refuse_owner() {
 
 # living_guests URI: guests that this host owns and that live there, one a line
 living_guests() {
-  virsh -q -c "$1" list --name 2> /dev/null | while read -r guest; do
+  virsh -q -c "$1" list --name 2> /dev/null | while IFS= read -r guest; do
     if [ -n "$guest" ] && grep -qF "\"$guest\"" "$owned"; then say "$guest"; fi
   done
 }
 
 # switch_off_at URI [OPTION]: once, with virsh's option for it. What still lives afterwards is in $left too.
 switch_off_at() {
-  for guest in $(living_guests "$1"); do
+  while IFS= read -r guest; do
+    [ -n "$guest" ] || continue
     left="$left $guest"
     say "powering off $guest"
-    virsh -q -c "$1" destroy ${2:-} "$guest" || true
-  done
+    virsh -q -c "$1" destroy ${2:-} -- "$guest" < /dev/null || true
+  done << GUESTS
+$(living_guests "$1")
+GUESTS
 }
 
 # Others start them once the lease is over. Until none lives here the dead-man has to stay, which would pause them.

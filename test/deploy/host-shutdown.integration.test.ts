@@ -82,13 +82,13 @@ describe("the last act of the agent's unit", () => {
   test("leaves the guests of a held host to its agent, and switches them off only where that is not done in time", () => {
     const held = (exit: number) => run("leave", "stopping", `case $1 in drain) exit 6 ;; hold) exit ${exit} ;; esac`);
     expect(held(0).at(-1)).toBe("berth.js hold --switching-off");
-    expect(held(1)).toContain("virsh -q -c qemu:///system destroy --graceful web1");
+    expect(held(1)).toContain("virsh -q -c qemu:///system destroy --graceful -- web1");
   });
 
   test("switches off what is left of its own guests, and no other host's", () => {
     const asked = run("leave", "stopping", "case $1 in drain) exit 1 ;; hold) exit 4 ;; esac").filter((line) =>
       line.includes("destroy"),
     );
-    expect(asked).toEqual(["virsh -q -c qemu:///system destroy --graceful web1"]);
+    expect(asked).toEqual(["virsh -q -c qemu:///system destroy --graceful -- web1"]);
   });
 });

@@ -204,7 +204,7 @@ describe("libvirt's hook", () => {
     for (const operation of ["start", "started", "stopped", "release", "reconnect"]) {
       expect(hook(operation)).toMatchObject({ status: 0, stdout: "" });
     }
-    expect(hook("prepare")).toMatchObject({ status: 1, stdout: "asked: hook qemu web1 prepare begin -\n<domain/>" });
+    expect(hook("prepare")).toMatchObject({ status: 1, stdout: "asked: hook qemu -- web1 prepare begin -\n<domain/>" });
     // What a living agent says that it starts is not asked about; a dead one's word counts for nothing.
     write("/run/own-starts", `${process.pid}\nweb1\n`);
     expect(hook("prepare")).toMatchObject({ status: 0, stdout: "" });

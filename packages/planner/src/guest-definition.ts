@@ -4,8 +4,10 @@
  * The definition is changed at once, whatever the guest does: it only counts at the next start. A running guest is asked to take each
  * change as well; what it does not take is pending, and no guest is restarted for it.
  */
+
 import type { ComparisonCache } from "@berth/domain-xml";
 import type { ObservedDomain } from "@berth/model";
+import { guestWord } from "@berth/model";
 import type { AppliedDefinition } from "./applied-definition.ts";
 import { describeDifference } from "./difference-text.ts";
 import { compareGuest, type GuestComparison, type GuestTexts, notTold, statedText } from "./guest-comparison.ts";
@@ -180,7 +182,7 @@ export function missingVolume(
   const { diskMb, baseline } = intent.promise.resources;
   if (intent.mayHaveRun) {
     const { name } = intent.promise;
-    const message = `${path} is missing, and ${name} may have used it before, so no empty disk is created. Mount the shared storage, or give the guest a new disk with \`berth accept-data ${name}\` or meta data=disposable.`;
+    const message = `${path} is missing, and ${name} may have used it before, so no empty disk is created. Mount the shared storage, or give the guest a new disk with \`berth accept-data ${guestWord(name)}\` or meta data=disposable.`;
     return { code: "DISK_MISSING", message };
   }
   const format = baseline === undefined ? undefined : imageFormats[baseline.slice(baseline.lastIndexOf("."))];

@@ -22,7 +22,14 @@ import {
   writeXml,
   type XmlElement,
 } from "@berth/domain-xml";
-import { isCloudType, type NetworkPromise, type ObservedDomain, type ObservedNetwork, whyUnknown } from "@berth/model";
+import {
+  isCloudType,
+  type NetworkPromise,
+  type ObservedDomain,
+  type ObservedNetwork,
+  operands,
+  whyUnknown,
+} from "@berth/model";
 import { specRoot, statedText, uuidFailure } from "./guest-comparison.ts";
 import { type DefinitionWork, definitionWork, missingVolume } from "./guest-definition.ts";
 import { canBeBuilt, type GuestIntent, seedPath, volumePath, withDefaultVolumeDirectory } from "./guest-intent.ts";
@@ -196,7 +203,7 @@ function specifiedGuest(intent: GuestIntent, context: GuestContext): Preparation
   const wanted = withPatientDisks(withGuestIdentity(spec, promise.name, context.settings.identitySeed));
   const taken = context.namesByUuid.get(normalUuid(textOf(childNamed(wanted, "uuid") ?? wanted)) ?? "");
   if (taken !== undefined) {
-    const message = `The UUID of ${promise.name} is already used by ${taken}. Two guests cannot share one: if ${taken} is its old name, stop it and run \`virsh domrename ${taken} ${promise.name}\`.`;
+    const message = `The UUID of ${promise.name} is already used by ${taken}. Two guests cannot share one: if ${taken} is its old name, stop it and run \`virsh domrename ${operands(taken, promise.name)}\`.`;
     return { steps: [], pending: [], warnings: [], failure: { code: "UUID_MISMATCH", message } };
   }
   const inForce = statedText(promise);

@@ -23,7 +23,7 @@ export class MountProbes {
     this.#probes.set(mount, probe);
     if (probe.startedMs === undefined) {
       probe.startedMs = nowMs;
-      execFile("stat", ["-f", path], () => {
+      execFile("stat", ["-f", "--", path], () => {
         probe.startedMs = undefined;
         probe.answeredMs = performance.now();
       });

@@ -1,6 +1,6 @@
 /** What guests need here: a hypervisor that answers, a policy without errors, and disks that a takeover cannot harm. */
 import { existsSync } from "node:fs";
-import { type Diagnostic, hypervisorOf } from "@berth/model";
+import { type Diagnostic, hypervisorOf, operands, shellWord } from "@berth/model";
 import { typesToAsk } from "@berth/runtime/config/berth-config";
 import { BerthHost } from "../pass/converge.ts";
 import { diskHostFor } from "../policy/disk-host.ts";
@@ -22,7 +22,7 @@ async function hypervisors({ config }: CheckedHost): Promise<readonly CheckResul
       const { domains } = answer.observation;
       return { health: "ok", text: `${type}: ${uri} responds, guests: ${domains.length}` };
     }
-    const remedy = answer.error.remedy ?? `check the connection with \`virsh -c ${uri} list\``;
+    const remedy = answer.error.remedy ?? `check the connection with \`virsh -c ${shellWord(uri)} list\``;
     return { health: "error", text: `${type}: ${answer.error.message}`, remedy };
   });
 }
@@ -62,7 +62,7 @@ function resultOf({ severity, position, message, hint }: Diagnostic, policyPath:
   return {
     health: severity === "error" ? "error" : "warning",
     text: `${position.file}:${position.line}: ${message}`,
-    remedy: hint ?? `\`berth check ${policyPath}\` shows the location`,
+    remedy: hint ?? `\`berth check ${operands(policyPath)}\` shows the location`,
   };
 }
 

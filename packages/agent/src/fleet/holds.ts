@@ -1,5 +1,7 @@
 /** What is held, and what an operator may therefore not ask for. Safety does not rest on this: it keeps a hold's word that nothing moves. */
+
 import type { GuestId, HoldOrder, HoldSubject, HostId, HostStanding, OperatorCommand } from "@berth/claims";
+import { shellWord } from "@berth/model";
 import { AgentError } from "@berth/runtime/agent-error";
 
 type Standing = Pick<HostStanding, "holds">;
@@ -42,7 +44,7 @@ export function subjectText(subject: string): string {
 }
 
 export function endCommand(subject: HoldSubject): string {
-  return subject === "fleet" ? "berth hold --end" : `berth hold ${subject} --end`;
+  return subject === "fleet" ? "berth hold --end" : `berth hold ${shellWord(subject)} --end`;
 }
 
 /** `04:00` on this host's clock: no hold is longer than a day. */

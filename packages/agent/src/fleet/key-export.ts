@@ -3,6 +3,7 @@
  */
 
 import { existsSync, readFileSync, statSync, writeFileSync } from "node:fs";
+import { operands } from "@berth/model";
 import { AgentError, reasonOf } from "@berth/runtime/agent-error";
 import { decodeSecret } from "@berth/runtime/process/decoded-text";
 import { z } from "zod";
@@ -122,7 +123,7 @@ async function readCopy(file: string, passphrase: () => Promise<Passphrase>): Pr
   if ((statSync(file).mode & 0o077) !== 0) {
     const message = `${file} is readable by other users: the fleet key may be compromised`;
     throw new AgentError("FLEET_INVALID", message, {
-      remedy: `run chmod 0600 ${file} if no other user has read it; otherwise run \`berth keys rotate\` on the host with the key`,
+      remedy: `run chmod 0600 ${operands(file)} if no other user has read it; otherwise run \`berth keys rotate\` on the host with the key`,
     });
   }
   const raw = Buffer.from(found.key ?? "", "base64");

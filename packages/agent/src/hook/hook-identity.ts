@@ -5,6 +5,7 @@
 
 import type { GossipEntry, GuestId, HostId, PromisedGuest } from "@berth/claims";
 import { childNamed, guestDisks, normalUuid, parseXml, textOf } from "@berth/domain-xml";
+import { guestWord } from "@berth/model";
 import { classifyDisk, type DiskHost } from "@berth/storage";
 
 export interface StartIdentity {
@@ -63,7 +64,7 @@ function conflictByGossip({ guest, self, uuid, gossip }: IdentityQuestion): stri
   for (const { guest: other, owner } of newest.values()) {
     if (owner === null || owner === self) continue;
     if (other !== guest) return sentence(guest, "UUID", other, owner);
-    return `${guest} is owned by ${owner}, not by ${self}: start it there, or move it here with \`berth move ${guest} --to ${self}\``;
+    return `${guest} is owned by ${owner}, not by ${self}: start it there, or move it here with \`berth move ${guestWord(guest)} --to ${self}\``;
   }
   return undefined;
 }

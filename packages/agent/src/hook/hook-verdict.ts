@@ -3,8 +3,10 @@
  * may be started by hand only on its owner, while the lease runs. Anywhere else it could be a second copy, so the
  * start is refused with the owner's name and a remedy.
  */
+
 import type { GuestId, GuestView, HostId } from "@berth/claims";
 import type { GuestPromise } from "@berth/model";
+import { guestWord } from "@berth/model";
 import type { HookVerdict } from "../api/running-agent.ts";
 
 export interface HookQuestion {
@@ -37,7 +39,7 @@ export function hookVerdict(question: HookQuestion): HookVerdict {
 function protectedVerdict({ guest, self, promise, isGuarded, view, leased, policyKnown }: HookQuestion): HookVerdict {
   const owner = view?.claim?.owner ?? undefined;
   if (owner !== undefined && owner !== self) {
-    const move = `berth move ${guest} --to ${self}`;
+    const move = `berth move ${guestWord(guest)} --to ${self}`;
     return refused(`${guest} is owned by ${owner}, not by ${self}: start it there, or move it here with \`${move}\``);
   }
   if (view?.owned !== true && isGuarded) {

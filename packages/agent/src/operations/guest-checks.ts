@@ -1,4 +1,5 @@
 import type { GuestId, HostId, StartObstacle } from "@berth/claims";
+import { guestWord, shellWord } from "@berth/model";
 import { AgentError } from "@berth/runtime/agent-error";
 import type { AgentSnapshot } from "../api/agent-snapshot.ts";
 import { explainPolicy } from "../api/views/explain-policy.ts";
@@ -33,7 +34,8 @@ export function requireGuest(guest: GuestId, snapshot: AgentSnapshot): KnownGues
 
 export function requireOwner({ guest }: { readonly guest: GuestId }, snapshot: AgentSnapshot): HostId {
   const owner = ownerOf(requireGuest(guest, snapshot), snapshot.self);
-  if (owner === undefined) throw refusal(`no host owns ${guest}`, `\`berth explain guest/${guest}\` shows why.`);
+  if (owner === undefined)
+    throw refusal(`no host owns ${guest}`, `\`berth explain guest/${shellWord(guest)}\` shows why.`);
   return owner;
 }
 
@@ -83,7 +85,10 @@ export function requireDestination(
   if (to === owner) throw refusal(`${to} already owns ${guest}: there is nothing to move`);
   const obstacle = obstacleOn(to, guest, snapshot, demand);
   if (obstacle === undefined) return;
-  throw refusal(`${to} would not take ${guest}: ${obstacle}`, `\`berth explain ${guest} --on ${to}\` has the details.`);
+  throw refusal(
+    `${to} would not take ${guest}: ${obstacle}`,
+    `\`berth explain ${guestWord(guest)} --on ${to}\` has the details.`,
+  );
 }
 
 /** Why the guest would stay off if its owner gave it up; undefined if another host can take it. */

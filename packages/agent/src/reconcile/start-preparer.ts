@@ -1,5 +1,6 @@
 import type { GuestId, StateVersion } from "@berth/claims";
 import { parseXml, withOverlay, writeXml } from "@berth/domain-xml";
+import { operands } from "@berth/model";
 import { AgentError } from "@berth/runtime/agent-error";
 import { AppliedDefinitions } from "../definitions/applied-definitions.ts";
 import type { HostHypervisors } from "../guests/host-hypervisors.ts";
@@ -85,7 +86,10 @@ export class StartPreparer {
       overlays.length > 0 && startCheck.acceptanceOf(guest)?.usesOverlay === true ? parseXml(xml) : undefined;
     if (parse?.ok !== true) return startCheck.enforce(guest, verdict);
     if (new Set(overlays.map(({ target }) => target)).size < overlays.length)
-      throw new AgentError("REFUSED", `${verdict.obstacle}; set the correct one with \`virsh edit ${guest}\``);
+      throw new AgentError(
+        "REFUSED",
+        `${verdict.obstacle}; set the correct one with \`virsh edit ${operands(guest)}\``,
+      );
     const root = overlays.reduce((domain, { target, path }) => withOverlay(domain, target, path), parse.root);
     await this.#perform(guest, writeXml(root), "an operator accepted its unrecorded overlay");
     // The overlay may have one of its own.

@@ -3,6 +3,7 @@
 import { setTimeout as delay } from "node:timers/promises";
 import { type GuestId, isRecordCurrent, type StateVersion, versionHost } from "@berth/claims";
 import { parseXml, type WrittenDisk, writtenDisks } from "@berth/domain-xml";
+import { guestWord } from "@berth/model";
 import type { StateRecord } from "@berth/p2p/state-record";
 import { AgentError } from "@berth/runtime/agent-error";
 import { diskHost, inspectDisks, newerOverlays } from "@berth/storage";
@@ -101,7 +102,7 @@ export class StartCheck {
     const { eventLog, home } = this.#deps;
     const waiver = this.waiver(guest);
     if (waiver === undefined) {
-      const command = `berth accept-data ${guest}${overlays.length > 0 ? " --overlay" : ""}`;
+      const command = `berth accept-data ${guestWord(guest)}${overlays.length > 0 ? " --overlay" : ""}`;
       const remedy = `\`${command}\` on ${home.self} starts it with the data there`;
       throw new AgentError("REFUSED", `${obstacle}; ${remedy}`);
     }

@@ -1,4 +1,5 @@
 import { spawnSync } from "node:child_process";
+import { shellWord } from "@berth/model";
 import type { Session } from "../session.ts";
 
 /** As deploy/set-up.sh installs it; it works on this folder only. */
@@ -13,7 +14,7 @@ export type AgentUnit = "started" | "failed" | "absent";
  */
 export function startAgentUnit(stateDir: string, session: Session): AgentUnit {
   if (!hasAgentUnit(stateDir, session)) {
-    session.note(`Now start the agent with \`berth agent --state-dir ${stateDir}\`, and a dead-man.`);
+    session.note(`Now start the agent with \`berth agent --state-dir ${shellWord(stateDir)}\`, and a dead-man.`);
     return "absent";
   }
   if (systemctl("start", session)) {

@@ -12,6 +12,7 @@ import {
   writeSync,
 } from "node:fs";
 import { dirname } from "node:path";
+import { operands } from "@berth/model";
 import { AgentError } from "@berth/runtime/agent-error";
 import { decodeSecret } from "@berth/runtime/process/decoded-text";
 import { syncDirectory } from "@berth/runtime/state/atomic-file";
@@ -94,7 +95,7 @@ function readPrivateFile(path: string, { noun }: KeyFileKind): string | undefine
       const text = mode.toString(8).padStart(4, "0");
       const message = `${path} has mode ${text}: others may have read this private ${noun}`;
       throw new AgentError("STATE_FILE_CORRUPT", message, {
-        remedy: `run chmod 0600 ${path} if no other user has read it`,
+        remedy: `run chmod 0600 ${operands(path)} if no other user has read it`,
       });
     }
     return decodeSecret(readFileSync(file));

@@ -4,8 +4,10 @@
  * `rbd lock rm` returns once the monitors have committed the blocklist entry and it has the resulting OSD map. QEMU connects later, so each of its
  * requests names that map or a newer one, and an OSD serves no request before it has the map that the request names.
  */
+
 import { BlockList, isIPv6 } from "node:net";
 import { constants } from "node:os";
+import { operands } from "@berth/model";
 import { reasonOf } from "@berth/runtime/agent-error";
 import type { Acquisition, DiskSource, StorageHost } from "../backend.ts";
 import { ToolError } from "../run-tool.ts";
@@ -47,7 +49,8 @@ export async function breakFormerOwnersLock(disk: DiskSource, acquisition: Acqui
     const command = ["rbd", "lock", "rm", "--rbd-blocklist-on-break-lock=true", "--", disk.place, id, locker] as const;
     await runCephTool(disk, acquisition, command, { timeoutMs: 15_000 }).catch((error: unknown) => {
       const exit = error instanceof ToolError ? error.exit : undefined;
-      if (exit === errno.EACCES) warn(`${lacksProfile(disk)}; then \`rbd lock rm ${disk.place} "${id}" ${locker}\``);
+      if (exit === errno.EACCES)
+        warn(`${lacksProfile(disk)}; then \`rbd lock rm ${operands(disk.place)} "${id}" ${locker}\``);
       // Otherwise its holder has released it meanwhile.
       else if (exit !== errno.ENOENT) failed(error);
     });

@@ -1,4 +1,5 @@
 import { constants } from "node:os";
+import { shellWord } from "@berth/model";
 import { reasonOf } from "@berth/runtime/agent-error";
 import type { DiskSource, StorageHost } from "../backend.ts";
 import { clientName, runCephTool } from "./ceph-tool.ts";
@@ -34,7 +35,7 @@ export async function adviseOnImage(disk: DiskSource, host: StorageHost): Promis
     const info = await runCephTool(disk, host, ["rbd", "info", "--format=json", "--", disk.place]);
     if (!(JSON.parse(info) as { features: string[] }).features.includes("exclusive-lock"))
       return [
-        `${disk.place} has no exclusive lock, so a failover cannot blocklist its old client: run \`rbd feature enable ${disk.place} exclusive-lock\``,
+        `${disk.place} has no exclusive lock, so a failover cannot blocklist its old client: run \`rbd feature enable ${shellWord(disk.place)} exclusive-lock\``,
       ];
     const answer = await runCephTool(disk, host, ["/usr/bin/python3", "-c", blocklistAttempt], { programWords: 3 });
     return Number(answer) === constants.errno.EACCES ? [lacksProfile(disk)] : [];

@@ -1,3 +1,4 @@
+import { shellWord } from "@berth/model";
 import { blockedText, isBlocked } from "../views/failover.ts";
 import { atMost, type FleetLook, type Found, listed, verb } from "./finding.ts";
 
@@ -19,6 +20,6 @@ export function noFailover({ guests }: FleetLook): Found | undefined {
     headline: `${listed(names)} ${verb(names, "has", "have")} no failover host`,
     lines: atMost(lines),
     guests: names,
-    command: `berth explain guest/${first.name} --on ${first.failover.obstacles[0]?.host}`,
+    command: `berth explain guest/${shellWord(first.name)} --on ${first.failover.obstacles[0]?.host}`,
   };
 }

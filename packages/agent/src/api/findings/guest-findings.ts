@@ -1,5 +1,6 @@
 /** What can be wrong with guests: twice, nowhere, or where they should not be. */
 
+import { operands, shellWord } from "@berth/model";
 import type { GuestItem } from "../answers.ts";
 import { isBlocked } from "../views/failover.ts";
 import { atMost, type FleetLook, type Found, listed, plural, verb } from "./finding.ts";
@@ -29,7 +30,8 @@ export function runsTwice({ status, guests }: FleetLook): Found | undefined {
           level: "itself" as const,
           what_to_do: "No action needed: in gossip mode one of the copies stops automatically.",
         }
-      : stray !== undefined && stray.host !== null && { on: stray.host, command: `virsh suspend ${stray.name}` }),
+      : stray !== undefined &&
+        stray.host !== null && { on: stray.host, command: `virsh suspend ${operands(stray.name)}` }),
   };
 }
 
@@ -95,7 +97,7 @@ function ailing(copies: readonly GuestItem[], words: readonly [one: string, seve
     headline: `${listed(names)} ${verb(names, ...words)}`,
     lines: atMost(copies.map(({ name, host, condition_reason: why }) => `${name} on ${host}: ${why}`)),
     guests: names,
-    command: `berth events guest/${names[0]}`,
+    command: `berth events ${shellWord(`guest/${names[0]}`)}`,
   };
 }
 
@@ -140,7 +142,7 @@ export function runsNowhere(look: FleetLook): Found | undefined {
           headline: `${listed(names)} ${verb(names, "starts", "start")} on another host`,
           what_to_do: "No action needed: the guests of the unreachable host are failing over.",
         }
-      : { command: `berth explain guest/${names[0]}` }),
+      : { command: `berth explain ${shellWord(`guest/${names[0]}`)}` }),
   };
 }
 
@@ -161,7 +163,7 @@ export function mayRunNowhere(look: FleetLook): Found | undefined {
           headline: `${listed(names)} ${verb(names, "is", "are")} failing over to other hosts`,
           what_to_do: `No action needed: they start elsewhere once their host can be fenced, ${Math.ceil(freeS)} s after it became unreachable.`,
         }
-      : { command: `berth explain guest/${names[0]}` }),
+      : { command: `berth explain ${shellWord(`guest/${names[0]}`)}` }),
   };
 }
 
@@ -189,6 +191,6 @@ export function runsForWantOfAnother({ status }: FleetLook): Found | undefined {
       }),
     ),
     guests: names,
-    command: `berth explain guest/${names[0]}`,
+    command: `berth explain ${shellWord(`guest/${names[0]}`)}`,
   };
 }

@@ -1,4 +1,5 @@
 /** What can be wrong with policy and promises, and what went wrong lately. */
+import { operands } from "@berth/model";
 import { shortDuration } from "../views/hearing.ts";
 import { atMost, type FleetLook, type Found, listed, plural, remark, verb } from "./finding.ts";
 
@@ -16,7 +17,7 @@ export function policyFindings({ status: { policy, host } }: FleetLook): Found |
     lines: atMost(lines.length === 0 ? ["the policy could not be loaded"] : lines),
     on: host,
     ...(!policy.bad && { level: "note" as const }),
-    ...(file !== undefined && { command: `berth check ${file}` }),
+    ...(file !== undefined && { command: `berth check ${operands(file)}` }),
   };
 }
 

@@ -1,3 +1,4 @@
+import { shellWord } from "@berth/model";
 import type { ReplicationItem } from "../answers.ts";
 import { replicationText } from "../views/replication.ts";
 import { atMost, type FleetLook, type Found, listed, verb } from "./finding.ts";
@@ -30,6 +31,6 @@ function found(
     headline: `${listed(guests)} ${predicate(guests)}`,
     lines: atMost(items.map((item) => `${item.guest}: ${line(item)}`)),
     guests,
-    command: `berth describe guest/${guests[0]}`,
+    command: `berth describe ${shellWord(`guest/${guests[0]}`)}`,
   };
 }

@@ -1,3 +1,4 @@
+import { shellWord } from "@berth/model";
 import { atMost, type FleetLook, type Found, listed, verb } from "./finding.ts";
 
 export function guestsWithoutStore({ guests }: FleetLook): Found | undefined {
@@ -8,7 +9,7 @@ export function guestsWithoutStore({ guests }: FleetLook): Found | undefined {
     headline: `${listed(names)} ${verb(names, "has lost its", "have lost their")} storage`,
     lines: atMost(copies.map(({ name, host, condition_reason: why }) => `${name} on ${host}: ${why}`)),
     guests: names,
-    command: `berth events guest/${names[0]}`,
+    command: `berth events ${shellWord(`guest/${names[0]}`)}`,
   };
 }
 

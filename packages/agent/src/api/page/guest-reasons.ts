@@ -1,5 +1,6 @@
 /** Why one guest is where it is: shown beside the map while the address names it, so that it needs no script. */
 
+import { shellWord } from "@berth/model";
 import { explainedMost } from "./guest-map.ts";
 import { html, type Markup } from "./markup.ts";
 import type { PageFacts } from "./page-facts.ts";
@@ -27,6 +28,6 @@ function reason(name: string, { explain, status }: PageFacts, isAsked: boolean):
     const decides = check === one.decided_by && " decides";
     return html`<li class="${verdict}${decides}"><b>${signs[verdict]}<i>${verdict}</i></b> <span>${check}</span> ${text}`;
   });
-  const command = `berth explain guest/${name}${one.host === status.host ? "" : ` --on ${one.host}`}`;
+  const command = `berth explain guest/${shellWord(name)}${one.host === status.host ? "" : ` --on ${one.host}`}`;
   return html`<section class="why${isAsked && " asked"}" id="why-${name}" tabindex="-1" aria-label="Why ${name} is where it is"><a class="close" href="${isAsked ? "?" : "#map"}">Close</a><h2>${name}</h2><p class="so">${one.conclusion}</p><ol>${steps}</ol>${one.blind_spots.map((spot) => html`<p><small>${spot}</small></p>`)}${act({ command })}</section>`;
 }

@@ -1,5 +1,7 @@
 /** Guests that are promised to run and run on no host, and what is in their way on each. */
+
 import type { GuestId, HostId } from "@berth/claims";
+import { shellWord } from "@berth/model";
 import type { AgentSnapshot } from "../agent-snapshot.ts";
 import type { GuestItem, Obstacle } from "../answers.ts";
 import { explainPolicy } from "./explain-policy.ts";
@@ -59,6 +61,8 @@ export function obstacleText(obstacles: readonly Obstacle[]): string {
 /** Why a promise whose guest runs nowhere is not kept. */
 export function nowhereText(snapshot: AgentSnapshot, items: readonly GuestItem[], isExplained: boolean): string {
   const name = items[0]?.name ?? "";
-  const why = isExplained ? obstacleText(obstaclesOf(snapshot, name)) : `\`berth explain guest/${name}\` shows why`;
+  const why = isExplained
+    ? obstacleText(obstaclesOf(snapshot, name))
+    : `\`berth explain guest/${shellWord(name)}\` shows why`;
   return `${items.map(copyText).join("; ")}; ${why}`;
 }

@@ -2,6 +2,7 @@
 
 import { setTimeout as delay } from "node:timers/promises";
 import type { GuestMover } from "@berth/drivers/guest-mover";
+import { guestWord } from "@berth/model";
 import { AgentError } from "@berth/runtime/agent-error";
 import { offeredDisks } from "../disks/disk-images.ts";
 import { readCheckpoints } from "./carry-checkpoints.ts";
@@ -24,7 +25,7 @@ export async function followByHand(
   if ((await parts.exchange.ask(to, "examine", { guest, disks }, signal)).lacksDisk)
     throw new AgentError(
       "OPERATION_INVALID",
-      `its disks are not shared: \`berth move ${guest} --to ${to}\` copies them`,
+      `its disks are not shared: \`berth move ${guestWord(guest)} --to ${to}\` copies them`,
     );
   const carryCheckpoints = await readCheckpoints(departure, mover, false);
   ready();

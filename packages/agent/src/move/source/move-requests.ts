@@ -1,4 +1,5 @@
 import type { GuestId, OperatorCommand } from "@berth/claims";
+import { guestWord } from "@berth/model";
 import { AgentError } from "@berth/runtime/agent-error";
 import type { MoveTuning } from "@berth/runtime/config/move-settings";
 import type { Question } from "../move-calls.ts";
@@ -86,7 +87,7 @@ export class MoveRequests {
     if (!request.drain) this.#requests.delete(guest);
     if (["waiting", "boot"].includes(board.get(guest)?.phase ?? "")) board.change(guest, { phase: "failed", reason });
     if (!request.drain) return;
-    const ways = `\`berth release ${guest}\` restarts it elsewhere, \`berth undrain ${self}\` keeps it`;
+    const ways = `\`berth release ${guestWord(guest)}\` restarts it elsewhere, \`berth undrain ${self}\` keeps it`;
     board.change(guest, { reason: `${board.get(guest)?.reason}. The drain will retry; ${ways}` });
   }
 

@@ -1,3 +1,4 @@
+import { guestWord } from "@berth/model";
 import * as z from "zod";
 import { requireDestination, requireGuest, requireOwnedHere, requireOwner, whyStranded } from "../guest-checks.ts";
 import { refusal } from "../host-checks.ts";
@@ -18,7 +19,7 @@ export const release = operation({
     if (why === undefined) return { steps: [{ kind, guest }] };
     throw refusal(
       `no other host would take ${guest}, so it would stay off: ${why}`,
-      `\`berth explain ${guest} --on HOST\` has the details.`,
+      `\`berth explain ${guestWord(guest)} --on HOST\` has the details.`,
     );
   },
 });

@@ -1,3 +1,4 @@
+import { shellWord } from "@berth/model";
 import { AgentError } from "@berth/runtime/agent-error";
 import * as z from "zod";
 import { guestsClaimedBy, obstacleOn, requireGuest } from "../guest-checks.ts";
@@ -18,7 +19,10 @@ export const takeover = operation({
     const owner = requireGuest(guest, snapshot).claim?.claim.owner;
     if (owner === undefined) throw new AgentError("NOT_FOUND", `${host} knows of no claim on ${guest}`);
     if (owner !== from)
-      throw refusal(`${owner ?? "no host"} owns ${guest}, not ${from}`, `See \`berth explain guest/${guest}\`.`);
+      throw refusal(
+        `${owner ?? "no host"} owns ${guest}, not ${from}`,
+        `See \`berth explain guest/${shellWord(guest)}\`.`,
+      );
     const obstacle = obstacleOn(host, guest, snapshot, "takeover");
     if (obstacle !== undefined) throw refusal(`${host} would not start ${guest}: ${obstacle}`, remedy);
     return {
