@@ -52,6 +52,19 @@ describe("hostile requests", () => {
     expect((await client.status()).asSeenBy).toBe("h1");
   });
 
+  it("cannot reload the policy without an audit entry", async () => {
+    const audited: unknown[] = [];
+    const { client } = await ground.serve({
+      agent: { ...shownAgent(), audit: (...entry) => void audited.push(entry) },
+    });
+    await client.reload("ada");
+    await client.reload("");
+    expect(audited).toEqual([
+      ["reload", "ada"],
+      ["reload", undefined],
+    ]);
+  });
+
   it("that fail inside the agent are an answer and a line in the log, not its end", async () => {
     const agent = shownAgent();
     const broken = { ...agent, reload: () => Promise.reject(new TypeError("the disk is on fire")) };
