@@ -2,7 +2,15 @@
 import { mkdtemp, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { attributeOf, childNamed, childrenNamed, parseXml, portableNetwork, writeXml } from "@berth/domain-xml";
+import {
+  attributeOf,
+  childNamed,
+  childrenNamed,
+  domainTypesOf,
+  parseXml,
+  portableNetwork,
+  writeXml,
+} from "@berth/domain-xml";
 import { isActive, type ObservedDomain, type ObservedNetwork, operands, redact, whyUnknown } from "@berth/model";
 import { describeStep } from "@berth/planner";
 import { canonify } from "@berth/policy";
@@ -80,7 +88,7 @@ async function readPlace(
       })),
       ...domains.flatMap(({ name, state }) => {
         const xml = guests.texts.get(name);
-        return xml === undefined ? [] : [{ name, xml, type, state: stateOf(state) }];
+        return xml === undefined ? [] : [{ name, xml, type: typeIn(xml) ?? type, state: stateOf(state) }];
       }),
     ],
     notes: [
@@ -92,6 +100,13 @@ async function readPlace(
       ),
     ],
   };
+}
+
+/** One connection can serve several types, as the embedded hypervisor's does. */
+function typeIn(xml: string): string | undefined {
+  const parse = parseXml(xml);
+  const stated = (parse.ok && attributeOf(parse.root, "type")) || "";
+  return Object.entries(domainTypesOf).find(([, accepted]) => accepted.includes(stated))?.[0];
 }
 
 function portableXml(network: string): string {
