@@ -33,7 +33,7 @@ import {
 import { specRoot, statedText, uuidFailure } from "./guest-comparison.ts";
 import { type DefinitionWork, definitionWork, missingVolume } from "./guest-definition.ts";
 import { canBeBuilt, type GuestIntent, seedPath, volumePath, withDefaultVolumeDirectory } from "./guest-intent.ts";
-import { instanceWork, whatCosts, withCosts } from "./instance-plan.ts";
+import { instanceWork, stopsBeforeTermination, whatCosts, withCosts } from "./instance-plan.ts";
 import type { FetchedXml, PlanFailure, PlannerSettings, PromisePlan } from "./plan-types.ts";
 import { powerSteps, startsGuest } from "./power-steps.ts";
 import { describeStart, type StartState, startState } from "./start-state.ts";
@@ -73,7 +73,8 @@ export function planGuest(intent: GuestIntent, context: GuestContext): PromisePl
   const start = startState(domain);
   const isCloud = isCloudType(promise.type);
   const inactive = context.xml.domains.inactive.get(promise.name);
-  const steps = powerSteps(intent, start, context.settings.shutdownTimeoutMs);
+  const onlyTerminates = isCloud && intent.goal === "deleted" && !stopsBeforeTermination(inactive);
+  const steps = onlyTerminates ? [] : powerSteps(intent, start, context.settings.shutdownTimeoutMs);
   const power = isCloud ? withCosts(steps, inactive) : steps;
   const prepared = prepare(intent, domain, start, power, withVolumeDirectory(intent, context));
   const base = {

@@ -7,8 +7,10 @@
 import type { ObservedDomain } from "@berth/model";
 import { notTold } from "./guest-comparison.ts";
 import type { GuestIntent } from "./guest-intent.ts";
+import { instanceDifferences } from "./instance-differences.ts";
 import {
   type AskedSize,
+  canStop,
   type InstanceRequest,
   instanceRequest,
   sizeOf,
@@ -77,9 +79,6 @@ function sizeText({ cpus, memoryKib }: AskedSize): string {
   return `${cpus} ${cpus === 1 ? "CPU" : "CPUs"} and ${Math.ceil(memoryKib / 1024)} MiB`;
 }
 
-/** What an instance has for life, by the parameter that says so. */
-const lasting = ["ImageId", "SubnetId", "PrivateIpAddress", "KeyName"] as const;
-
 function changes(
   promise: GuestIntent["promise"],
   { state }: ObservedDomain,
@@ -89,20 +88,7 @@ function changes(
   const text = inactive.get(promise.name);
   if (wanted === undefined || text === undefined) return nothing;
   const now = requestIn(text);
-  const pending = lasting.flatMap((key): readonly PendingChange[] => {
-    const [want, have] = [wanted[key], now[key]];
-    // A subnet may be called by its name, which the instance does not know.
-    if (
-      want === undefined ||
-      have === undefined ||
-      want === have ||
-      (key === "SubnetId" && !/^subnet-/.test(`${want}`))
-    ) {
-      return [];
-    }
-    const why = "it is fixed for the lifetime of an instance: delete the guest and create it again";
-    return [{ what: `${key}: ${want} wanted, ${have} now`, why, tag: "restart" }];
-  });
+  const pending = instanceDifferences(wanted, now);
   const resize = typeChange(wanted, now);
   if (resize === undefined) return { ...nothing, pending };
   if (state !== "shutoff") {
@@ -120,8 +106,10 @@ function typeChange(wanted: InstanceRequest, now: InstanceRequest) {
     return type === had ? undefined : { what: `type: ${type} wanted, ${had} now`, request: { InstanceType: type } };
   }
   const [size, before] = [tagOf(wanted, sizeTag), tagOf(now, sizeTag)];
-  if (size === undefined || before === undefined || size === before) return undefined;
-  const [want, have] = [sizeOf(wanted), sizeOf(now)].map((each) => (each === undefined ? "another" : sizeText(each)));
+  if (size === undefined || size === before) return undefined;
+  const [want, have] = [sizeOf(wanted), sizeOf(now)].map((each) =>
+    each === undefined ? "not recorded" : sizeText(each),
+  );
   return { what: `size: ${want} wanted, ${have} now`, request: withTags({}, [{ Key: sizeTag, Value: size }]) };
 }
 
@@ -139,6 +127,11 @@ export function withCosts(steps: readonly DomainStep[], text: string | undefined
     const how = options?.Configured === true ? "it hibernates" : "stopped, not hibernated: its memory is lost";
     return { ...step, reason: `${step.reason}; ${how}`, tag: options?.Configured === true ? "live" : "restart" };
   });
+}
+
+/** Whether a deletion stops the instance before it terminates it. */
+export function stopsBeforeTermination(text: string | undefined): boolean {
+  return canStop(requestIn(text));
 }
 
 /** What outlives an instance, and is paid for until a person deletes it. */

@@ -5,6 +5,7 @@
  * fills them and hands the request back. How much was asked for is noted in a tag, so that a later pass can tell a changed policy from a list of
  * types that has changed.
  */
+import { guestUuid } from "@berth/domain-xml";
 import type { GuestPromise } from "@berth/model";
 import { parseRequest } from "./request-check.ts";
 
@@ -13,6 +14,33 @@ export type InstanceRequest = Readonly<Record<string, unknown>>;
 
 /** Tag with the size that policy asked for. */
 export const sizeTag = "berth:size";
+
+/** Tag with a digest of each parameter that policy stated at the launch. EC2 does not list all of them afterwards. */
+export const launchTag = "berth:launch";
+
+/** The parameters that {@link launchTag} covers. Those left out are always listed, and all the rest must fit into a tag's 256 characters. */
+export function launchParameters(request: InstanceRequest): InstanceRequest {
+  const { ImageId: _image, InstanceType: _type, TagSpecifications = [], ...rest } = request;
+  const others = (TagSpecifications as readonly TagSpecification[]).filter((one) => one.ResourceType !== "instance");
+  return { ...rest, ...(others.length > 0 && { TagSpecifications: others }) };
+}
+
+/** Six digits of a hash that does not depend on the order of keys. */
+export function parameterDigest(key: string, value: unknown): string {
+  const sorted = (_key: string, part: unknown) =>
+    typeof part === "object" && part !== null && !Array.isArray(part)
+      ? Object.fromEntries(Object.entries(part).toSorted(([left], [right]) => (left < right ? -1 : 1)))
+      : part;
+  return guestUuid(JSON.stringify(value, sorted), key).slice(-6);
+}
+
+/** Spot instances may be one-time, and an instance store does not survive a stop. Such an instance is terminated while it runs. */
+export function canStop(instance: {
+  readonly InstanceLifecycle?: unknown;
+  readonly RootDeviceType?: unknown;
+}): boolean {
+  return instance.InstanceLifecycle !== "spot" && instance.RootDeviceType !== "instance-store";
+}
 
 /** A size as {@link sizeTag} has it. */
 export interface AskedSize {
@@ -35,7 +63,9 @@ export function instanceRequest(promise: GuestPromise): InstanceRequest | undefi
     ...parsed.request,
   };
   if (request.ImageId === undefined && request.LaunchTemplate === undefined) return undefined;
+  const digests = Object.entries(launchParameters(request)).map(([key, value]) => parameterDigest(key, value));
   const tags = [
+    { Key: launchTag, Value: digests.toSorted().join(" ") || "none" },
     { Key: "Name", Value: promise.interface?.name ?? promise.name },
     ...(size === undefined ? [] : [{ Key: sizeTag, Value: size }]),
   ];
@@ -73,12 +103,17 @@ interface TagSpecification {
   readonly Tags?: readonly { readonly Key?: string; readonly Value?: string }[];
 }
 
-/** A tag of the instance. */
-export function tagOf({ TagSpecifications = [] }: InstanceRequest, key: string): string | undefined {
+/** The tags of the instance. */
+export function tagsOf({ TagSpecifications = [] }: InstanceRequest): NonNullable<TagSpecification["Tags"]> {
   const own = (TagSpecifications as readonly TagSpecification[]).find(
     ({ ResourceType }) => ResourceType === "instance",
   );
-  return own?.Tags?.find(({ Key }) => Key === key)?.Value;
+  return own?.Tags ?? [];
+}
+
+/** A tag of the instance. */
+export function tagOf(request: InstanceRequest, key: string): string | undefined {
+  return tagsOf(request).find(({ Key }) => Key === key)?.Value;
 }
 
 /** Adds tags of an instance; those that the request states itself stay, unless they are Berth's. */

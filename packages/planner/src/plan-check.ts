@@ -181,7 +181,9 @@ class PlanCheck {
       case "undefine-domain":
         if (promise.state !== "delete")
           this.add("UNDEFINES_WITHOUT_DELETE", name, "policy does not promise to delete it");
-        if (guest.active) this.add("UNDEFINES_WITHOUT_DELETE", name, "it is undefined while it is active");
+        // Terminating an instance also ends it; a domain would run on.
+        if (isCloudType(promise.type)) guest.running = false;
+        else if (guest.active) this.add("UNDEFINES_WITHOUT_DELETE", name, "it is undefined while it is active");
         return;
       case "remove-managed-save":
         return;

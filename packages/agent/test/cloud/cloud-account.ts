@@ -3,7 +3,8 @@
  * them. States take time, new instances are not found for a while, and a client token stands for one instance as long as that lives.
  */
 import { createHash, randomBytes } from "node:crypto";
-import { type Answer, type FormNode, type FormValue, itemsIn, nodeIn, textIn } from "./query-form.ts";
+import { describeImages, describeOfferings, describeSubnets, describeTypes, types } from "./cloud-catalog.ts";
+import { type Answer, type FormNode, itemsIn, nodeIn, page, textIn } from "./query-form.ts";
 
 /** What the API refuses, with the code that it has for it. */
 export class Refusal extends Error {
@@ -39,6 +40,8 @@ export interface AccountInstance {
   readonly address: string;
   readonly key: string | undefined;
   readonly rootGib: number;
+  /** The parameters of its launch. */
+  readonly request: FormNode;
   readonly madeMs: number;
   readonly hibernates: boolean;
   readonly tags: Map<string, string>;
@@ -48,23 +51,21 @@ export interface AccountInstance {
   next?: { readonly state: StateName; readonly atMs: number };
   /** How it was stopped last. */
   stopped?: "hibernated" | "forced" | "asked";
+  reason?: string;
+  /** Replaces the name of its state in answers. */
+  shownState?: string | undefined;
+  /** As an hour after its termination. */
+  unlisted?: boolean;
 }
-
-/** Types by name: processors and MiB. */
-const types: Readonly<Record<string, readonly [cpus: number, mib: number, architecture: string]>> = {
-  "t4g.small": [2, 2048, "arm64"],
-  "t3.micro": [2, 1024, "x86_64"],
-  "t3.small": [2, 2048, "x86_64"],
-  "t3.medium": [2, 4096, "x86_64"],
-  "g4dn.xlarge": [4, 16_384, "x86_64"],
-  "m5.xlarge": [4, 16_384, "x86_64"],
-  "m5.2xlarge": [8, 32_768, "x86_64"],
-};
 
 /** The account's calls by their names in the API reference. */
 export class CloudAccount {
   readonly instances = new Map<string, AccountInstance>();
   readonly timing: AccountTiming;
+  readonly withdrawnImages = new Set<string>();
+  readonly cancelledSpotRequests: string[] = [];
+  /** While set, starts and launches are accepted and then fail with this reason. */
+  startFailure: string | undefined;
   readonly #tokens = new Map<string, { readonly print: string; readonly instance: AccountInstance }>();
 
   constructor(timing: Partial<AccountTiming> = {}) {
@@ -87,7 +88,12 @@ export class CloudAccount {
       CreateTags: (request) => this.#tag(request, (tags, key, value) => void tags.set(key, value)),
       DeleteTags: (request) => this.#tag(request, (tags, key) => void tags.delete(key)),
       DescribeInstanceTypes: describeTypes,
-      DescribeImages: describeImages,
+      DescribeInstanceTypeOfferings: describeOfferings,
+      DescribeImages: (request) => describeImages(request, this.withdrawnImages),
+      CancelSpotInstanceRequests: (request) => {
+        this.cancelledSpotRequests.push(...itemsIn<string>(request, "SpotInstanceRequestId"));
+        return {};
+      },
       DescribeSubnets: describeSubnets,
     };
     const act = actions[action];
@@ -102,14 +108,15 @@ export class CloudAccount {
     const print = createHash("sha256").update(JSON.stringify(rest)).digest("hex");
     const earlier = this.#tokens.get(token ?? "");
     if (earlier !== undefined) {
-      if (settle(earlier.instance).state === "terminated") {
-        throw new Refusal("IdempotentInstanceTerminated", "The instance of this client token is terminated");
+      if (earlier.print !== print) {
+        throw new Refusal("IdempotentParameterMismatch", "The client token was used with other parameters");
       }
-      if (earlier.print === print) return reservation([earlier.instance]);
-      throw new Refusal("IdempotentParameterMismatch", "The client token was used with other parameters");
+      if (settle(earlier.instance).state !== "terminated") return reservation([earlier.instance]);
+      throw new Refusal("IdempotentInstanceTerminated", "The instance of this client token is terminated");
     }
     const instance = this.#newInstance(request, token);
     this.instances.set(instance.id, instance);
+    this.#boot(instance, "terminated");
     if (token !== undefined) this.#tokens.set(token, { print, instance });
     return reservation([instance]);
   }
@@ -141,7 +148,7 @@ export class CloudAccount {
       tags: new Map(itemsIn<FormNode>(own, "Tag").map((tag) => [textIn(tag, "Key") ?? "", textIn(tag, "Value") ?? ""])),
       disks: new Map(disks.length > 0 ? disks : [["/dev/xvda", { volume: "vol-00000001", deleted: true }]]),
       state: "pending",
-      next: { state: "running", atMs: performance.now() + this.timing.stepMs },
+      request,
     };
   }
 
@@ -149,7 +156,9 @@ export class CloudAccount {
     const filters = itemsIn<FormNode>(request, "Filter");
     const found = this.#settled().filter(
       (instance) =>
-        performance.now() >= instance.madeMs + this.timing.lateMs && filters.every((filter) => fits(instance, filter)),
+        instance.unlisted !== true &&
+        performance.now() >= instance.madeMs + this.timing.lateMs &&
+        filters.every((filter) => fits(instance, filter)),
     );
     const { items, nextToken } = page(found, request);
     return { reservationSet: items.map((instance) => reservation([instance])), nextToken };
@@ -158,7 +167,12 @@ export class CloudAccount {
   #start(instance: AccountInstance): void {
     if (instance.state === "running" || instance.state === "pending") return;
     if (instance.state !== "stopped") throw unfit(instance, "started");
-    this.#move(instance, "pending", "running");
+    this.#boot(instance, "stopped");
+  }
+
+  #boot(instance: AccountInstance, afterFailure: StateName): void {
+    this.#move(instance, "pending", this.startFailure === undefined ? "running" : afterFailure);
+    instance.reason = this.startFailure ?? "";
   }
 
   #stop(instance: AccountInstance, request: FormNode): void {
@@ -166,14 +180,19 @@ export class CloudAccount {
     if (hibernate && !instance.hibernates) {
       throw new Refusal("UnsupportedHibernationConfiguration", `${instance.id} is not configured for hibernation`);
     }
+    if (isSpot(instance)) throw new Refusal("UnsupportedOperation", "A one-time Spot instance cannot be stopped");
+    if (textIn(instance.request, "DisableApiStop") === "true")
+      throw new Refusal("OperationNotPermitted", "It is protected");
     if (instance.state === "stopped" || (instance.state === "stopping" && !force)) return;
-    if (instance.state === "terminated") throw unfit(instance, "stopped");
+    if (instance.state === "terminated" || instance.state === "pending") throw unfit(instance, "stopped");
     instance.stopped = hibernate ? "hibernated" : force ? "forced" : "asked";
     const isDeaf = instance.tags.has("deaf") && !force;
     this.#move(instance, "stopping", "stopped", isDeaf ? this.timing.patienceMs : this.timing.stepMs);
   }
 
   #terminate(instance: AccountInstance): void {
+    if (textIn(instance.request, "DisableApiTermination") === "true")
+      throw new Refusal("OperationNotPermitted", "It is protected");
     instance.state = "terminated";
     delete instance.next;
   }
@@ -234,6 +253,10 @@ function settle(instance: AccountInstance): AccountInstance {
   return instance;
 }
 
+function isSpot({ request }: AccountInstance): boolean {
+  return textIn(nodeIn(request, "InstanceMarketOptions"), "MarketType") === "spot";
+}
+
 function unfit({ id }: AccountInstance, what: string): Refusal {
   return new Refusal("IncorrectInstanceState", `The instance '${id}' cannot be ${what}.`);
 }
@@ -248,7 +271,12 @@ function reservation(instances: readonly AccountInstance[]): Answer {
     instancesSet: instances.map((instance) => ({
       ...{ instanceId: instance.id, imageId: instance.image, instanceType: instance.type },
       ...{ subnetId: instance.subnet, privateIpAddress: instance.address, clientToken: instance.token },
-      instanceState: stateAnswer(instance.state),
+      instanceState: instance.shownState === undefined ? stateAnswer(instance.state) : { name: instance.shownState },
+      stateReason: instance.reason ? { message: instance.reason } : undefined,
+      architecture: "x86_64",
+      placement: { availabilityZone: `test-1${instance.subnet.at(-1)}` },
+      groupSet: itemsIn<string>(instance.request, "SecurityGroupId").map((groupId) => ({ groupId })),
+      ...(isSpot(instance) && { instanceLifecycle: "spot", spotInstanceRequestId: `sir-${instance.id}` }),
       hibernationOptions: { configured: instance.hibernates },
       cpuOptions: { coreCount: (types[instance.type]?.[0] ?? 2) / 2, threadsPerCore: 2 },
       blockDeviceMapping: [...instance.disks].map(([deviceName, { volume, deleted }]) => ({
@@ -262,12 +290,9 @@ function reservation(instances: readonly AccountInstance[]): Answer {
 
 function fits(instance: AccountInstance, filter: FormNode): boolean {
   const name = textIn(filter, "Name") ?? "";
-  const value = name.startsWith("tag:")
-    ? instance.tags.get(name.slice(4))
-    : name === "client-token"
-      ? instance.token
-      : undefined;
-  if (!name.startsWith("tag:") && name !== "client-token")
+  const plain: Record<string, string | undefined> = { "client-token": instance.token, "instance-id": instance.id };
+  const value = name.startsWith("tag:") ? instance.tags.get(name.slice(4)) : plain[name];
+  if (!name.startsWith("tag:") && !(name in plain))
     throw new Refusal("InvalidParameterValue", `The filter '${name}' is invalid`);
   return value !== undefined && itemsIn<string>(filter, "Value").some((pattern) => asPattern(pattern).test(value));
 }
@@ -279,50 +304,4 @@ function asPattern(text: string): RegExp {
     `^${parts.map((part) => (part === "*" ? ".*" : part === "?" ? "." : plain(part.at(-1) ?? ""))).join("")}$`,
     "su",
   );
-}
-
-/** At most as many as are asked for, and where the next page begins. */
-function page<Item>(
-  items: readonly Item[],
-  request: FormNode,
-): { readonly items: readonly Item[]; readonly nextToken: string | undefined } {
-  const from = Number(textIn(request, "NextToken") ?? 0);
-  const to = from + Math.min(3, Number(textIn(request, "MaxResults") ?? 3));
-  return { items: items.slice(from, to), nextToken: to < items.length ? String(to) : undefined };
-}
-
-function describeTypes(request: FormNode): Answer {
-  const wanted = new Map(
-    itemsIn<FormNode>(request, "Filter").map((one) => [textIn(one, "Name"), itemsIn<FormValue>(one, "Value")]),
-  );
-  const found = Object.entries(types).filter(([name, [, , architecture]]) => {
-    const isNamed = wanted.get("instance-type")?.includes(name) ?? true;
-    return isNamed && (wanted.get("processor-info.supported-architecture")?.includes(architecture) ?? true);
-  });
-  const { items, nextToken } = page(found, request);
-  return {
-    instanceTypeSet: items.map(([instanceType, [cpus, mib]]) => ({
-      instanceType,
-      vCpuInfo: { defaultVCpus: cpus },
-      memoryInfo: { sizeInMiB: mib },
-    })),
-    nextToken,
-  };
-}
-
-/** Any id that ends in 0 is an image. */
-function describeImages(request: FormNode): Answer {
-  const known = itemsIn<string>(request, "ImageId").filter((id) => id.endsWith("0"));
-  const common = { architecture: "x86_64", rootDeviceType: "ebs", rootDeviceName: "/dev/xvda" };
-  return { imagesSet: known.map((imageId) => ({ imageId, ...common })) };
-}
-
-function describeSubnets(request: FormNode): Answer {
-  const all = [
-    { subnetId: "subnet-0000000b", availabilityZone: "test-1b", name: "web" },
-    { subnetId: "subnet-0000000a", availabilityZone: "test-1a", name: "data" },
-  ];
-  const named = itemsIn<FormNode>(request, "Filter").find((one) => textIn(one, "Name") === "tag:Name");
-  const found = all.filter(({ name }) => named === undefined || itemsIn<FormValue>(named, "Value").includes(name));
-  return { subnetSet: found.map(({ subnetId, availabilityZone }) => ({ subnetId, availabilityZone })) };
 }

@@ -31,17 +31,31 @@ export async function cloudHost(): Promise<MatrixHost> {
       const instances = cloud.account.instances.values();
       for (const instance of instances) if (instance.tags.get("berth:guest") === `/${name}`) instance.state = "stopped";
     },
-    refuses: {
-      "set-vcpus of the next boot": /cannot do this/,
-      "set-memory of the next boot": /cannot do this/,
-      "set-domain-autostart": /cannot do this/,
+    arrangeUnknown: async (name) => {
+      const show = async (state: string | undefined) => {
+        const instances = cloud.account.instances.values();
+        for (const instance of instances)
+          if (instance.tags.get("berth:guest") === `/${name}`) instance.shownState = state;
+      };
+      await show("rebalancing");
+      return () => show(undefined);
     },
-    differs: {
-      "undefine-domain": { running: "OPERATION_INVALID", paused: "absent" },
-    },
+    ...cloudLimits,
     close: () => cloud.close(),
   };
 }
+
+/** Where every cloud departs from the contract. */
+export const cloudLimits = {
+  refuses: {
+    "set-vcpus of the next boot": /cannot do this/,
+    "set-memory of the next boot": /cannot do this/,
+    "set-domain-autostart": /cannot do this/,
+  },
+  differs: {
+    "undefine-domain": { running: "OPERATION_INVALID", paused: "absent" },
+  },
+} satisfies Partial<MatrixHost>;
 
 /** A request for a small instance, with a blank before it: policy text would take it for a list. `deaf`: its guest does not react when it is asked to power off. */
 export const instanceSpec: MatrixHost["guestXml"] = (_name, { deaf } = {}) =>

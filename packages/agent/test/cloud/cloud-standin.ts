@@ -10,13 +10,14 @@ import { join } from "node:path";
 import { type AccountTiming, CloudAccount, Refusal } from "./cloud-account.ts";
 import { parseForm, textIn, writeAnswer } from "./query-form.ts";
 
-/** What becomes of a call: `lost`: it is carried out, and its answer does not arrive. `throttled`: it is refused for now. */
-export type CallFate = "lost" | "throttled";
+/** What becomes of a call: `lost`: it is carried out, and its answer does not arrive. `throttled`: it is refused for now. `garbled`: a proxy answers instead. */
+export type CallFate = "lost" | "throttled" | "garbled" | Refusal;
 
 /** One call that arrived. */
 export interface CloudCall {
   readonly action: string;
   readonly done: boolean;
+  readonly atMs: number;
 }
 
 /** A cloud for one test file. */
@@ -26,6 +27,8 @@ export interface CloudStandin {
   readonly calls: readonly CloudCall[];
   /** Of the next calls of an action, one each. */
   readonly fates: Map<string, CallFate[]>;
+  /** Access keys that are refused, each with the error code. */
+  readonly refusedKeys: Map<string, string>;
   close(): Promise<void>;
 }
 
@@ -34,14 +37,17 @@ export async function startCloud(timing: Partial<AccountTiming> = {}): Promise<C
   const account = new CloudAccount(timing);
   const calls: CloudCall[] = [];
   const fates: CloudStandin["fates"] = new Map();
-  const server = createServer((message, response) => void respond({ account, calls, fates }, message, response));
+  const refusedKeys = new Map<string, string>();
+  const server = createServer(
+    (message, response) => void respond({ account, calls, fates, refusedKeys }, message, response),
+  );
   const { promise: listening, resolve } = Promise.withResolvers<void>();
   server.listen(0, "127.0.0.1", resolve);
   await listening;
   const endpoint = `http://127.0.0.1:${(server.address() as AddressInfo).port}/`;
   const leave = enclose(endpoint);
   return {
-    ...{ account, endpoint, calls, fates },
+    ...{ account, endpoint, calls, fates, refusedKeys },
     close: async () => {
       leave();
       server.closeAllConnections();
@@ -51,7 +57,7 @@ export async function startCloud(timing: Partial<AccountTiming> = {}): Promise<C
 }
 
 /** The variables that the SDK reads, all of them set. @returns puts back what was there */
-function enclose(endpoint: string): () => void {
+export function enclose(endpoint: string, region = "test-1"): () => void {
   const folder = mkdtempSync(join(tmpdir(), "berth-cloud-"));
   const variables: Readonly<Record<string, string>> = {
     HOME: folder,
@@ -60,7 +66,7 @@ function enclose(endpoint: string): () => void {
     AWS_EC2_METADATA_DISABLED: "true",
     AWS_ACCESS_KEY_ID: "AKIDEXAMPLE",
     AWS_SECRET_ACCESS_KEY: "not-a-secret",
-    AWS_REGION: "test-1",
+    AWS_REGION: region,
     AWS_ENDPOINT_URL: endpoint,
   };
   const before = Object.keys(variables).map((name) => [name, process.env[name]] as const);
@@ -78,9 +84,14 @@ interface Reception {
   readonly account: CloudAccount;
   readonly calls: CloudCall[];
   readonly fates: CloudStandin["fates"];
+  readonly refusedKeys: CloudStandin["refusedKeys"];
 }
 
-async function respond({ account, calls, fates }: Reception, message: IncomingMessage, response: ServerResponse) {
+async function respond(
+  { account, calls, fates, refusedKeys }: Reception,
+  message: IncomingMessage,
+  response: ServerResponse,
+) {
   const chunks: Buffer[] = [];
   for await (const chunk of message) chunks.push(chunk as Buffer);
   const { Action: _action, Version: _version, ...request } = parseForm(Buffer.concat(chunks).toString());
@@ -89,17 +100,21 @@ async function respond({ account, calls, fates }: Reception, message: IncomingMe
   const answer = () => {
     if (message.headers.authorization?.startsWith("AWS4-HMAC-SHA256 ") !== true)
       throw new Refusal("AuthFailure", "not signed", 401);
+    const keyRefusal = refusedKeys.get(/Credential=(\w+)/.exec(message.headers.authorization)?.[1] ?? "");
+    if (keyRefusal !== undefined) throw new Refusal(keyRefusal, "The key is no longer valid.");
+    if (fate instanceof Refusal) throw fate;
+    if (fate === "garbled") return "<html><body>Please sign in</body></html>";
     if (fate === "throttled") throw new Refusal("RequestLimitExceeded", "Request limit exceeded.", 503);
     return `<${action}Response><requestId>1</requestId>${writeAnswer(account.answer(action, request))}</${action}Response>`;
   };
   try {
     const body = answer();
-    calls.push({ action, done: true });
+    calls.push({ action, done: true, atMs: performance.now() });
     if (fate === "lost") message.socket.destroy();
     else response.writeHead(200, { "content-type": "text/xml" }).end(body);
   } catch (error) {
     if (!(error instanceof Refusal)) throw error;
-    calls.push({ action, done: false });
+    calls.push({ action, done: false, atMs: performance.now() });
     const { code, message: text, status } = error;
     const body = `<Response><Errors><Error>${writeAnswer({ Code: code, Message: text })}</Error></Errors><RequestID>1</RequestID></Response>`;
     response.writeHead(status, { "content-type": "text/xml" }).end(body);

@@ -57,3 +57,13 @@ export function writeAnswer(answer: Answer): string {
 function isList(answer: Answer): answer is readonly Answer[] {
   return Array.isArray(answer);
 }
+
+/** At most as many as are asked for, and where the next page begins. */
+export function page<Item>(
+  items: readonly Item[],
+  request: FormNode,
+): { readonly items: readonly Item[]; readonly nextToken: string | undefined } {
+  const from = Number(textIn(request, "NextToken") ?? 0);
+  const to = from + Math.min(3, Number(textIn(request, "MaxResults") ?? 3));
+  return { items: items.slice(from, to), nextToken: to < items.length ? String(to) : undefined };
+}

@@ -1,4 +1,5 @@
 /** EC2's calls as this driver needs them: all pages of an answer, retries where the documentation asks for them, readable errors. */
+import { setTimeout as wait } from "node:timers/promises";
 import type {
   EC2Client,
   EC2ClientConfig,
@@ -11,7 +12,9 @@ import type {
   Subnet,
   Tag,
 } from "@aws-sdk/client-ec2";
-import { cloudFailure } from "./cloud-failure.ts";
+import { AgentError } from "@berth/runtime/agent-error";
+import { CallPacing } from "./call-pacing.ts";
+import { cloudFailure, codeOf, isCredentialsRefusal, isThrottled } from "./cloud-failure.ts";
 
 /** The SDK, loaded when a policy needs it. */
 export type CloudSdk = typeof import("@aws-sdk/client-ec2");
@@ -24,118 +27,173 @@ export type Filters = Readonly<Record<string, readonly string[]>>;
 /** Throttled and broken calls are repeated, later each time. @default 5: the SDK's own three give up after a second */
 const maxAttempts = 5;
 
+/** How often a change is repeated beyond that, while it is throttled or its instance is too new to be known. */
+const maxRepeats = 10;
+
 export interface CloudClientComponents {
   readonly sdk: CloudSdk;
   readonly config: EC2ClientConfig;
   /** Such as `ec2:eu-central-1`, for messages. */
   readonly place: string;
+  /** Between throttled calls. @default 500: EC2 allows two launches a second */
+  readonly paceMs?: number;
 }
 
 /** One region of one account. All methods throw AgentError HYPERVISOR_UNREACHABLE, HYPERVISOR_LOST or OPERATION_FAILED. */
 export class CloudClient {
   readonly place: string;
   readonly #sdk: CloudSdk;
-  readonly #client: EC2Client;
+  readonly #config: EC2ClientConfig & { readonly ignoreCache: boolean };
+  readonly #paceMs: number;
+  readonly #pacing: CallPacing;
+  #client: EC2Client;
 
-  constructor({ sdk, config, place }: CloudClientComponents) {
+  constructor({ sdk, config, place, paceMs = 500 }: CloudClientComponents) {
     this.place = place;
     this.#sdk = sdk;
+    this.#paceMs = paceMs;
+    this.#pacing = new CallPacing(paceMs);
     const requestHandler = { connectionTimeout: 5_000, requestTimeout: 30_000, throwOnRequestTimeout: true };
-    this.#client = new sdk.EC2Client({ maxAttempts, requestHandler, ...config });
+    // The client passes ignoreCache on to its credential providers, which otherwise read their files once per process.
+    this.#config = { maxAttempts, requestHandler, ignoreCache: true, ...config };
+    this.#client = new sdk.EC2Client(this.#config);
   }
 
+  /** Each one once, though it may move to the next page while the list is read. */
   async instances(filters: Filters): Promise<readonly Instance[]> {
-    const pages = this.#sdk.paginateDescribeInstances(
-      { client: this.#client, pageSize: 1000 },
-      { Filters: filtersOf(filters) },
+    const pages = await this.#call("DescribeInstances", (client) =>
+      allOf(this.#sdk.paginateDescribeInstances({ client, pageSize: 1000 }, { Filters: filtersOf(filters) })),
     );
-    const found = await this.#told("DescribeInstances", () => allOf(pages));
-    return found.flatMap(({ Reservations = [] }) => Reservations).flatMap(({ Instances = [] }) => Instances);
+    if (pages.some(({ Reservations }) => Reservations === undefined)) {
+      throw new AgentError("HYPERVISOR_LOST", `${this.place} answered DescribeInstances without a list of instances`, {
+        remedy: "check the address of the API, and any proxy in front of it",
+      });
+    }
+    const found = pages.flatMap(({ Reservations = [] }) => Reservations).flatMap(({ Instances = [] }) => Instances);
+    return [...new Map(found.map((instance) => [instance.InstanceId, instance])).values()];
   }
 
   /** All types that fit: there are some hundred, in pages of one hundred at most. */
   async types(filters: Filters): Promise<readonly InstanceTypeInfo[]> {
-    const pages = this.#sdk.paginateDescribeInstanceTypes(
-      { client: this.#client, pageSize: 100 },
-      { Filters: filtersOf(filters) },
+    const pages = await this.#call("DescribeInstanceTypes", (client) =>
+      allOf(this.#sdk.paginateDescribeInstanceTypes({ client, pageSize: 100 }, { Filters: filtersOf(filters) })),
     );
-    const found = await this.#told("DescribeInstanceTypes", () => allOf(pages));
-    return found.flatMap(({ InstanceTypes = [] }) => InstanceTypes);
+    return pages.flatMap(({ InstanceTypes = [] }) => InstanceTypes);
+  }
+
+  /** Names of the types that a zone offers. */
+  async offerings(zone: string): Promise<readonly string[]> {
+    const request = { LocationType: "availability-zone" as const, Filters: filtersOf({ location: [zone] }) };
+    const pages = await this.#call("DescribeInstanceTypeOfferings", (client) =>
+      allOf(this.#sdk.paginateDescribeInstanceTypeOfferings({ client, pageSize: 1000 }, { ...request })),
+    );
+    return pages.flatMap((page) => page.InstanceTypeOfferings ?? []).flatMap(({ InstanceType }) => InstanceType ?? []);
   }
 
   async image(id: string): Promise<Image | undefined> {
     const command = new this.#sdk.DescribeImagesCommand({ ImageIds: [id] });
-    return (await this.#told("DescribeImages", () => this.#client.send(command))).Images?.[0];
+    return (await this.#call("DescribeImages", (client) => client.send(command))).Images?.[0];
   }
 
   async subnets(filters: Filters): Promise<readonly Subnet[]> {
-    const command = new this.#sdk.DescribeSubnetsCommand({ Filters: filtersOf(filters) });
-    return (await this.#told("DescribeSubnets", () => this.#client.send(command))).Subnets ?? [];
+    const pages = await this.#call("DescribeSubnets", (client) =>
+      allOf(this.#sdk.paginateDescribeSubnets({ client }, { Filters: filtersOf(filters) })),
+    );
+    return pages.flatMap(({ Subnets = [] }) => Subnets);
   }
 
   /** The instance that was made, or that an earlier call with this client token has made. */
   async run(request: RunInstancesRequest, mayBegin: MayBegin): Promise<Instance | undefined> {
-    const command = this.#guarded(new this.#sdk.RunInstancesCommand(request), mayBegin);
-    return (await this.#told("RunInstances", () => this.#client.send(command))).Instances?.[0];
+    const command = new this.#sdk.RunInstancesCommand(request);
+    return (await this.#change("RunInstances", command, mayBegin, (client) => client.send(command))).Instances?.[0];
   }
 
   async start(id: string, mayBegin: MayBegin): Promise<void> {
-    const command = this.#guarded(new this.#sdk.StartInstancesCommand({ InstanceIds: [id] }), mayBegin);
-    await this.#told("StartInstances", () => this.#client.send(command));
+    const command = new this.#sdk.StartInstancesCommand({ InstanceIds: [id] });
+    await this.#change("StartInstances", command, mayBegin, (client) => client.send(command));
   }
 
   async stop(id: string, how: Pick<StopInstancesRequest, "Force" | "Hibernate">, mayBegin: MayBegin): Promise<void> {
-    const command = this.#guarded(new this.#sdk.StopInstancesCommand({ InstanceIds: [id], ...how }), mayBegin);
-    await this.#told("StopInstances", () => this.#client.send(command));
+    const command = new this.#sdk.StopInstancesCommand({ InstanceIds: [id], ...how });
+    await this.#change("StopInstances", command, mayBegin, (client) => client.send(command));
   }
 
   async terminate(id: string, mayBegin: MayBegin): Promise<void> {
-    const command = this.#guarded(new this.#sdk.TerminateInstancesCommand({ InstanceIds: [id] }), mayBegin);
-    await this.#told("TerminateInstances", () => this.#client.send(command));
+    const command = new this.#sdk.TerminateInstancesCommand({ InstanceIds: [id] });
+    await this.#change("TerminateInstances", command, mayBegin, (client) => client.send(command));
+  }
+
+  async cancelSpotRequest(id: string, mayBegin: MayBegin): Promise<void> {
+    const command = new this.#sdk.CancelSpotInstanceRequestsCommand({ SpotInstanceRequestIds: [id] });
+    await this.#change("CancelSpotInstanceRequests", command, mayBegin, (client) => client.send(command));
   }
 
   async modify(request: ModifyInstanceAttributeRequest, mayBegin: MayBegin): Promise<void> {
-    const command = this.#guarded(new this.#sdk.ModifyInstanceAttributeCommand(request), mayBegin);
-    await this.#told("ModifyInstanceAttribute", () => this.#client.send(command));
+    const command = new this.#sdk.ModifyInstanceAttributeCommand(request);
+    await this.#change("ModifyInstanceAttribute", command, mayBegin, (client) => client.send(command));
   }
 
   async tag(id: string, tags: readonly Tag[], mayBegin: MayBegin): Promise<void> {
-    const command = this.#guarded(new this.#sdk.CreateTagsCommand({ Resources: [id], Tags: [...tags] }), mayBegin);
-    await this.#told("CreateTags", () => this.#client.send(command));
+    const command = new this.#sdk.CreateTagsCommand({ Resources: [id], Tags: [...tags] });
+    await this.#change("CreateTags", command, mayBegin, (client) => client.send(command));
   }
 
   async untag(id: string, key: string, mayBegin: MayBegin): Promise<void> {
-    const command = this.#guarded(new this.#sdk.DeleteTagsCommand({ Resources: [id], Tags: [{ Key: key }] }), mayBegin);
-    await this.#told("DeleteTags", () => this.#client.send(command));
+    const command = new this.#sdk.DeleteTagsCommand({ Resources: [id], Tags: [{ Key: key }] });
+    await this.#change("DeleteTags", command, mayBegin, (client) => client.send(command));
   }
 
   close(): void {
     this.#client.destroy();
   }
 
-  /** Behind the SDK's own repeating, so that it is asked at each attempt. */
-  #guarded<Command extends { readonly middlewareStack: { add(middleware: never, options: never): void } }>(
-    command: Command,
+  /** Pacing and `mayBegin` sit behind the SDK's own retries, so that they apply to each attempt. */
+  async #change<Answer>(
+    action: string,
+    command: { readonly middlewareStack: { add(middleware: never, options: never): void } },
     mayBegin: MayBegin,
-  ): Command {
+    send: (client: EC2Client) => Promise<Answer>,
+  ): Promise<Answer> {
     const guard = (next: (given: unknown) => Promise<unknown>) => async (given: unknown) => {
+      await this.#pacing.awaitTurn(action);
       mayBegin();
-      return next(given);
+      return next(given).catch((error: unknown) => {
+        if (isThrottled(error)) this.#pacing.throttled(action);
+        throw error;
+      });
     };
-    command.middlewareStack.add(
-      guard as never,
-      { step: "finalizeRequest", priority: "low", name: "mayBegin" } as never,
-    );
-    return command;
-  }
-
-  async #told<Answer>(what: string, work: () => Promise<Answer>): Promise<Answer> {
-    try {
-      return await work();
-    } catch (error) {
-      throw cloudFailure(what, this.place, error);
+    const options = { step: "finalizeRequest", priority: "low", name: "mayBegin" };
+    command.middlewareStack.add(guard as never, options as never);
+    for (let repeat = 1; ; repeat += 1) {
+      try {
+        return await this.#call(action, send);
+      } catch (error) {
+        if (repeat > maxRepeats || !(isThrottled(error) || codeOf(error) === "InvalidInstanceID.NotFound")) throw error;
+        await wait(repeat * this.#paceMs);
+      }
     }
   }
+
+  /** A call whose credentials are refused is repeated once, with credentials read again: they may have been rotated. */
+  async #call<Answer>(action: string, send: (client: EC2Client) => Promise<Answer>): Promise<Answer> {
+    const client = this.#client;
+    try {
+      return await send(client).catch((error: unknown) => {
+        if (!isCredentialsRefusal(error)) throw error;
+        // The connections are shared, so calls that are under way continue.
+        const { requestHandler } = client.config;
+        if (this.#client === client) this.#client = new this.#sdk.EC2Client({ ...this.#config, requestHandler });
+        return send(this.#client);
+      });
+    } catch (error) {
+      throw cloudFailure(action, this.place, error);
+    }
+  }
+}
+
+/** In a filter `*` and `?` are wildcards. */
+export function literalFilter(text: string): string {
+  return text.replace(/[*?\\]/g, "\\$&");
 }
 
 async function allOf<Page>(pages: AsyncIterable<Page>): Promise<readonly Page[]> {

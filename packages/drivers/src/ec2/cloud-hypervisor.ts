@@ -6,9 +6,12 @@ import { AgentError, reasonOf } from "@berth/runtime/agent-error";
 import type { CloudSettings } from "@berth/runtime/config/berth-config";
 import type { Hypervisor, LifecycleEvent, PollOptions, ReadDefinition, XmlAnswers } from "../hypervisor.ts";
 import type { CloudClient } from "./cloud-client.ts";
-import { InstanceList, type KnownInstance } from "./instance-list.ts";
-import { InstanceSteps, severalText, stateOf } from "./instance-steps.ts";
+import { describeInstance } from "./instance-description.ts";
+import { InstanceList, type KnownInstance, listLagMs } from "./instance-list.ts";
+import { stateOf, whyStateUnknown } from "./instance-state.ts";
+import { InstanceSteps } from "./instance-steps.ts";
 import { RequestResolver } from "./request-resolver.ts";
+import { SpentTokens } from "./spent-tokens.ts";
 
 export interface CloudHypervisorComponents {
   readonly client: CloudClient;
@@ -22,6 +25,10 @@ export interface CloudHypervisorInit {
   readonly settings: CloudSettings;
   /** @default 3 s: a state change takes about ten seconds, and polling is rate-limited */
   readonly pollMs?: number;
+  /** How long the lists may lag behind a change. @default 5 minutes */
+  readonly lagMs?: number;
+  /** Where the client tokens of terminated instances are recorded. @default nowhere */
+  readonly tokenDirectory?: string;
 }
 
 const nothingTold: XmlAnswers = { texts: new Map(), refused: new Map() };
@@ -50,16 +57,26 @@ export class CloudHypervisor implements Hypervisor {
     this.#seed = init.seed;
     this.#list = new InstanceList({ client }, init);
     this.#resolver = new RequestResolver({ client }, init.settings);
-    const deps = { client, drafts, list: this.#list, resolver: this.#resolver };
-    this.#steps = new InstanceSteps(deps, { seed: init.seed, pollMs: init.pollMs ?? 3_000 });
+    const deps = {
+      client,
+      drafts,
+      list: this.#list,
+      resolver: this.#resolver,
+      spent: new SpentTokens(init.tokenDirectory),
+    };
+    this.#steps = new InstanceSteps(deps, {
+      seed: init.seed,
+      pollMs: init.pollMs ?? 3_000,
+      lagMs: init.lagMs ?? listLagMs,
+    });
   }
 
   async observe({ sizes = false }: PollOptions = {}): Promise<Observation> {
     this.#seen = await this.#list.all();
     if (sizes) await this.#learnSizes();
-    const there = [...this.#seen].map(([name, [instance]]) => this.#domain(name, instance));
+    const there = [...this.#seen].map(([name, instances]) => this.#domain(name, instances));
     const drafts = [...this.#drafts.keys()].filter((name) => !this.#seen.has(name));
-    return { domains: [...there, ...drafts.map((name) => this.#domain(name, undefined))], networks: [] };
+    return { domains: [...there, ...drafts.map((name) => this.#domain(name, []))], networks: [] };
   }
 
   /** Describes an instance as the request that would create it. */
@@ -67,10 +84,12 @@ export class CloudHypervisor implements Hypervisor {
     const texts = new Map<string, string>();
     const refused = new Map<string, string>();
     for (const name of names) {
-      const [instance, ...others] = this.#seen.get(name) ?? [];
+      const instances = this.#seen.get(name) ?? [];
+      const [instance] = instances;
+      const unknown = whyStateUnknown(name, instances);
       const draft = this.#drafts.get(name);
-      if (instance !== undefined && others.length > 0) refused.set(name, severalText(name, [instance, ...others]));
-      else if (instance !== undefined) texts.set(name, JSON.stringify(asRequest(instance)));
+      if (unknown !== undefined) refused.set(name, unknown);
+      else if (instance !== undefined) texts.set(name, JSON.stringify(describeInstance(instance)));
       else if (draft !== undefined) texts.set(name, JSON.stringify(draft));
     }
     return { texts, refused };
@@ -125,7 +144,9 @@ export class CloudHypervisor implements Hypervisor {
     }
   }
 
-  #domain(name: string, instance: KnownInstance | undefined): ObservedDomain {
+  #domain(name: string, instances: readonly KnownInstance[]): ObservedDomain {
+    const [instance] = instances;
+    const unknownReason = whyStateUnknown(name, instances);
     const { CoreCount = 0, ThreadsPerCore = 1 } = instance?.CpuOptions ?? {};
     const vcpus = CoreCount * ThreadsPerCore;
     const memoryKib = 1024 * (this.#mebibytes.get(instance?.InstanceType ?? "") ?? 0);
@@ -133,6 +154,7 @@ export class CloudHypervisor implements Hypervisor {
       name,
       uuid: guestUuid(name, this.#seed),
       state: instance === undefined ? "shutoff" : domainStates[stateOf(instance)],
+      ...(unknownReason !== undefined && { state: "unknown", unknownReason }),
       persistent: true,
       autostart: false,
       managedSave: false,
@@ -147,6 +169,7 @@ const domainStates = {
   stopping: "shutting-down",
   stopped: "shutoff",
   suspended: "paused",
+  unknown: "unknown",
 } as const;
 
 const changes: Readonly<Partial<Record<Step["kind"], LifecycleEvent["change"]>>> = {
@@ -158,17 +181,3 @@ const changes: Readonly<Partial<Record<Step["kind"], LifecycleEvent["change"]>>>
   "destroy-domain": "stopped",
   "undefine-domain": "undefined",
 };
-
-function asRequest(instance: KnownInstance): InstanceRequest {
-  const { InstanceId, ImageId, InstanceType, SubnetId, PrivateIpAddress, KeyName, HibernationOptions, Tags } = instance;
-  // An address that belongs to the account and not to the instance outlives it.
-  const elastic = (instance.NetworkInterfaces ?? []).flatMap(({ Association: address }) =>
-    address?.PublicIp === undefined || address.IpOwnerId === "amazon" ? [] : [address.PublicIp],
-  );
-  return {
-    ...{ InstanceId, ImageId, InstanceType, SubnetId, PrivateIpAddress, KeyName, HibernationOptions },
-    BlockDeviceMappings: instance.BlockDeviceMappings,
-    TagSpecifications: [{ ResourceType: "instance", Tags }],
-    ...(elastic.length > 0 && { ElasticIps: elastic }),
-  };
-}

@@ -5,7 +5,7 @@
  * there, and one that was just terminated is not.
  */
 import type { Instance } from "@aws-sdk/client-ec2";
-import type { CloudClient } from "./cloud-client.ts";
+import { type CloudClient, literalFilter } from "./cloud-client.ts";
 
 /** `SEED/NAME` of the guest. */
 export const guestTag = "berth:guest";
@@ -14,11 +14,13 @@ export const suspendedTag = "berth:suspended";
 
 export type KnownInstance = Instance & { readonly InstanceId: string };
 
-/** Everything that is still there; terminated ones stay in the lists for an hour. */
-const livingStates = ["pending", "running", "stopping", "stopped"];
+/** Lists are up to date after this long: the five minutes for which the API reference advises to retry. */
+export const listLagMs = 300_000;
 
-/** Lists are up to date after this long. @default 5 minutes, far more than was ever told of */
-const lagMs = 300_000;
+/** Such an instance never runs again, but stays in the lists for an hour. */
+export function isTerminated({ State }: Instance): boolean {
+  return State?.Name === "terminated" || State?.Name === "shutting-down";
+}
 
 export function guestMark(seed: string, name: string): string {
   return `${seed}/${name}`;
@@ -39,7 +41,7 @@ export class InstanceList {
   /** All guests of the fleet in one request, and in as many answers as it takes. */
   async all(): Promise<ReadonlyMap<string, readonly KnownInstance[]>> {
     const prefix = guestMark(this.#seed, "");
-    const found = await this.#find(`${escaped(prefix)}*`);
+    const found = await this.#find(`${literalFilter(prefix)}*`);
     const own = found.filter((instance) => tagOn(instance, guestTag)?.startsWith(prefix) === true);
     return Map.groupBy(own, (instance) => (tagOn(instance, guestTag) ?? "").slice(prefix.length));
   }
@@ -47,17 +49,17 @@ export class InstanceList {
   /** Those of one guest, as of now. */
   async of(name: string): Promise<readonly KnownInstance[]> {
     const mark = guestMark(this.#seed, name);
-    const found = await this.#find(escaped(mark));
+    const found = await this.#find(literalFilter(mark));
     return found.filter((instance) => tagOn(instance, guestTag) === mark);
   }
 
   /** An answer of RunInstances is believed before the lists have it. */
   made(instance: KnownInstance): void {
-    this.#made.set(instance.InstanceId, { instance, untilMs: performance.now() + lagMs });
+    this.#made.set(instance.InstanceId, { instance, untilMs: performance.now() + listLagMs });
   }
 
   terminated(id: string): void {
-    this.#gone.set(id, performance.now() + lagMs);
+    this.#gone.set(id, performance.now() + listLagMs);
     this.#made.delete(id);
   }
 
@@ -68,15 +70,8 @@ export class InstanceList {
     for (const [id, { untilMs }] of this.#made) if (performance.now() > untilMs) this.#made.delete(id);
     for (const [id, untilMs] of this.#gone) if (performance.now() > untilMs) this.#gone.delete(id);
     const unseen = [...this.#made.values()].map(({ instance }) => instance);
-    return [...known, ...unseen].filter(
-      ({ InstanceId, State }) => !this.#gone.has(InstanceId) && livingStates.includes(State?.Name ?? ""),
-    );
+    return [...known, ...unseen].filter((instance) => !this.#gone.has(instance.InstanceId) && !isTerminated(instance));
   }
-}
-
-/** In a filter `*` and `?` stand for others. */
-function escaped(text: string): string {
-  return text.replace(/[*?\\]/g, "\\$&");
 }
 
 export function tagOn({ Tags = [] }: Instance, key: string): string | undefined {

@@ -1,17 +1,21 @@
 /** Carries out the steps of a plan on instances. Each looks first, for another host may have been here. */
 
 import { setTimeout as wait } from "node:timers/promises";
-import { type DomainStep, type InstanceRequest, parseRequest, sizeTag, tagOf } from "@berth/planner";
+import { canStop, type DomainStep, type InstanceRequest, parseRequest, sizeTag, tagOf } from "@berth/planner";
 import { AgentError } from "@berth/runtime/agent-error";
 import type { CloudClient, MayBegin } from "./cloud-client.ts";
+import { isUnknownCall } from "./cloud-failure.ts";
 import { createInstance } from "./instance-creation.ts";
-import { type InstanceList, type KnownInstance, suspendedTag, tagOn } from "./instance-list.ts";
+import { type InstanceList, isTerminated, type KnownInstance, suspendedTag, tagOn } from "./instance-list.ts";
+import { type InstanceState, reasonText, stateOf, whyStateUnknown } from "./instance-state.ts";
 import type { RequestResolver } from "./request-resolver.ts";
+import type { SpentTokens } from "./spent-tokens.ts";
 
 export interface InstanceStepsComponents {
   readonly client: CloudClient;
   readonly list: InstanceList;
   readonly resolver: RequestResolver;
+  readonly spent: SpentTokens;
   /** Requests of guests that have no instance yet, from their definition to their start. */
   readonly drafts: Map<string, InstanceRequest>;
 }
@@ -20,6 +24,8 @@ export interface InstanceStepsInit {
   readonly seed: string;
   /** Between two looks at an instance that is on its way to another state. */
   readonly pollMs: number;
+  /** How long the lists may lag behind a change. */
+  readonly lagMs: number;
 }
 
 /** An instance that is still on its way after this long is left to the next pass. @default 10 minutes: EC2 ends a guest that does not stop by itself */
@@ -53,8 +59,9 @@ export class InstanceSteps {
       case "suspend-domain":
         return this.#suspend(domain, leave);
       case "shutdown-domain":
+        return this.#shutDown(step, leave);
       case "destroy-domain":
-        return this.#stop(domain, step.kind === "destroy-domain", leave);
+        return this.#destroy(domain, leave);
       case "undefine-domain":
         return this.#terminate(domain, leave);
       case "remove-managed-save":
@@ -79,10 +86,10 @@ export class InstanceSteps {
       drafts.set(name, await resolver.resolve(parsed.request));
       return;
     }
-    const { InstanceId, ImageId, InstanceType } = instance;
-    const type = parsed.request.InstanceType ?? (await resolver.typeFor({ ImageId, ...parsed.request }));
+    const { InstanceId, InstanceType } = instance;
+    const type = await resolver.typeForResize(parsed.request, instance);
     if (type !== undefined && type !== InstanceType) {
-      await client.modify({ InstanceId, InstanceType: { Value: `${type}` } }, leave.mayBegin);
+      await client.modify({ InstanceId, InstanceType: { Value: type } }, leave.mayBegin);
     }
     const size = tagOf(parsed.request, sizeTag);
     if (size !== undefined) await client.tag(InstanceId, [{ Key: sizeTag, Value: size }], leave.mayBegin);
@@ -101,25 +108,24 @@ export class InstanceSteps {
     const { client } = this.#parts;
     if (suspended) {
       await client.tag(instance.InstanceId, [{ Key: suspendedTag, Value: "yes" }], leave.mayBegin);
-      await this.#until(name, "suspended", leave);
+      await this.#until(name, instance, "suspended", leave);
       return;
     }
     await client.start(instance.InstanceId, leave.mayBegin);
-    await this.#until(name, "running", leave);
+    await this.#untilStarted(name, instance, leave);
   }
 
   async #create(name: string, leave: StepLeave): Promise<void> {
-    const { client, list, drafts } = this.#parts;
+    const { client, list, drafts, spent } = this.#parts;
+    const { seed, pollMs, lagMs } = this.#init;
     const request = drafts.get(name);
     if (request === undefined) throw new AgentError("NOT_FOUND", `${name} has no instance in ${client.place}`);
-    try {
-      const made = await createInstance(client, request, { seed: this.#init.seed, name }, leave.mayBegin);
-      list.made(made);
-    } finally {
-      // A request that was refused is made anew from what policy says by then.
-      drafts.delete(name);
-    }
-    await this.#until(name, "running", leave);
+    // After a refusal the next request is built from what policy says by then.
+    const made = await createInstance({ client, spent, pollMs, lagMs, ...leave }, request, { seed, name }).finally(() =>
+      drafts.delete(name),
+    );
+    list.made(made);
+    await this.#untilStarted(name, made, leave);
   }
 
   async #resume(name: string, leave: StepLeave): Promise<void> {
@@ -129,7 +135,7 @@ export class InstanceSteps {
     if (state !== "suspended") throw unfit(name, state, "resumed");
     await this.#parts.client.start(instance.InstanceId, leave.mayBegin);
     await this.#unmark(instance, leave);
-    await this.#until(name, "running", leave);
+    await this.#untilStarted(name, instance, leave);
   }
 
   async #suspend(name: string, leave: StepLeave): Promise<void> {
@@ -138,40 +144,67 @@ export class InstanceSteps {
     if (state === "suspended") return;
     if (state !== "running") throw unfit(name, state, "suspended");
     const { InstanceId, HibernationOptions } = instance;
+    if (instance.State?.Name === "pending") await this.#untilStarted(name, instance, leave);
     const { client } = this.#parts;
     await client.stop(InstanceId, HibernationOptions?.Configured === true ? { Hibernate: true } : {}, leave.mayBegin);
     await client.tag(InstanceId, [{ Key: suspendedTag, Value: "yes" }], leave.mayBegin);
-    await this.#until(name, "suspended", leave);
+    await this.#until(name, instance, "suspended", leave);
   }
 
-  /** EC2 asks the guest to power off, and ends it by itself after some minutes. */
-  async #stop(name: string, force: boolean, leave: StepLeave): Promise<void> {
-    const instance = await this.#find(name);
+  /** EC2 asks the guest to power off. It cannot take that back, and forces the stop by itself after some minutes. */
+  async #shutDown(step: Extract<DomainStep, { kind: "shutdown-domain" }>, leave: StepLeave): Promise<void> {
+    const { domain: name, timeoutMs, askOnly } = step;
+    const instance = await this.#beginStop(name, false, leave);
     if (instance === undefined) return;
+    if (await this.#poll(name, instance, timeoutMs, leave, (now) => stateOf(now) === "stopped")) return;
+    if (askOnly === true) throw new AgentError("ABORTED", `${name} has not powered off after ${timeoutMs / 1000} s`);
+    await this.#destroy(name, leave);
+  }
+
+  async #destroy(name: string, leave: StepLeave): Promise<void> {
+    const instance = await this.#beginStop(name, true, leave);
+    if (instance !== undefined) await this.#until(name, instance, "stopped", leave);
+  }
+
+  async #beginStop(name: string, force: boolean, leave: StepLeave): Promise<KnownInstance | undefined> {
+    const instance = await this.#find(name);
+    if (instance === undefined) return undefined;
+    // EC2 refuses to stop an instance that is still pending.
+    if (instance.State?.Name === "pending") {
+      await this.#poll(name, instance, patienceMs, leave, ({ State }) => State?.Name !== "pending");
+    }
     const state = stateOf(instance);
     if (state === "running" || (state === "stopping" && force)) {
       await this.#parts.client.stop(instance.InstanceId, force ? { Force: true } : {}, leave.mayBegin);
     }
     await this.#unmark(instance, leave);
-    await this.#until(name, "stopped", leave);
+    return instance;
   }
 
   /** First the disks are made to stay: an instance takes with it those that it was told to. */
   async #terminate(name: string, { mayBegin }: StepLeave): Promise<void> {
-    const { client, list, drafts } = this.#parts;
+    const { client, list, drafts, spent } = this.#parts;
     drafts.delete(name);
     const instance = await this.#find(name);
     if (instance === undefined) return;
     const state = stateOf(instance);
-    if (state !== "stopped" && state !== "suspended") throw unfit(name, state, "terminated before it is stopped");
+    if (state !== "stopped" && state !== "suspended" && canStop(instance))
+      throw unfit(name, state, "terminated before it is stopped");
     const { InstanceId, BlockDeviceMappings = [] } = instance;
     const leaving = BlockDeviceMappings.filter(({ Ebs }) => Ebs?.DeleteOnTermination !== false && Ebs !== undefined);
     if (leaving.length > 0) {
       const kept = leaving.map(({ DeviceName }) => ({ DeviceName, Ebs: { DeleteOnTermination: false } }));
       await client.modify({ InstanceId, BlockDeviceMappings: kept }, mayBegin);
     }
+    // A persistent Spot request would launch a replacement, which has no tag and belongs to no promise.
+    if (instance.SpotInstanceRequestId !== undefined) {
+      await client.cancelSpotRequest(instance.SpotInstanceRequestId, mayBegin).catch((error: unknown) => {
+        if (!isUnknownCall(error)) throw error;
+      });
+    }
     await client.terminate(InstanceId, mayBegin);
     list.terminated(InstanceId);
+    await spent.add(instance.ClientToken);
   }
 
   async #unmark(instance: KnownInstance, { mayBegin }: StepLeave): Promise<void> {
@@ -179,23 +212,57 @@ export class InstanceSteps {
     await this.#parts.client.untag(instance.InstanceId, suspendedTag, mayBegin);
   }
 
-  async #until(name: string, wanted: InstanceState, { signal }: StepLeave): Promise<void> {
-    const endMs = performance.now() + patienceMs;
+  /** A start can be accepted and then fall back to `stopped`, for lack of capacity or of a volume's key. */
+  async #untilStarted(name: string, before: KnownInstance, leave: StepLeave): Promise<void> {
+    const staleUntilMs = performance.now() + this.#init.lagMs / 10;
+    const history = ({ State, StateReason, StateTransitionReason, LaunchTime }: KnownInstance) =>
+      JSON.stringify([State?.Name, StateReason, StateTransitionReason, LaunchTime]);
+    let hasChanged = false;
+    await this.#until(name, before, "running", leave, (now) => {
+      // Until something differs, the list may only be lagging behind the start.
+      hasChanged ||= history(now) !== history(before);
+      if (now.State?.Name !== "stopped" || (!hasChanged && performance.now() < staleUntilMs)) return;
+      throw new AgentError("OPERATION_FAILED", `${name} did not start, and is stopped again: ${reasonText(now)}`);
+    });
+  }
+
+  async #until(
+    name: string,
+    instance: KnownInstance,
+    wanted: InstanceState,
+    leave: StepLeave,
+    check?: (now: KnownInstance) => void,
+  ): Promise<void> {
+    const isReached = (now: KnownInstance) => {
+      check?.(now);
+      return stateOf(now) === wanted && now.State?.Name !== "pending";
+    };
+    if (await this.#poll(name, instance, patienceMs, leave, isReached)) return;
+    throw new AgentError("OPERATION_FAILED", `${name} is not ${wanted} after ${patienceMs / 60_000} minutes`);
+  }
+
+  /** @returns false after `limitMs`. An instance that is missing from one answer is not taken for terminated. */
+  async #poll(
+    name: string,
+    { InstanceId }: KnownInstance,
+    limitMs: number,
+    { signal }: StepLeave,
+    isReached: (now: KnownInstance) => boolean,
+  ): Promise<boolean> {
+    const { client, list } = this.#parts;
+    const endMs = performance.now() + limitMs;
     for (;;) {
-      const instance = await this.#find(name);
-      if (instance === undefined) {
-        const message = `the instance of ${name} was terminated on its way to ${wanted}`;
-        throw new AgentError(
-          "OPERATION_FAILED",
-          `${message}: ${this.#parts.client.place} says why in the reason of its state`,
-        );
+      const now = await this.#find(name);
+      if (now !== undefined && isReached(now)) return true;
+      const [ended] = now === undefined ? await client.instances({ "instance-id": [InstanceId] }) : [];
+      if (ended !== undefined && isTerminated(ended)) {
+        list.terminated(InstanceId);
+        throw new AgentError("OPERATION_FAILED", `the instance of ${name} was terminated: ${reasonText(ended)}`);
       }
-      if (stateOf(instance) === wanted && instance.State?.Name !== "pending") return;
-      if (performance.now() > endMs) {
-        throw new AgentError("OPERATION_FAILED", `${name} is not ${wanted} after ${patienceMs / 60_000} minutes`);
-      }
-      await wait(this.#init.pollMs, undefined, signal === undefined ? {} : { signal }).catch((cause: unknown) => {
-        throw new AgentError("ABORTED", `${name} is still on its way to ${wanted}`, { cause });
+      const leftMs = endMs - performance.now();
+      if (leftMs <= 0) return false;
+      await wait(Math.min(this.#init.pollMs, leftMs), undefined, { signal }).catch((cause: unknown) => {
+        throw new AgentError("ABORTED", `${name} is still changing its state`, { cause });
       });
     }
   }
@@ -209,25 +276,10 @@ export class InstanceSteps {
 
   async #find(name: string): Promise<KnownInstance | undefined> {
     const found = await this.#parts.list.of(name);
-    if (found.length > 1) throw new AgentError("OPERATION_FAILED", severalText(name, found));
+    const unknown = whyStateUnknown(name, found);
+    if (unknown !== undefined) throw new AgentError("OPERATION_FAILED", unknown);
     return found[0];
   }
-}
-
-export type InstanceState = "running" | "stopping" | "stopped" | "suspended";
-
-/** One that begins to run is running: it costs money from then on. */
-export function stateOf(instance: KnownInstance): InstanceState {
-  const name = instance.State?.Name;
-  if (name === "pending" || name === "running") return "running";
-  if (name !== "stopped") return "stopping";
-  return tagOn(instance, suspendedTag) === undefined ? "stopped" : "suspended";
-}
-
-/** Only an operator can say which one is to stay. */
-export function severalText(name: string, instances: readonly KnownInstance[]): string {
-  const ids = instances.map(({ InstanceId }) => InstanceId).join(", ");
-  return `${name} has several instances, and none of them is touched: ${ids}; terminate all but one, or remove their berth:guest tag`;
 }
 
 function unfit(name: string, state: string, what: string): AgentError {

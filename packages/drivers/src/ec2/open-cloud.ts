@@ -1,7 +1,8 @@
+import { join } from "node:path";
 import type { CloudType } from "@berth/model";
 import { AgentError } from "@berth/runtime/agent-error";
 import type { BerthConfig, CloudSettings } from "@berth/runtime/config/berth-config";
-import { CloudClient, type CloudSdk } from "./cloud-client.ts";
+import { CloudClient, type CloudClientComponents, type CloudSdk } from "./cloud-client.ts";
 import { CloudHypervisor } from "./cloud-hypervisor.ts";
 
 /**
@@ -14,11 +15,16 @@ export async function openCloud(type: CloudType, uri: string, config: BerthConfi
   const settings = config.clouds[type] ?? {};
   return new CloudHypervisor(
     { client: await openCloudClient(type, uri, settings) },
-    { uri, seed: config.identitySeed, settings },
+    { uri, seed: config.identitySeed, settings, tokenDirectory: join(config.stateDir, "spent-client-tokens") },
   );
 }
 
-export async function openCloudClient(type: CloudType, uri: string, settings: CloudSettings): Promise<CloudClient> {
+export async function openCloudClient(
+  type: CloudType,
+  uri: string,
+  settings: CloudSettings,
+  pace: Pick<CloudClientComponents, "paceMs"> = {},
+): Promise<CloudClient> {
   const endpoint = endpointOf(type, uri);
   const sdk = await loadSdk(type);
   const config = {
@@ -31,7 +37,7 @@ export async function openCloudClient(type: CloudType, uri: string, settings: Cl
       sdk,
     ),
   };
-  return new CloudClient({ sdk, config, place: `${type}:${config.region}` });
+  return new CloudClient({ sdk, config, place: `${type}:${config.region}`, ...pace });
 }
 
 function endpointOf(type: CloudType, uri: string): string | undefined {

@@ -2,174 +2,171 @@
  * Fills the gaps of a request for an instance: a type for a size, the id of a subnet for its name, the device of the root disk. All that a second
  * host would fill in must come out the same there, or its request would count as another one.
  */
-import type { Image, InstanceTypeInfo } from "@aws-sdk/client-ec2";
-import { type AskedSize, type InstanceRequest, sizeOf } from "@berth/planner";
+import type { Image, Instance, RunInstancesRequest, Subnet } from "@aws-sdk/client-ec2";
+import { type InstanceRequest, sizeOf } from "@berth/planner";
 import { AgentError } from "@berth/runtime/agent-error";
 import type { CloudSettings } from "@berth/runtime/config/berth-config";
-import type { CloudClient } from "./cloud-client.ts";
-import { codeOf } from "./cloud-failure.ts";
+import { CloudCatalog } from "./cloud-catalog.ts";
+import { type CloudClient, literalFilter } from "./cloud-client.ts";
+import { chooseType, type TypeNeeds } from "./instance-type-choice.ts";
 
-/** New types appear a few times a year. @default a day */
-const keptMs = 86_400_000;
+type Request = Partial<RunInstancesRequest>;
 
-/** What clouds answer that do not know a call, or its parameters. */
-const unknownCall = /^(?:InvalidAction|InvalidParameter|InvalidFilter|Unknown|Unsupported|NotImplemented)/;
-
-interface DiskMapping {
-  readonly DeviceName?: string;
-  readonly Ebs?: Readonly<Record<string, unknown>>;
-}
+/** A subnet, or only a zone, or neither where the request leaves no choice to Berth. */
+type Location = Pick<Subnet, "SubnetId" | "AvailabilityZone" | "AvailabilityZoneId" | "DefaultForAz">;
 
 export class RequestResolver {
-  readonly #client: CloudClient;
+  readonly #place: string;
+  readonly #catalog: CloudCatalog;
   readonly #settings: CloudSettings;
-  readonly #known = new Map<string, { readonly answer: Promise<unknown>; readonly untilMs: number }>();
 
-  constructor(components: { readonly client: CloudClient }, settings: CloudSettings) {
-    this.#client = components.client;
+  constructor({ client }: { readonly client: CloudClient }, settings: CloudSettings) {
+    this.#place = client.place;
+    this.#catalog = new CloudCatalog(client);
     this.#settings = settings;
   }
 
   /** The request without gaps; once more it comes out as it is. @throws AgentError XML_INVALID where something that it names is not there */
-  async resolve(request: InstanceRequest): Promise<InstanceRequest> {
+  async resolve(stated: InstanceRequest): Promise<InstanceRequest> {
+    const request = stated as Request;
     const { ImageId, UserData, KeyName = this.#settings.key } = request;
-    const image = typeof ImageId === "string" ? await this.#image(ImageId) : undefined;
-    const type = request.InstanceType ?? (await this.typeFor(request, image));
+    const image = ImageId === undefined ? undefined : await this.#catalog.image(ImageId);
+    if (ImageId !== undefined && image === undefined) {
+      throw invalid(`there is no image ${ImageId} in ${this.#place}, or this account may not use it`);
+    }
+    const locations = await this.#locations(request);
+    const needs = needsOf(image ?? {}, request);
+    const type = request.InstanceType ?? (await this.#typeFor(stated, needs, locations));
     return {
       ...request,
-      ...(await this.#network(request)),
+      ...networkOf(request, await this.#offering(type, locations)),
       ...(type === undefined ? {} : { InstanceType: type }),
       ...(KeyName === undefined ? {} : { KeyName }),
-      ...(typeof UserData === "string" && { UserData: encoded(UserData) }),
+      ...(typeof UserData === "string" && { UserData: inBase64(UserData) }),
       BlockDeviceMappings: disksOf(request, image),
     };
   }
 
-  /** The smallest type with so many processors and so much memory, by memory, then processors, then name. */
-  async typeFor(request: InstanceRequest, known?: Image): Promise<string | undefined> {
+  /** The type for an existing instance. It does not depend on the image, which may have been deregistered. */
+  async typeForResize(request: InstanceRequest, instance: Instance): Promise<string | undefined> {
+    if (typeof request.InstanceType === "string") return request.InstanceType;
+    const { Architecture, ImageId, CurrentInstanceBootMode, BootMode, InstanceLifecycle } = instance;
+    const image = Architecture === undefined && ImageId !== undefined ? await this.#catalog.image(ImageId) : undefined;
+    const needs = needsOf({ ...image, ...instance, BootMode: CurrentInstanceBootMode ?? BootMode }, instance);
+    const location = { AvailabilityZone: instance.Placement?.AvailabilityZone };
+    return this.#typeFor(request, { ...needs, spot: InstanceLifecycle === "spot" }, [location]);
+  }
+
+  async #typeFor(request: InstanceRequest, needs: TypeNeeds, locations: readonly Location[]) {
     const size = sizeOf(request);
     if (size === undefined && request.LaunchTemplate !== undefined) return undefined;
     if (size === undefined) {
-      const message = "the guest's size is not specified";
-      throw new AgentError("XML_INVALID", `${message}: state env_cpus and env_memory, or InstanceType in env_spec`);
+      throw invalid("the guest's size is not specified: state env_cpus and env_memory, or InstanceType in env_spec");
     }
-    const image = known ?? (typeof request.ImageId === "string" ? await this.#image(request.ImageId) : undefined);
-    const architecture = image?.Architecture ?? "x86_64";
-    const types = await this.#types(architecture);
-    const found = smallest(types, size);
+    const zones = await Promise.all(locations.map(({ AvailabilityZone }) => this.#catalog.offeredIn(AvailabilityZone)));
+    const types = await this.#catalog.types(needs.architecture);
+    const offered = types.filter(({ InstanceType = "" }) => zones.some((offers) => offers(InstanceType)));
+    const found = chooseType(offered, size, needs);
     if (found !== undefined) return found;
     const wanted = `${size.cpus} CPUs and ${size.memoryKib / 1024} MiB of memory`;
-    throw new AgentError(
-      "XML_INVALID",
-      `${this.#client.place} names no type for ${architecture} with ${wanted}; state InstanceType in env_spec`,
+    throw invalid(
+      `${this.#place} names no type for ${needs.architecture} with ${wanted} that can run this guest in its zone; state InstanceType in env_spec`,
     );
   }
 
-  async #image(id: string): Promise<Image> {
-    const image = await this.#remember(`image ${id}`, () => this.#client.image(id));
-    if (image !== undefined) return image;
-    throw new AgentError(
-      "XML_INVALID",
-      `there is no image ${id} in ${this.#client.place}, or this account may not use it`,
-    );
+  /** The first location whose zone offers the type. */
+  async #offering(type: string | undefined, locations: readonly Location[]): Promise<Location> {
+    for (const location of locations) {
+      if (type === undefined || (await this.#catalog.offeredIn(location.AvailabilityZone))(type)) return location;
+    }
+    const zones = locations.map(({ AvailabilityZone }) => AvailabilityZone).join(", ");
+    throw invalid(`the type ${type} is not offered in ${zones}; state another type, or a subnet in another zone`);
   }
 
-  /** None where the cloud has no such list. */
-  #types(architecture: string): Promise<readonly InstanceTypeInfo[]> {
-    const filters = {
-      "current-generation": ["true"],
-      "bare-metal": ["false"],
-      "processor-info.supported-architecture": [architecture],
-    };
-    return this.#remember(`types ${architecture}`, async () => {
-      try {
-        return await this.#client.types(filters);
-      } catch (error) {
-        if (unknownCall.test(codeOf(error))) return [];
-        throw error;
-      }
-    });
+  /** Where the instance may be launched, best first; never empty. */
+  async #locations({ Placement, NetworkInterfaces, LaunchTemplate, SubnetId }: Request): Promise<readonly Location[]> {
+    const open = [{ AvailabilityZone: Placement?.AvailabilityZone }];
+    const first = NetworkInterfaces?.[0];
+    if (first?.NetworkInterfaceId !== undefined) return open;
+    const stated = first?.SubnetId ?? SubnetId ?? (LaunchTemplate === undefined ? this.#settings.subnet : undefined);
+    if (stated === undefined && LaunchTemplate !== undefined) return open;
+    const all = await this.#subnets(stated);
+    if (stated === undefined && all.length === 0) return open;
+    const zone = Placement?.AvailabilityZone ?? Placement?.AvailabilityZoneId;
+    const inZone = all.filter(({ AvailabilityZone: name, AvailabilityZoneId: id }) =>
+      [undefined, name, id].includes(name === undefined ? undefined : zone),
+    );
+    if (inZone.length === 0 && all.length > 0) {
+      const which = stated === undefined ? "no default subnet is" : `the subnet ${stated} is not`;
+      throw invalid(`${which} in the zone ${zone}; set env_network to a subnet of that zone`);
+    }
+    const order = ({ AvailabilityZone, SubnetId: id }: Location) => `${AvailabilityZone} ${id}`;
+    if (stated === undefined) return inZone.toSorted((left, right) => (order(left) < order(right) ? -1 : 1));
+    if (inZone.length === 1) return inZone;
+    const how = inZone.length === 0 ? "no subnet" : `${inZone.length} subnets`;
+    throw invalid(`${this.#place} has ${how} with the name ${stated}; state its id (subnet-...)`);
   }
 
-  /** An instance with an interface of its own description says everything about the network there. */
-  async #network(request: InstanceRequest): Promise<InstanceRequest> {
-    const interfaces = request.NetworkInterfaces as readonly Readonly<Record<string, unknown>>[] | undefined;
-    const isTold = request.LaunchTemplate !== undefined || interfaces?.[0]?.SubnetId !== undefined;
-    if (isTold || interfaces?.[0]?.NetworkInterfaceId !== undefined) return {};
-    const SubnetId = await this.#subnet(
-      typeof request.SubnetId === "string" ? request.SubnetId : this.#settings.subnet,
-    );
-    if (SubnetId === undefined) return {};
-    if (interfaces === undefined) return { SubnetId };
-    const [first, ...rest] = interfaces;
-    const groups = request.SecurityGroupIds;
-    const own = { ...first, SubnetId, ...(groups === undefined ? {} : { Groups: groups }) };
-    return { NetworkInterfaces: [own, ...rest], SubnetId: undefined, SecurityGroupIds: undefined };
-  }
-
-  /**
-   * Always one by its id: a repeated request that leaves the zone open could be met in another one, by a second instance.
-   */
-  async #subnet(stated: string | undefined): Promise<string | undefined> {
-    if (stated !== undefined && /^subnet-[0-9a-f]+$/.test(stated)) return stated;
-    const filters = stated === undefined ? { "default-for-az": ["true"] } : { "tag:Name": [stated] };
-    const found = await this.#remember(`subnet ${stated ?? ""}`, () => this.#client.subnets(filters));
-    const ids = found.flatMap(({ SubnetId, AvailabilityZone = "" }) =>
-      SubnetId === undefined ? [] : [`${AvailabilityZone} ${SubnetId}`],
-    );
-    const [first] = ids.sort();
-    if (stated === undefined) return first?.split(" ")[1];
-    if (ids.length === 1) return first?.split(" ")[1];
-    const how = ids.length === 0 ? "no subnet" : `${ids.length} subnets`;
-    throw new AgentError(
-      "XML_INVALID",
-      `${this.#client.place} has ${how} with the name ${stated}; state its id (subnet-...)`,
-    );
-  }
-
-  async #remember<Answer>(what: string, ask: () => Promise<Answer>): Promise<Answer> {
-    const known = this.#known.get(what);
-    if (known !== undefined && performance.now() < known.untilMs) return known.answer as Promise<Answer>;
-    const answer = ask();
-    this.#known.set(what, { answer, untilMs: performance.now() + keptMs });
-    // What is not there yet may be there at the next pass.
-    const forget = () => this.#known.delete(what);
-    answer.then((found) => (found === undefined || (Array.isArray(found) && found.length === 0)) && forget(), forget);
-    return answer;
+  async #subnets(stated: string | undefined): Promise<readonly Location[]> {
+    if (stated === undefined) return this.#catalog.subnets({ "default-for-az": ["true"] });
+    if (/^subnet-[0-9a-f]+$/.test(stated)) return [await this.#catalog.subnet(stated)];
+    return this.#catalog.subnets({ "tag:Name": [literalFilter(stated)] });
   }
 }
 
-/** General ones: others have as much memory, and devices that are paid for. */
-const general = /^[tmcr]\d/;
-
-function smallest(types: readonly InstanceTypeInfo[], { cpus, memoryKib }: AskedSize): string | undefined {
-  const fitting = types.flatMap(({ InstanceType: name, VCpuInfo, MemoryInfo }) => {
-    const [processors, mib] = [VCpuInfo?.DefaultVCpus ?? 0, MemoryInfo?.SizeInMiB ?? 0];
-    return name === undefined || processors < cpus || mib * 1024 < memoryKib
-      ? []
-      : [{ name: `${name}`, processors, mib }];
-  });
-  const known = fitting.filter(({ name }) => general.test(name));
-  const ordered = (known.length > 0 ? known : fitting).toSorted(
-    (left, right) => left.mib - right.mib || left.processors - right.processors || (left.name < right.name ? -1 : 1),
-  );
-  return ordered[0]?.name;
+function invalid(message: string): AgentError {
+  return new AgentError("XML_INVALID", message);
 }
 
-/** No disk goes with its instance: Berth deletes none. */
-function disksOf(request: InstanceRequest, image: Image | undefined): readonly DiskMapping[] {
+function needsOf(
+  system: Pick<Image, "Architecture" | "BootMode" | "EnaSupport" | "VirtualizationType" | "RootDeviceType">,
+  { HibernationOptions, InstanceMarketOptions }: Pick<Request, "HibernationOptions" | "InstanceMarketOptions">,
+): TypeNeeds {
+  const architecture = system.Architecture ?? "x86_64";
+  return {
+    architecture,
+    bootMode: system.BootMode ?? (architecture === "x86_64" ? "legacy-bios" : undefined),
+    hasEnaDriver: system.EnaSupport,
+    virtualization: system.VirtualizationType,
+    rootDevice: system.RootDeviceType,
+    hibernates: HibernationOptions?.Configured === true,
+    spot: InstanceMarketOptions?.MarketType === "spot",
+  };
+}
+
+/** Always pins the zone: a client token counts per zone, so a repeated request that left it open could launch a second instance. */
+function networkOf(request: Request, { SubnetId, AvailabilityZone, DefaultForAz }: Location): Request {
+  if (SubnetId === undefined) return {};
+  const { NetworkInterfaces: interfaces, SecurityGroupIds: Groups, SecurityGroups, Placement } = request;
+  if (interfaces === undefined) {
+    // EC2 refuses group names together with a subnet. A zone selects its default subnet.
+    if (SecurityGroups === undefined || DefaultForAz !== true) return { SubnetId };
+    const zone = Placement?.AvailabilityZoneId === undefined && { AvailabilityZone };
+    return { SubnetId: undefined, Placement: { ...Placement, ...zone } };
+  }
+  const [first, ...rest] = interfaces;
+  const own = { ...first, SubnetId, ...(Groups === undefined ? {} : { Groups }) };
+  return { NetworkInterfaces: [own, ...rest], SubnetId: undefined, SecurityGroupIds: undefined };
+}
+
+/** No disk goes with its instance: Berth deletes none. Some clouds refuse a root disk without a size. */
+function disksOf(request: Request, image: Image | undefined): Request["BlockDeviceMappings"] {
   const root = image?.RootDeviceName;
-  const stated = ((request.BlockDeviceMappings ?? []) as readonly DiskMapping[]).map((disk) =>
+  const stated = (request.BlockDeviceMappings ?? []).map((disk) =>
     disk.DeviceName === undefined && root !== undefined ? { DeviceName: root, ...disk } : disk,
   );
   const isStated = root === undefined || stated.some(({ DeviceName }) => DeviceName === root);
   const all = isStated || image?.RootDeviceType !== "ebs" ? stated : [{ DeviceName: root, Ebs: {} }, ...stated];
-  return all.map((disk) =>
-    disk.Ebs === undefined ? disk : { ...disk, Ebs: { ...disk.Ebs, DeleteOnTermination: false } },
-  );
+  return all.map((disk) => {
+    if (disk.Ebs === undefined) return disk;
+    const inImage = image?.BlockDeviceMappings?.find(({ DeviceName }) => DeviceName === disk.DeviceName);
+    const size = disk.Ebs.SnapshotId === undefined && { VolumeSize: inImage?.Ebs?.VolumeSize };
+    return { ...disk, Ebs: { ...size, ...disk.Ebs, DeleteOnTermination: false } };
+  });
 }
 
-/** The API takes base64. A script or a cloud-config begins with a sign that base64 does not have. */
-function encoded(data: string): string {
-  return data.startsWith("#") ? Buffer.from(data).toString("base64") : data;
+/** The API takes only base64. Text that already is base64, on one line or several, is not encoded again. */
+function inBase64(data: string): string {
+  const joined = data.replace(/\r?\n/g, "");
+  return Buffer.from(joined, "base64").toString("base64") === joined ? joined : Buffer.from(data).toString("base64");
 }
