@@ -106,6 +106,22 @@ uninstall_all() {
   for path in $command_path $needrestart_path; do
     if is_ours "$path"; then remove "$path"; fi
   done
+  remove_firewall_definitions
+}
+
+# firewalld refuses a configuration that names an unknown service, and would lock everyone out at its next start.
+remove_firewall_definitions() {
+  for service in berth berth-status; do
+    path=$firewalld_services/$service.xml
+    [ -e "$root$path" ] && is_ours $path || continue
+    if grep -Erqs --include='*.xml' "(<service +name|<include +service)=.$service[\"']" "$root/etc/firewalld"; then
+      say "kept $path, which firewalld still uses: run firewall-cmd --permanent --remove-service=$service, then delete the file"
+    else remove $path; fi
+  done
+  if is_ours $ufw_profiles; then remove $ufw_profiles; fi
+  if grep -qs '^### tuple ###.* berth\(-status\)\? ' "$root/etc/ufw/user.rules"; then
+    say "ufw still admits Berth's ports: find the rules with ufw status numbered, and remove them with ufw delete NUMBER"
+  fi
 }
 
 remove() {

@@ -48,6 +48,9 @@ describe("deploy/set-up.sh", () => {
       "/etc/systemd/system/berth-agent.path",
       "/etc/systemd/system/berth-agent.service",
       "/etc/systemd/system/berth-dead-man.service",
+      "/etc/ufw/applications.d/berth",
+      "/usr/lib/firewalld/services/berth-status.xml",
+      "/usr/lib/firewalld/services/berth.xml",
       "/usr/local/bin/berth",
     ]);
     expect(output).toContain("berth fleet init");

@@ -9,3 +9,9 @@ berth_founder: "{{ ansible_play_hosts_all | first }}"
 berth_profile: lan
 # Options of `berth fleet join` for this host, such as --witness.
 berth_join_options: ""
+# firewalld or ufw: open Berth's default ports in that firewall, which must be installed. Empty: no firewall is changed.
+berth_firewall: ""
+# Add berth-status for the status page and metrics, which have no authentication.
+berth_firewall_services: [berth]
+# Empty: firewalld's default zone.
+berth_firewall_zone: ""

@@ -3,6 +3,11 @@
     that: berth_package | length > 0
     fail_msg: "Set berth_package to the file that deploy/deb.sh has built."
 
+- name: Check berth_firewall
+  ansible.builtin.assert:
+    that: berth_firewall in ["", "firewalld", "ufw"]
+    fail_msg: "Set berth_firewall to firewalld or ufw, or leave it empty."
+
 - name: Copy the package
   ansible.builtin.copy:
     src: "{{ berth_package }}"
@@ -15,6 +20,10 @@
     deb: /var/cache/berth.deb
     allow_downgrade: true
     install_recommends: false
+
+- name: Open the ports in the firewall
+  ansible.builtin.include_tasks: "{{ berth_firewall }}.yml"
+  when: berth_firewall | length > 0
 
 - name: Write the configuration
   ansible.builtin.copy:
