@@ -127,3 +127,9 @@ test.each([
   const host = fakeHost([`/ /srv rw - ${mounted}`]);
   expect(storageOf([guest], host)).toMatchObject([{ health, text: expect.stringContaining(text) }]);
 });
+
+test("a missing program is named with its package, where the host needs it", async () => {
+  const of = await findings({ "/proc/drbd": "", "/usr/sbin/drbdadm": "", "/usr/bin/curl": "" });
+  expect(of("programs")).toContain("warning: missing: drbdsetup (package drbd-utils)");
+  expect(of("programs").join()).not.toMatch(/curl|xen/);
+});

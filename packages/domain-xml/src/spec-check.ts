@@ -9,6 +9,7 @@ import {
   type EnvironmentSpec,
   type GuestType,
   isCloudType,
+  isDoctorDomain,
 } from "@berth/model";
 import { driverLacks } from "./driver-lacks.ts";
 import { bytesPerUnit, sizeKib } from "./memory-size.ts";
@@ -62,6 +63,10 @@ export function checkSpec(
 function promiserMistakes({ name, type, position }: EnvironmentPromise): Diagnostic[] {
   if (type === "xen" && name === "Domain-0") {
     const message = '"Domain-0" is the host itself, not a guest.';
+    return [{ severity: "error", code: "PROMISER_NAME_UNUSABLE", message, position }];
+  }
+  if (isDoctorDomain(name)) {
+    const message = `"${name}" is reserved for \`berth doctor\`: choose another name.`;
     return [{ severity: "error", code: "PROMISER_NAME_UNUSABLE", message, position }];
   }
   if (name !== "" && name !== "." && name !== ".." && !/[/\n]/.test(name)) return [];

@@ -147,3 +147,8 @@ describe("a mistake in XML that stands in the policy", () => {
     expect(at(unknown)).toEqual(unknown);
   });
 });
+
+test("refuses the name of doctor's domain, which no host would observe", () => {
+  const reserved = { ...promise("", { name: "berth-doctor-socket" }), resources: {} };
+  expect(checkSpec(reserved)).toMatchObject([{ severity: "error", code: "PROMISER_NAME_UNUSABLE" }]);
+});

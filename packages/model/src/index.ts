@@ -1,5 +1,6 @@
 /** Words that every package shares. Shapes, tables, and how they are printed. */
 export * from "./diagnostic.ts";
+export * from "./doctor-domains.ts";
 export * from "./environment-promise.ts";
 export * from "./environment-type.ts";
 export * from "./guest-attributes.ts";

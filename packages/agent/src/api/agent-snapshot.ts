@@ -14,6 +14,7 @@ import type { MemberStatus, PeerCounter } from "@berth/p2p/peer-network";
 import type { RolloutView } from "@berth/p2p/pushed-policy";
 import type { DeadManHeartbeat, DeadManSign } from "../dead-man/dead-man-link.ts";
 import type { LeaseChannelState } from "../health/lease-channel-monitor.ts";
+import type { PortFault } from "../health/port-monitor.ts";
 import type { PolicyInForce } from "../host/policy-in-force.ts";
 import type { NoticeOf } from "../host/service.ts";
 import type { PassReport } from "../pass/pass-report.ts";
@@ -42,6 +43,7 @@ export interface AgentSnapshot {
   readonly degraded: readonly string[];
   /** Absent from an agent of an older release. */
   readonly leaseChannel?: LeaseChannelState;
+  readonly portFaults?: readonly PortFault[];
   readonly members: MemberDocument;
   readonly peers: readonly MemberStatus[];
   /** Peers whose wall clock is known to differ: theirs less this host's. Not in the snapshot of an older release. */

@@ -380,4 +380,17 @@ export interface PeerNetworkItem {
   }[];
   /** The peer's wall clock less this host's, where they differ by 5 s or more. */
   readonly clock_skew: readonly { readonly peer: string; readonly offset_seconds: number }[];
+  /** Absent while the probes find no fault. */
+  readonly ports?: readonly PortFaultItem[];
+}
+
+/** A port of `host` that `from` cannot reach. */
+export interface PortFaultItem {
+  readonly host: string;
+  readonly from: string;
+  readonly purpose: "peers" | "lease" | "join" | "migration";
+  readonly port: number;
+  /** False where another cause is as possible. */
+  readonly firewall: boolean;
+  readonly text: string;
 }

@@ -166,6 +166,16 @@ export const routes: readonly Route[] = [
     exactNames: true,
   },
   post(
+    "/v1/checks/ports",
+    "For doctor: this host and its peers probe each other's ports",
+    z.strictObject({}),
+    ({ agent }) => agent.checkPorts?.() ?? { checked_by: [], faults: [] },
+  ),
+  post("/v1/checks/migration-socket", "For doctor: connects to its test domain", z.strictObject({}), async () => {
+    const { checkMigrationSocket } = await import("../move/link/socket-check.ts");
+    return { problem: (await checkMigrationSocket()) ?? null };
+  }),
+  post(
     "/v1/fence-peer",
     "DRBD's handler asks whether a resource may continue without its peer: `recorded`, `pending` or `refused`",
     z.strictObject({ resource: z.string().min(1).max(256) }),

@@ -23,6 +23,7 @@ import { GuestHealth } from "../health/guest-health.ts";
 import { HealthMonitor } from "../health/health-monitor.ts";
 import { LagMonitor } from "../health/lag-monitor.ts";
 import { LeaseChannelMonitor } from "../health/lease-channel-monitor.ts";
+import { PortMonitor } from "../health/port-monitor.ts";
 import { PolicyState } from "../host/current-policy.ts";
 import type { HostContext, HostEvents } from "../host/host-context.ts";
 import { DomainState } from "../host/observed-domains.ts";
@@ -91,6 +92,7 @@ export function createServices(resources: Resources, source: SnapshotSource) {
     services.fencing,
     services.scsiFence,
     services.leaseChannel,
+    services.ports,
     services.replicas,
     services.replication,
     new ReplicaRejoin(services),
@@ -172,7 +174,8 @@ function withStatus(base: ReturnType<typeof withGuests>) {
     replication: new ReplicationMonitor(base),
     rollbacks: new RollbackDetector(base),
   };
-  const deps = { ...base, ...monitors, health: new HealthMonitor({ ...base, ...monitors }) };
+  const ports = new PortMonitor({ ...base, ...monitors });
+  const deps = { ...base, ...monitors, ports, health: new HealthMonitor({ ...base, ...monitors }) };
   return { ...deps, peerStatus: new PeerStatus(deps, new OwnStatus(deps), base.membership, base.protocol) };
 }
 

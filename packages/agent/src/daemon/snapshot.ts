@@ -24,6 +24,7 @@ export function takeSnapshot(services: Services, startedMs: number): AgentSnapsh
     deadMan: { sign, ...(heartbeat && { heartbeat }) },
     degraded: services.health.degraded,
     leaseChannel: services.leaseChannel.state,
+    portFaults: services.ports.faults,
     members: services.membership.members,
     peers: network.members(),
     clockSkew: peerStatus.clockSkew.confirmed(),

@@ -1,15 +1,13 @@
 /** Berth's own parts on this host: its state, its port, its units, libvirt's hook, and the agent. */
 import { existsSync } from "node:fs";
-import { createServer } from "node:net";
 import { join } from "node:path";
-import { defaultListen } from "@berth/p2p/discovery/addresses";
 import { AgentError } from "@berth/runtime/agent-error";
-import { libvirtDaemon } from "@berth/runtime/process/libvirt-daemon";
 import { readDiskSpace, spaceProblem } from "@berth/runtime/state/disk-space";
-import { readTextOrUndefined } from "@berth/runtime/state/read-text";
-import { diskHost, isRemoteMount, locatePath, qemuHooks } from "@berth/storage";
+import { diskHost, isRemoteMount, locatePath } from "@berth/storage";
 import { agentClient } from "../api/client.ts";
 import { type CheckedHost, type CheckResult, failure, type HostCheck, ok, warning } from "./host-check.ts";
+import { libvirtChecks } from "./libvirt-checks.ts";
+import { portCheck } from "./port-check.ts";
 
 const volatile: ReadonlySet<string> = new Set(["tmpfs", "ramfs"]);
 
@@ -29,44 +27,6 @@ async function state({ config, root }: CheckedHost): Promise<readonly CheckResul
     );
   const problem = spaceProblem(config.stateDir, await readDiskSpace(folder));
   return problem === undefined ? ok(config.stateDir) : warning(problem, "free space on that disk");
-}
-
-/** Only where no agent holds the port itself. */
-async function port(host: CheckedHost): Promise<readonly CheckResult[]> {
-  const { agent } = host;
-  if (host.isMember && existsSync(agent.socketPath)) return ok("the agent is listening");
-  const addresses = agent.listen.length > 0 ? agent.listen : defaultListen;
-  const taken = await Promise.all(addresses.map(whyNotFree));
-  const found = taken.flatMap((reason) => reason ?? []);
-  if (found.length === 0) return ok(`${addresses.join(", ")} available`);
-  return failure(
-    found.join("; "),
-    "stop the program that uses the port, or choose another port with `listen` in the configuration",
-  );
-}
-
-/** Listens there for a moment. */
-async function whyNotFree(address: string): Promise<string | undefined> {
-  const [, , where = "", , number = ""] = address.split("/");
-  const server = createServer();
-  const { promise, resolve } = Promise.withResolvers<string | undefined>();
-  server.once("error", (error: NodeJS.ErrnoException) => {
-    resolve(
-      `${address} cannot be used: ${error.code === "EADDRINUSE" ? "another program is using it" : error.message}`,
-    );
-  });
-  server.listen({ host: where, port: Number(number), exclusive: true }, () => server.close(() => resolve(undefined)));
-  return promise;
-}
-
-async function hook({ root, isMember }: CheckedHost): Promise<readonly CheckResult[]> {
-  const found = qemuHooks.find((path) => readTextOrUndefined(join(root, path))?.includes("berth") === true);
-  if (found !== undefined) return ok(found);
-  if (!isMember) return ok("not installed, and not needed without a fleet");
-  return failure(
-    "libvirt's hook is not installed: `virsh start` can start a guest that another host runs",
-    `run the set-up again (docs/installation.md), then restart ${libvirtDaemon("qemu", root)}, which loads hooks only at start`,
-  );
 }
 
 async function units({ root, isMember }: CheckedHost): Promise<readonly CheckResult[]> {
@@ -105,8 +65,8 @@ async function agent({ agent: { socketPath }, isMember }: CheckedHost): Promise<
 /** In the order in which one rests on the other. */
 export const berthChecks: readonly HostCheck[] = [
   { name: "state", look: state },
-  { name: "port", look: port },
-  { name: "hook", look: hook, forGuests: true },
+  portCheck,
+  ...libvirtChecks,
   { name: "units", look: units },
   { name: "agent", look: agent },
 ];

@@ -10,6 +10,7 @@ import { guestChecks } from "./guest-checks.ts";
 import type { CheckedHost, CheckResult, HostCheck } from "./host-check.ts";
 import { machineChecks } from "./machine-checks.ts";
 import { networkCheck } from "./network-check.ts";
+import { programsCheck } from "./programs.ts";
 import { readinessCheck } from "./readiness-check.ts";
 import { storeCheck } from "./store-check.ts";
 
@@ -20,6 +21,7 @@ export interface Finding extends CheckResult {
 
 const checks: readonly HostCheck[] = [
   ...machineChecks,
+  programsCheck,
   ...guestChecks,
   fencingCheck,
   ...berthChecks,
@@ -28,11 +30,18 @@ const checks: readonly HostCheck[] = [
   storeCheck,
 ];
 
-/** All checks side by side; the findings in the order of the table. Changes nothing. */
+/** All checks side by side; the findings in the order of the table. */
 export async function examine(given: CheckedHost): Promise<readonly Finding[]> {
   const home = homeOf(given);
   const hypervisorMembers = home?.members.members.flatMap(({ hostId, hypervisor }) => (hypervisor ? [hostId] : []));
-  const host = { ...given, memberName: home?.self, hypervisorMembers };
+  const peerCount = home && home.members.members.length - 1;
+  const host = {
+    ...given,
+    memberName: home?.self,
+    hypervisorMembers,
+    peerCount,
+    isWitness: home?.hypervisor === false,
+  };
   const needed = checks.filter(({ forGuests }) => forGuests !== true || home?.hypervisor !== false);
   const found = await Promise.all(
     needed.map(async ({ name, look }) => (await look(host)).map((result) => ({ part: name, ...result }))),

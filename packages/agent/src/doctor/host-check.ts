@@ -25,6 +25,8 @@ export interface CheckedHost {
   /** What its fleet calls it. */
   readonly memberName?: string | undefined;
   readonly hypervisorMembers?: readonly string[] | undefined;
+  readonly peerCount?: number | undefined;
+  readonly isWitness?: boolean;
   /** Folder that has the host's files, for one that is looked at from outside. @default "": this host */
   readonly root: string;
 }

@@ -2,7 +2,7 @@ import type { HostId } from "@berth/claims";
 import { publicKeyOfPeer } from "@berth/p2p/identity/host-key";
 import { endpointsOf } from "@berth/p2p/lease-channel/endpoints";
 import type { ChannelPeer, Endpoint } from "@berth/p2p/lease-channel/lease-channel";
-import type { Member } from "@berth/p2p/peer-network";
+import type { Member, MemberStatus } from "@berth/p2p/peer-network";
 import { reasonOf } from "@berth/runtime/agent-error";
 import { peersOf } from "../fleet/member-readings.ts";
 import type { HostContext, Membership } from "../host/host-context.ts";
@@ -26,6 +26,7 @@ export interface LeaseChannelState {
 
 /** A voter is reported after so many unanswered probes in a row. */
 const missedMost = 3;
+const retryMs = 1_000;
 const quietMs = 60_000;
 
 /** Gives the lease thread its addresses and peers, and checks that its datagrams reach the voters. */
@@ -53,11 +54,15 @@ export class LeaseChannelMonitor implements Service {
     });
   }
 
+  /** Voters that answer over TCP only. */
+  get blocked(): readonly HostId[] {
+    return [...this.#missed].flatMap(([host, missed]) => (missed > missedMost ? [host] : []));
+  }
+
   get state(): LeaseChannelState {
-    const blocked = [...this.#missed].filter(([, missed]) => missed > missedMost);
     const problems = [
       ...this.#listenProblems,
-      ...blocked.map(([host]) => `voter ${host} answers over TCP, but not over UDP`),
+      ...this.blocked.map((host) => `voter ${host} answers over TCP, but not over UDP`),
     ];
     return { extensions: this.#extensions, problems: this.#failure === undefined ? problems : [this.#failure] };
   }
@@ -128,7 +133,14 @@ export class LeaseChannelMonitor implements Service {
       .flatMap(({ member }) => (home.hypervisor ? [member.hostId] : []));
     for (const host of this.#missed.keys()) if (!hosts.includes(host)) this.#missed.delete(host);
     for (const host of hosts) this.#missed.set(host, (this.#missed.get(host) ?? 0) + 1);
+    if (network.members().some((peer) => this.#isDoubtful(peer))) setTimeout(() => this.tick(), retryMs).unref();
     return hosts;
+  }
+
+  /** It has missed a probe, but has shown since that it is alive. */
+  #isDoubtful({ member, heardAgeMs = Number.POSITIVE_INFINITY }: MemberStatus): boolean {
+    const missed = this.#missed.get(member.hostId) ?? 0;
+    return missed > 1 && missed <= missedMost && heardAgeMs < this.tickMs - retryMs;
   }
 
   #onChannel(event: ChannelEvent): void {

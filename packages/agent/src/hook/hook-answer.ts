@@ -3,6 +3,7 @@
  * ownership is then unknown, so guests that this host owned or that policy promised are refused, and all others pass.
  */
 
+import { doctorDomains, hookProof } from "@berth/model";
 import { AgentError, reasonOf } from "@berth/runtime/agent-error";
 import type { AgentConfig } from "@berth/runtime/config/agent-config";
 import { agentClient } from "../api/client.ts";
@@ -40,6 +41,7 @@ export async function hookAnswer({
   stateDir,
 }: HookRequest): Promise<HookVerdict> {
   if (!asked.has(operation) || subOperation === "end") return { kind: "allowed" };
+  if (guest === doctorDomains.hook) return { kind: "refused", sentence: hookProof };
   const isNamed = byFiles(guest, "", stateDir).kind === "refused";
   const deadlineMs = isNamed ? answerDeadlineMs : unnamedDeadlineMs;
   const client = agentClient({ socketPath: agent.socketPath, deadlineMs });

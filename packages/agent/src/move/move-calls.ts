@@ -97,6 +97,23 @@ export const moveCalls = {
       hasImages: z.boolean().optional(),
     }),
   ],
+  /** The peer probes the caller's ports, for doctor. An older release refuses the call. */
+  probePorts: [
+    z.object({}),
+    z.object({
+      isProbed: z.boolean(),
+      faults: z
+        .array(
+          z.object({
+            purpose: z.enum(["peers", "lease", "join", "migration"]),
+            port: z.number().int(),
+            isFirewall: z.boolean(),
+            text: z.string().max(1_000),
+          }),
+        )
+        .max(8),
+    }),
+  ],
   knock: [z.object({ id }), door],
   prepare: [
     z.object({

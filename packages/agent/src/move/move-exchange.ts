@@ -16,6 +16,7 @@ const timeoutsMs: Partial<Record<Call, number>> = {
   plan: 50_000,
   examine: 20_000,
   prepare: 120_000,
+  probePorts: 15_000,
   finish: 15_000,
   forgetCheckpoints: 30_000,
   defineCheckpoint: 30_000,

@@ -32,6 +32,7 @@ export class Moves implements Service {
   readonly departures: Departures;
   readonly #parts: MoveParts;
   readonly #commands = Promise.withResolvers<Pick<Answerers, "start" | "cancel">>();
+  readonly #portChecks = Promise.withResolvers<Answerers["probePorts"]>();
   readonly #settling = new Map<string, Promise<string | undefined>>();
 
   /** @throws AgentError STATE_FILE_CORRUPT */
@@ -54,6 +55,10 @@ export class Moves implements Service {
   /** Registers who authorises and audits operators' commands from other hosts. */
   handleCommands(handlers: Pick<Answerers, "start" | "cancel">): void {
     this.#commands.resolve(handlers);
+  }
+
+  handlePortChecks(handler: Answerers["probePorts"]): void {
+    this.#portChecks.resolve(handler);
   }
 
   /** Every act of the protocol passes here; `plainly` carries it out where no move has a say. Never rejects. */
@@ -142,6 +147,7 @@ export class Moves implements Service {
       cancel: (from, question) => this.#commands.promise.then(({ cancel }) => cancel(from, question)),
       list: () => ({ items: this.#parts.board.items }),
       examine: (from, question) => this.#clear(question.guest).then(() => examine(this.#parts, from, question)),
+      probePorts: async (from, question) => (await this.#portChecks.promise)(from, question),
       knock: (from, { id }) => this.#parts.links.admitTrial(id, from),
       prepare: (from, question) => this.arrivals.prepare(from, question),
       finish: (from, question) => this.arrivals.finish(from, question),

@@ -48,6 +48,6 @@ const findingView: ListView<Finding> = {
 };
 
 const help = `
-Run it before a host joins a fleet, or when something seems wrong. It changes nothing; if no agent is running, it
-briefly opens the peer port. The exit code is 1 if a check fails, and 0 with warnings only.
+Run it before a host joins a fleet, or when something seems wrong. It briefly opens Berth's ports and starts two
+empty, paused domains to test libvirt. The exit code is 1 if a check fails, and 0 with warnings only.
 `;

@@ -1,4 +1,6 @@
 /** The state of every domain of a connection: in one call where libvirt's driver has bulk statistics, from filtered lists where it has not. */
+
+import { isDoctorDomain } from "@berth/model";
 import type { Connection, Domain, DomainStats } from "node-libvirt";
 import { isLibvirtCode } from "./libvirt-failure.ts";
 
@@ -11,6 +13,10 @@ const withoutStatistics = new WeakSet<Connection>();
  * Neither processors nor balloons are asked for: for those libvirt asks each guest's QEMU, and one that hangs holds up all the others.
  */
 export async function readDomainStates(connection: Connection): Promise<readonly DomainWithState[]> {
+  return (await readAllStates(connection)).filter(({ domain }) => !isDoctorDomain(domain.name));
+}
+
+async function readAllStates(connection: Connection): Promise<readonly DomainWithState[]> {
   if (!withoutStatistics.has(connection)) {
     try {
       return await connection.domains.allStats({ state: true });

@@ -1,5 +1,6 @@
 import { availableParallelism } from "node:os";
 import type { Observation, ObservedDomain, ObservedNetwork } from "@berth/model";
+import { isDoctorDomain } from "@berth/model";
 import type { Step } from "@berth/planner";
 import { diskHost, statPaths } from "@berth/storage";
 import { type Connection, connect, type Domain, type DomainLifecycleEvent, type Network } from "node-libvirt";
@@ -116,7 +117,9 @@ class LibvirtHypervisor implements Hypervisor {
   /** Subscribes to events; a driver that has none is read without a cache. */
   async listen(): Promise<void> {
     try {
-      await this.#reads.domains.onLifecycle((event) => this.#onEvent(event));
+      await this.#reads.domains.onLifecycle((event) => {
+        if (!isDoctorDomain(event.domain.name)) this.#onEvent(event);
+      });
       await this.#reads.networks.onLifecycle(
         ({ network }) => this.#cache.invalidate(network.uuid),
         undefined,

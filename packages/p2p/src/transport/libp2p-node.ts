@@ -16,6 +16,7 @@ import type { PeerNetworkInit } from "../peer-network.ts";
 import type { PeerTally } from "../peer-tally.ts";
 import { peerTiming } from "../peer-timing.ts";
 import { HandshakeSlots } from "./handshake-slots.ts";
+import { PortProbes } from "./port-probes.ts";
 import type { ProtocolNames } from "./protocol-names.ts";
 import { type Connect, quickConnect } from "./quick-connect.ts";
 import { upgradeFailures } from "./upgrade-failures.ts";
@@ -41,6 +42,7 @@ export interface PeerNodeParts {
 /** A libp2p node with limits, not yet started. It discovers nothing: peers come from the member list. */
 export function createPeerNode(parts: PeerNodeParts): Promise<PeerNode> {
   const { init, names, guards, tally, members, lan } = parts;
+  const probes = new PortProbes(members);
   const memberCount = members().others.length;
   return createLibp2p({
     start: false,
@@ -71,7 +73,7 @@ export function createPeerNode(parts: PeerNodeParts): Promise<PeerNode> {
         },
       }),
     ],
-    connectionGater: connectionRules(members, tally, parts.isClone),
+    connectionGater: connectionRules(parts, probes),
     connectionManager: connectionLimits(memberCount, guards),
     // A second net below our own heartbeats, slow enough to cost nothing: each ping is a stream of its own. By default it takes a host
     // that is busy for five seconds, this one included, for a reason to cut all its links.
@@ -80,7 +82,7 @@ export function createPeerNode(parts: PeerNodeParts): Promise<PeerNode> {
       pingInterval: limits.pingEveryMs(memberCount),
       pingTimeout: { minTimeout: limits.pingMs },
     },
-    metrics: () => upgradeFailures(tally),
+    metrics: () => upgradeFailures(tally, () => probes.explainsFailure()),
     services: {
       identify: identify({
         protocolPrefix: names.prefix,
@@ -169,7 +171,7 @@ function latin1(bytes: Uint8Array | undefined): string {
  * Noise has already proved that the remote side holds the key of its peer id. Only members may connect or be dialled,
  * and of two machines with one key only the first.
  */
-function connectionRules(members: () => MemberList, tally: PeerTally, isClone: ClonePredicate): ConnectionGater {
+function connectionRules({ members, tally, isClone }: PeerNodeParts, probes: PortProbes): ConnectionGater {
   const isStranger = (peerId: PeerId) => members().peer(peerId.toString()) === undefined;
   const refuse = (peerId: PeerId) => {
     if (!isStranger(peerId)) return false;
@@ -180,7 +182,11 @@ function connectionRules(members: () => MemberList, tally: PeerTally, isClone: C
     refuse(peerId) || isClone(peerId, remoteAddr);
   const places = new HandshakeSlots(members);
   return {
-    denyInboundConnection: (connection) => !places.enter(connection),
+    denyInboundConnection: (connection) => {
+      if (!places.enter(connection)) return true;
+      probes.watch(connection);
+      return false;
+    },
     denyInboundUpgradedConnection: (_peerId, connection) => {
       places.leave(connection);
       return false;

@@ -30,6 +30,8 @@ export const protocolFeatures: readonly string[] = [
   "paths",
   "powered-off",
   "unknown-guests",
+  // Does not log a member's empty connection as a failure.
+  "port-probes",
 ];
 
 /** Added to the features of one hello, so that the peer knows before it sends anything large. See `mtu-probes.ts`. */

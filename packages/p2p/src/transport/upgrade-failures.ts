@@ -7,7 +7,7 @@ const inboundErrors = "libp2p_connection_manager_dials_inbound_errors_total";
  * libp2p reports refused connections (too many, too fast, no private-network key, handshake timeout) only to its
  * metrics, so this implementation watches that one counter and ignores the rest.
  */
-export function upgradeFailures(tally: Pick<PeerTally, "warn">): Metrics {
+export function upgradeFailures(tally: Pick<PeerTally, "warn">, isExpected = () => false): Metrics {
   const silent = {
     update() {},
     increment() {},
@@ -19,6 +19,7 @@ export function upgradeFailures(tally: Pick<PeerTally, "warn">): Metrics {
   const failures = {
     ...silent,
     increment: (causes: Readonly<Record<string, number | true>>) => {
+      if (isExpected()) return;
       for (const cause of Object.keys(causes)) tally.warn("refused", `a connection was refused: ${cause}`);
     },
   };

@@ -15,6 +15,7 @@ import { leaseChannelBlocked } from "./lease-findings.ts";
 import * as memory from "./memory-findings.ts";
 import * as network from "./network-findings.ts";
 import * as policy from "./policy-findings.ts";
+import { blockedPorts } from "./port-findings.ts";
 import * as replication from "./replication-findings.ts";
 import * as stores from "./store-findings.ts";
 
@@ -200,6 +201,12 @@ export const findingRules = {
     title: "Fleet key not backed up",
     whatToDo: "Run `berth fleet key export FILE` on that host. Without the key, no host can join or leave.",
     find: hosts.fleetKeyAlone,
+  },
+  PORT_BLOCKED: {
+    level: "today",
+    title: "A firewall blocks a port",
+    whatToDo: "Open the port on that host, and in any firewall between the hosts.",
+    find: blockedPorts,
   },
   HOST_SILENT: {
     level: "today",

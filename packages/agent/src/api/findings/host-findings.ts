@@ -1,6 +1,7 @@
 /** What can be wrong with hosts and with what lies between them. */
 import type { HostItem } from "../answers.ts";
 import { atMost, type FleetLook, type Found, listed, plural, verb } from "./finding.ts";
+import { doubtfulPorts } from "./port-findings.ts";
 import { deadManText, leaseText } from "./standing-words.ts";
 
 /** An agent that has just started has not had the time to hear another host. */
@@ -82,7 +83,7 @@ export function silentHosts({ status }: FleetLook): Found | undefined {
       names.length === 0
         ? `${status.host} cannot reach any other host`
         : `${listed(names)} ${verb(names, "is", "are")} unreachable`,
-    lines,
+    lines: [...lines, ...doubtfulPorts(status, names)],
     ...(names.length > 1 && {
       what_to_do: "Several hosts are unreachable: check the network and firewalls first. They rejoin automatically.",
     }),
@@ -103,7 +104,7 @@ export function cutLinks({ status }: FleetLook): Found | undefined {
   const names = cut.map(({ name }) => name);
   return {
     headline: `${status.host} and ${listed(names)} cannot reach each other`,
-    lines: cut.map(({ state_reason: reason, name }) => reason ?? name),
+    lines: [...cut.map(({ state_reason: reason, name }) => reason ?? name), ...doubtfulPorts(status, names)],
     command: `berth peers`,
   };
 }

@@ -1,7 +1,7 @@
 import type { AgentSnapshot } from "../agent-snapshot.ts";
 import type { PeerNetworkItem } from "../answers.ts";
 
-export function peerNetworkItem({ peers, clockSkew = [] }: AgentSnapshot): PeerNetworkItem {
+export function peerNetworkItem({ peers, clockSkew = [], portFaults = [] }: AgentSnapshot): PeerNetworkItem {
   const named = peers.map((status) => ({ ...status, peer: status.member.hostId }));
   return {
     paths: named.flatMap(({ peer, paths = [] }) => paths.map((path) => ({ peer, ...path }))),
@@ -12,6 +12,9 @@ export function peerNetworkItem({ peers, clockSkew = [] }: AgentSnapshot): PeerN
     clock_skew: named.flatMap(({ peer, state }) => {
       const offsetMs = clockSkew.find(({ host }) => host === peer)?.offsetMs;
       return offsetMs === undefined || state !== "up" ? [] : [{ peer, offset_seconds: Math.round(offsetMs / 1_000) }];
+    }),
+    ...(portFaults.length > 0 && {
+      ports: portFaults.map(({ isFirewall, ...fault }) => ({ ...fault, firewall: isFirewall })),
     }),
   };
 }

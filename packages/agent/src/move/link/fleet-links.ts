@@ -7,6 +7,7 @@ import type { MemberStatus, PeerNetwork } from "@berth/p2p/peer-network";
 import { randomId } from "@berth/p2p/requests";
 import { AgentError, reasonOf } from "@berth/runtime/agent-error";
 import type { MoveSettings } from "@berth/runtime/config/move-settings";
+import { openingAdvice } from "../../host-facts/port-diagnosis.ts";
 import type { Door } from "../move-calls.ts";
 import type { MoveExchange } from "../move-exchange.ts";
 import type { Passage } from "./link-ends.ts";
@@ -89,7 +90,7 @@ export class FleetLinks {
     if (failure === undefined) return undefined;
     return {
       why: `port ${door.port} of ${to} is unreachable (${failure})`,
-      remedy: `allow TCP port ${door.port} between the hosts in the firewall`,
+      remedy: `allow TCP port ${door.port} between the hosts: ${openingAdvice(to, { purpose: "migration", port: door.port })}`,
     };
   }
 

@@ -165,7 +165,7 @@ function join(near: Socket, far: Socket): void {
 }
 
 /** QEMU's socket belongs to QEMU's user, and the agent's unit may change owners but not pass over them. */
-function takeSocket(path: string): boolean {
+export function takeSocket(path: string): boolean {
   try {
     if (!lstatSync(path).isSocket()) return false;
     lchownSync(path, process.getuid?.() ?? -1, -1);

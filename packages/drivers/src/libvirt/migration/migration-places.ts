@@ -17,6 +17,10 @@ export async function migrationSockets({ host }: Connection, guest: string): Pro
   await mkdir(folder, { recursive: true });
   if (group !== undefined) await chown(folder, -1, Number(group));
   await chmod(folder, 0o770);
+  return migrationSocketPaths(guest);
+}
+
+export function migrationSocketPaths(guest: string): MigrationSockets {
   // A socket's path has 107 bytes at most, and stands in a URI.
   const name = /^[\w.-]{1,64}$/.test(guest) ? guest : hash("sha1", guest);
   return { memory: join(folder, `m.tunnelmigrate.dest.${name}`), disks: join(folder, `d.tunnelmigrate.dest.${name}`) };

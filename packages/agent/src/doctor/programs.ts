@@ -1,0 +1,64 @@
+/** The programs that Berth and its scripts run. `test/deploy/programs.test.ts` keeps this list and the package's relations complete. */
+import { existsSync } from "node:fs";
+import { join } from "node:path";
+import { type CheckedHost, type CheckResult, type HostCheck, ok, warning } from "./host-check.ts";
+
+export interface ProgramPackage {
+  readonly programs: string;
+  /** `essential`: on every Debian system, so no package declares it. */
+  readonly relation: "essential" | "Depends" | "Recommends" | "Suggests";
+  /** Doctor looks for its programs on every host, on those that run guests, or where this path exists. */
+  readonly neededBy?: "all" | "guests" | `/${string}`;
+}
+
+const essential = (programs: string): ProgramPackage => ({ programs, relation: "essential", neededBy: "all" });
+
+/** By Debian package. Storage back ends and fence devices name their own package when they miss a program. */
+export const programPackages: Readonly<Record<string, ProgramPackage>> = {
+  coreutils: essential(
+    "cat chmod cp cut date dd dirname env head ln mkdir mkfifo mv readlink rm seq sha256sum sleep sort stat tail timeout touch uname",
+  ),
+  "base-files": essential("awk"),
+  bsdutils: essential("logger"),
+  dash: essential("sh"),
+  diffutils: essential("cmp"),
+  findutils: essential("find"),
+  grep: essential("grep"),
+  "libc-bin": essential("getent"),
+  sed: essential("sed"),
+  tar: essential("tar"),
+  "util-linux": essential("blockdev"),
+  passwd: { programs: "groupadd", relation: "Depends" },
+  attr: { programs: "setfattr", relation: "Recommends", neededBy: "guests" },
+  iproute2: { programs: "ss", relation: "Recommends", neededBy: "guests" },
+  "libvirt-clients": { programs: "virsh", relation: "Recommends", neededBy: "guests" },
+  mount: { programs: "mount umount", relation: "Recommends", neededBy: "guests" },
+  "qemu-utils": { programs: "qemu-img", relation: "Recommends", neededBy: "guests" },
+  systemd: { programs: "journalctl systemctl systemd-notify", relation: "Recommends", neededBy: "/run/systemd/system" },
+  "ceph-common": { programs: "rbd", relation: "Suggests" },
+  curl: { programs: "curl", relation: "Suggests", neededBy: "/proc/drbd" },
+  "drbd-utils": { programs: "drbdadm drbdsetup", relation: "Suggests", neededBy: "/proc/drbd" },
+  lvm2: { programs: "lvchange lvm", relation: "Suggests" },
+  "openssh-client": { programs: "ssh", relation: "Suggests" },
+  "sg3-utils": { programs: "sg_persist", relation: "Suggests" },
+  "xen-utils-common": { programs: "xl", relation: "Suggests", neededBy: "/proc/xen/privcmd" },
+};
+
+export const programsCheck: HostCheck = { name: "programs", look };
+
+/** systemd's path for services; the caller's may lack sbin. */
+const directories = ["/usr/local/sbin", "/usr/local/bin", "/usr/sbin", "/usr/bin", "/sbin", "/bin"];
+
+async function look({ root, config, isWitness }: CheckedHost): Promise<readonly CheckResult[]> {
+  const runsGuests = isWitness !== true && !config.embedded;
+  const searched = [...directories, ...(process.env.PATH?.split(":") ?? [])];
+  const results = Object.entries(programPackages).flatMap(([name, { programs, neededBy }]) => {
+    if (neededBy === undefined || (neededBy === "guests" && !runsGuests)) return [];
+    if (neededBy.startsWith("/") && !existsSync(join(root, neededBy))) return [];
+    const missing = programs.split(" ").filter((file) => !searched.some((path) => existsSync(join(root, path, file))));
+    return missing.length === 0
+      ? []
+      : warning(`missing: ${missing.join(", ")} (package ${name})`, `\`apt install ${name}\``);
+  });
+  return results.length === 0 ? ok("all that this host needs are installed") : results;
+}

@@ -1,0 +1,74 @@
+/** Finds out why a TCP port of another host cannot be reached, as far as the kernel knows. */
+import { readFile } from "node:fs/promises";
+import { connect } from "node:net";
+import type { Endpoint } from "@berth/p2p/lease-channel/lease-channel";
+
+/** From the most to the least that the host has shown of itself. */
+export const portOutcomes = [
+  "open",
+  /** A TCP reset or "port unreachable": nothing listens, or a firewall pretends so. */
+  "refused",
+  /** An ICMP error that only a firewall sends. */
+  "rejected",
+  /** An ICMP error that a firewall or a router may have sent. */
+  "unreachable",
+  "silent",
+  /** No ARP reply. */
+  "absent",
+  /** The probe failed on this host, as for lack of a route. */
+  "unknown",
+] as const;
+export type PortOutcome = (typeof portOutcomes)[number];
+
+/** The kernel repeats a SYN after one second. */
+const timeoutMs = 2_000;
+
+/** The best outcome among a host's endpoints. It sends no data, and never rejects. */
+export async function probePort(endpoints: readonly Endpoint[]): Promise<PortOutcome> {
+  const outcomes = await Promise.all(endpoints.map(probeEndpoint));
+  return portOutcomes.find((outcome) => outcomes.includes(outcome)) ?? "unknown";
+}
+
+/** Whether the host's kernel answered. */
+export function isAnswer(outcome: PortOutcome): boolean {
+  return outcome === "open" || outcome === "refused";
+}
+
+export function isLoopback({ ip }: Endpoint): boolean {
+  return ip.startsWith("127.") || ip === "::1";
+}
+
+async function probeEndpoint({ ip, port }: Endpoint): Promise<PortOutcome> {
+  const code = await attempt(ip, port);
+  if (code === undefined) return "open";
+  if (code === "ECONNREFUSED") return "refused";
+  // ICMPv6 "administratively prohibited".
+  if (code === "EACCES") return "rejected";
+  if (code !== "EHOSTUNREACH" && code !== "ETIMEDOUT") return "unknown";
+  // EHOSTUNREACH also follows a failed ARP request. Its delay proves nothing: the request may be another connection's, and nearly over.
+  const isResolved = arpResolved(await readFile("/proc/net/arp", "utf8").catch(() => ""), ip);
+  if (isResolved === false) return "absent";
+  if (code === "ETIMEDOUT") return "silent";
+  return isResolved ? "rejected" : "unreachable";
+}
+
+/** @returns the error's code; undefined if it connected */
+function attempt(host: string, port: number): Promise<string | undefined> {
+  const { promise, resolve } = Promise.withResolvers<string | undefined>();
+  const socket = connect({ host, port }, () => resolve(undefined));
+  socket.on("error", ({ code = "" }: NodeJS.ErrnoException) => resolve(code));
+  // After one more turn of the event loop: a stalled process has not seen its open socket yet.
+  const timer = setTimeout(() => setImmediate(resolve, "ETIMEDOUT"), timeoutMs);
+  return promise.finally(() => {
+    clearTimeout(timer);
+    socket.destroy();
+  });
+}
+
+/** Undefined for an address that is not on a local IPv4 network. */
+function arpResolved(table: string, ip: string): boolean | undefined {
+  const complete = 0x2;
+  const rows = table.split("\n").map((line) => line.split(/\s+/));
+  const flags = rows.filter(([address]) => address === ip).map((row) => Number(row[2]));
+  return flags.length === 0 ? undefined : flags.some((flag) => (flag & complete) !== 0);
+}
