@@ -3,6 +3,7 @@ import "./temporary-directory.ts";
 import { spawnSync } from "node:child_process";
 import { existsSync, readFileSync } from "node:fs";
 import { findPromtool, unpackPromtool } from "../deploy/prometheus/promtool.ts";
+import { downloadFirewallPackages, firewallPackages } from "../firewall/packages.ts";
 import { labPackages, unpackLabPackages } from "../storage/lab/packages.ts";
 import { buildRootWith, rootWith } from "../support/debian13/root.ts";
 import { faketimeLibrary } from "../support/faketime.ts";
@@ -70,6 +71,14 @@ const table = {
       openipmi: "/usr/bin/ipmi_sim",
       openssl: "/usr/bin/openssl",
     },
+  },
+  firewalls: {
+    packages: {
+      "python3-dbus": "/usr/lib/python3/dist-packages/dbus",
+      "python3-gi": "/usr/lib/python3/dist-packages/gi",
+      dbus: "/usr/bin/dbus-daemon",
+    },
+    download: { path: () => firewallPackages, fetch: downloadFirewallPackages },
   },
   "first-release": {
     obstacle: releasedCommitProblem,

@@ -52,6 +52,11 @@ export const extendedSuites: Readonly<Record<string, Suite>> = {
     files: ["packages/cli/test/emacs.integration.test.ts"],
     needs: ["emacs"],
   },
+  firewall: {
+    description: "the firewalld and ufw definitions, blocked ports and doctor's probes on systemd hosts",
+    files: ["test/firewall/*.system.test.ts"],
+    needs: ["libvirt", "systemd-host", "firewalls"],
+  },
   firmware: {
     description: "a real Linux guest with UEFI and TPM through snapshot, power cuts and live migration",
     files: ["test/firmware/*.test.ts"],
