@@ -90,7 +90,9 @@ export const drivers = {
       isControlDomain() ? new (await import("./xen/xen-fence-driver.ts")).XenFenceDriver({ rest }) : rest,
     fences: isOwnXen,
   },
-  esx: { open: async (uri) => (await import("./esx/vsphere-hypervisor.ts")).openVsphere(uri) },
+  esx: {
+    open: async (uri, { stateDir }) => (await import("./esx/vsphere-hypervisor.ts")).openVsphere(uri, { stateDir }),
+  },
   vbox: libvirt,
   zone: {
     ...libvirt,

@@ -13,10 +13,11 @@ import {
   type XmlElement,
 } from "@berth/domain-xml";
 import { typeOf } from "./vsphere-faults.ts";
-import type { ObjectProperties } from "./vsphere-session.ts";
+import { nameOf, type ObjectProperties, textAt, textIn } from "./vsphere-objects.ts";
 
 export const machinePaths = [
   "name",
+  "runtime.connectionState",
   "config.uuid",
   "config.guestId",
   "config.firmware",
@@ -60,21 +61,10 @@ const busOf: Readonly<Record<string, DriveBus>> = {
   ...Object.fromEntries(Object.values(scsiTypes).map((type) => [type, "scsi" as const])),
 };
 
-/** vSphere escapes these in names. */
-export const encodeName = (name: string) => name.replace(/[%/\\]/g, (sign) => `%${sign.charCodeAt(0).toString(16)}`);
-export const decodeName = (name: string) =>
-  name.replace(/%(25|2f|5c)/gi, (_whole, code: string) => String.fromCharCode(Number.parseInt(code, 16)));
-
 /** @param networkNames of port groups of a vCenter's distributed switches, by their keys */
-export function readInventory(
-  { properties }: ObjectProperties,
-  networkNames: ReadonlyMap<string, string>,
-): InventoryMachine {
-  const text = (path: string) => {
-    const value = properties.get(path);
-    return value === undefined ? "" : textOf(value);
-  };
-  const devices = elementsOf(properties.get("config.hardware.device") ?? { ...nothing });
+export function readInventory(found: ObjectProperties, networkNames: ReadonlyMap<string, string>): InventoryMachine {
+  const text = (path: string) => textAt(found, path);
+  const devices = elementsOf(found.properties.get("config.hardware.device") ?? nothing);
   const controllers = devices.flatMap((device) => {
     const bus = busOf[typeOf(device, "")];
     return bus === undefined ? [] : [{ bus, index: numberIn(device, "busNumber"), key: numberIn(device, "key") }];
@@ -82,7 +72,7 @@ export function readInventory(
   const drives = new Map(devices.flatMap((device) => driveOf(device, controllers)));
   const cards = new Map(devices.flatMap((device) => cardOf(device, networkNames)));
   const machine: Machine = {
-    name: decodeName(text("name")),
+    name: nameOf(found),
     uuid: text("config.uuid").toLowerCase(),
     is64Bit: /64/.test(text("config.guestId")),
     firmware: text("config.firmware") === "efi" ? "efi" : "bios",
@@ -109,15 +99,23 @@ function driveOf(device: XmlElement, controllers: readonly InventoryController[]
   if (type !== "VirtualDisk" && type !== "VirtualCdrom") return [];
   const on = controllers.find(({ key }) => key === numberIn(device, "controllerKey"));
   if (on === undefined) return [];
-  const file = descend(device, "backing", "fileName");
+  const file = backingChain(device).at(-1);
   const drive: MachineDrive = {
     bus: on.bus,
     controller: on.index,
     unit: numberIn(device, "unitNumber"),
     kind: type === "VirtualDisk" ? "disk" : "cdrom",
-    ...(file === undefined || textOf(file) === "" ? {} : { file: textOf(file) }),
+    ...(file === undefined ? {} : { file }),
   };
   return [[drive, device] as const];
+}
+
+/** A drive's files, newest first. Each snapshot adds a delta whose `parent` is the file before it, for every type of backing. */
+export function backingChain(device: XmlElement): readonly string[] {
+  const files: string[] = [];
+  for (let link = childNamed(device, "backing"); link !== undefined; link = childNamed(link, "parent"))
+    files.push(textIn(link, "fileName"));
+  return files.filter((file) => file !== "");
 }
 
 function cardOf(device: XmlElement, networkNames: ReadonlyMap<string, string>) {

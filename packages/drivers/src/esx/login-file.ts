@@ -9,13 +9,15 @@ import { z } from "zod";
 export interface VsphereLogin {
   readonly user: string;
   readonly password: string;
+  /** Changes whenever the file is written or replaced, and reveals no password. */
+  readonly version: string;
 }
 
 const shape = z.strictObject({ user: z.string().min(1), password: z.string() });
 
 /** Reads it anew for each login, so that a changed password needs no restart. @throws AgentError HYPERVISOR_UNREACHABLE */
 export function readLogin(path: string): VsphereLogin {
-  const text = readPrivately(path);
+  const { text, version } = readPrivately(path);
   let content: unknown;
   try {
     content = parse(text);
@@ -23,7 +25,7 @@ export function readLogin(path: string): VsphereLogin {
     // A parser quotes the line with its mistake, which may be the password.
   }
   const login = shape.safeParse(content);
-  if (login.success) return login.data;
+  if (login.success) return { ...login.data, version };
   throw refused(
     path,
     "it does not contain a user and a password",
@@ -32,15 +34,15 @@ export function readLogin(path: string): VsphereLogin {
 }
 
 /** Looked at and read through one descriptor: no other process can put another file in between. */
-function readPrivately(path: string): string {
+function readPrivately(path: string): { text: string; version: string } {
   let file: number | undefined;
   try {
     file = openSync(path, "r");
-    const { uid, mode } = fstatSync(file);
+    const { uid, mode, ino, ctimeMs, size } = fstatSync(file);
     if ((mode & 0o077) !== 0) throw refused(path, "it is readable by other users", `chmod 600 ${path}`);
     if (uid !== 0 && uid !== process.getuid?.())
       throw refused(path, "it belongs to another user", `chown root ${path}`);
-    return decodeSecret(readFileSync(file));
+    return { text: decodeSecret(readFileSync(file)), version: `${ino} ${ctimeMs} ${size}` };
   } catch (cause) {
     if (cause instanceof AgentError) throw cause;
     throw refused(path, reasonOf(cause), "write user and password for vSphere into it, with mode 600");

@@ -13,7 +13,8 @@ import {
   type XmlElement,
 } from "@berth/domain-xml";
 import { AgentError } from "@berth/runtime/agent-error";
-import { cardTypes, encodeName, type InventoryMachine, scsiTypes } from "./inventory-machine.ts";
+import { backingChain, cardTypes, type InventoryMachine, scsiTypes } from "./inventory-machine.ts";
+import { encodeName } from "./vsphere-objects.ts";
 
 /** How a card is plugged into the port group of a name: its `<backing>`. */
 export type CardBacking = (network: string) => XmlElement;
@@ -39,6 +40,29 @@ export function machineChanges(wanted: Machine, now: InventoryMachine | undefine
     ...ownAddresses(wanted, before),
     ...when((before?.firmware ?? "bios") !== wanted.firmware, "firmware", wanted.firmware),
   ];
+}
+
+/** Policy may name a disk by any file of its snapshot chain. */
+export function driveChanges(wanted: Machine, now: InventoryMachine | undefined) {
+  const present = [...(now?.drives ?? [])];
+  const matches = ([drive, device]: (typeof present)[number], other: MachineDrive) =>
+    driveName(drive) === driveName(other) &&
+    drive.kind === other.kind &&
+    (other.file === undefined ? drive.file === undefined : backingChain(device).includes(other.file));
+  return {
+    detached: present.filter((entry) => !wanted.drives.some((drive) => matches(entry, drive))),
+    attached: wanted.drives.filter((drive) => !present.some((entry) => matches(entry, drive))),
+  };
+}
+
+/** @throws AgentError CHANGE_WAITS if the guest would lose the disk that has its latest data */
+export function refuseDiskLoss({ detached, attached }: ReturnType<typeof driveChanges>, isOff: boolean): void {
+  for (const [drive, device] of detached.filter(([{ kind }]) => kind === "disk")) {
+    const waits = (why: string) => new AgentError("CHANGE_WAITS", `disk ${driveName(drive)} (${drive.file}) ${why}`);
+    if (backingChain(device).length > 1) throw waits("has snapshots: delete them in vSphere before it is detached");
+    const isReplaced = attached.some((other) => driveName(other) === driveName(drive));
+    if (isReplaced && !isOff) throw waits("is in use, and is replaced once the guest is off");
+  }
 }
 
 /** An ESX host starts no guest with an address beyond VMware's range, unless it is told not to look. Source: libvirt.org/drvesx.html */
@@ -95,17 +119,10 @@ class DeviceChanges {
   }
 
   #drives(): readonly XmlElement[] {
-    const there = new Map(
-      [...(this.#now?.drives ?? [])].map(([drive, device]) => [driveName(drive), { drive, device }]),
-    );
-    const wanted = new Map(this.#wanted.drives.map((drive) => [driveName(drive), drive]));
-    const isSame = (one: MachineDrive, other: MachineDrive | undefined) =>
-      other !== undefined && one.kind === other.kind && one.file === other.file;
-    const gone = [...there].filter(([name, { drive }]) => !isSame(drive, wanted.get(name)));
-    const fresh = [...wanted].filter(([name, drive]) => !isSame(drive, there.get(name)?.drive));
+    const { detached, attached } = driveChanges(this.#wanted, this.#now);
     return [
-      ...gone.map(([, { device }]) => change("remove", asDevice(device))),
-      ...fresh.map(([, drive]) => change("add", this.#driveDevice(drive))),
+      ...detached.map(([, device]) => change("remove", asDevice(device))),
+      ...attached.map((drive) => change("add", this.#driveDevice(drive))),
     ];
   }
 

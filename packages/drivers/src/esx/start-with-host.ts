@@ -1,7 +1,8 @@
 /** Guests that an ESX host starts by itself when it boots. */
 import { childNamed, elementsOf, newElement, textOf } from "@berth/domain-xml";
 import { AgentError } from "@berth/runtime/agent-error";
-import { type ManagedObject, objectIn, reference, textIn, type VsphereSession } from "./vsphere-session.ts";
+import { type ManagedObject, objectIn, reference, textAt, textIn } from "./vsphere-objects.ts";
+import type { VsphereSession } from "./vsphere-session.ts";
 
 export class StartWithHost {
   readonly #session: VsphereSession;
@@ -12,7 +13,7 @@ export class StartWithHost {
 
   async list(): Promise<ReadonlySet<string>> {
     const managers = await this.#managers();
-    const found = await this.#session.retrieve([...managers.values()], "HostAutoStartManager", ["config"]);
+    const found = await this.#session.retrieve([...managers.values()], "HostAutoStartManager", ["config"], partial);
     const entries = found.flatMap(({ properties }) => {
       const config = properties.get("config") ?? newElement("none");
       const isOn = textIn(childNamed(config, "defaults") ?? config, "enabled") === "true";
@@ -48,7 +49,9 @@ export class StartWithHost {
   }
 
   async #managers(): Promise<ReadonlyMap<string, ManagedObject>> {
-    const hosts = await this.#session.retrieveAll("HostSystem", ["configManager.autoStartManager"]);
+    const paths = ["configManager.autoStartManager", "runtime.connectionState"];
+    const all = await this.#session.retrieveAll("HostSystem", paths, undefined, partial);
+    const hosts = all.filter((host) => textAt(host, "runtime.connectionState") === "connected");
     return new Map(
       hosts.flatMap(({ object, properties }) => {
         const manager = properties.get("configManager.autoStartManager");
@@ -57,6 +60,9 @@ export class StartWithHost {
     );
   }
 }
+
+/** A host that does not respond must not fail the observation of all others. Its own guests are unknown. */
+const partial = { partial: true };
 
 /** Order and delays are the operator's: -1 leaves them to the host. */
 const asTheHostHasIt = { startOrder: "-1", startDelay: "-1", waitForHeartbeat: "systemDefault" };

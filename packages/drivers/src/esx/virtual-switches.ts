@@ -10,7 +10,8 @@ import {
 } from "@berth/domain-xml";
 import type { ObservedNetwork } from "@berth/model";
 import { AgentError } from "@berth/runtime/agent-error";
-import { type ManagedObject, objectIn, textIn, type VsphereSession } from "./vsphere-session.ts";
+import { type ManagedObject, objectIn, textIn } from "./vsphere-objects.ts";
+import type { VsphereSession } from "./vsphere-session.ts";
 
 /** Ports that a switch has at least; the host gives it more as guests need them. */
 const portsLeast = 128;
@@ -97,9 +98,12 @@ export class VirtualSwitches {
 
   #networkSystem(): Promise<ManagedObject | undefined> {
     const find = async () => {
-      const hosts = await this.#session.retrieveAll("HostSystem", ["configManager.networkSystem"]);
-      const [system] = hosts.flatMap(({ properties }) => properties.get("configManager.networkSystem") ?? []);
-      return hosts.length === 1 && system !== undefined ? objectIn(system) : undefined;
+      const path = "configManager.networkSystem";
+      const [host, another] = await this.#session.retrieveAll("HostSystem", [path], undefined, { partial: true });
+      if (host === undefined || another !== undefined) return undefined;
+      const system = host.properties.get(path);
+      if (system !== undefined) return objectIn(system);
+      throw host.missing.get(path) ?? new AgentError("OPERATION_FAILED", "vSphere cannot read its host's networks");
     };
     this.#system ??= find().catch((error: unknown) => {
       this.#system = undefined;

@@ -1,9 +1,13 @@
 /** Disks as files of vSphere's datastores, such as `[datastore1] web1/web1.vmdk`. */
-import { newElement } from "@berth/domain-xml";
+import { childrenNamed, newElement } from "@berth/domain-xml";
 import type { VolumeStep } from "@berth/planner";
+import { AgentError } from "@berth/runtime/agent-error";
+import { datastoreOf } from "./machine-changes.ts";
 import { VsphereFault } from "./vsphere-faults.ts";
+import { reference, textIn } from "./vsphere-objects.ts";
 import type { VspherePlaces } from "./vsphere-places.ts";
-import { reference, type VsphereSession } from "./vsphere-session.ts";
+import type { VsphereSession } from "./vsphere-session.ts";
+import { runTask } from "./vsphere-tasks.ts";
 
 export class VsphereDisks {
   readonly #session: VsphereSession;
@@ -21,18 +25,19 @@ export class VsphereDisks {
   }
 
   /** Makes a disk that grows as it is written to, and its folder; one that is there stays. */
-  async create({ path, capacityBytes = 0, backing }: VolumeStep): Promise<void> {
+  async create({ path, capacityBytes = 0, backing }: VolumeStep, signal: AbortSignal | undefined): Promise<void> {
     if (await this.#isThere(path)) return;
     const datacenter = reference("datacenter", await this.#places.datacenter());
     await this.#makeFolder(path);
     const manager = this.#session.service("virtualDiskManager");
     if (backing !== undefined) {
-      await this.#session.task("CopyVirtualDisk_Task", manager, [
+      const files = [
         newElement("sourceName", {}, [backing.path]),
         { ...datacenter, name: "sourceDatacenter" },
         newElement("destName", {}, [path]),
         { ...datacenter, name: "destDatacenter" },
-      ]);
+      ];
+      await runTask(this.#session, "CopyVirtualDisk_Task", manager, files, signal);
       return;
     }
     const spec = newElement("spec", { "xsi:type": "FileBackedVirtualDiskSpec" }, [
@@ -40,7 +45,32 @@ export class VsphereDisks {
       newElement("adapterType", {}, ["lsiLogic"]),
       newElement("capacityKb", {}, [String(Math.ceil(capacityBytes / 1024))]),
     ]);
-    await this.#session.task("CreateVirtualDisk_Task", manager, [newElement("name", {}, [path]), datacenter, spec]);
+    const disk = [newElement("name", {}, [path]), datacenter, spec];
+    await runTask(this.#session, "CreateVirtualDisk_Task", manager, disk, signal);
+  }
+
+  /**
+   * An unregistered guest leaves its snapshots behind. Attaching their base would start from old data and invalidate the deltas.
+   *
+   * @throws AgentError OPERATION_FAILED
+   */
+  async refuseSnapshotBase(path: string, signal: AbortSignal | undefined): Promise<void> {
+    const [, directory, stem] = /^(.*\/|\[[^\]]+\] )([^/]+)\.vmdk$/.exec(path) ?? [];
+    if (directory === undefined || stem === undefined) return;
+    const browser = await this.#places.browserOf(datastoreOf(path));
+    const search = [
+      newElement("datastorePath", {}, [directory.replace(/[/ ]$/, "")]),
+      newElement("searchSpec", {}, [newElement("matchPattern", {}, ["*.vmdk"])]),
+    ];
+    const result = await runTask(this.#session, "SearchDatastore_Task", browser, search, signal).catch((error) =>
+      error instanceof VsphereFault && error.fault === "FileNotFound" ? undefined : Promise.reject(error),
+    );
+    const files = result === undefined ? [] : childrenNamed(result, "file").map((file) => textIn(file, "path"));
+    const delta = files.find((file) => /^(.*)-\d{6}\.vmdk$/.exec(file)?.[1] === stem);
+    if (delta === undefined) return;
+    throw new AgentError("OPERATION_FAILED", `${path} has the snapshot file ${delta}, which may hold newer data`, {
+      remedy: "register the guest's .vmx file in vSphere, or consolidate the disk",
+    });
   }
 
   async #makeFolder(path: string): Promise<void> {

@@ -35,6 +35,11 @@ function explain(fault: string): string {
   return text === undefined ? `vSphere refused: ${fault}` : text.includes(fault) ? text : `${text} (${fault})`;
 }
 
+/** Whether the object of a call no longer exists. */
+export function isGone(error: unknown): boolean {
+  return error instanceof VsphereFault && error.fault === "ManagedObjectNotFound";
+}
+
 export function faultOfAnswer(fault: XmlElement): VsphereFault {
   const detail = childNamed(fault, "detail");
   const [kind] = detail === undefined ? [] : elementsOf(detail);

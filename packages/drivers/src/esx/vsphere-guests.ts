@@ -1,36 +1,17 @@
-import { type Machine, newElement, textOf, type XmlElement } from "@berth/domain-xml";
-import type { DomainState } from "@berth/model";
+import { type Machine, type MachineDrive, newElement } from "@berth/domain-xml";
 import { AgentError } from "@berth/runtime/agent-error";
-import { decodeName, type InventoryMachine, machinePaths, readInventory } from "./inventory-machine.ts";
-import { type CardBacking, machineChanges } from "./machine-changes.ts";
-import { VsphereFault } from "./vsphere-faults.ts";
+import { guestsByName, type ListedGuest, listedGuest, listPaths, whyUnreliable } from "./guest-listing.ts";
+import { type InventoryMachine, machinePaths, readInventory } from "./inventory-machine.ts";
+import { type CardBacking, driveChanges, machineChanges, refuseDiskLoss } from "./machine-changes.ts";
+import type { VsphereDisks } from "./vsphere-disks.ts";
+import { isGone, VsphereFault } from "./vsphere-faults.ts";
+import { type ManagedObject, nameOf, type ObjectProperties, reference } from "./vsphere-objects.ts";
 import type { VspherePlaces } from "./vsphere-places.ts";
-import { type ManagedObject, type ObjectProperties, reference, type VsphereSession } from "./vsphere-session.ts";
+import type { VsphereSession } from "./vsphere-session.ts";
+import { runTask } from "./vsphere-tasks.ts";
 
-export interface ListedGuest {
-  readonly name: string;
-  readonly uuid: string;
-  readonly state: DomainState;
-  readonly vcpus: number;
-  readonly memoryKib: number;
-  readonly object: ManagedObject;
-}
-
-const listPaths = [
-  "name",
-  "config.uuid",
-  "config.template",
-  "config.hardware.numCPU",
-  "config.hardware.memoryMB",
-  "runtime.powerState",
-] as const;
-
-const states: Readonly<Record<string, DomainState>> = {
-  poweredOn: "running",
-  poweredOff: "shutoff",
-  // Its memory is in a file, and the guest goes on from there: what other hypervisors call paused.
-  suspended: "paused",
-};
+/** The devices of one guest take tens of kilobytes, and a response must fit the XML parser's limit of 1 MiB. */
+const machinesPerQuery = 10;
 
 /** What vSphere says where a change has to wait for the guest to be off. */
 const onlyWhileOff: ReadonlySet<string> = new Set([
@@ -44,72 +25,80 @@ const onlyWhileOff: ReadonlySet<string> = new Set([
 export class VsphereGuests {
   readonly #session: VsphereSession;
   readonly #places: VspherePlaces;
-  #known: ReadonlyMap<string, readonly ListedGuest[]> = new Map();
+  readonly #disks: VsphereDisks;
+  #known: ReadonlyMap<string, ListedGuest> = new Map();
   /** Changes that a running guest did not take, by its name: each try is an error in vSphere's list of tasks. */
   readonly #waiting = new Map<string, { readonly wanted: string; readonly why: string }>();
 
-  constructor(session: VsphereSession, places: VspherePlaces) {
+  constructor(session: VsphereSession, places: VspherePlaces, disks: VsphereDisks) {
     this.#session = session;
     this.#places = places;
+    this.#disks = disks;
   }
 
-  /** All of them, without templates. A name that two have is listed once, and nothing is done to it. */
+  /** One guest for each name in the datacenter, without templates. */
   async list(): Promise<readonly ListedGuest[]> {
-    const found = await this.#session.retrieveAll("VirtualMachine", listPaths, await this.#places.datacenter());
-    this.#known = Map.groupBy(found.flatMap(listed), ({ name }) => name);
-    const first = [...this.#known.values()].flatMap(([guest]) => guest ?? []);
-    for (const { name, state } of first) if (state === "shutoff") this.#waiting.delete(name);
-    return first;
+    const [all, scope] = await Promise.all([this.#inventory(), this.#places.scope()]);
+    this.#known = guestsByName(all, scope);
+    for (const { name, state } of this.#known.values()) if (state === "shutoff") this.#waiting.delete(name);
+    return [...this.#known.values()];
   }
 
-  /** The guest as it is now. @throws AgentError OPERATION_FAILED where two have that name */
+  /** The guest as it is now. @throws AgentError OPERATION_FAILED if its state is unknown, so that no step touches it */
   async find(name: string): Promise<ListedGuest | undefined> {
-    const [known] = this.#known.get(name) ?? [];
-    const now = known === undefined ? undefined : await this.#lookAgain(known);
-    if (now?.name === name) return now;
-    await this.list();
-    const [found, another] = this.#known.get(name) ?? [];
-    if (another === undefined) return found;
-    throw new AgentError("OPERATION_FAILED", `vSphere has two guests called '${name}', in two folders`, {
-      remedy: "rename one of them in vSphere",
-    });
+    const known = this.#known.get(name);
+    if (known !== undefined && known.state !== "unknown") {
+      const [now] = (await this.#read([known.object], listPaths)).map(listedGuest);
+      if (now?.name === name && now.host === known.host && now.state !== "unknown" && !now.isTemplate) return now;
+    }
+    const guest = (await this.list()).find((each) => each.name === name);
+    if (guest?.unknownReason !== undefined) throw stateUnknown(name, guest.unknownReason);
+    return guest;
   }
 
-  /** What the guests are made of, those that have vanished left out. */
-  async machines(names: readonly string[]): Promise<readonly InventoryMachine[]> {
-    if (names.some((name) => !this.#known.has(name))) await this.list();
-    const objects = names.flatMap((name) => this.#known.get(name)?.[0]?.object ?? []);
+  /** What the guests are made of, or why that is unknown. Those that have vanished are in neither map. */
+  async machines(names: readonly string[]) {
+    if (names.some((name) => (this.#known.get(name)?.state ?? "unknown") === "unknown")) await this.list();
+    const guests = names.flatMap((name) => this.#known.get(name) ?? []);
+    const machines = new Map<string, InventoryMachine>();
+    const refused = new Map<string, string>();
+    for (const { name, unknownReason } of guests) if (unknownReason !== undefined) refused.set(name, unknownReason);
+    const readable = guests.filter(({ name }) => !refused.has(name));
     const networks = await this.#places.networkNames();
-    const read = async (wanted: readonly ManagedObject[]) =>
-      (await this.#session.retrieve(wanted, "VirtualMachine", machinePaths)).map((each) =>
-        readInventory(each, networks),
-      );
-    try {
-      return await read(objects);
-    } catch (error) {
-      if (!isGone(error)) throw error;
-      // One that is gone fails the call for all.
-      const each = objects.map((object) => read([object]).catch((one) => (isGone(one) ? [] : Promise.reject(one))));
-      return (await Promise.all(each)).flat();
+    for (let start = 0; start < readable.length; start += machinesPerQuery) {
+      const batch = readable.slice(start, start + machinesPerQuery);
+      const objects = batch.map(({ object }) => object);
+      for (const found of await this.#read(objects, machinePaths)) {
+        const name = batch.find(({ object }) => object.id === found.object.id)?.name ?? nameOf(found);
+        const reason = whyUnreliable(found) ?? (nameOf(found) === name ? undefined : "it has just been renamed");
+        if (reason === undefined) machines.set(name, readInventory(found, networks));
+        else refused.set(name, reason);
+      }
     }
+    return { machines, refused };
   }
 
   /** Makes the guest, or changes the one that is there. @throws AgentError CHANGE_WAITS with vSphere's reason */
-  async define(wanted: Machine, xml: string, mayBegin: () => void): Promise<void> {
+  async define(wanted: Machine, xml: string, mayBegin: () => void, signal: AbortSignal | undefined): Promise<void> {
     const guest = await this.find(wanted.name);
     const backing = await this.#places.cardBacking();
-    if (guest === undefined) return this.#create(wanted, backing, mayBegin);
+    if (guest === undefined) return this.#create(wanted, backing, mayBegin, signal);
     const { name, uuid, state, object } = guest;
     if (wanted.uuid !== undefined && wanted.uuid !== uuid)
       throw new AgentError("OPERATION_FAILED", `guest '${name}' already exists with UUID ${uuid}`);
     const earlier = this.#waiting.get(name);
     if (state !== "shutoff" && earlier?.wanted === xml) throw new AgentError("CHANGE_WAITS", earlier.why);
-    const [now] = await this.machines([name]);
+    const { machines, refused } = await this.machines([name]);
+    const now = machines.get(name);
+    if (now === undefined) throw stateUnknown(name, refused.get(name) ?? "it has just been removed");
+    const drives = driveChanges(wanted, now);
+    refuseDiskLoss(drives, state === "shutoff");
     const changes = machineChanges(wanted, now, backing);
     if (changes.length === 0) return;
+    await this.#checkDisks(drives.attached, signal);
     mayBegin();
     try {
-      await this.#session.task("ReconfigVM_Task", object, [newElement("spec", {}, changes)]);
+      await runTask(this.#session, "ReconfigVM_Task", object, [newElement("spec", {}, changes)], signal);
     } catch (error) {
       const { fault, message } = error as VsphereFault;
       if (state === "shutoff" || !onlyWhileOff.has(fault)) throw error;
@@ -119,8 +108,10 @@ export class VsphereGuests {
     }
   }
 
-  async #create(wanted: Machine, backing: CardBacking, mayBegin: () => void): Promise<void> {
+  async #create(wanted: Machine, backing: CardBacking, mayBegin: () => void, signal: AbortSignal | undefined) {
     const { folder, pool, host, datastore } = await this.#places.forGuest(wanted);
+    await this.#refuseCopy(wanted);
+    await this.#checkDisks(wanted.drives, signal);
     const changes = machineChanges(wanted, undefined, backing);
     // The folder for the guest's own files is made by the server, which finds a free name.
     const files = newElement("files", {}, [newElement("vmPathName", {}, [`[${datastore}]`])]);
@@ -129,7 +120,7 @@ export class VsphereGuests {
     mayBegin();
     const where = host === undefined ? [] : [reference("host", host)];
     try {
-      await this.#session.task("CreateVM_Task", folder, [config, reference("pool", pool), ...where]);
+      await runTask(this.#session, "CreateVM_Task", folder, [config, reference("pool", pool), ...where], signal);
     } catch (error) {
       // Another host, or a person, was faster. With the same UUID it is this guest.
       const isThere = error instanceof VsphereFault && error.fault === "DuplicateName";
@@ -137,31 +128,42 @@ export class VsphereGuests {
     }
   }
 
-  async #lookAgain({ object }: ListedGuest): Promise<ListedGuest | undefined> {
+  /** A guest that was renamed or converted to a template is not listed under its name, but still owns its disks. */
+  async #refuseCopy({ name, uuid }: Machine): Promise<void> {
+    const all = await this.#inventory();
+    const other = all.find((each) => (each.name === name ? each.isTemplate : each.uuid === uuid));
+    if (other === undefined) return;
+    const what = `${other.isTemplate ? "template" : "guest"} '${other.name}' (${other.object.id})`;
+    const shared = other.name === name ? "name" : "UUID";
+    throw new AgentError("OPERATION_FAILED", `'${name}' is not created, because the ${what} has its ${shared}`, {
+      remedy: "restore it in vSphere if it is this guest; otherwise use another name",
+    });
+  }
+
+  async #checkDisks(drives: readonly MachineDrive[], signal: AbortSignal | undefined): Promise<void> {
+    for (const { kind, file } of drives)
+      if (kind === "disk" && file !== undefined) await this.#disks.refuseSnapshotBase(file, signal);
+  }
+
+  async #inventory(): Promise<readonly ListedGuest[]> {
+    const datacenter = await this.#places.datacenter();
+    const found = await this.#session.retrieveAll("VirtualMachine", listPaths, datacenter, { partial: true });
+    return found.map(listedGuest);
+  }
+
+  /** Leaves out those that are gone. */
+  async #read(objects: readonly ManagedObject[], paths: readonly string[]): Promise<readonly ObjectProperties[]> {
     try {
-      const found = await this.#session.retrieve([object], "VirtualMachine", listPaths);
-      return found.flatMap(listed)[0];
+      const found = await this.#session.retrieve(objects, "VirtualMachine", paths, { partial: true });
+      return found.filter(({ missing }) => ![...missing.values()].some(isGone));
     } catch (error) {
-      if (isGone(error)) return undefined;
-      throw error;
+      if (!isGone(error)) throw error;
+      // One that is gone fails the call for all.
+      return objects.length === 1 ? [] : (await Promise.all(objects.map((one) => this.#read([one], paths)))).flat();
     }
   }
 }
 
-function isGone(error: unknown): boolean {
-  return error instanceof AgentError && error.code === "NOT_FOUND";
+function stateUnknown(name: string, reason: string): AgentError {
+  return new AgentError("OPERATION_FAILED", `the state of '${name}' is unknown: ${reason}`);
 }
-
-function listed({ object, properties }: ObjectProperties): readonly ListedGuest[] {
-  const text = (path: string) => textOf(properties.get(path) ?? empty);
-  // One that is being made has no configuration yet.
-  if (text("config.template") === "true" || text("config.uuid") === "") return [];
-  const state = states[text("runtime.powerState")] ?? "no-state";
-  const size = {
-    vcpus: Number(text("config.hardware.numCPU")),
-    memoryKib: Number(text("config.hardware.memoryMB")) * 1024,
-  };
-  return [{ name: decodeName(text("name")), uuid: text("config.uuid").toLowerCase(), state, ...size, object }];
-}
-
-const empty: XmlElement = newElement("none");

@@ -13,15 +13,17 @@ import type { Observation } from "@berth/model";
 import type { DomainStep, Step } from "@berth/planner";
 import { AgentError } from "@berth/runtime/agent-error";
 import type { Hypervisor, PollOptions, ReadDefinition, XmlAnswers, XmlView } from "../hypervisor.ts";
+import type { ListedGuest } from "./guest-listing.ts";
 import { StartWithHost } from "./start-with-host.ts";
 import { VirtualSwitches } from "./virtual-switches.ts";
 import { capabilities, machineIn, readRoot, switchIn } from "./vsphere-definition.ts";
 import { VsphereDisks } from "./vsphere-disks.ts";
 import { VsphereFault } from "./vsphere-faults.ts";
-import { type ListedGuest, VsphereGuests } from "./vsphere-guests.ts";
+import { VsphereGuests } from "./vsphere-guests.ts";
 import { VspherePlaces } from "./vsphere-places.ts";
-import { VsphereSession } from "./vsphere-session.ts";
+import { type SessionOptions, VsphereSession } from "./vsphere-session.ts";
 import { readTarget } from "./vsphere-target.ts";
+import { runTask } from "./vsphere-tasks.ts";
 
 type StepOf<Kind extends Step["kind"]> = Extract<Step, { readonly kind: Kind }>;
 
@@ -29,8 +31,8 @@ type StepOf<Kind extends Step["kind"]> = Extract<Step, { readonly kind: Kind }>;
 const stopLookMs = 1000;
 
 /** Logs in. @throws AgentError HYPERVISOR_UNREACHABLE */
-export async function openVsphere(uri: string): Promise<Hypervisor> {
-  return new VsphereHypervisor(await VsphereSession.open(readTarget(uri)));
+export async function openVsphere(uri: string, options?: SessionOptions): Promise<Hypervisor> {
+  return new VsphereHypervisor(await VsphereSession.open(readTarget(uri), options));
 }
 
 class VsphereHypervisor implements Hypervisor {
@@ -46,10 +48,10 @@ class VsphereHypervisor implements Hypervisor {
   constructor(session: VsphereSession) {
     const places = new VspherePlaces(session);
     this.#session = session;
-    this.#guests = new VsphereGuests(session, places);
+    this.#disks = new VsphereDisks(session, places);
+    this.#guests = new VsphereGuests(session, places, this.#disks);
     this.#switches = new VirtualSwitches(session);
     this.#startWithHost = new StartWithHost(session);
-    this.#disks = new VsphereDisks(session, places);
   }
 
   get uri(): string {
@@ -68,8 +70,9 @@ class VsphereHypervisor implements Hypervisor {
       earlier === undefined ? this.#startWithHost.list() : new Set<string>(),
     ]);
     const before = new Map(earlier?.domains.map((domain) => [domain.uuid, domain]));
-    const domains = guests.map(({ name, uuid, state, vcpus, memoryKib, object }) => ({
+    const domains = guests.map(({ name, uuid, state, unknownReason, vcpus, memoryKib, object }) => ({
       ...{ name, uuid, state, persistent: true, managedSave: false },
+      ...(unknownReason === undefined ? {} : { unknownReason }),
       autostart: before.get(uuid)?.autostart ?? starting.has(object.id),
       vcpus: { current: vcpus, maximum: vcpus },
       memoryKib: { current: memoryKib, maximum: memoryKib },
@@ -81,9 +84,10 @@ class VsphereHypervisor implements Hypervisor {
 
   /** vSphere has one definition of a guest, which a running one has already. So there is none of what runs beside it. */
   async domainXml(names: readonly string[], view: XmlView): Promise<XmlAnswers> {
-    const found = view === "active" ? [] : await this.#guests.machines(names);
-    const texts = found.map(({ machine }) => [machine.name, writeXml(machineElement(machine))] as const);
-    return { texts: new Map(texts), refused: new Map() };
+    if (view === "active") return { texts: new Map(), refused: new Map() };
+    const { machines, refused } = await this.#guests.machines(names);
+    const texts = [...machines].map(([name, { machine }]) => [name, writeXml(machineElement(machine))] as const);
+    return { texts: new Map(texts), refused };
   }
 
   async networkXml(names: readonly string[], view: XmlView): Promise<XmlAnswers> {
@@ -130,10 +134,10 @@ class VsphereHypervisor implements Hypervisor {
     this.#seen = undefined;
     switch (step.kind) {
       case "define-domain":
-        return this.#guests.define(machineIn(readRoot(step.xml), step.domain), step.xml, mayBegin);
+        return this.#guests.define(machineIn(readRoot(step.xml), step.domain), step.xml, mayBegin, signal);
       case "create-volume":
         mayBegin();
-        return this.#disks.create(step);
+        return this.#disks.create(step, signal);
       case "define-network":
         return this.#switches.define(switchIn(readRoot(step.xml)).virtualSwitch);
       case "undefine-network":
@@ -173,30 +177,30 @@ class VsphereHypervisor implements Hypervisor {
     if (!looksFirst.has(step.kind)) mayBegin();
     switch (step.kind) {
       case "start-domain":
-        return this.#start(guest, step);
+        return this.#start(guest, step, signal);
       case "resume-domain":
       case "wake-domain":
         if (state === "running") return;
         if (state !== "paused") throw notNow(guest, "is off and cannot be resumed");
         mayBegin();
-        return this.#power("PowerOnVM_Task", guest);
+        return this.#power("PowerOnVM_Task", guest, signal);
       case "suspend-domain":
         if (state === "paused") return;
         if (state !== "running") throw notNow(guest, "is off and cannot be suspended");
-        return this.#power("SuspendVM_Task", guest);
+        return this.#power("SuspendVM_Task", guest, signal);
       case "shutdown-domain":
         return this.#shutDown(guest, step, mayBegin, signal);
       case "destroy-domain":
-        return this.#powerOff(guest);
+        return this.#powerOff(guest, signal);
       case "undefine-domain":
         // Its files stay, its disks among them.
         return void (await this.#session.call("UnregisterVM", guest.object));
       case "set-domain-autostart":
         return this.#startWithHost.set(guest.object, step.autostart);
       case "set-vcpus":
-        return this.#resize(guest, newElement("numCPUs", {}, [String(step.count)]));
+        return this.#resize(guest, newElement("numCPUs", {}, [String(step.count)]), signal);
       case "set-memory":
-        return this.#resize(guest, newElement("memoryMB", {}, [String(Math.ceil(step.kib / 4096) * 4)]));
+        return this.#resize(guest, newElement("memoryMB", {}, [String(Math.ceil(step.kib / 4096) * 4)]), signal);
       case "remove-managed-save":
         return;
       default:
@@ -205,12 +209,13 @@ class VsphereHypervisor implements Hypervisor {
   }
 
   /** vSphere starts nothing paused: the guest runs for a moment until it is suspended. */
-  async #start(guest: ListedGuest, { paused }: StepOf<"start-domain">): Promise<void> {
+  async #start(guest: ListedGuest, { paused }: StepOf<"start-domain">, signal: AbortSignal | undefined): Promise<void> {
     const { state } = guest;
     if (state !== "shutoff" && (state === "paused") !== paused) throw notNow(guest, "is already on");
     if (state !== "shutoff") return;
-    await this.#power("PowerOnVM_Task", guest);
-    if (paused) await this.#power("SuspendVM_Task", guest);
+    // An abort between the two tasks would leave the guest running.
+    await this.#power("PowerOnVM_Task", guest, paused ? undefined : signal);
+    if (paused) await this.#power("SuspendVM_Task", guest, signal);
   }
 
   async #shutDown(
@@ -233,7 +238,7 @@ class VsphereHypervisor implements Hypervisor {
     }
     if (step.askOnly === true) throw new AgentError("ABORTED", `'${guest.name}' has not shut down yet`);
     mayBegin();
-    await this.#powerOff(guest);
+    await this.#powerOff(guest, signal);
   }
 
   /** False if VMware Tools are not running. */
@@ -249,19 +254,19 @@ class VsphereHypervisor implements Hypervisor {
   }
 
   /** A suspended guest cannot be turned off: it goes on for a moment. */
-  async #powerOff(guest: ListedGuest): Promise<void> {
+  async #powerOff(guest: ListedGuest, signal: AbortSignal | undefined): Promise<void> {
     const now = await this.#guests.find(guest.name);
     if (now === undefined || now.state === "shutoff") return;
-    if (now.state === "paused") await this.#power("PowerOnVM_Task", guest);
-    await this.#power("PowerOffVM_Task", guest);
+    if (now.state === "paused") await this.#power("PowerOnVM_Task", now, undefined);
+    await this.#power("PowerOffVM_Task", now, signal);
   }
 
-  async #power(method: string, { object }: ListedGuest): Promise<void> {
-    await this.#session.task(method, object);
+  async #power(method: string, { object }: ListedGuest, signal: AbortSignal | undefined): Promise<void> {
+    await runTask(this.#session, method, object, [], signal);
   }
 
-  async #resize({ object }: ListedGuest, size: XmlElement): Promise<void> {
-    await this.#session.task("ReconfigVM_Task", object, [newElement("spec", {}, [size])]);
+  async #resize({ object }: ListedGuest, size: XmlElement, signal: AbortSignal | undefined): Promise<void> {
+    await runTask(this.#session, "ReconfigVM_Task", object, [newElement("spec", {}, [size])], signal);
   }
 
   async #leaveSwitch(step: StepOf<"start-network" | "stop-network" | "set-network-autostart">): Promise<void> {

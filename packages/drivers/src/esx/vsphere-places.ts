@@ -1,9 +1,11 @@
 /** Where guests are made: the datacenter, what runs them, their files and their networks. Looked up once for a connection. */
 import { childNamed, type Machine, newElement, textOf, type XmlElement } from "@berth/domain-xml";
 import { AgentError } from "@berth/runtime/agent-error";
+import type { GuestScope } from "./guest-listing.ts";
 import type { CardBacking } from "./machine-changes.ts";
 import { datastoreOf } from "./machine-changes.ts";
-import { type ManagedObject, type ObjectProperties, objectIn, type VsphereSession } from "./vsphere-session.ts";
+import { type ManagedObject, nameOf, type ObjectProperties, objectIn, textAt } from "./vsphere-objects.ts";
+import type { VsphereSession } from "./vsphere-session.ts";
 
 export interface GuestPlace {
   readonly folder: ManagedObject;
@@ -36,18 +38,32 @@ export class VspherePlaces {
   async forGuest(machine: Machine): Promise<GuestPlace> {
     const datacenter = await this.#theDatacenter();
     const folder = objectIn(datacenter.properties.get("vmFolder") ?? none);
-    const computes = await this.#session.retrieveAll("ComputeResource", ["name", "resourcePool"], datacenter.object);
-    const { compute } = this.#session.target;
-    const host = compute === undefined ? undefined : await this.#hostIn(compute, computes, datacenter.object);
-    const wanted = computes.filter(({ object }) => host === undefined || object.id === host.parent);
-    const found = theOnly("host or cluster", host === undefined ? compute : undefined, wanted);
+    const { compute, host } = await this.#compute();
     const [file] = machine.drives.flatMap((drive) => drive.file ?? []);
     return {
       folder,
-      pool: objectIn(found.properties.get("resourcePool") ?? none),
+      pool: objectIn(compute.properties.get("resourcePool") ?? none),
       ...(host === undefined ? {} : { host: host.object }),
       datastore: file === undefined ? await this.#roomiest(datacenter.object) : datastoreOf(file),
     };
+  }
+
+  /** Undefined if the URI names no cluster or host. Not cached, since hosts join and leave clusters. */
+  async scope(): Promise<GuestScope | undefined> {
+    const name = this.#session.target.compute;
+    if (name === undefined) return undefined;
+    const { hosts } = await this.#compute();
+    return { name, hosts: new Set(hosts.map(({ object }) => object.id)) };
+  }
+
+  /** @throws AgentError OPERATION_FAILED if there is no such datastore */
+  async browserOf(datastore: string): Promise<ManagedObject> {
+    const all = await this.#session.retrieveAll("Datastore", ["name", "browser"], await this.datacenter(), partial);
+    const browser = all.find((store) => nameOf(store) === datastore)?.properties.get("browser");
+    if (browser !== undefined) return objectIn(browser);
+    throw new AgentError("OPERATION_FAILED", `vSphere has no readable datastore "${datastore}"`, {
+      remedy: `use one of ${all.map(nameOf).join(", ")}`,
+    });
   }
 
   /** Names of the port groups of distributed switches, by their keys. */
@@ -84,17 +100,25 @@ export class VspherePlaces {
     return this.#datacenter;
   }
 
-  /** The host of that name in a cluster; a host that stands alone is a compute resource of its own name. */
-  async #hostIn(name: string, computes: readonly ObjectProperties[], datacenter: ManagedObject) {
-    if (computes.some((compute) => nameOf(compute) === name)) return undefined;
-    const hosts = await this.#session.retrieveAll("HostSystem", ["name", "parent"], datacenter);
-    const found = hosts.find((host) => nameOf(host) === name);
-    return found && { object: found.object, parent: textOf(found.properties.get("parent") ?? none) };
+  /** What the URI names: a cluster, a standalone host (a compute resource of its own name), or one `host` of a cluster. */
+  async #compute() {
+    const datacenter = await this.datacenter();
+    const [computes, hosts] = await Promise.all([
+      this.#session.retrieveAll("ComputeResource", ["name", "resourcePool"], datacenter),
+      this.#session.retrieveAll("HostSystem", ["name", "parent"], datacenter),
+    ]);
+    const name = this.#session.target.compute;
+    const isCompute = computes.some((compute) => nameOf(compute) === name);
+    const host = isCompute ? undefined : hosts.find((each) => nameOf(each) === name);
+    const candidates = computes.filter(({ object }) => host === undefined || object.id === textAt(host, "parent"));
+    const compute = theOnly("host or cluster", host === undefined ? name : undefined, candidates);
+    const members = hosts.filter((each) => textAt(each, "parent") === compute.object.id);
+    return { compute, host, hosts: host === undefined ? members : [host] };
   }
 
   /** For a guest without a disk. */
   async #roomiest(datacenter: ManagedObject): Promise<string> {
-    const stores = await this.#session.retrieveAll("Datastore", ["name", "summary"], datacenter);
+    const stores = await this.#session.retrieveAll("Datastore", ["name", "summary"], datacenter, partial);
     const sized = stores.flatMap((store) => {
       const summary = store.properties.get("summary") ?? none;
       const isThere = textOf(childNamed(summary, "accessible") ?? none) === "true";
@@ -108,18 +132,26 @@ export class VspherePlaces {
   /** Only a vCenter has such switches. Asked for anew after a while, for an administrator may make one. */
   #distributed(): Promise<readonly DistributedGroup[]> {
     if (!this.#session.isVcenter) return Promise.resolve([]);
-    this.#groups ??= this.#findDistributed().finally(() => {
-      setTimeout(() => {
-        this.#groups = undefined;
-      }, groupsKeptMs).unref();
-    });
+    const forget = () => {
+      this.#groups = undefined;
+    };
+    if (this.#groups === undefined) {
+      this.#groups = this.#findDistributed();
+      this.#groups.then(() => setTimeout(forget, groupsKeptMs).unref(), forget);
+    }
     return this.#groups;
   }
 
   async #findDistributed(): Promise<readonly DistributedGroup[]> {
+    // Another datacenter may have port groups of the same names.
+    const datacenter = await this.datacenter();
     const [groups, switches] = await Promise.all([
-      this.#session.retrieveAll("DistributedVirtualPortgroup", ["name", "key", "config.distributedVirtualSwitch"]),
-      this.#session.retrieveAll("DistributedVirtualSwitch", ["uuid"]),
+      this.#session.retrieveAll(
+        "DistributedVirtualPortgroup",
+        ["name", "key", "config.distributedVirtualSwitch"],
+        datacenter,
+      ),
+      this.#session.retrieveAll("DistributedVirtualSwitch", ["uuid"], datacenter),
     ]);
     const uuids = new Map(
       switches.map(({ object, properties }) => [object.id, textOf(properties.get("uuid") ?? none)]),
@@ -136,15 +168,15 @@ export class VspherePlaces {
 const groupsKeptMs = 60_000;
 
 const none: XmlElement = newElement("none");
-const nameOf = ({ properties }: ObjectProperties) => textOf(properties.get("name") ?? none);
+/** One datastore that is down must not hide the others. */
+const partial = { partial: true };
 
 function theOnly(what: string, name: string | undefined, all: readonly ObjectProperties[]): ObjectProperties {
   const fitting = name === undefined ? all : all.filter((each) => nameOf(each) === name);
   const [first] = fitting;
   if (first !== undefined && fitting.length === 1) return first;
   const names = all.map(nameOf).join(", ");
-  const why =
-    name === undefined ? `has ${all.length === 0 ? "no" : "more than one"} ${what}` : `has no ${what} "${name}"`;
+  const why = `has ${first === undefined ? "no" : "more than one"} ${what}${name === undefined ? "" : ` "${name}"`}`;
   throw new AgentError("OPERATION_FAILED", `vSphere ${why}${names === "" ? "" : `; there are ${names}`}`, {
     remedy: "name it in the URI: esx://HOST/DATACENTER/HOST-OR-CLUSTER",
   });

@@ -1,5 +1,4 @@
 /** A session with the vSphere Web Services API. It logs in again when it has expired, as it does after half an hour without a call. */
-import { setTimeout as delay } from "node:timers/promises";
 import {
   attributeOf,
   childNamed,
@@ -12,46 +11,50 @@ import {
   type XmlElement,
 } from "@berth/domain-xml";
 import { AgentError } from "@berth/runtime/agent-error";
-import { readLogin } from "./login-file.ts";
-import { faultOfAnswer, faultOfTask, VsphereFault } from "./vsphere-faults.ts";
+import { guardedLogin } from "./login-guard.ts";
+import { defaultDeadlines, type VsphereDeadlines } from "./vsphere-deadlines.ts";
+import { faultOfAnswer, isGone, VsphereFault } from "./vsphere-faults.ts";
+import { type ManagedObject, type ObjectProperties, objectIn, propertiesIn, reference } from "./vsphere-objects.ts";
 import type { VsphereTarget } from "./vsphere-target.ts";
 import { VsphereTransport } from "./vsphere-transport.ts";
-
-export interface ManagedObject {
-  readonly type: string;
-  readonly id: string;
-}
 
 /** What the server says of itself, by its API's names: `rootFolder`, `propertyCollector`. */
 export type ServiceContent = Readonly<Record<string, ManagedObject>>;
 
-/** Properties of one object, by path such as `config.uuid`. */
-export interface ObjectProperties {
-  readonly object: ManagedObject;
-  readonly properties: ReadonlyMap<string, XmlElement>;
+export interface SessionOptions {
+  /** Where a refused login is recorded for other processes. @default only this process remembers it */
+  readonly stateDir?: string;
+  readonly deadlines?: Partial<VsphereDeadlines>;
 }
 
-/** Poll intervals for a task: short tasks finish promptly, long ones cost little. */
-const taskPollsMs = [20, 50, 100, 200, 500, 1000] as const;
+interface QueryOptions {
+  /** Also return objects with properties that the server could not read; the caller checks `missing`. @default they fail the query */
+  readonly partial?: boolean;
+}
 
 export class VsphereSession {
   readonly target: VsphereTarget;
+  readonly deadlines: VsphereDeadlines;
+  readonly #stateDir: string | undefined;
   readonly #transport: VsphereTransport;
   #cookie: string | undefined;
   #login: Promise<void> | undefined;
+  #logins = 0;
   #content: ServiceContent = {};
   readonly #views = new Map<string, Promise<ManagedObject>>();
   #alive = true;
   isVcenter = false;
 
-  private constructor(target: VsphereTarget) {
+  private constructor(target: VsphereTarget, { stateDir, deadlines }: SessionOptions) {
     this.target = target;
-    this.#transport = new VsphereTransport(target);
+    this.deadlines = { ...defaultDeadlines, ...deadlines };
+    this.#stateDir = stateDir;
+    this.#transport = new VsphereTransport(target, this.deadlines.requestMs);
   }
 
   /** @throws AgentError HYPERVISOR_UNREACHABLE with what to do */
-  static async open(target: VsphereTarget): Promise<VsphereSession> {
-    const session = new VsphereSession(target);
+  static async open(target: VsphereTarget, options: SessionOptions = {}): Promise<VsphereSession> {
+    const session = new VsphereSession(target, options);
     try {
       await session.#logIn();
       return session;
@@ -82,55 +85,52 @@ export class VsphereSession {
     return this.#loggedIn(() => this.#send(method, on, parameters));
   }
 
-  /** Begins a task and waits for its end. @returns what it made, where it made something */
-  async task(
-    method: string,
-    on: ManagedObject,
-    parameters: readonly XmlElement[] = [],
-  ): Promise<XmlElement | undefined> {
-    const begun = await this.call(method, on, parameters);
-    const task = objectIn(childNamed(begun, "returnval") ?? begun);
-    for (let poll = 0; ; poll += 1) {
-      const [found] = await this.retrieve([task], "Task", ["info.state", "info.error", "info.result"]);
-      const state = textOf(found?.properties.get("info.state") ?? newElement("none"));
-      if (state === "success") return found?.properties.get("info.result");
-      const error = found?.properties.get("info.error");
-      if (state === "error") throw error === undefined ? new VsphereFault(method, "") : faultOfTask(error);
-      await delay(taskPollsMs[Math.min(poll, taskPollsMs.length - 1)]);
-    }
-  }
-
   /** Properties of objects that are known. One that is gone is a fault. */
-  async retrieve(objects: readonly ManagedObject[], type: string, paths: readonly string[]) {
+  async retrieve(objects: readonly ManagedObject[], type: string, paths: readonly string[], options?: QueryOptions) {
     if (objects.length === 0) return [];
-    const sets = objects.map((object) => newElement("objectSet", {}, [reference("obj", object)]));
-    return this.#loggedIn(() => this.#retrieve(type, paths, sets));
+    return checked(await this.#loggedIn(() => this.#retrieve(type, paths, objects.map(objectSet))), options);
   }
 
   /** Properties of all objects of a type, wherever they are below a folder. */
-  async retrieveAll(type: string, paths: readonly string[], below = this.service("rootFolder")) {
-    const read = async () => this.#retrieve(type, paths, [throughView(await this.#viewOf(type, below))]);
-    return this.#loggedIn(async () => {
+  async retrieveAll(
+    type: string,
+    paths: readonly string[],
+    below = this.service("rootFolder"),
+    options?: QueryOptions,
+  ) {
+    const read = async () => {
+      const view = await this.#viewOf(type, below);
+      const found = await this.#retrieve(type, paths, [throughView(view)]);
+      // Only a property can report a lost session, and an empty result has none.
+      if (found.length === 0) checked(await this.#retrieve(view.type, ["recursive"], [objectSet(view)]));
+      return found.filter(({ missing }) => ![...missing.values()].some(isGone));
+    };
+    const found = await this.#loggedIn(async () => {
       try {
         return await read();
       } catch (error) {
-        if (!(error instanceof VsphereFault) || error.fault !== "ManagedObjectNotFound") throw error;
+        if (!isGone(error)) throw error;
         // The view expired with its session, or a guest was deleted during the query.
         this.#views.clear();
         return read();
       }
     });
+    return checked(found, options);
   }
 
-  /** Does it once more where the server has forgotten the login. */
+  /** Repeats the work once if the session has ended. Calls that notice it together share one login. */
   async #loggedIn<Result>(work: () => Promise<Result>): Promise<Result> {
+    await this.#login;
+    const logins = this.#logins;
     try {
       return await work();
     } catch (error) {
-      if (!(error instanceof VsphereFault) || error.fault !== "NotAuthenticated") throw error;
-      this.#login ??= this.#logIn().finally(() => {
-        this.#login = undefined;
-      });
+      if (!isLoggedOut(error)) throw error;
+      if (!this.#alive) throw new AgentError("HYPERVISOR_LOST", `the session with ${this.target.host} is closed`);
+      if (logins === this.#logins)
+        this.#login ??= this.#logIn().finally(() => {
+          this.#login = undefined;
+        });
       await this.#login;
       return work();
     }
@@ -157,10 +157,10 @@ export class VsphereSession {
   }
 
   async close(): Promise<void> {
-    if (!this.#alive) return;
-    // A session that is left behind counts against the server's limit until it times out.
-    await this.#send("Logout", this.service("sessionManager"), []).catch(() => undefined);
+    const wasAlive = this.#alive;
     this.#alive = false;
+    // A session that is left behind counts against the server's limit until it times out.
+    if (wasAlive) await this.#send("Logout", this.service("sessionManager"), []).catch(() => undefined);
     this.#transport.close();
   }
 
@@ -176,11 +176,13 @@ export class VsphereSession {
     );
     const about = childNamed(content, "about") ?? content;
     this.isVcenter = textOf(childNamed(about, "apiType") ?? newElement("none")) === "VirtualCenter";
-    const { user, password } = readLogin(this.target.loginFile);
-    await this.#send("Login", this.service("sessionManager"), [
-      newElement("userName", {}, [user]),
-      newElement("password", {}, [password]),
-    ]);
+    await guardedLogin(this.target, this.#stateDir, ({ user, password }) =>
+      this.#send("Login", this.service("sessionManager"), [
+        newElement("userName", {}, [user]),
+        newElement("password", {}, [password]),
+      ]),
+    );
+    this.#logins += 1;
   }
 
   /** In pages, for an answer about thousands of guests is too large for one. */
@@ -191,17 +193,24 @@ export class VsphereSession {
       ...paths.map((path) => newElement("pathSet", {}, [path])),
     ]);
     const options = newElement("options", {}, [newElement("maxObjects", {}, [String(pageObjects)])]);
+    const until = performance.now() + this.deadlines.queryMs;
     let answer = await this.#send("RetrievePropertiesEx", collector, [
       newElement("specSet", {}, [properties, ...objects]),
       options,
     ]);
     const found: ObjectProperties[] = [];
-    for (;;) {
+    const incomplete = () => new AgentError("HYPERVISOR_LOST", `${this.target.host} did not finish listing ${type}`);
+    for (let isFirst = true; ; isFirst = false) {
       const page = childNamed(answer, "returnval");
-      if (page === undefined) return found;
-      found.push(...childrenNamed(page, "objects").map(propertiesIn));
+      if (page === undefined && isFirst) return found;
+      if (page === undefined) throw incomplete();
+      const objects = childrenNamed(page, "objects").map(propertiesIn);
+      const loggedOut = objects.flatMap(({ missing }) => [...missing.values()]).find(isLoggedOut);
+      if (loggedOut !== undefined) throw loggedOut;
+      found.push(...objects);
       const token = childNamed(page, "token");
       if (token === undefined) return found;
+      if (performance.now() >= until) throw incomplete();
       answer = await this.#send("ContinueRetrievePropertiesEx", collector, [newElement("token", {}, [textOf(token)])]);
     }
   }
@@ -213,7 +222,8 @@ export class VsphereSession {
       this.#alive = false;
       throw error;
     });
-    this.#cookie = answer.cookie ?? this.#cookie;
+    // A late response to a call of the ended session must not replace the new session's cookie.
+    if (method === "Login" || method === "RetrieveServiceContent") this.#cookie = answer.cookie ?? this.#cookie;
     const parse = parseXmlWithPlaces(answer.text);
     const body = parse.ok ? elementsOf(parse.root).find(({ name }) => localName(name) === "Body") : undefined;
     const [content] = body === undefined ? [] : elementsOf(body);
@@ -249,22 +259,12 @@ function throughView(view: ManagedObject): XmlElement {
   return newElement("objectSet", {}, [reference("obj", view), newElement("skip", {}, ["true"]), traversal]);
 }
 
-export function reference(name: string, { type, id }: ManagedObject): XmlElement {
-  return newElement(name, { type }, [id]);
-}
+const objectSet = (object: ManagedObject) => newElement("objectSet", {}, [reference("obj", object)]);
 
-export function objectIn(element: XmlElement): ManagedObject {
-  return { type: attributeOf(element, "type") ?? "", id: textOf(element) };
-}
+const isLoggedOut = (error: unknown) => error instanceof VsphereFault && error.fault === "NotAuthenticated";
 
-function propertiesIn(found: XmlElement): ObjectProperties {
-  const values = childrenNamed(found, "propSet").map((property) => {
-    return [textOf(childNamed(property, "name") ?? property), childNamed(property, "val") ?? property] as const;
-  });
-  return { object: objectIn(childNamed(found, "obj") ?? found), properties: new Map(values) };
-}
-
-export function textIn(element: XmlElement, name: string): string {
-  const child = childNamed(element, name);
-  return child === undefined ? "" : textOf(child);
+function checked(found: ObjectProperties[], { partial = false }: QueryOptions = {}): ObjectProperties[] {
+  const [fault] = partial ? [] : found.flatMap(({ missing }) => [...missing.values()]);
+  if (fault !== undefined) throw fault;
+  return found;
 }

@@ -12,17 +12,19 @@ export interface HttpAnswer {
   readonly cookie?: string;
 }
 
-/** An answer that takes longer is none. @default 60 s: a busy vCenter may take half of it for a list of all guests */
-const answerDeadlineMs = 60_000;
+/** Several times the XML parser's limit, which applies to characters. */
+const responseBytesMax = 4 * 1024 * 1024;
 
 /** Connections to one server, kept open between calls. */
 export class VsphereTransport {
   readonly #target: VsphereTarget;
   readonly #agent: Agent;
+  readonly #deadlineMs: number;
 
-  constructor(target: VsphereTarget) {
+  constructor(target: VsphereTarget, deadlineMs: number) {
     this.#target = target;
-    this.#agent = new CheckingAgent(target, { keepAlive: true, maxSockets: 8 });
+    this.#deadlineMs = deadlineMs;
+    this.#agent = new CheckingAgent(target, deadlineMs, { keepAlive: true, maxSockets: 8 });
   }
 
   /** @throws AgentError HYPERVISOR_UNREACHABLE, HYPERVISOR_LOST */
@@ -35,12 +37,23 @@ export class VsphereTransport {
       "Content-Length": Buffer.byteLength(body),
       ...(cookie === undefined ? {} : { Cookie: cookie }),
     };
-    const signal = AbortSignal.timeout(answerDeadlineMs);
+    const signal = AbortSignal.timeout(this.#deadlineMs);
+    // An aborted request reports no error while it still waits for a socket.
+    const giveUp = () => reject(signal.reason);
+    signal.addEventListener("abort", giveUp);
     const sent = request(
       { host, port, path: "/sdk", method: "POST", agent: this.#agent, headers, signal },
       (answer) => {
         const parts: Buffer[] = [];
-        answer.on("data", (part: Buffer) => parts.push(part));
+        let bytes = 0;
+        answer.on("data", (part: Buffer) => {
+          bytes += part.length;
+          if (bytes > responseBytesMax)
+            answer.destroy(
+              new AgentError("HYPERVISOR_LOST", `${host}:${port}: the response exceeds ${responseBytesMax} bytes`),
+            );
+          else parts.push(part);
+        });
         answer.on("error", reject);
         answer.on("end", () => {
           const set = answer.headers["set-cookie"]?.map((line) => line.split(";", 1)[0]).join("; ");
@@ -55,8 +68,10 @@ export class VsphereTransport {
       return await promise;
     } catch (cause) {
       if (cause instanceof AgentError) throw cause;
-      const why = signal.aborted ? `no answer for ${answerDeadlineMs / 1000} s` : reasonOf(cause);
+      const why = signal.aborted ? `no answer for ${this.#deadlineMs / 1000} s` : reasonOf(cause);
       throw new AgentError("HYPERVISOR_LOST", `${host}:${port}: ${why}`, { cause });
+    } finally {
+      signal.removeEventListener("abort", giveUp);
     }
   }
 
@@ -68,9 +83,11 @@ export class VsphereTransport {
 /** Releases a connection for use only after the server has been authenticated. */
 class CheckingAgent extends Agent {
   readonly #target: VsphereTarget;
+  readonly #deadlineMs: number;
 
-  constructor(target: VsphereTarget, options: AgentOptions) {
+  constructor(target: VsphereTarget, deadlineMs: number, options: AgentOptions) {
     super(options);
+    this.#deadlineMs = deadlineMs;
     this.#target = target;
   }
 
@@ -84,9 +101,17 @@ class CheckingAgent extends Agent {
       // Looked at below, where the reason can be told with what to do.
       rejectUnauthorized: false,
     });
-    const failed = (error: Error) => done(error, socket);
+    const timer = setTimeout(
+      () => socket.destroy(new AgentError("HYPERVISOR_LOST", `${host}:${port}: the TLS handshake timed out`)),
+      this.#deadlineMs,
+    );
+    const failed = (error: Error) => {
+      clearTimeout(timer);
+      done(error, socket);
+    };
     socket.once("error", failed);
     socket.once("secureConnect", () => {
+      clearTimeout(timer);
       socket.off("error", failed);
       const refusal = refusalOf(socket, this.#target);
       if (refusal !== undefined) socket.destroy();

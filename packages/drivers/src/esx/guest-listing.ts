@@ -1,0 +1,143 @@
+/** Decides which virtual machine a name stands for, and whether its state is known. */
+import { childrenNamed, descend } from "@berth/domain-xml";
+import type { DomainState } from "@berth/model";
+import { type ManagedObject, nameOf, type ObjectProperties, textAt, textIn } from "./vsphere-objects.ts";
+
+export interface ListedGuest {
+  readonly name: string;
+  /** Empty if its configuration cannot be read. */
+  readonly uuid: string;
+  readonly state: DomainState;
+  /** Present exactly if the state is `unknown`. */
+  readonly unknownReason?: string;
+  readonly vcpus: number;
+  readonly memoryKib: number;
+  readonly object: ManagedObject;
+  /** The id of its ESX host. */
+  readonly host: string;
+  readonly isTemplate: boolean;
+  /** The standby of a Fault Tolerance pair, which has the name of its primary and follows it. */
+  readonly isSecondary: boolean;
+}
+
+/** The cluster or host that the URI names. */
+export interface GuestScope {
+  readonly name: string;
+  readonly hosts: ReadonlySet<string>;
+}
+
+export const questionPath = "runtime.question";
+const filePath = "summary.config.vmPathName";
+
+export const listPaths = [
+  "name",
+  "config.uuid",
+  "config.template",
+  "config.ftInfo.role",
+  "config.hardware.numCPU",
+  "config.hardware.memoryMB",
+  "runtime.powerState",
+  "runtime.connectionState",
+  "runtime.host",
+  questionPath,
+  filePath,
+] as const;
+
+const states: Readonly<Record<string, DomainState>> = {
+  poweredOn: "running",
+  poweredOff: "shutoff",
+  // Its memory is in a file, and the guest goes on from there: what other hypervisors call paused.
+  suspended: "paused",
+};
+
+/** In these connection states, `runtime.powerState` is only the last one that vSphere saw. */
+const connectionFaults: Readonly<Record<string, string>> = {
+  disconnected: "vCenter has no connection to its host; reconnect the host",
+  orphaned: "its host no longer has it registered; register it again, or remove it from the inventory",
+  inaccessible: "its configuration files cannot be reached; restore access to its datastore",
+  invalid: "its configuration file cannot be read; repair the .vmx file and reload it",
+};
+
+/** @throws VsphereFault if the name cannot be read, since the machine could then be any guest */
+export function listedGuest(found: ObjectProperties): ListedGuest {
+  const nameFault = found.missing.get("name");
+  if (nameFault !== undefined) throw nameFault;
+  const guest = {
+    name: guestName(found),
+    uuid: textAt(found, "config.uuid").toLowerCase(),
+    state: states[textAt(found, "runtime.powerState")] ?? "unknown",
+    vcpus: Number(textAt(found, "config.hardware.numCPU")),
+    memoryKib: Number(textAt(found, "config.hardware.memoryMB")) * 1024,
+    object: found.object,
+    host: textAt(found, "runtime.host"),
+    isTemplate: textAt(found, "config.template") === "true",
+    isSecondary: Number(textAt(found, "config.ftInfo.role")) > 1,
+  };
+  const reason =
+    whyUnreliable(found) ?? (guest.state === "unknown" ? "vSphere reports no known power state" : undefined);
+  return reason === undefined ? guest : unknown(guest, reason);
+}
+
+/** Why vSphere's data about a machine cannot be relied on, if so. */
+export function whyUnreliable(found: ObjectProperties): string | undefined {
+  const connection = textAt(found, "runtime.connectionState");
+  if (connection !== "connected" && connection !== "")
+    return `vSphere reports it as ${connection}: ${connectionFaults[connection] ?? "check it in vSphere"}`;
+  const [missing] = found.missing;
+  if (missing !== undefined) return `vSphere cannot read its ${missing[0]}: ${missing[1].message}`;
+  if (connection === "" || textAt(found, "config.uuid") === "")
+    return "vSphere reports no configuration for it, as while it is being created";
+  return pendingQuestion(found);
+}
+
+/** A question halts the guest and its tasks. Berth never answers, since a wrong answer can change the guest's identity or lose data. */
+export function pendingQuestion({ properties }: ObjectProperties): string | undefined {
+  const question = properties.get(questionPath);
+  if (question === undefined) return undefined;
+  const choices = childrenNamed(descend(question, "choice") ?? question, "choiceInfo");
+  const labels = choices.map((choice) => textIn(choice, "summary") || textIn(choice, "label")).join(", ");
+  const text = textIn(question, "text").replace(/\s+/g, " ");
+  return `the guest waits at the question "${text}"${labels === "" ? "" : ` (${labels})`}; answer it in vSphere`;
+}
+
+/** A host that cannot read a machine's configuration lists it as "Unknown", or under the path of that file. */
+function guestName(found: ObjectProperties): string {
+  const name = nameOf(found);
+  if (textAt(found, "config.uuid") !== "") return name;
+  const path = /^(Unknown( \d+)?)?$/.test(name) ? textAt(found, filePath) : name;
+  return /\/([^/]+)\.vmx$/.exec(path)?.[1] ?? name;
+}
+
+/** One guest per name, without templates. Names are unique only within a folder, and a guest can be moved out of the scope. */
+export function guestsByName(
+  all: readonly ListedGuest[],
+  scope: GuestScope | undefined,
+): ReadonlyMap<string, ListedGuest> {
+  const guests = all.filter(({ isTemplate }) => !isTemplate);
+  const groups = [...Map.groupBy(guests, ({ name }) => name)];
+  return new Map(groups.map(([name, namesakes]) => [name, chooseAmong(namesakes, scope)]));
+}
+
+function chooseAmong(all: readonly ListedGuest[], scope: GuestScope | undefined): ListedGuest {
+  const namesakes = all.filter(({ isSecondary }) => !isSecondary);
+  if (namesakes.length === 0)
+    return unknown(all[0] as ListedGuest, "vSphere lists only its Fault Tolerance secondary; check the primary");
+  // One without a host cannot be ruled out.
+  const inside = namesakes.filter(({ host }) => scope === undefined || host === "" || scope.hosts.has(host));
+  const outside = namesakes.filter((guest) => !inside.includes(guest));
+  const ids = (guests: readonly ListedGuest[]) => guests.map(({ object }) => object.id).join(", ");
+  const [guest, second] = inside;
+  if (guest === undefined) {
+    const remedy = "move it there, rename it if it is another guest, or change the URI";
+    return unknown(outside[0] as ListedGuest, `it is outside ${scope?.name} (${ids(outside)}); ${remedy}`);
+  }
+  if (second !== undefined)
+    return unknown(guest, `vSphere has ${inside.length} guests of this name (${ids(inside)}); rename all but one`);
+  const copies = outside.filter(({ uuid, state }) => (uuid === guest.uuid || uuid === "") && state !== "shutoff");
+  if (copies.length === 0) return guest;
+  return unknown(guest, `a copy of it may be running outside ${scope?.name} (${ids(copies)}); remove or rename one`);
+}
+
+function unknown(guest: ListedGuest, unknownReason: string): ListedGuest {
+  return { ...guest, state: "unknown", unknownReason };
+}
