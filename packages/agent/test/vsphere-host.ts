@@ -1,12 +1,14 @@
 import { openVsphere } from "@berth/drivers/esx/vsphere-hypervisor";
+import { editObjects, startRelay, withConnectionState } from "../../../test/support/vsphere/relay.ts";
 import { startVsphere } from "../../../test/support/vsphere/start.ts";
 import type { MatrixHost } from "./state-matrix.ts";
 
 /** A simulated ESX host. */
 export async function vsphereHost(): Promise<MatrixHost> {
   const vsphere = await startVsphere();
+  const relay = await startRelay(vsphere);
   return {
-    open: () => openVsphere(vsphere.uri),
+    open: () => openVsphere(relay.uri),
     type: "esx",
     config: { uris: { esx: `${vsphere.uri}&datastore=LocalDS_0` } },
     baseline: "[LocalDS_0] images/base.vmdk",
@@ -18,6 +20,12 @@ export async function vsphereHost(): Promise<MatrixHost> {
       await hypervisor.perform({ kind: "destroy-domain", domain: name, reason: "crash", tag: "live" });
       await hypervisor.close();
     },
+    arrangeUnknown: async (name) => {
+      relay.rule = editObjects(`>${name}<`, (guest) => withConnectionState(guest, "disconnected"));
+      return async () => {
+        relay.rule = undefined;
+      };
+    },
     undefineOfActiveNetwork: "OPERATION_INVALID",
     differs: {
       // A guest that runs stays in the inventory.
@@ -26,7 +34,10 @@ export async function vsphereHost(): Promise<MatrixHost> {
     },
     volumeFolder: "[LocalDS_0] contract",
     volumeEnding: ".vmdk",
-    close: () => vsphere.stop(),
+    close: () => {
+      relay.stop();
+      return vsphere.stop();
+    },
   };
 }
 
