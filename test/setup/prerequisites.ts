@@ -9,6 +9,7 @@ import { buildRootWith, rootWith } from "../support/debian13/root.ts";
 import { faketimeLibrary } from "../support/faketime.ts";
 import { agentGuestFiles, buildAgentGuest } from "../support/linux-guest/agent-guest.ts";
 import { buildLinuxGuestImage, linuxGuestImage } from "../support/linux-guest/guest.ts";
+import { installMoto, motoProblem, motoServer } from "../support/moto.ts";
 import { installReleasedCheckout, releasedCheckout, releasedCommitProblem } from "../support/released-checkout.ts";
 import { systemdHostProblem } from "../support/systemd-host.ts";
 
@@ -125,6 +126,11 @@ const table = {
     download: { path: linuxGuestImage, fetch: buildLinuxGuestImage },
   },
   lxc: { obstacle: () => (existsSync("/sys/fs/cgroup/freezer") ? undefined : "cgroup v1 is not mounted") },
+  moto: {
+    obstacle: () => namespaceProblem() ?? motoProblem(),
+    packages: { iproute2: "/usr/sbin/ip", tini: "/usr/bin/tini" },
+    download: { path: motoServer, fetch: installMoto },
+  },
   "storage-lab": {
     packages: {
       e2fsprogs: "/usr/sbin/mkfs.ext4",

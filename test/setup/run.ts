@@ -1,6 +1,8 @@
 /** `run.ts NAME... [--strict] [VITEST ARGUMENTS]`: runs the named suites. With `--strict` a skipped test fails the run. */
 import { existsSync } from "node:fs";
 import { fileURLToPath } from "node:url";
+import { inLoopbackNamespace } from "../support/loopback-namespace.ts";
+import { unmet } from "./prerequisites.ts";
 import { requireSuites, suites } from "./suites.ts";
 
 const args = process.argv.slice(2);
@@ -18,6 +20,8 @@ const vitest = [
 ];
 // Tests kill whole hosts. Where pid 1 reaps no orphans, as in many containers, such a host would never be gone.
 const tini = "/usr/bin/tini";
-if (existsSync(tini)) process.execve?.(tini, [tini, "-s", "--", ...vitest], process.env);
+const isolated = names.every((name) => suites[name]?.loopbackOnly && unmet(suites[name].needs) === undefined);
+const command = isolated ? inLoopbackNamespace(vitest) : vitest;
+if (existsSync(tini)) process.execve?.(tini, [tini, "-s", "--", ...command], process.env);
 else process.execve?.(process.execPath, vitest, process.env);
 throw new Error("The tests need Linux and Node 24: run them through npm, after npm ci");

@@ -12,6 +12,8 @@ export interface Suite {
   readonly needs: readonly PrerequisiteName[];
   /** One file at a time, because each keeps two CPUs busy. */
   readonly serial?: true;
+  /** When it runs alone, the tests themselves run in a network namespace that has only loopback. */
+  readonly loopbackOnly?: true;
 }
 
 export const tiers = {
@@ -71,6 +73,12 @@ export const extendedSuites: Readonly<Record<string, Suite>> = {
     description: "the status page in Chromium, alerts and dashboard in promtool",
     files: ["test/page/*.test.ts", "test/deploy/prometheus/promtool.integration.test.ts"],
     needs: ["chromium", "promtool"],
+  },
+  moto: {
+    description: "the EC2 driver against moto, an independent implementation of the API",
+    files: ["packages/agent/test/cloud/moto.system.test.ts"],
+    needs: ["moto"],
+    loopbackOnly: true,
   },
   moves: {
     description: "live migration under cut links and power cuts, with UEFI and TPM",
