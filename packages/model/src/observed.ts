@@ -10,7 +10,6 @@ export type DomainState =
   | "shutoff"
   | "crashed"
   | "pm-suspended"
-  | "no-state"
   | "unknown";
 
 /**

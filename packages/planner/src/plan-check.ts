@@ -136,7 +136,7 @@ class PlanCheck {
       this.add("TOUCHES_UNKNOWN_GUEST", promise.name, "its state is unknown, so no step is safe");
       return;
     }
-    const wasRunning = observed !== undefined && ["running", "blocked", "no-state"].includes(observed.state);
+    const wasRunning = observed !== undefined && ["running", "blocked"].includes(observed.state);
     const guest: ModelGuest = { running: wasRunning, active: wasRunning || observed?.state === "paused" };
     for (const step of steps) this.#walkStep(promise, guest, step, observed);
     const wantsRunning = this.#mayRun(promise) && (promise.state === "create" || promise.state === "running");

@@ -1,7 +1,4 @@
-/**
- * The state in which a pass finds a guest. libvirt's states are more than the ways to leave them: `blocked` is running,
- * and Xen reports no state for a guest that idles.
- */
+/** The state in which a pass finds a guest. libvirt's states are more than the ways to leave them: `blocked` is running. */
 import type { ObservedDomain } from "@berth/model";
 
 /** What matters of a domain's state to a plan that changes it. */
@@ -32,7 +29,6 @@ function powerOf(domain: ObservedDomain): PowerState {
   switch (domain.state) {
     case "running":
     case "blocked":
-    case "no-state":
       return "running";
     case "paused":
       return domain.cause === "halted" ? "crashed" : "paused";

@@ -39,7 +39,6 @@ function guestState({ state, run }: Pick<ObservedDomain, "state" | "run">): Gues
     case "running":
     case "blocked":
     case "shutting-down":
-    case "no-state":
     case "unknown":
       return "running";
     case "paused":

@@ -200,11 +200,11 @@ export class LibvirtModel {
         domain.state = "running";
         return;
       case "suspend-domain":
-        expectState(domain, ["running", "blocked", "no-state"], step.kind);
+        expectState(domain, ["running", "blocked"], step.kind);
         domain.state = "paused";
         return;
       case "shutdown-domain":
-        expectState(domain, ["running", "blocked", "no-state", "shutting-down"], step.kind);
+        expectState(domain, ["running", "blocked", "shutting-down"], step.kind);
         this.#stop(step.domain, domain);
         return;
       case "destroy-domain":
