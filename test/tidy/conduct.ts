@@ -18,6 +18,19 @@ export function checkErrors(files: readonly SourceFile[]): Finding[] {
   });
 }
 
+/** The bounded reader itself, files that ship with Berth, and the simulator, which cannot import the runtime. */
+const mayReadFreely = /^packages\/(?:runtime\/src\/state\/read-file|agent\/src\/api\/page\/page-assets|sim\/)/;
+
+export function checkUnboundedReads(files: readonly SourceFile[]): Finding[] {
+  return files
+    .filter((file) => isPackageSource(file) && !mayReadFreely.test(file.path))
+    .flatMap((file) => {
+      const at = file.text.search(/^import \{[^}]*\breadFile(?:Sync)?\b[^}]*\} from "node:fs/m);
+      const remedy = "use readUtf8, readBytes or readBytesAsync of @berth/runtime/state/read-file";
+      return at < 0 ? [] : [findingAt(file, at, "a file is read without a limit", remedy)];
+    });
+}
+
 function isText(node: unknown): boolean {
   return (
     isNode(node) && (node.type === "TemplateLiteral" || (node.type === "Literal" && typeof node.value === "string"))

@@ -115,7 +115,7 @@ function partsOf(stateDir: string): readonly string[] {
 }
 
 async function readBackup(file: string, passphrase: () => Promise<Passphrase>) {
-  const found = readJson(file, backupSchema, "use a file written by `berth fleet backup`");
+  const found = readJson(file, backupSchema, "use a file written by `berth fleet backup`", { allowPipe: true });
   if (found === undefined) throw new AgentError("NOT_FOUND", `${file} does not exist`);
   const { fleet, host, at, sealed } = found;
   if (sealed === undefined && (statSync(file).mode & 0o077) !== 0) {

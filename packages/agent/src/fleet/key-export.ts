@@ -2,10 +2,11 @@
  * The fleet key in a file that can be carried away: protected by a passphrase, or by its mode alone.
  */
 
-import { existsSync, readFileSync, statSync, writeFileSync } from "node:fs";
+import { existsSync, statSync, writeFileSync } from "node:fs";
 import { operands } from "@berth/model";
 import { AgentError, reasonOf } from "@berth/runtime/agent-error";
 import { decodeSecret } from "@berth/runtime/process/decoded-text";
+import { readBytes, readFailure } from "@berth/runtime/state/read-file";
 import { z } from "zod";
 import { lockFleetFiles, readJson } from "./fleet-files.ts";
 import { openFleetHome } from "./fleet-home.ts";
@@ -136,9 +137,9 @@ async function readCopy(file: string, passphrase: () => Promise<Passphrase>): Pr
 /** A plain `fleet.key` begins with a word. */
 function isJson(file: string): boolean {
   try {
-    return decodeSecret(readFileSync(file)).trimStart().startsWith("{");
+    return decodeSecret(readBytes(file, "secret")).trimStart().startsWith("{");
   } catch (error) {
-    throw new AgentError("OPERATION_FAILED", `${file} cannot be read: ${reasonOf(error)}`, { cause: error });
+    throw new AgentError("OPERATION_FAILED", `${file} cannot be read: ${readFailure(error)}`, { cause: error });
   }
 }
 

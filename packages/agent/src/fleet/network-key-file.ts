@@ -1,15 +1,16 @@
 import { createHash } from "node:crypto";
-import { existsSync, readFileSync, writeFileSync } from "node:fs";
+import { existsSync, writeFileSync } from "node:fs";
 import { createNetworkKey, loadNetworkKey } from "@berth/p2p/identity/network-key";
 import { AgentError } from "@berth/runtime/agent-error";
 import { decodeSecret } from "@berth/runtime/process/decoded-text";
+import { readBytes } from "@berth/runtime/state/read-file";
 import { fleetPaths } from "./fleet-files.ts";
 
 function readNetworkKeyText(stateDir: string): string | undefined {
   const path = fleetPaths(stateDir).networkKey;
   if (!existsSync(path)) return undefined;
   loadNetworkKey(path);
-  return decodeSecret(readFileSync(path));
+  return decodeSecret(readBytes(path, "secret"));
 }
 
 /** Makes the key of a new fleet; every host that joins is given it. @throws AgentError FLEET_EXISTS where there is one */

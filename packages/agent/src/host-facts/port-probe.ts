@@ -1,7 +1,7 @@
 /** Finds out why a TCP port of another host cannot be reached, as far as the kernel knows. */
-import { readFile } from "node:fs/promises";
 import { connect } from "node:net";
 import type { Endpoint } from "@berth/p2p/lease-channel/lease-channel";
+import { readBytesAsync } from "@berth/runtime/state/read-file";
 
 /** From the most to the least that the host has shown of itself. */
 export const portOutcomes = [
@@ -46,7 +46,12 @@ async function probeEndpoint({ ip, port }: Endpoint): Promise<PortOutcome> {
   if (code === "EACCES") return "rejected";
   if (code !== "EHOSTUNREACH" && code !== "ETIMEDOUT") return "unknown";
   // EHOSTUNREACH also follows a failed ARP request. Its delay proves nothing: the request may be another connection's, and nearly over.
-  const isResolved = arpResolved(await readFile("/proc/net/arp", "utf8").catch(() => ""), ip);
+  const isResolved = arpResolved(
+    await readBytesAsync("/proc/net/arp", "state")
+      .then(String)
+      .catch(() => ""),
+    ip,
+  );
   if (isResolved === false) return "absent";
   if (code === "ETIMEDOUT") return "silent";
   return isResolved ? "rejected" : "unreachable";

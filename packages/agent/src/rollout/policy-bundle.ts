@@ -1,5 +1,5 @@
 import { createHash } from "node:crypto";
-import { existsSync, readdirSync, readFileSync, renameSync, statSync } from "node:fs";
+import { existsSync, readdirSync, renameSync, statSync } from "node:fs";
 import { mkdir, rm, writeFile } from "node:fs/promises";
 import { dirname, isAbsolute, join, relative, sep } from "node:path";
 import { promisify } from "node:util";
@@ -7,6 +7,7 @@ import { gunzip, gzipSync } from "node:zlib";
 import type { PolicyDocument } from "@berth/p2p/pushed-policy";
 import { bundleCharsMax } from "@berth/p2p/schemas/policy-schema";
 import { AgentError, reasonOf } from "@berth/runtime/agent-error";
+import { readBytes } from "@berth/runtime/state/read-file";
 
 export type PolicyContent = Pick<PolicyDocument, "entry" | "bundle" | "digest">;
 
@@ -60,7 +61,7 @@ function readFiles(folder: string, names: readonly string[]) {
   requireFit(found.map(({ size }) => size));
   const files = found.map((file) => ({
     ...file,
-    bytes: reading(join(folder, file.name), (path) => readFileSync(path)),
+    bytes: reading(join(folder, file.name), (path) => readBytes(path, "state")),
   }));
   requireFit(files.map(({ bytes }) => encodedSize(bytes)));
   return files;

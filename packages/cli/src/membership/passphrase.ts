@@ -1,7 +1,7 @@
 /** Passphrases for files with keys in them: from a person or from a file, and never from the command line, which every user can read. */
 
-import { readFileSync } from "node:fs";
 import { decodeSecret } from "@berth/runtime/process/decoded-text";
+import { readBytes, readFailure } from "@berth/runtime/state/read-file";
 import type { Command } from "commander";
 import { CliError } from "../cli-error.ts";
 import type { Session } from "../session.ts";
@@ -40,9 +40,9 @@ function fromFile({ passphraseFile: file }: PassphraseOptions): readonly string[
   if (file === undefined) return undefined;
   let bytes: Buffer;
   try {
-    bytes = readFileSync(file);
+    bytes = readBytes(file, "secret", { allowPipe: true });
   } catch (error) {
-    throw new CliError("USAGE", `--passphrase-file: ${file} cannot be read`, { cause: error });
+    throw new CliError("USAGE", `--passphrase-file: ${file} cannot be read: ${readFailure(error)}`, { cause: error });
   }
   return [decodeSecret(bytes), bytes.toString("utf8")].map((text) => text.split(/\r?\n/, 1)[0] ?? "");
 }

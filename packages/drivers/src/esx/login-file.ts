@@ -1,8 +1,9 @@
 /** User and password for vSphere, from a file that no one else can read. */
 
-import { closeSync, fstatSync, openSync, readFileSync } from "node:fs";
+import type { Stats } from "node:fs";
 import { AgentError, reasonOf } from "@berth/runtime/agent-error";
 import { decodeSecret } from "@berth/runtime/process/decoded-text";
+import { FileRefused, readBytes } from "@berth/runtime/state/read-file";
 import { parse } from "yaml";
 import { z } from "zod";
 
@@ -35,19 +36,22 @@ export function readLogin(path: string): VsphereLogin {
 
 /** Looked at and read through one descriptor: no other process can put another file in between. */
 function readPrivately(path: string): { text: string; version: string } {
-  let file: number | undefined;
-  try {
-    file = openSync(path, "r");
-    const { uid, mode, ino, ctimeMs, size } = fstatSync(file);
+  let version = "";
+  const inspect = ({ uid, mode, ino, ctimeMs, size }: Stats) => {
     if ((mode & 0o077) !== 0) throw refused(path, "it is readable by other users", `chmod 600 ${path}`);
     if (uid !== 0 && uid !== process.getuid?.())
       throw refused(path, "it belongs to another user", `chown root ${path}`);
-    return { text: decodeSecret(readFileSync(file)), version: `${ino} ${ctimeMs} ${size}` };
+    version = `${ino} ${ctimeMs} ${size}`;
+  };
+  try {
+    return { text: decodeSecret(readBytes(path, "secret", { inspect })), version };
   } catch (cause) {
-    if (cause instanceof AgentError) throw cause;
-    throw refused(path, reasonOf(cause), "write user and password for vSphere into it, with mode 600");
-  } finally {
-    if (file !== undefined) closeSync(file);
+    if (cause instanceof AgentError && !(cause instanceof FileRefused)) throw cause;
+    throw refused(
+      path,
+      cause instanceof FileRefused ? cause.reason : reasonOf(cause),
+      "write user and password for vSphere into it, with mode 600",
+    );
   }
 }
 

@@ -1,8 +1,8 @@
 /** Which ESX host or vCenter is meant, and how it is trusted: all of it stands in the URI. */
 
-import { readFileSync } from "node:fs";
 import { AgentError, reasonOf } from "@berth/runtime/agent-error";
 import { decodeSecret } from "@berth/runtime/process/decoded-text";
+import { readBytes } from "@berth/runtime/state/read-file";
 
 export type VsphereTrust =
   /** Its certificate is signed by an authority of this machine, or by those in `authorities` (PEM). */
@@ -64,7 +64,7 @@ function trustOf(uri: string, wanted: URLSearchParams): VsphereTrust {
   if (unchecked === "1") return { kind: "unchecked" };
   if (ca === null || ca === undefined) return { kind: "authority" };
   try {
-    return { kind: "authority", authorities: decodeSecret(readFileSync(ca)) };
+    return { kind: "authority", authorities: decodeSecret(readBytes(ca, "secret")) };
   } catch (cause) {
     throw refused(uri, `its CA file cannot be read: ${reasonOf(cause)}`, "name a file with certificates (PEM)");
   }

@@ -2,9 +2,10 @@
  * Containers as the kernel has them: the control group of each, with all of its processes. libvirt's pid file names a helper that may
  * die and leave the container running, and libvirt's word on the state is wrong for one that was frozen past it. The group is the fact.
  */
-import { existsSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { existsSync, readdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { AgentError, reasonOf } from "@berth/runtime/agent-error";
+import { readUtf8 } from "@berth/runtime/state/read-file";
 import {
   type ContainerRecord,
   fitsMachine,
@@ -171,7 +172,7 @@ function isGone(error: unknown): boolean {
 
 function textOf(path: string): string {
   try {
-    return readFileSync(path, "utf8");
+    return readUtf8(path, "state");
   } catch (error) {
     // The processes of a threaded group of cgroup v2 are listed in a group above it.
     if (isGone(error) || (error as NodeJS.ErrnoException).code === "ENOTSUP") return "";

@@ -1,14 +1,13 @@
 import { createHash } from "node:crypto";
 import {
   closeSync,
-  fstatSync,
   fsyncSync,
   linkSync,
   mkdirSync,
   openSync,
-  readFileSync,
   renameSync,
   rmSync,
+  type Stats,
   writeSync,
 } from "node:fs";
 import { dirname } from "node:path";
@@ -16,6 +15,7 @@ import { operands } from "@berth/model";
 import { AgentError } from "@berth/runtime/agent-error";
 import { decodeSecret } from "@berth/runtime/process/decoded-text";
 import { syncDirectory } from "@berth/runtime/state/atomic-file";
+import { FileRefused, readBytes, readFailure } from "@berth/runtime/state/read-file";
 
 export interface KeyFileKind {
   /** First field of the file, such as `berth-host-key-1`. */
@@ -82,15 +82,8 @@ function writeTemporary(path: string, { header }: KeyFileKind, raw: Uint8Array):
 }
 
 function readPrivateFile(path: string, { noun }: KeyFileKind): string | undefined {
-  let file: number;
-  try {
-    file = openSync(path, "r");
-  } catch (error) {
-    if ((error as NodeJS.ErrnoException).code === "ENOENT") return undefined;
-    throw new AgentError("STATE_FILE_CORRUPT", `${path} cannot be read`, { cause: error });
-  }
-  try {
-    const mode = fstatSync(file).mode & 0o777;
+  const inspect = (status: Stats) => {
+    const mode = status.mode & 0o777;
     if ((mode & 0o077) !== 0) {
       const text = mode.toString(8).padStart(4, "0");
       const message = `${path} has mode ${text}: others may have read this private ${noun}`;
@@ -98,9 +91,13 @@ function readPrivateFile(path: string, { noun }: KeyFileKind): string | undefine
         remedy: `run chmod 0600 ${operands(path)} if no other user has read it`,
       });
     }
-    return decodeSecret(readFileSync(file));
-  } finally {
-    closeSync(file);
+  };
+  try {
+    return decodeSecret(readBytes(path, "secret", { inspect }));
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code === "ENOENT") return undefined;
+    if (error instanceof AgentError && !(error instanceof FileRefused)) throw error;
+    throw new AgentError("STATE_FILE_CORRUPT", `${path} cannot be read: ${readFailure(error)}`, { cause: error });
   }
 }
 

@@ -1,7 +1,7 @@
 import { randomBytes } from "node:crypto";
-import { readFileSync } from "node:fs";
 import { AgentError } from "@berth/runtime/agent-error";
 import { decodeSecret } from "@berth/runtime/process/decoded-text";
+import { readBytes, readFailure } from "@berth/runtime/state/read-file";
 
 const shape = /^\/key\/swarm\/psk\/1\.0\.0\/\n\/base16\/\n[0-9a-f]{64}\n?$/;
 
@@ -13,9 +13,11 @@ const shape = /^\/key\/swarm\/psk\/1\.0\.0\/\n\/base16\/\n[0-9a-f]{64}\n?$/;
 export function loadNetworkKey(path: string): Uint8Array {
   let text: string;
   try {
-    text = decodeSecret(readFileSync(path));
+    text = decodeSecret(readBytes(path, "secret"));
   } catch (error) {
-    throw new AgentError("CONFIG_INVALID", `the private-network key ${path} cannot be read`, { cause: error });
+    throw new AgentError("CONFIG_INVALID", `the private-network key ${path} cannot be read: ${readFailure(error)}`, {
+      cause: error,
+    });
   }
   if (!shape.test(text)) throw new AgentError("CONFIG_INVALID", `${path} is not a private-network key`);
   return Buffer.from(text.trimEnd());

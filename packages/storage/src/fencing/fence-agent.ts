@@ -1,11 +1,12 @@
 /** The protocol of the ClusterLabs fence agents: no arguments, and one `name=value` per line on standard input. */
 
-import { closeSync, constants, fstatSync, openSync, readFileSync } from "node:fs";
+import type { Stats } from "node:fs";
 import type { HostId } from "@berth/claims";
 import { redactValues } from "@berth/model";
 import { AgentError } from "@berth/runtime/agent-error";
 import type { FenceDevice, FenceParameters } from "@berth/runtime/config/fencing";
 import { decodeSecret } from "@berth/runtime/process/decoded-text";
+import { FileRefused, readBytes } from "@berth/runtime/state/read-file";
 import { runTool, ToolError } from "../run-tool.ts";
 
 export type FenceAction = "off" | "on" | "status" | "metadata";
@@ -52,22 +53,18 @@ export async function fenceStatus(device: FenceDevice, host: HostId, timeoutMs: 
 /** Read at each use, so that a new password needs no restart. @throws AgentError CONFIG_INVALID */
 export function readSecret(file: string): string {
   const invalid = (why: string) => new AgentError("CONFIG_INVALID", `the secret in ${file} ${why}`);
-  let descriptor: number;
-  try {
-    descriptor = openSync(file, constants.O_RDONLY | constants.O_NONBLOCK);
-  } catch (error) {
-    throw invalid(`cannot be read (${(error as NodeJS.ErrnoException).code})`);
-  }
-  try {
-    const status = fstatSync(descriptor);
-    if (!status.isFile()) throw invalid("is not a regular file");
-    if ((status.mode & 0o077) !== 0 || (status.uid !== 0 && status.uid !== process.geteuid?.()))
+  const inspect = ({ mode, uid }: Stats) => {
+    if ((mode & 0o077) !== 0 || (uid !== 0 && uid !== process.geteuid?.()))
       throw invalid("is open to other users: give it to root, with mode 600");
-    const secret = decodeSecret(readFileSync(descriptor));
-    if (secret === "" || /\p{Cc}/u.test(secret)) throw invalid("must be exactly one line");
-    if (/^\s|\s$|^".*"$/.test(secret)) throw invalid("has spaces or quotes around it, which fence agents remove");
-    return secret;
-  } finally {
-    closeSync(descriptor);
+  };
+  let secret: string;
+  try {
+    secret = decodeSecret(readBytes(file, "secret", { inspect }));
+  } catch (error) {
+    if (error instanceof FileRefused) throw invalid(`cannot be read: ${error.reason}`);
+    throw error instanceof AgentError ? error : invalid(`cannot be read (${(error as NodeJS.ErrnoException).code})`);
   }
+  if (secret === "" || /\p{Cc}/u.test(secret)) throw invalid("must be exactly one line");
+  if (/^\s|\s$|^".*"$/.test(secret)) throw invalid("has spaces or quotes around it, which fence agents remove");
+  return secret;
 }
