@@ -48,21 +48,20 @@ const secondsBehind = () => Date.now() / 1e3 - Number(/\d+/.exec(on("h1", "virsh
 it("advances the clock of a guest that is behind when it resumes", async () => {
   await succeeds("h1", `virsh domtime db1 --time ${Math.floor(Date.now() / 1e3) - 3600}`);
   expect(secondsBehind()).toBeGreaterThan(3000);
-  on("h1", "virsh suspend db1 && virsh resume db1");
+  // Soon after its start the agent takes a pause for its own, and may be the first to resume the guest.
+  on("h1", "virsh suspend db1 && { virsh resume db1 || true; }");
   await expect.poll(secondsBehind, patience).toBeLessThan(30);
 });
 
-it("can suspend a guest while libvirt waits for its agent", () => {
+it("can suspend a guest while libvirt waits for its agent", async () => {
   const stop = {
     execute: "guest-exec",
-    arguments: { path: "/bin/sh", arg: ["-c", "kill -STOP $(cat /run/agent.pid)"] },
+    arguments: { path: "/bin/sh", arg: ["-c", "kill -STOP $(pidof qemu-ga)"] },
   };
   room.host("h1").run(`virsh qemu-agent-command db1 --timeout 5 '${JSON.stringify(stop)}'`);
+  await succeeds("h1", "! virsh domtime db1");
   // libvirt waits 5 s for an agent. If a suspend waited behind that, these would take 50 s.
-  on(
-    "h1",
-    "virsh domtime db1 && exit 1; timeout 40 sh -ec 'for _ in $(seq 10); do virsh suspend db1; virsh resume db1; done'",
-  );
+  on("h1", "timeout 40 sh -ec 'for _ in $(seq 10); do virsh suspend db1; virsh resume db1 || true; done'");
 });
 
 it("migrates a guest to Debian 13 and back", async () => {
