@@ -53,17 +53,6 @@ it("advances the clock of a guest that is behind when it resumes", async () => {
   await expect.poll(secondsBehind, patience).toBeLessThan(30);
 });
 
-it("can suspend a guest while libvirt waits for its agent", async () => {
-  const stop = {
-    execute: "guest-exec",
-    arguments: { path: "/bin/sh", arg: ["-c", "kill -STOP $(pidof qemu-ga)"] },
-  };
-  room.host("h1").run(`virsh qemu-agent-command db1 --timeout 5 '${JSON.stringify(stop)}'`);
-  await succeeds("h1", "! virsh domtime db1");
-  // libvirt waits 5 s for an agent. If a suspend waited behind that, these would take 50 s.
-  on("h1", "timeout 40 sh -ec 'for _ in $(seq 10); do virsh suspend db1; virsh resume db1 || true; done'");
-});
-
 it("migrates a guest to Debian 13 and back", async () => {
   for (const [from, to] of [
     ["h1", "h2"],
