@@ -28,7 +28,7 @@ beforeAll(async () => {
     host.must(`set -e; hostname h${index + 1}; ip addr add 192.0.2.${index + 1}/24 dev wire; ip link set wire up
       rm -f /var/lib/man-db/auto-update; dpkg -i /share/berth_*.deb`);
   h1.must("berth fleet init --profile lan");
-  await expect.poll(() => h1.run("berth get hosts").status, soon).toBe(0);
+  await vi.waitUntil(() => h1.run("berth get hosts").status === 0, soon);
   h1.must("berth token create --ttl 1h > /share/token");
 });
 
