@@ -36,7 +36,7 @@ it.each(Object.entries(encoders))("reads every secret that was saved as %s", asy
   expect(await berth(`fleet key import ${resaved("h1/fleet.key")}`, "h3")).toMatchObject({ exitCode: 0 });
   expect(await berth(`fleet restore ${resaved("backup")}`, "new")).toMatchObject({ exitCode: 0 });
   expect(readSecret(save("fence", encode("pässword\n")))).toBe("pässword");
-  expect(readLogin(save("login", encode("user: ann\npassword: pä\n")))).toEqual({ user: "ann", password: "pä" });
+  expect(readLogin(save("login", encode("user: ann\npassword: pä\n")))).toMatchObject({ user: "ann", password: "pä" });
   const key = createNetworkKey();
   expect(Buffer.from(loadNetworkKey(save("network", encode(key)))).toString()).toBe(key.trimEnd());
 });

@@ -53,6 +53,14 @@ it("advances the clock of a guest that is behind when it resumes", async () => {
   await expect.poll(secondsBehind, patience).toBeLessThan(30);
 });
 
+it("suspends a guest while libvirt waits for its hung agent", async () => {
+  const stop = { execute: "guest-exec", arguments: { path: "/bin/sh", arg: ["-c", "kill -STOP $(pidof qemu-ga)"] } };
+  room.host("h1").run(`timeout 20 virsh qemu-agent-command db1 --timeout 5 '${JSON.stringify(stop)}'`);
+  await succeeds("h1", "! timeout 20 virsh domtime db1");
+  // Each resume makes Berth call the agent, for which libvirt waits 5 s. Behind those calls, the suspends would take 50 s.
+  on("h1", "timeout 40 sh -ec 'for _ in $(seq 10); do virsh suspend db1; virsh resume db1 || true; done'");
+});
+
 it("migrates a guest to Debian 13 and back", async () => {
   for (const [from, to] of [
     ["h1", "h2"],

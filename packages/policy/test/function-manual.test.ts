@@ -15,7 +15,7 @@ Berth implements the functions of CFEngine 3.21 with cf-agent's results, except 
 - Commands run only with \`allow_execresult\` in the configuration, for at most 10 s, once per evaluation.
 - \`readtcp\` and \`selectservers\` connect only with \`allow_network\`, under the same limits.
 - Addresses and host names come from \`/etc/hosts\`, because a resolver could block convergence.
-- \`readcsv\` accepts any line ending, where cf-agent requires CRLF. YAML aliases are followed.
+- \`readcsv\` accepts any line ending, where cf-agent requires CRLF, and drops blank last rows. YAML aliases are followed.
 - \`shuffle\` and \`randomint\` give other values than cf-agent.
 `;
 

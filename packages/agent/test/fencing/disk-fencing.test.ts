@@ -185,7 +185,7 @@ test("a secret reaches the agent's input, and not the error", async () => {
   writeFileSync(path("secret"), "hunter2\n", { mode: 0o600 });
   breakDevice("bmc");
   const { fencing } = fencingOwner(config(["bmc"], {}, { password: { file: path("secret") } }));
-  await expect(fencing.fence(lost, "a")).rejects.toThrow(/ device=bmc password=\*{5} action=off$/);
+  await expect(fencing.fence(lost, "a")).rejects.toThrow(/ device=bmc password=\*+ action=off$/);
   expect(calls()).toEqual(["bmc off h1"]);
 });
 

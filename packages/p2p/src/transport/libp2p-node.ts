@@ -42,7 +42,7 @@ export interface PeerNodeParts {
 /** A libp2p node with limits, not yet started. It discovers nothing: peers come from the member list. */
 export function createPeerNode(parts: PeerNodeParts): Promise<PeerNode> {
   const { init, names, guards, tally, members, lan } = parts;
-  const probes = new PortProbes(members);
+  const probes = new PortProbes();
   const memberCount = members().others.length;
   return createLibp2p({
     start: false,

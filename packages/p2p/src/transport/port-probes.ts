@@ -1,22 +1,15 @@
 import { AgentError } from "@berth/runtime/agent-error";
 import type { MultiaddrConnection } from "@libp2p/interface";
-import type { MemberList } from "../identity/member-list.ts";
 import { bytesRead } from "../patches/tcp.ts";
 
 /** Less than any handshake timeout. */
 const probeMs = 1_000;
 
-/** Members test this port with connections that they close at once. libp2p counts each as a failure, without saying whose it was. */
+/** Members and joining hosts test this port with connections that they close at once. libp2p counts each as a failure, without saying whose it was. */
 export class PortProbes {
-  readonly #members: () => MemberList;
   #closedMs: number[] = [];
 
-  constructor(members: () => MemberList) {
-    this.#members = members;
-  }
-
   watch(connection: MultiaddrConnection): void {
-    if (!this.#members().hasAddress(connection.remoteAddr.getComponents()[0]?.value ?? "")) return;
     const openedMs = performance.now();
     const onClose = ({ local, error }: { readonly local?: boolean; readonly error?: Error }) => {
       const nowMs = performance.now();

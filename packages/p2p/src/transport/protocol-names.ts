@@ -30,7 +30,7 @@ export const protocolFeatures: readonly string[] = [
   "paths",
   "powered-off",
   "unknown-guests",
-  // Does not log a member's empty connection as a failure.
+  // Does not log an empty connection as a failure.
   "port-probes",
 ];
 
