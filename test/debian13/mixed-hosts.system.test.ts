@@ -54,7 +54,7 @@ it("advances the clock of a guest that is behind when it resumes", async () => {
 });
 
 it("suspends a guest while libvirt waits for its hung agent", async () => {
-  const stop = { execute: "guest-exec", arguments: { path: "/bin/sh", arg: ["-c", "kill -STOP $(pidof qemu-ga)"] } };
+  const stop = { execute: "guest-exec", arguments: { path: "/bin/sh", arg: ["-c", "kill -STOP $PPID"] } };
   room.host("h1").run(`timeout 20 virsh qemu-agent-command db1 --timeout 5 '${JSON.stringify(stop)}'`);
   await succeeds("h1", "! timeout 20 virsh domtime db1");
   // Each resume makes Berth call the agent, for which libvirt waits 5 s. Behind those calls, the suspends would take 50 s.
