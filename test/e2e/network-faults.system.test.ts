@@ -41,7 +41,9 @@ async function withoutPause(title: string, fault: () => Promise<void>): Promise<
   await fault();
   incident.fault();
   const { record } = await incident.finish({ undisturbed: fleet.guests });
-  expect(record.events.filter(({ event, atMs }) => event === "suspended" && atMs > incident.sinceMs)).toEqual([]);
+  // Doctor starts paused domains of its own.
+  const events = record.events.filter(({ guest }) => fleet.guests.includes(guest));
+  expect(events.filter(({ event, atMs }) => event === "suspended" && atMs > incident.sinceMs)).toEqual([]);
 }
 
 beforeAll(async () => {
