@@ -16,6 +16,7 @@ import type { HostKey } from "../identity/host-key.ts";
 import { patchedYamux } from "../patches/yamux.ts";
 import type { PeerCounter } from "../peer-network.ts";
 import { maxJoinResponseBytes } from "../schemas/join-schema.ts";
+import { PortProbes } from "./port-probes.ts";
 import { upgradeFailures } from "./upgrade-failures.ts";
 import { isWrongKey } from "./wrong-key.ts";
 
@@ -148,6 +149,7 @@ function createNode(
   listen: readonly string[],
   report: ServerOptions["report"],
 ): Promise<Libp2p> {
+  const probes = new PortProbes();
   return createLibp2p({
     start: false,
     privateKey: key.privateKey,
@@ -163,7 +165,14 @@ function createNode(
         streamOptions: { maxReadBufferLength: 2 * maxReadBytes, maxWriteBufferLength: 2 * maxJoinResponseBytes },
       }),
     ],
-    connectionGater: { denyDialMultiaddr: () => false, filterMultiaddrForPeer: () => false },
+    connectionGater: {
+      denyDialMultiaddr: () => false,
+      filterMultiaddrForPeer: () => false,
+      denyInboundConnection: (connection) => {
+        probes.watch(connection);
+        return false;
+      },
+    },
     connectionManager: {
       maxConnections,
       inboundConnectionThreshold: maxConnections,
@@ -176,7 +185,7 @@ function createNode(
       reconnectRetries: 0,
     },
     connectionMonitor: { enabled: false },
-    metrics: () => upgradeFailures({ warn: report }),
+    metrics: () => upgradeFailures({ warn: report }, probes),
   });
 }
 

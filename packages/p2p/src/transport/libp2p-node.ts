@@ -82,7 +82,7 @@ export function createPeerNode(parts: PeerNodeParts): Promise<PeerNode> {
       pingInterval: limits.pingEveryMs(memberCount),
       pingTimeout: { minTimeout: limits.pingMs },
     },
-    metrics: () => upgradeFailures(tally, () => probes.explainsFailure()),
+    metrics: () => upgradeFailures(tally, probes),
     services: {
       identify: identify({
         protocolPrefix: names.prefix,

@@ -1,5 +1,6 @@
 import type { Metrics } from "@libp2p/interface";
 import type { PeerTally } from "../peer-tally.ts";
+import type { PortProbes } from "./port-probes.ts";
 
 const inboundErrors = "libp2p_connection_manager_dials_inbound_errors_total";
 
@@ -7,7 +8,7 @@ const inboundErrors = "libp2p_connection_manager_dials_inbound_errors_total";
  * libp2p reports refused connections (too many, too fast, no private-network key, handshake timeout) only to its
  * metrics, so this implementation watches that one counter and ignores the rest.
  */
-export function upgradeFailures(tally: Pick<PeerTally, "warn">, isExpected = () => false): Metrics {
+export function upgradeFailures(tally: Pick<PeerTally, "warn">, probes: PortProbes): Metrics {
   const silent = {
     update() {},
     increment() {},
@@ -19,7 +20,7 @@ export function upgradeFailures(tally: Pick<PeerTally, "warn">, isExpected = () 
   const failures = {
     ...silent,
     increment: (causes: Readonly<Record<string, number | true>>) => {
-      if (isExpected()) return;
+      if (probes.explainsFailure()) return;
       for (const cause of Object.keys(causes)) tally.warn("refused", `a connection was refused: ${cause}`);
     },
   };
