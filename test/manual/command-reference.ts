@@ -27,7 +27,10 @@ export async function commandReference(): Promise<string> {
     "## Common options",
     `Most commands take ${namesOf(usual)}; \`--help\` says which. The others are named under each command.`,
     list([...optionRows(program), ...listed]),
-    ...commands.flatMap((command) => section(command, { common, usual, firstWith })),
+    ...[...Map.groupBy(program.commands, (command) => command.helpGroup())].flatMap(([heading, members]) => [
+      `## ${heading.replace(/:$/, "")}`,
+      ...members.flatMap(leavesOf).flatMap((command) => section(command, { common, usual, firstWith })),
+    ]),
   ].join("\n\n")}\n`;
 }
 
@@ -57,7 +60,7 @@ function section(command: Command, { common, usual, firstWith }: Sharing): reado
   ];
   const shared = places.get(undefined);
   return [
-    `## \`${help.commandUsage(command).replace(" [options]", "")}\``,
+    `### \`${help.commandUsage(command).replace(" [options]", "")}\``,
     `${sentence(command.description())}${shared === undefined ? "" : ` Takes ${namesOf(shared)}.`}`,
     ...(rows.length === 0 ? [] : [list(rows)]),
   ];

@@ -6,222 +6,277 @@ export interface CommandModule {
   define(command: Command, session: Session): void;
 }
 
+/** The headings of the help and the reference, in their order. */
+export const commandGroups = [
+  "Inspection commands:",
+  "Guest commands:",
+  "Policy commands:",
+  "Maintenance commands:",
+  "Membership commands:",
+  "Recovery commands:",
+  "Trial commands:",
+  "Service and integration commands:",
+] as const;
+
 export interface CommandEntry {
   readonly name: string;
+  readonly group: (typeof commandGroups)[number];
   readonly summary: string;
   /** Loads the file of the sub-command: only the one that runs is loaded, for a fast start. */
   readonly load: () => Promise<CommandModule>;
 }
 
-/** The sub-commands, in the order in which a newcomer meets them. */
+/** Within a group, the help lists the commands in this order. */
 export const commandTable: readonly CommandEntry[] = [
   {
-    name: "demo",
-    summary: "demonstrate Berth with real agents and simulated host failures",
-    load: () => import("./commands/demo.ts"),
-  },
-  {
-    name: "sim",
-    summary: "run a simulated fleet on this machine and inject failures",
-    load: () => import("./commands/sim.ts"),
-  },
-  {
-    name: "check",
-    summary: "check policy files for errors",
-    load: () => import("./commands/check.ts"),
-  },
-  {
-    name: "fmt",
-    summary: "format policy files",
-    load: () => import("./commands/fmt.ts"),
-  },
-  {
-    name: "language-server",
-    summary: "run the policy language server for editors",
-    load: () => import("./commands/language-server.ts"),
-  },
-  {
-    name: "import",
-    summary: "generate policy from this host's existing guests",
-    load: () => import("./commands/import.ts"),
-  },
-  {
-    name: "plan",
-    summary: "show what converging would change on this host, and why",
-    load: () => import("./commands/plan.ts"),
-  },
-  {
-    name: "converge",
-    summary: "apply policy to this host's guests and networks, once",
-    load: () => import("./commands/converge.ts"),
-  },
-  {
-    name: "policy",
-    summary: "deploy policy to the fleet, show its rollout, or roll it back",
-    load: () => import("./commands/policy.ts"),
-  },
-  {
     name: "status",
+    group: "Inspection commands:",
     summary: "show the health of this host and its fleet",
     load: () => import("./commands/status.ts"),
   },
   {
     name: "get",
+    group: "Inspection commands:",
     summary: "list guests, hosts, networks, claims or promises",
     load: () => import("./commands/get.ts"),
   },
   {
     name: "describe",
+    group: "Inspection commands:",
     summary: "show details of a guest, host or network",
     load: () => import("./commands/describe.ts"),
   },
   {
     name: "explain",
+    group: "Inspection commands:",
     summary: "explain why a guest does or does not run on a host",
     load: () => import("./commands/explain.ts"),
   },
   {
     name: "events",
+    group: "Inspection commands:",
     summary: "show the event log",
     load: () => import("./commands/events.ts"),
   },
   {
-    name: "audit",
-    summary: "show the audit trail of operator commands on this host",
-    load: () => import("./commands/audit.ts"),
-  },
-  {
     name: "peers",
+    group: "Inspection commands:",
     summary: "show connectivity between the fleet's agents",
     load: () => import("./commands/peers.ts"),
   },
   {
-    name: "fleet",
-    summary: "create or join a fleet, and manage its members",
-    load: () => import("./commands/fleet.ts"),
+    name: "audit",
+    group: "Inspection commands:",
+    summary: "show the audit trail of operator commands on this host",
+    load: () => import("./commands/audit.ts"),
   },
   {
-    name: "witness",
-    summary: "make this machine a witness: a voter that runs no guests",
-    load: () => import("./commands/witness.ts"),
+    name: "check",
+    group: "Policy commands:",
+    summary: "check policy files for errors",
+    load: () => import("./commands/check.ts"),
   },
   {
-    name: "token",
-    summary: "create, list and revoke join tokens",
-    load: () => import("./commands/token.ts"),
+    name: "fmt",
+    group: "Policy commands:",
+    summary: "format policy files",
+    load: () => import("./commands/fmt.ts"),
   },
   {
-    name: "keys",
-    summary: "show, rotate and revoke host and fleet keys",
-    load: () => import("./commands/keys.ts"),
+    name: "plan",
+    group: "Policy commands:",
+    summary: "show what converging would change on this host, and why",
+    load: () => import("./commands/plan.ts"),
   },
   {
-    name: "drain",
-    summary: "move all guests off a host and keep new ones away",
-    load: () => import("./commands/drain.ts"),
+    name: "converge",
+    group: "Policy commands:",
+    summary: "apply policy to this host's guests and networks, once",
+    load: () => import("./commands/converge.ts"),
   },
   {
-    name: "undrain",
-    summary: "let a drained host accept guests again",
-    load: () => import("./commands/undrain.ts"),
+    name: "import",
+    group: "Policy commands:",
+    summary: "generate policy from this host's existing guests",
+    load: () => import("./commands/import.ts"),
   },
   {
-    name: "move",
-    summary: "migrate a running guest to another host",
-    load: () => import("./commands/move.ts"),
-  },
-  {
-    name: "release",
-    summary: "shut a guest down and restart it on another host",
-    load: () => import("./commands/release.ts"),
-  },
-  {
-    name: "balance",
-    summary: "rebalance guests across hosts by live migration",
-    load: () => import("./commands/balance.ts"),
-  },
-  {
-    name: "hold",
-    summary: "suspend failover for the fleet, a host or a guest during planned work",
-    load: () => import("./commands/hold.ts"),
-  },
-  {
-    name: "retry",
-    summary: "start a crashing guest now, without the back-off delay",
-    load: () => import("./commands/retry.ts"),
-  },
-  {
-    name: "accept-data",
-    summary: "start a guest from data other than what it last wrote",
-    load: () => import("./commands/accept-data.ts"),
-  },
-  {
-    name: "takeover",
-    summary: "take over a guest from a host that you have verified is off",
-    load: () => import("./commands/takeover.ts"),
-  },
-  {
-    name: "confirm-dead",
-    summary: "declare a host dead, so that its guests fail over immediately",
-    load: () => import("./commands/confirm-dead.ts"),
-  },
-  {
-    name: "forget",
-    summary: "remove a permanently lost host, as `fleet remove` does",
-    load: () => import("./commands/forget.ts"),
-  },
-  {
-    name: "reset-quorum",
-    summary: "recover from permanent loss of quorum",
-    load: () => import("./commands/reset-quorum.ts"),
+    name: "policy",
+    group: "Policy commands:",
+    summary: "deploy policy to the fleet, show its rollout, or roll it back",
+    load: () => import("./commands/policy.ts"),
   },
   {
     name: "reload",
+    group: "Policy commands:",
     summary: "make the agent reload its policy",
     load: () => import("./commands/reload.ts"),
   },
   {
-    name: "doctor",
-    summary: "check this host's prerequisites and suggest remedies",
-    load: () => import("./commands/doctor.ts"),
-  },
-  {
-    name: "debug",
-    summary: "collect diagnostics for a bug report",
-    load: () => import("./commands/debug.ts"),
-  },
-  {
     name: "promises",
+    group: "Policy commands:",
     summary: "list what policy files promise on this host, with source locations",
     load: () => import("./commands/promises.ts"),
   },
   {
     name: "classes",
+    group: "Policy commands:",
     summary: "list the classes that are defined on this host",
     load: () => import("./commands/classes.ts"),
   },
   {
+    name: "move",
+    group: "Maintenance commands:",
+    summary: "migrate a running guest to another host",
+    load: () => import("./commands/move.ts"),
+  },
+  {
+    name: "release",
+    group: "Maintenance commands:",
+    summary: "shut a guest down and restart it on another host",
+    load: () => import("./commands/release.ts"),
+  },
+  {
+    name: "drain",
+    group: "Maintenance commands:",
+    summary: "move all guests off a host and keep new ones away",
+    load: () => import("./commands/drain.ts"),
+  },
+  {
+    name: "undrain",
+    group: "Maintenance commands:",
+    summary: "let a drained host accept guests again",
+    load: () => import("./commands/undrain.ts"),
+  },
+  {
+    name: "balance",
+    group: "Maintenance commands:",
+    summary: "rebalance guests across hosts by live migration",
+    load: () => import("./commands/balance.ts"),
+  },
+  {
+    name: "hold",
+    group: "Maintenance commands:",
+    summary: "suspend failover for the fleet, a host or a guest during planned work",
+    load: () => import("./commands/hold.ts"),
+  },
+  {
+    name: "retry",
+    group: "Maintenance commands:",
+    summary: "start a crashing guest now, without the back-off delay",
+    load: () => import("./commands/retry.ts"),
+  },
+  {
+    name: "fleet",
+    group: "Membership commands:",
+    summary: "create or join a fleet, and manage its members",
+    load: () => import("./commands/fleet.ts"),
+  },
+  {
+    name: "witness",
+    group: "Membership commands:",
+    summary: "make this machine a witness: a voter that runs no guests",
+    load: () => import("./commands/witness.ts"),
+  },
+  {
+    name: "token",
+    group: "Membership commands:",
+    summary: "create, list and revoke join tokens",
+    load: () => import("./commands/token.ts"),
+  },
+  {
+    name: "keys",
+    group: "Membership commands:",
+    summary: "show, rotate and revoke host and fleet keys",
+    load: () => import("./commands/keys.ts"),
+  },
+  {
+    name: "forget",
+    group: "Membership commands:",
+    summary: "remove a permanently lost host, as `fleet remove` does",
+    load: () => import("./commands/forget.ts"),
+  },
+  {
+    name: "doctor",
+    group: "Recovery commands:",
+    summary: "check this host's prerequisites and suggest remedies",
+    load: () => import("./commands/doctor.ts"),
+  },
+  {
+    name: "debug",
+    group: "Recovery commands:",
+    summary: "collect diagnostics for a bug report",
+    load: () => import("./commands/debug.ts"),
+  },
+  {
+    name: "accept-data",
+    group: "Recovery commands:",
+    summary: "start a guest from data other than what it last wrote",
+    load: () => import("./commands/accept-data.ts"),
+  },
+  {
+    name: "confirm-dead",
+    group: "Recovery commands:",
+    summary: "declare a host dead, so that its guests fail over immediately",
+    load: () => import("./commands/confirm-dead.ts"),
+  },
+  {
+    name: "takeover",
+    group: "Recovery commands:",
+    summary: "take over a guest from a host that you have verified is off",
+    load: () => import("./commands/takeover.ts"),
+  },
+  {
+    name: "reset-quorum",
+    group: "Recovery commands:",
+    summary: "recover from permanent loss of quorum",
+    load: () => import("./commands/reset-quorum.ts"),
+  },
+  {
+    name: "demo",
+    group: "Trial commands:",
+    summary: "demonstrate Berth with real agents and simulated host failures",
+    load: () => import("./commands/demo.ts"),
+  },
+  {
+    name: "sim",
+    group: "Trial commands:",
+    summary: "run a simulated fleet on this machine and inject failures",
+    load: () => import("./commands/sim.ts"),
+  },
+  {
     name: "agent",
+    group: "Service and integration commands:",
     summary: "run this host's agent",
     load: () => import("./commands/agent.ts"),
   },
   {
     name: "dead-man",
+    group: "Service and integration commands:",
     summary: "run the self-fencing daemon, which stops guests when the lease expires",
     load: () => import("./commands/dead-man.ts"),
   },
   {
     name: "hook",
+    group: "Service and integration commands:",
     summary: "run libvirt's hook, which allows or refuses a guest's start",
     load: () => import("./commands/hook.ts"),
   },
   {
     name: "mark-replica",
+    group: "Service and integration commands:",
     summary: "record that only this host's replica is current, for DRBD's handler",
     load: () => import("./commands/mark-replica.ts"),
   },
   {
+    name: "language-server",
+    group: "Service and integration commands:",
+    summary: "run the policy language server for editors",
+    load: () => import("./commands/language-server.ts"),
+  },
+  {
     name: "completion",
+    group: "Service and integration commands:",
     summary: "print the shell completion script",
     load: () => import("./commands/completion.ts"),
   },

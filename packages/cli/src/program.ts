@@ -1,5 +1,5 @@
 import { Command } from "commander";
-import { type CommandEntry, commandTable } from "./command-table.ts";
+import { type CommandEntry, commandGroups, commandTable } from "./command-table.ts";
 import { resolveGuestArguments } from "./guest-arguments.ts";
 import { choiceOption } from "./options.ts";
 import { colourModes } from "./output/colour.ts";
@@ -15,6 +15,7 @@ export async function buildProgram(session: Session, wanted: (entry: CommandEntr
     .description("High availability for libvirt guests: keeps guests and networks in the state that policy promises.")
     .version(version, "--version", "print the version")
     .helpOption("-h, --help", "show this help")
+    .commandsGroup("Service and integration commands:")
     .helpCommand("help [command]", "show the help of a command")
     .addOption(choiceOption("--color <when>", "when to color the output", colourModes).default("auto"))
     .configureHelp({ styleTitle: (title) => title, showGlobalOptions: true })
@@ -26,9 +27,9 @@ export async function buildProgram(session: Session, wanted: (entry: CommandEntr
     })
     .exitOverride()
     .addHelpText("after", overview);
-  for (const entry of commandTable) {
+  for (const entry of commandGroups.flatMap((heading) => commandTable.filter(({ group }) => group === heading))) {
     const command = program.command(entry.name).summary(entry.summary).description(sentence(entry.summary));
-    command.exitOverride();
+    command.helpGroup(entry.group).exitOverride();
     if (wanted(entry)) (await entry.load()).define(command, session);
   }
   program.hook("preAction", (_program, command) => session.useOptionsOf(command));

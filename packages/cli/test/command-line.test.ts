@@ -19,6 +19,13 @@ describe("the command line", () => {
     },
   );
 
+  it("lists each command under the heading of its group", async () => {
+    const sections = (await run(["--help"])).stdout.split("\n\n");
+    for (const { name, group } of commandTable)
+      expect(sections.find((text) => text.startsWith(group))).toMatch(new RegExp(`^  ${name}[ |]`, "m"));
+    expect(sections.filter((text) => text.startsWith("Commands:"))).toEqual([]);
+  });
+
   it("tells its version", async () => {
     expect(await run(["--version"])).toEqual({ exitCode: 0, stdout: "0.2.0\n", stderr: "" });
   });
