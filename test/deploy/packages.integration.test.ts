@@ -107,6 +107,8 @@ describe("the Debian package", { tags: "dpkg" }, () => {
       spawnSync(berth, ["--version"], { encoding: "utf8", env: { HOME: folder, PATH: "/usr/bin:/bin" } }).status,
     ).toBe(0);
     expect(readdirSync(join(root, "etc/systemd/system/multi-user.target.wants"))).toContain("berth-agent.path");
+    const manPage = join(root, "usr/share/man/man1/berth.1.gz");
+    expect(execFileSync("gzip", ["-dc", manPage], { encoding: "utf8" })).toContain(".TH BERTH 1");
     writeFileSync(join(root, "var/lib/berth/host.key"), "key");
 
     writeFileSync(join(root, "var/lib/berth/owned-guests"), '["web1"]\n');
@@ -115,7 +117,7 @@ describe("the Debian package", { tags: "dpkg" }, () => {
     rmSync(join(root, "var/lib/berth/owned-guests"));
 
     expect(dpkg("-r", "berth").status).toBe(0);
-    expect(existsSync(berth)).toBe(false);
+    expect([berth, manPage].filter((path) => existsSync(path))).toEqual([]);
     expect(existsSync(join(root, "var/lib/berth/host.key"))).toBe(true);
     expect(dpkg("-P", "berth").status).toBe(0);
     expect(existsSync(join(root, "var/lib/berth"))).toBe(false);

@@ -52,6 +52,7 @@ describe("deploy/set-up.sh", () => {
       "/usr/lib/firewalld/services/berth-status.xml",
       "/usr/lib/firewalld/services/berth.xml",
       "/usr/local/bin/berth",
+      "/usr/local/share/man/man1/berth.1",
     ]);
     expect(output).toContain("berth fleet init");
     expect(statSync(join(root, "/var/lib/berth")).mode & 0o777).toBe(0o700);
