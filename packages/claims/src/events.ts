@@ -77,6 +77,9 @@ export type OperatorCommand =
   | { readonly kind: "restarting"; readonly forMs: number; readonly stamp: number }
   /** What the drain that follows, or the one in progress, may do. */
   | { readonly kind: "drain-terms"; readonly terms: DrainTerms }
+  /** Independent of a drain: neither ends the other. */
+  | { readonly kind: "cordon" }
+  | { readonly kind: "uncordon" }
   | { readonly kind: "drain" }
   | { readonly kind: "undrain" };
 

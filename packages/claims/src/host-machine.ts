@@ -5,7 +5,7 @@
 
 import type { HostEvent, OperatorCommand, StartEvent } from "./events.ts";
 import { booksOf } from "./guests/bookkeeping.ts";
-import { beginDrain, endDrain, offerTerms } from "./guests/drain-terms.ts";
+import { beginDrain, endDrain, offerTerms, setCordon } from "./guests/drain-terms.ts";
 import { buildFeed } from "./guests/feed.ts";
 import { strandedGuests } from "./guests/leaving.ts";
 import { noteSurrendered, onStores } from "./guests/lost-store.ts";
@@ -178,6 +178,12 @@ export class HostMachine implements Host {
       case "undrain":
         if (command.kind === "drain") beginDrain(guests.parts, () => strandedGuests(guests.parts, now), now);
         else endDrain(guests.parts);
+        guests.hostDirty = true;
+        guests.touchAll();
+        return;
+      case "cordon":
+      case "uncordon":
+        setCordon(guests.parts, command.kind === "cordon");
         guests.hostDirty = true;
         guests.touchAll();
         return;

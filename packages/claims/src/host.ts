@@ -125,6 +125,7 @@ export interface HostView {
   readonly preparesRestart?: true;
   /** While this host is being drained. */
   readonly drainTerms?: DrainTerms;
+  readonly cordoned?: true;
   readonly votersHeard: number;
   readonly votersNeeded: number;
   readonly guests: readonly GuestView[];

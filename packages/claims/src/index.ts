@@ -19,7 +19,7 @@ export { LookOrder } from "./loop/look-order.ts";
 export * from "./messages.ts";
 export * from "./placement/balance.ts";
 export * from "./placement/books.ts";
-export { hostMarks } from "./placement/host-marks.ts";
+export { hostMarks, isCordoned, isDraining } from "./placement/host-marks.ts";
 export * from "./placement/plan.ts";
 export * from "./profile.ts";
 export { isVoterCountAllowed, majority, recommendedVoters } from "./quorum.ts";

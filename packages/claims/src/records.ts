@@ -75,6 +75,8 @@ export type DurableRecord =
       /** The boot whose clock those moments are of. */
       readonly bootId?: string;
     }
+  /** The guests that a cordoned host counts as its own. Not part of `draining`: releases up to 0.2.0 ignore this, but would evacuate for that. */
+  | { readonly kind: "cordon"; readonly value: readonly GuestId[] | null }
   | { readonly kind: "holds"; readonly value: readonly HoldOrder[] }
   | { readonly kind: "voter-holds"; readonly value: readonly StoredLease[] }
   /** Written once by the command that founds the voter (`berth init`), never by the machine: see `voter.ts`. */

@@ -82,6 +82,7 @@ export function hostStanding(life: Life, now: Now): HostStanding {
     }),
     ...(!life.grace.mayStop(now) && { preparesRestart: true }),
     ...(life.here.draining && { drainTerms: life.here.drainTerms }),
+    ...(life.here.cordon !== undefined && { cordoned: true }),
     votersHeard: holder.votersHeard(now),
     votersNeeded: majority(config.voters.length),
   };

@@ -121,7 +121,10 @@ export interface StorePosition {
 }
 
 /** Operator commands that only the owner of a claim can execute, and that are therefore forwarded to it. */
-export type RemoteCommand = Extract<OperatorCommand, { readonly kind: "drain" | "undrain" | "release" | "retry" }>;
+export type RemoteCommand = Extract<
+  OperatorCommand,
+  { readonly kind: "cordon" | "uncordon" | "drain" | "undrain" | "release" | "retry" }
+>;
 
 /** In characters of JSON. The definition of a guest with a hundred disks takes a tenth of it. */
 export const maxNoticeLength = 512_000;

@@ -90,6 +90,8 @@ export interface HostItem {
   readonly hypervisor_up: boolean | null;
   readonly leased: boolean | null;
   readonly draining: boolean | null;
+  /** Absent for a host that is not cordoned, or is unreachable. */
+  readonly cordoned?: true;
   /** The end of its hold, or of the fleet's. */
   readonly held_until?: string;
   /** Its guests for which no other host would have the memory. */

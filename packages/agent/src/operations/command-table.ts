@@ -3,6 +3,7 @@ import { acceptData } from "./commands/accept-data.ts";
 import { changeProfile } from "./commands/change-profile.ts";
 import { claim } from "./commands/claim.ts";
 import { confirmDead } from "./commands/confirm-dead.ts";
+import { cordon, uncordon } from "./commands/cordon.ts";
 import { drain, undrain } from "./commands/drain.ts";
 import { hold } from "./commands/hold.ts";
 import { changeMembers, changeVoters } from "./commands/membership.ts";
@@ -23,6 +24,7 @@ export const commandTable = {
   "change-voters": changeVoters,
   claim,
   "confirm-dead": confirmDead,
+  cordon,
   drain,
   hold,
   move,
@@ -33,6 +35,7 @@ export const commandTable = {
   retry,
   "switching-off": switchingOff,
   takeover,
+  uncordon,
   undrain,
 };
 

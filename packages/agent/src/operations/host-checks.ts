@@ -5,6 +5,7 @@ import type { AgentSnapshot } from "../api/agent-snapshot.ts";
 import { type Hearing, hearings } from "../api/views/hearing.ts";
 import { hostHold, refuseHeld } from "../fleet/holds.ts";
 import type { Context } from "./operation.ts";
+import { remoteFailure } from "./remote-failure.ts";
 
 export function refusal(message: string, remedy?: string): AgentError {
   return new AgentError("REFUSED", message, remedy === undefined ? {} : { remedy });
@@ -49,6 +50,19 @@ export function requireUnreachable(host: HostId, { snapshot, strict }: Context):
       `${host} is reachable: it is not dead, and its guests may be running`,
       `To move its guests safely: berth drain ${host}`,
     );
+}
+
+/** For a command whose next step asks that host: fails as a remote command would, with the reason and a remedy. */
+export function requireReachable(host: HostId, snapshot: AgentSnapshot): void {
+  const peer = snapshot.peers.find(({ member }) => member.hostId === host);
+  if (peer === undefined || peer.state === "up" || peer.state === "suspect") return;
+  if (peer.state === "incompatible") throw remoteFailure(host, { kind: "too-old" }, snapshot);
+  const { heardAgeMs, heardBy = [] } = peer;
+  throw remoteFailure(
+    host,
+    { kind: "not-reached", heardBy, ...(heardAgeMs !== undefined && { heardAgeMs }) },
+    snapshot,
+  );
 }
 
 export function unreachableHosts(snapshot: AgentSnapshot): HostId[] {

@@ -7,6 +7,10 @@ export function stepEvent(command: OperatorCommand): Note {
     case "restarting":
     case "drain-terms":
       return { ...note, text: "set the terms of the drain" };
+    case "cordon":
+      return { ...note, text: "cordoned this host" };
+    case "uncordon":
+      return { ...note, text: "ended this host's cordon" };
     case "drain":
       return { ...note, text: "requested a drain of this host" };
     case "undrain":

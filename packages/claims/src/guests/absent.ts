@@ -11,6 +11,7 @@ import { avoidsUntilMs, mayClaim } from "./candidates.ts";
 import { become } from "./claim-change.ts";
 import { runsElsewhere } from "./copies.ts";
 import { askRegisters, doubtDueMs, silenceDueMs } from "./doubt.ts";
+import { isCordonedOff } from "./drain-terms.ts";
 import { type GuestParts, memoryLeftKib, memoryUnusedKib, roomLeft } from "./parts.ts";
 import { isOwnTurn, noteOccupied, noteVacant } from "./planning.ts";
 import { ownObstacle } from "./readiness.ts";
@@ -188,6 +189,7 @@ function whyNot(parts: GuestParts, g: GuestState, promise: PromisedGuest, nowMs:
   const obstacle = ownObstacle(parts, g);
   if (obstacle !== undefined) return obstacle;
   if (parts.here.draining) return "this host is being drained";
+  if (isCordonedOff(parts, g)) return "this host is cordoned";
   if (!parts.here.hypervisorUp) return "the hypervisor is not responding";
   if (avoidsUntilMs(g) > nowMs) return "released by this host; temporarily left to other hosts";
   return "this host's lease is missing or about to expire, or its dead-man is not responding";

@@ -3,11 +3,12 @@
 import { runName } from "../claimant/unfenced.ts";
 import type { GossipEntry, GuestAdvert, HostAdvert } from "../messages.ts";
 import { matchesMost } from "../messages.ts";
-import { markTexts } from "../placement/host-marks.ts";
+import { cordonMarks, markTexts } from "../placement/host-marks.ts";
 import type { Now } from "../time.ts";
 import type { ClaimValue, HostId } from "../words.ts";
 import { ownedClaim } from "./claim.ts";
 import { isFresh } from "./copies.ts";
+import { isClosed } from "./drain-terms.ts";
 import { type GuestParts, memoryLeftKib } from "./parts.ts";
 import { type GuestState, isActive, isUnknown, ruling } from "./state.ts";
 
@@ -76,9 +77,13 @@ export function hostAdvert(parts: GuestParts, now: Now): HostAdvert {
     weight: here.weight,
     memoryFreeKib: Math.floor(memoryLeftKib(here) / memoryStepKib) * memoryStepKib,
     load: here.load,
-    draining: here.draining,
+    draining: isClosed(here),
     hypervisor: here.hypervisor && here.hypervisorUp,
-    matches: [...markTexts(here.memoryForGuestsKib, here.policy, here.prefers), ...here.matches].slice(0, matchesMost),
+    matches: [
+      ...(here.cordon === undefined ? [] : cordonMarks(here.draining)),
+      ...markTexts(here.memoryForGuestsKib, here.policy, here.prefers),
+      ...here.matches,
+    ].slice(0, matchesMost),
     leased: holder.isLeased(now),
   };
 }

@@ -2,7 +2,7 @@
 
 import type { HostAdvert } from "../messages.ts";
 import type { BookedGuest, BookedHost, Books } from "../placement/books.ts";
-import { hostMarks } from "../placement/host-marks.ts";
+import { hostMarks, isDraining } from "../placement/host-marks.ts";
 import type { Now } from "../time.ts";
 import type { HostId, Wishes } from "../words.ts";
 import { hostAdvert } from "./adverts.ts";
@@ -78,7 +78,7 @@ function bookedHost(parts: GuestParts, host: HostId, advert: HostAdvert, promise
 }
 
 function whyClosed(parts: GuestParts, host: HostId, advert: HostAdvert): string | undefined {
-  if (advert.draining) return "is being drained";
+  if (advert.draining) return isDraining(advert) ? "is being drained" : "is cordoned";
   if (!advert.hypervisor) return "has no responding hypervisor";
   if (host === parts.self) return undefined;
   if (!advert.leased) return "has no lease";

@@ -2,7 +2,7 @@
 
 import type { Now } from "../time.ts";
 import type { PromisedGuest } from "../words.ts";
-import { isDrainedOf } from "./drain-terms.ts";
+import { isCordonedOff, isDrainedOf } from "./drain-terms.ts";
 import { deadManAlive, type GuestParts } from "./parts.ts";
 import { ownObstacle } from "./readiness.ts";
 import type { GuestState } from "./state.ts";
@@ -27,6 +27,6 @@ export function mayClaim(parts: GuestParts, g: GuestState, promise: PromisedGues
   const { here } = parts;
   if (promise.wanted === "down" || !promise.eligible || isDrainedOf(parts, g.guest, now) || !here.hypervisor)
     return false;
-  if (!parts.rules.claimsDespite(ownObstacle(parts, g))) return false;
+  if (isCordonedOff(parts, g) || !parts.rules.claimsDespite(ownObstacle(parts, g))) return false;
   return avoidsUntilMs(g) <= now.bootMs && mayAdopt(parts, now);
 }

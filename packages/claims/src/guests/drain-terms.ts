@@ -1,9 +1,13 @@
-/** The most that a drain may do to each guest. The terms are stored with the drain, so no failure or restart widens them. */
+/**
+ * The most that a drain may do to each guest. The terms are stored with the drain, so no failure or restart widens them.
+ * A cordon is the narrowest case: the host is closed in the same way, but its guests stay.
+ */
 import type { StartEvent } from "../events.ts";
 import type { DrainLimit, DrainTerms } from "../move/move-state.ts";
 import type { Now } from "../time.ts";
 import type { GuestId } from "../words.ts";
 import type { Circumstances, GuestParts } from "./parts.ts";
+import type { GuestState } from "./state.ts";
 
 /** Of a drain that an older release stored. */
 const defaultTerms: DrainTerms = { live: [], down: [] };
@@ -17,11 +21,13 @@ const takeBackMs = 120_000;
 export function storedDrain({
   durable,
   bootId,
-}: StartEvent): Pick<Circumstances, "draining" | "drainTerms" | "handedOver"> {
+}: StartEvent): Pick<Circumstances, "draining" | "drainTerms" | "handedOver" | "cordon"> {
   const drain = durable.find((r) => r.kind === "draining");
   const { terms = defaultTerms, handedOver = [] } = drain ?? {};
+  const kept = durable.find((r) => r.kind === "cordon")?.value;
   const isSameBoot = drain?.bootId === bootId;
   return {
+    cordon: kept ? new Set(kept) : undefined,
     draining: drain !== undefined,
     drainTerms: isSameBoot ? terms : { live: terms.live, down: terms.down },
     handedOver: new Map(isSameBoot ? handedOver : []),
@@ -78,6 +84,46 @@ export function isDrainedOf(parts: GuestParts, guest: GuestId, now: Now): boolea
   const { here, rules } = parts;
   if (!here.draining) return false;
   return !rules.takesBack(now.bootMs < (here.handedOver.get(guest) ?? 0) && drainLimit(parts, guest) !== "down");
+}
+
+/** Whether placement must pass this host over. */
+export function isClosed({ draining, cordon }: Circumstances): boolean {
+  return draining || cordon !== undefined;
+}
+
+export function setCordon(parts: GuestParts, isOn: boolean): void {
+  const owned = [...parts.all.values()].filter(({ claim }) => claim.is === "owned").map(({ guest }) => guest);
+  storeCordon(parts, isOn ? [...(parts.here.cordon ?? []), ...owned] : undefined);
+}
+
+/**
+ * Whether the cordon keeps this host from claiming the guest. It does not for an operator's takeover, for a handover that was under way, or for a guest that
+ * last ran here: after a reboot or a stop, that one may have no other host.
+ */
+export function isCordonedOff({ here, self }: GuestParts, { guest, known, wished }: GuestState): boolean {
+  if (here.cordon === undefined || wished || known?.owner === self) return false;
+  return typeof known?.owner === "string" || !(known?.next === self || here.cordon.has(guest));
+}
+
+/** Covers a guest that arrived after the cordon began, such as by a takeover. */
+export function noteReleased(parts: GuestParts, guest: GuestId): void {
+  const { cordon } = parts.here;
+  if (cordon?.has(guest) === false) storeCordon(parts, [...cordon, guest]);
+}
+
+/** A guest that another host has taken is new to this one from then on. */
+export function noteTakenElsewhere(parts: GuestParts, { guest, known }: GuestState): void {
+  const { cordon } = parts.here;
+  if (cordon?.has(guest) !== true || (known?.owner ?? parts.self) === parts.self) return;
+  storeCordon(
+    parts,
+    [...cordon].filter((other) => other !== guest),
+  );
+}
+
+function storeCordon({ here, outbox }: GuestParts, kept: readonly GuestId[] | undefined): void {
+  here.cordon = kept && new Set(kept);
+  outbox.persist({ kind: "cordon", value: here.cordon === undefined ? null : [...here.cordon] });
 }
 
 function storeTerms({ here, outbox }: GuestParts, terms: DrainTerms): void {

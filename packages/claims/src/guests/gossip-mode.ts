@@ -14,7 +14,7 @@ import { avoidsUntilMs } from "./candidates.ts";
 import { free, ownedClaim } from "./claim.ts";
 import { become } from "./claim-change.ts";
 import { freshMs, isFresh } from "./copies.ts";
-import { isDrainedOf } from "./drain-terms.ts";
+import { isCordonedOff, isDrainedOf } from "./drain-terms.ts";
 import { evaluateOwned } from "./owned.ts";
 import { deadManAlive, type GuestParts, memoryLeftKib } from "./parts.ts";
 import { isOwnTurn, noteOccupied, noteVacant } from "./planning.ts";
@@ -84,6 +84,7 @@ function evaluateAbsence(
     promise.wanted === "down" ||
     !promise.eligible ||
     isDrainedOf(parts, g.guest, now) ||
+    isCordonedOff(parts, g) ||
     !here.hypervisor
   ) {
     g.knownSinceMs = now.bootMs;

@@ -67,6 +67,8 @@ export interface Circumstances {
   memoryForGuestsKib: number;
   draining: boolean;
   drainTerms: DrainTerms;
+  /** While this host is cordoned: the guests that it has owned, and that no other host has taken since. */
+  cordon: ReadonlySet<GuestId> | undefined;
   /** Until when (boot-time) the drain would take back each guest that it has handed over. */
   handedOver: ReadonlyMap<GuestId, number>;
   readonly bootId: string;

@@ -4,7 +4,7 @@
  * Looks note which guests wait; then all of them are planned together. A plan stands for longer than news takes, and while its guests go on being taken. What no host has taken by then is
  * planned again together, without a host that took nothing.
  */
-import { hostMarks } from "../placement/host-marks.ts";
+import { hostMarks, isDraining } from "../placement/host-marks.ts";
 import { type Place, plan } from "../placement/plan.ts";
 import type { Now } from "../time.ts";
 import type { HostId, PromisedGuest } from "../words.ts";
@@ -12,6 +12,7 @@ import { shutdownMsOf } from "./acts.ts";
 import { booksOf, type Whereabouts, whereItIs, withoutClaimsUnderWay } from "./bookkeeping.ts";
 import { avoidsUntilMs } from "./candidates.ts";
 import { isFresh } from "./copies.ts";
+import { isClosed, noteTakenElsewhere } from "./drain-terms.ts";
 import { awaitsOthers } from "./fresh.ts";
 import { type GuestParts, memoryLeftKib } from "./parts.ts";
 import { type GuestState, say } from "./state.ts";
@@ -46,12 +47,13 @@ export function noteVacant(g: GuestState, dueMs: number): Vacancy {
 }
 
 /** It waits no more. One that a quicker host took stays in the plan that is yet to be made here, or that would differ from the others'. */
-export function noteOccupied({ here }: GuestParts, g: GuestState, now: Now): void {
+export function noteOccupied(parts: GuestParts, g: GuestState, now: Now): void {
+  noteTakenElsewhere(parts, g);
   const { vacancy } = g;
   if (vacancy === undefined) return;
   vacancy.takenMs ??= now.bootMs;
   const owner = g.known?.owner;
-  if (typeof owner === "string") noteProgress(here.plans, vacancy, owner, now);
+  if (typeof owner === "string") noteProgress(parts.here.plans, vacancy, owner, now);
   const isTaken = vacancy.planned === undefined && (g.known?.epoch ?? 0) > vacancy.epoch;
   if (!isTaken || now.bootMs - vacancy.takenMs > togetherMs) g.vacancy = undefined;
 }
@@ -84,8 +86,8 @@ export function isOwnTurn(
 ): boolean {
   const { self, here, rules } = parts;
   const { planned } = vacancy;
-  // No plan gives a guest to a drained host, which comes this far only for one that it would take back.
-  const isOwn = planned?.host === self || (here.draining && planned?.host === null);
+  // No plan gives a guest to a drained or cordoned host, which comes this far only for one that it would take back.
+  const isOwn = planned?.host === self || (isClosed(here) && planned?.host === null);
   if (isOwn && rules.fitsOwnBooks(memoryLeftKib(here), promise.memoryKib)) return true;
   const untilMs = standsUntilMs(here.plans, vacancy);
   if (planned !== undefined && (now.bootMs < untilMs || !rules.plansAgain())) {
@@ -186,7 +188,7 @@ function goesHome(parts: GuestParts, g: GuestState, usualMs: number, now: Now): 
   if (vacancy === undefined || said === undefined || said.inc <= (known?.inc ?? 0) || vacancy.passed.has(host))
     return false;
   const { matches, policy } = hostMarks(said);
-  if (said.draining || !isFresh(parts, host, now) || !(policy === "" || matches.has(promise?.placementKey ?? "")))
+  if (isDraining(said) || !isFresh(parts, host, now) || !(policy === "" || matches.has(promise?.placementKey ?? "")))
     return false;
   const comingMs = said.leased && policy !== "" ? 0 : parts.rules.grantMs(parts.membership.config.profile);
   vacancy.planned = { host, why: "it ran there", sinceMs: now.bootMs, forMs: usualMs + comingMs };

@@ -9,7 +9,7 @@ import type { Now } from "../time.ts";
 import { begin, force, isFree, shutdownMsOf } from "./acts.ts";
 import { free, ownedClaim } from "./claim.ts";
 import { become } from "./claim-change.ts";
-import { noteHandedOver } from "./drain-terms.ts";
+import { noteHandedOver, noteReleased } from "./drain-terms.ts";
 import type { GuestParts } from "./parts.ts";
 import { type GuestState, isActive, ruling, say } from "./state.ts";
 import { claimedVersion } from "./state-record.ts";
@@ -76,6 +76,7 @@ export function giveUp(
   };
   if (rules.forgetsBeforeTelling()) become(parts, g, { is: "released", claim });
   else g.claim = { is: "released", claim };
+  noteReleased(parts, g.guest);
   if (next !== undefined) noteHandedOver(parts, g.guest, now);
   g.release = undefined;
   g.wished = false;

@@ -42,6 +42,7 @@ const dependents: Readonly<Record<DurableRecord["kind"], "all" | "host" | "none"
   ...{ identity: "all", config: "all", "voter-disk": "all", "voter-active": "all", "voter-host": "host" },
   ...{ owned: "none", released: "none", adopting: "none", promised: "none", draining: "none", holds: "none" },
   ...{
+    cordon: "none",
     "voter-register": "none",
     "voter-holds": "none",
     "voter-next": "none",

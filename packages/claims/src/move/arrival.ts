@@ -29,6 +29,7 @@ export function refusesArrival(parts: GuestParts, guest: GuestId, from: HostId, 
   if (!promise.classMatch) return `class ${promise.placementKey} is not defined on ${self}`;
   if (!promise.eligible || !here.observedOnce) return `hypervisor or definition is missing on ${self}`;
   if (here.draining) return `${self} is being drained`;
+  if (here.cordon !== undefined) return `${self} is cordoned`;
   if (parts.holds.holdsHost(self)) return `${self} is held`;
   if (!mayAdopt(parts, now)) return `${self} has no lease, or its dead-man or hypervisor is not responding`;
   if (

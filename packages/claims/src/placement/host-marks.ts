@@ -21,6 +21,22 @@ export function markTexts(capacityKib: number, policy: string, prefers: readonly
   return [`~memory=${capacityKib}`, `~policy=${policy}`, ...prefers.map((key) => `~prefer=${key}`)];
 }
 
+const [cordonMark, drainMark] = ["~cordoned", "~draining"];
+
+/** A cordoned host advertises `draining`, so that hosts of every release send it no guests. These tell newer ones the difference. */
+export function cordonMarks(isAlsoDraining: boolean): readonly string[] {
+  return isAlsoDraining ? [cordonMark, drainMark] : [cordonMark];
+}
+
+export function isCordoned({ draining, matches }: HostAdvert): boolean {
+  return draining && matches.includes(cordonMark);
+}
+
+/** Whether the host gives up its guests, and is not merely cordoned. */
+export function isDraining(advert: HostAdvert): boolean {
+  return isCordoned(advert) ? advert.matches.includes(drainMark) : advert.draining;
+}
+
 /** Reads them, once for each advert. */
 export function hostMarks(advert: HostAdvert): HostMarks {
   const known = read.get(advert);

@@ -15,12 +15,18 @@ export function define(command: Command, session: Session): void {
     .action(async (named: string | undefined, options: Options) => {
       const { operator = askerName(session) } = options;
       const request = { command: { kind: "undrain" }, host: named, operator } as const;
-      const { plan, send, remoteOperator } = await prepare(await connect(options, session), request);
+      const client = await connect(options, session);
+      const { plan, send, remoteOperator } = await prepare(client, request);
       const { host, unchanged } = plan;
       if (unchanged) session.note(`${host} is a witness: it runs no guests.`);
       else {
+        const isCordoned = (await client.list("hosts")).items.some(({ name, cordoned }) => name === host && cordoned);
         await send();
-        session.note(`${host} accepts guests again. Those that moved away stay where they are.`);
+        session.note(
+          isCordoned
+            ? `${host} is not drained, but still cordoned: \`berth uncordon ${host}\` lets it accept guests again.`
+            : `${host} accepts guests again. Those that moved away stay where they are.`,
+        );
       }
       const outcome = unchanged ? "unchanged" : "done";
       const details = { operator: unchanged ? null : remoteOperator };

@@ -72,10 +72,10 @@ export const fleetHostView: ListView<HostItem> = {
   json: (item) => item,
 };
 
-function hostState({ state, state_reason, draining, held_until }: HostItem): string {
+function hostState({ state, state_reason, draining, cordoned, held_until }: HostItem): string {
   if (state_reason !== undefined) return `${state} (${state_reason})`;
-  if (held_until !== undefined) return `${state} (held${draining === true ? ", draining" : ""})`;
-  return draining === true ? `${state} (draining)` : state;
+  const notes = [held_until && "held", cordoned && "cordoned", draining && "draining"].filter(Boolean);
+  return notes.length === 0 ? state : `${state} (${notes.join(", ")})`;
 }
 
 export const claimView: ListView<ClaimItem> = {

@@ -22,6 +22,8 @@ const facts: z.ZodType<HostFactsNotice> = z.strictObject({
 });
 
 const remoteCommand = z.discriminatedUnion("kind", [
+  z.strictObject({ kind: z.literal("cordon") }),
+  z.strictObject({ kind: z.literal("uncordon") }),
   z.strictObject({ kind: z.literal("drain") }),
   z.strictObject({ kind: z.literal("undrain") }),
   z.strictObject({ kind: z.literal("retry"), guest: guestId }),

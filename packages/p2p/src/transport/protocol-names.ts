@@ -23,6 +23,8 @@ export const protocolFeatures: readonly string[] = [
   // Follows a profile change without a pause, and accepts the `watchdog` notice.
   "profiles",
   "readiness",
+  // Accepts the remote commands `cordon` and `uncordon`.
+  "cordon",
   "stores",
   "collection",
   "replication",

@@ -187,6 +187,9 @@ function commandText(command: OperatorCommand): string {
       return "the terms of the drain";
     case "drain":
       return "drain";
+    case "cordon":
+    case "uncordon":
+      return command.kind;
     case "undrain":
       return "end the drain";
   }

@@ -292,6 +292,12 @@ export const findingRules = {
     whatToDo: "No action needed: an operator is draining the host. `berth undrain HOST` ends the drain.",
     find: hosts.draining,
   },
+  CORDONED: {
+    level: "note",
+    title: "Cordoned",
+    whatToDo: "No action needed: `berth uncordon HOST` ends the cordon.",
+    find: hosts.cordoned,
+  },
   HELD: {
     level: "note",
     title: "Held",

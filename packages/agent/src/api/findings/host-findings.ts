@@ -205,6 +205,16 @@ export function deadMan({ status }: FleetLook): Found | undefined {
   };
 }
 
+export function cordoned({ status }: FleetLook): Found | undefined {
+  const names = status.hosts.filter((host) => host.cordoned).map(({ name }) => name);
+  if (names.length === 0) return undefined;
+  return {
+    headline: `${listed(names)} ${verb(names, "is", "are")} cordoned`,
+    lines: names.map((name) => `${name} keeps its guests and accepts no new ones until \`berth uncordon ${name}\``),
+    isQuiet: true,
+  };
+}
+
 /** Hosts that give their guests up. One that has done so is as its operator wants it. */
 export function draining({ status, guests: items }: FleetLook): Found | undefined {
   const busy = status.hosts.filter(

@@ -75,6 +75,7 @@ function standing(host: HostItem, { status }: PageFacts, count: number): Markup 
   const notes = [
     ...(host.held_until === undefined ? [] : ["held"]),
     ...(host.leased === false ? ["no lease"] : []),
+    ...(host.cordoned ? ["cordoned"] : []),
     ...(host.draining === true ? [count > 0 ? "draining" : "drained"] : []),
     ...(host.hypervisor_up === false ? ["libvirt not responding"] : []),
   ];

@@ -8,6 +8,7 @@ import { promisedMemoryKib } from "../../policy/guest-means.ts";
 import { placementKey } from "../../policy/placement-key.ts";
 import type { AgentSnapshot } from "../agent-snapshot.ts";
 import type { ExplainStep } from "../answers.ts";
+import { admissionOf } from "./admission.ts";
 import { reportsReadiness, startObstacle } from "./failover.ts";
 import { itemsOf } from "./fleet-guests.ts";
 import { freeMemory } from "./free-memory.ts";
@@ -156,10 +157,12 @@ function readinessSteps({ guest, on: { host, heard }, snapshot }: Question): Exp
 function roomStep(promise: EnvironmentPromise, { on, snapshot, known }: Question): ExplainStep {
   const check = "room";
   const { host } = on;
-  const draining = on.self ? snapshot.draining : on.advert?.draining;
+  const { draining, cordoned } = admissionOf(on, snapshot) ?? {};
   if (draining === true) {
     return { check, verdict: "no", text: `${host} is being drained and accepts no guests` };
   }
+  if (cordoned === true && known?.claim?.claim.owner !== host)
+    return { check, verdict: "no", text: `${host} is cordoned and accepts no new guests` };
   const free = freeMemory(on);
   switch (free.kind) {
     case "unknown":

@@ -1,6 +1,6 @@
 /** Which hosts could take a guest, by each host's own readiness check. */
 
-import type { ClaimValue, GuestId, HostId, StartObstacle } from "@berth/claims";
+import { type ClaimValue, type GuestId, type HostId, isCordoned, type StartObstacle } from "@berth/claims";
 import type { EnvironmentPromise } from "@berth/model";
 import { placementKey } from "../../policy/placement-key.ts";
 import type { AgentSnapshot } from "../agent-snapshot.ts";
@@ -43,7 +43,10 @@ export function failoverOf({ guest, promise, claim }: Subject, snapshot: AgentSn
   const [ready, unknown, obstacles]: [HostId[], HostId[], Failover["obstacles"][number][]] = [[], [], []];
   for (const { on } of hostsByClass(snapshot).get(placementKey(promise.hostClass)) ?? []) {
     const { host, heard, advert } = on;
-    if (host === claim?.claim.owner || !heard || advert?.draining === true) continue;
+    if (host === claim?.claim.owner || !heard) continue;
+    // A drain is brief, but a cordon may last: it counts as an obstacle, so that a guest without another host is reported.
+    if (advert !== undefined && isCordoned(advert)) obstacles.push({ host, why: "it is cordoned", unknown: false });
+    if (advert?.draining === true) continue;
     const { why, kind } = startObstacle(snapshot, host, guest) ?? {};
     if (why !== undefined && kind !== "unchecked") obstacles.push({ host, why, unknown: kind === "unknown" });
     else (why === undefined && reportsReadiness(snapshot, host) ? ready : unknown).push(host);

@@ -3,7 +3,7 @@ import * as z from "zod";
 import { holdAgainst, refuseHeld } from "../../fleet/holds.ts";
 import { operatorCalls } from "../../move/move-calls.ts";
 import { requireDestination, requireOwnedHere, requireOwner } from "../guest-checks.ts";
-import { requireNotHeld } from "../host-checks.ts";
+import { requireNotHeld, requireReachable } from "../host-checks.ts";
 import { name, operation } from "../operation.ts";
 
 export const move = operation({
@@ -27,6 +27,7 @@ export const cancelMove = operation({
   describe: ({ guest }) => `cancel the move of ${guest}`,
   target: requireOwner,
   validate({ guest }, { snapshot, host }) {
+    requireReachable(host, snapshot);
     if (host === snapshot.self) requireOwnedHere(guest, undefined, snapshot);
     return { steps: [] };
   },
@@ -40,6 +41,7 @@ export const planMove = operation({
   describe: ({ guest, to }) => `move ${guest}${to === undefined ? "" : ` to ${to}`}`,
   target: requireOwner,
   validate({ guest, to }, { snapshot, host }) {
+    requireReachable(host, snapshot);
     if (to !== undefined) requireDestination(guest, host, to, snapshot, "plan");
     return { steps: [] };
   },

@@ -1,0 +1,56 @@
+import { expect, it } from "vitest";
+import { failoverOf, isBlocked } from "../../src/api/views/failover.ts";
+import { knownGuests } from "../../src/api/views/fleet-guests.ts";
+import { hostItems } from "../../src/api/views/fleet-hosts.ts";
+import { checkRequest } from "../../src/operations/check-request.ts";
+import type { Command } from "../../src/operations/command-table.ts";
+import { fleetMoment, type Moment } from "./fleet-moment.ts";
+
+const cordoned = { draining: true, matches: ["~cordoned", "any"] };
+const fleet = (advert: Moment["advert"] = {}, silent = {}) =>
+  fleetMoment({ hosts: ["h1", "h2", "h3"], guests: { web1: "h1", web3: "h3" }, advert, silent });
+
+it("tells a cordon from a drain, and shows both together", () => {
+  const both = { draining: true, matches: ["~cordoned", "~draining", "any"] };
+  const states = hostItems(fleet({ h2: cordoned, h3: both })).map(({ draining, cordoned }) => [draining, cordoned]);
+  expect(states).toEqual([
+    [false, undefined],
+    [false, true],
+    [true, true],
+  ]);
+});
+
+it("refuses to cordon a guest's only failover host, unless that is accepted", () => {
+  const check = (command: Command, snapshot = fleet({ h2: cordoned })) =>
+    checkRequest({ command, host: "h3", strict: true }, snapshot);
+  expect(check({ kind: "cordon" }, fleet()).guests).toEqual([]);
+  expect(() => check({ kind: "cordon" })).toThrow("h3 is the only failover host of web1");
+  expect(check({ kind: "cordon", allow_stranded: true }).guests).toEqual(["web1"]);
+});
+
+it("counts a guest as without failover when the other hosts are cordoned", () => {
+  const snapshot = fleet({ h2: cordoned, h3: cordoned });
+  const failovers = [...knownGuests(snapshot).values()].map((known) => [
+    known.guest,
+    isBlocked(failoverOf(known, snapshot)),
+  ]);
+  expect(Object.fromEntries(failovers)).toEqual({ web1: true, web3: false });
+});
+
+it.each<Command>([
+  { kind: "plan-move", guest: "web1", to: "h2" },
+  { kind: "release", guest: "web1", to: "h2" },
+  { kind: "drain" },
+])("refuses to send a guest to a cordoned host: %j", (command) => {
+  const snapshot = fleet({ h2: cordoned, h3: cordoned });
+  expect(() => checkRequest({ command, strict: true, dry_run: true }, snapshot)).toThrow(/h2.* is cordoned/);
+});
+
+it.each<Command>([
+  { kind: "plan-move", guest: "web3" },
+  { kind: "cancel-move", guest: "web3", operator: "ann" },
+])("names an unreachable owner: %j", (command) => {
+  expect(() => checkRequest({ command, strict: true, dry_run: true }, fleet({}, { h3: 60 }))).toThrow(
+    expect.objectContaining({ code: "AGENT_UNREACHABLE", message: "h3 cannot be reached from h1: last seen 60 s ago" }),
+  );
+});

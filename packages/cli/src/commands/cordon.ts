@@ -1,0 +1,22 @@
+import { type Command, Option } from "commander";
+import { addActOption } from "../act-answer.ts";
+import { addAgentOptions } from "../agent-session.ts";
+import { addOperatorOption } from "../operation.ts";
+import type { Session } from "../session.ts";
+import { type CordonOptions, setCordon } from "../set-cordon.ts";
+
+export function define(command: Command, session: Session): void {
+  command
+    .argument("[host]", "default: this host")
+    .option("--anyway", "even if a guest loses its only failover host")
+    .addOption(new Option("--force", "same as --anyway").implies({ anyway: true }));
+  addAgentOptions(addActOption(addOperatorOption(command)))
+    .addHelpText("after", help)
+    .action((host: string | undefined, options: CordonOptions) => setCordon("cordon", host, options, session));
+}
+
+const help = `
+The host keeps and restarts its own guests, but gets no others by placement, failover, balance, drain or move. It stays
+cordoned across reboots and drains. If it is a guest's only failover host, the cordon is refused (exit code 6).
+Run it on any voter or member; both hosts audit the request.
+`;

@@ -1,0 +1,18 @@
+import type { Command } from "commander";
+import { addActOption } from "../act-answer.ts";
+import { addAgentOptions } from "../agent-session.ts";
+import { addOperatorOption } from "../operation.ts";
+import type { Session } from "../session.ts";
+import { type CordonOptions, setCordon } from "../set-cordon.ts";
+
+export function define(command: Command, session: Session): void {
+  command.argument("[host]", "default: this host");
+  addAgentOptions(addActOption(addOperatorOption(command)))
+    .addHelpText("after", help)
+    .action((host: string | undefined, options: CordonOptions) => setCordon("uncordon", host, options, session));
+}
+
+const help = `
+A drain is not ended by this: use \`berth undrain\`. Guests do not move to the host until they need one, or you run
+\`berth balance\`.
+`;

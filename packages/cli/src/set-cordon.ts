@@ -1,0 +1,44 @@
+import { AgentError } from "@berth/runtime/agent-error";
+import { type ActOptions, tellActs } from "./act-answer.ts";
+import { type AgentOptions, connect } from "./agent-session.ts";
+import { someOf } from "./confirm.ts";
+import { askerName } from "./operation.ts";
+import type { Session } from "./session.ts";
+
+export interface CordonOptions extends AgentOptions, ActOptions {
+  readonly anyway?: true;
+  readonly operator?: string;
+}
+
+/** Runs `berth cordon` or `berth uncordon`. */
+export async function setCordon(
+  kind: "cordon" | "uncordon",
+  named: string | undefined,
+  options: CordonOptions,
+  session: Session,
+): Promise<void> {
+  const client = await connect(options, session);
+  const { anyway, operator = askerName(session) } = options;
+  const command = kind === "cordon" ? { kind, allow_stranded: anyway } : { kind };
+  const request = { command, host: named, operator, strict: true };
+  const plan = await client.operate({ ...request, dry_run: true }).catch((error: unknown) => {
+    if (!(error instanceof AgentError && error.code === "OPERATION_INVALID")) throw error;
+    throw new AgentError("OPERATION_INVALID", `this host's agent rejected the request: ${error.message}`, {
+      remedy: "It may be too old for cordons; `berth version` shows its release.",
+    });
+  });
+  const { host, asSeenBy, unchanged, guests = [] } = plan;
+  if (unchanged) session.note(`${host} is a witness: it runs no guests.`);
+  else {
+    await client.operate(request);
+    session.note(
+      kind === "cordon"
+        ? `${host} is cordoned: it keeps its guests and accepts no new ones until \`berth uncordon ${host}\`.`
+        : `${host} is not cordoned. It accepts guests unless it is drained.`,
+    );
+    if (guests.length > 0) session.note(`warning: no failover host is left for ${someOf(guests)}.`, "yellow");
+  }
+  const details = { operator: unchanged || host === asSeenBy ? null : operator };
+  const outcome = unchanged ? "unchanged" : "done";
+  await tellActs([{ act: kind, target: `host/${host}`, outcome, details }], options, session, asSeenBy);
+}
