@@ -20,6 +20,7 @@ export const commandGroups = [
 
 export interface CommandEntry {
   readonly name: string;
+  readonly alias?: string;
   readonly group: (typeof commandGroups)[number];
   readonly summary: string;
   /** Loads the file of the sub-command: only the one that runs is loaded, for a fast start. */
@@ -37,7 +38,7 @@ export const commandTable: readonly CommandEntry[] = [
   {
     name: "get",
     group: "Inspection commands:",
-    summary: "list guests, hosts, networks, claims or promises",
+    summary: "list guests, hosts, networks, claims, promises, holds or moves",
     load: () => import("./commands/get.ts"),
   },
   {
@@ -63,6 +64,18 @@ export const commandTable: readonly CommandEntry[] = [
     group: "Inspection commands:",
     summary: "show connectivity between the fleet's agents",
     load: () => import("./commands/peers.ts"),
+  },
+  {
+    name: "config",
+    group: "Inspection commands:",
+    summary: "show or check this host's configuration",
+    load: () => import("./commands/config.ts"),
+  },
+  {
+    name: "version",
+    group: "Inspection commands:",
+    summary: "show the release of this command and of the running agent",
+    load: () => import("./commands/version.ts"),
   },
   {
     name: "audit",
@@ -126,6 +139,7 @@ export const commandTable: readonly CommandEntry[] = [
   },
   {
     name: "move",
+    alias: "migrate",
     group: "Maintenance commands:",
     summary: "migrate a running guest to another host",
     load: () => import("./commands/move.ts"),
@@ -147,6 +161,18 @@ export const commandTable: readonly CommandEntry[] = [
     group: "Maintenance commands:",
     summary: "let a drained host accept guests again",
     load: () => import("./commands/undrain.ts"),
+  },
+  {
+    name: "cordon",
+    group: "Maintenance commands:",
+    summary: "keep new guests off a host, and leave its own there",
+    load: () => import("./commands/cordon.ts"),
+  },
+  {
+    name: "uncordon",
+    group: "Maintenance commands:",
+    summary: "end a host's cordon",
+    load: () => import("./commands/uncordon.ts"),
   },
   {
     name: "balance",
@@ -273,6 +299,12 @@ export const commandTable: readonly CommandEntry[] = [
     group: "Service and integration commands:",
     summary: "run the policy language server for editors",
     load: () => import("./commands/language-server.ts"),
+  },
+  {
+    name: "man-page",
+    group: "Service and integration commands:",
+    summary: "print the man page",
+    load: () => import("./commands/man-page.ts"),
   },
   {
     name: "completion",

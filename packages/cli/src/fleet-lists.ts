@@ -2,6 +2,7 @@ import type { AgentClient, ListItems } from "@berth/agent/api/client";
 import { nameFinder } from "@berth/agent/api/typed-name";
 import { refuseMissing } from "./host-lists.ts";
 import { outputChoice } from "./options.ts";
+import type { Unreachable } from "./output/envelope.ts";
 import type { ListView } from "./output/list-view.ts";
 import { formatDuration } from "./output/units.ts";
 import type { OutputChoice, Session } from "./session.ts";
@@ -15,9 +16,9 @@ import {
 } from "./views/fleet-views.ts";
 import type { Screen } from "./watch.ts";
 
-type Kinds = keyof ListItems;
+type Kinds = keyof ListItems | "holds" | "moves";
 
-const views: { readonly [Kind in Kinds]: ListView<ListItems[Kind]> } = {
+const views: { readonly [Kind in keyof ListItems]: ListView<ListItems[Kind]> } = {
   guests: fleetGuestView,
   hosts: fleetHostView,
   networks: fleetNetworkView,
@@ -26,22 +27,46 @@ const views: { readonly [Kind in Kinds]: ListView<ListItems[Kind]> } = {
   peers: peerView,
 };
 
-export interface FleetListRequest<Kind extends Kinds> {
-  readonly kind: Kind;
+export interface FleetListRequest {
+  readonly kind: Kinds;
   /** Empty for all. */
   readonly names: readonly string[];
   readonly choice: OutputChoice;
 }
 
 /** One look at the fleet. @throws CliError NOT_FOUND for a name that no host speaks of */
-export async function lookAtFleet<Kind extends Kinds>(
-  { kind, names: typed, choice }: FleetListRequest<Kind>,
-  client: AgentClient,
+export async function lookAtFleet(request: FleetListRequest, client: AgentClient, session: Session): Promise<Screen> {
+  const { kind } = request;
+  // Loaded on demand, so that the common lists start no slower.
+  if (kind === "holds") {
+    const { holdView } = await import("./hold/hold-view.ts");
+    return screenOf(request, holdView, await client.holds(), session);
+  }
+  if (kind === "moves") {
+    const [{ moveView }, { listMoves }] = await Promise.all([
+      import("./move/move-views.ts"),
+      import("./move/plan-moves.ts"),
+    ]);
+    return screenOf(request, moveView, await listMoves(client), session);
+  }
+  const list = async <Kind extends keyof ListItems>(which: Kind) =>
+    screenOf<ListItems[Kind]>(request, views[which], await client.list(which), session);
+  return list(kind);
+}
+
+interface Listing<Item> {
+  readonly items: readonly Item[];
+  readonly asSeenBy: string;
+  readonly unreachable: readonly Unreachable[];
+}
+
+async function screenOf<Item extends object>(
+  { kind, names: typed, choice }: FleetListRequest,
+  view: ListView<Item>,
+  { items, asSeenBy, unreachable }: Listing<Item>,
   session: Session,
 ): Promise<Screen> {
-  const { items, asSeenBy, unreachable } = await client.list(kind);
-  const view: ListView<ListItems[Kind]> = views[kind];
-  const nameOf = (item: ListItems[Kind]): string => view.name(item).replace(/^[a-z]+\//, "");
+  const nameOf = (item: Item): string => view.name(item).replace(/^[a-z]+\//, "");
   const names = typed.map(nameFinder(items.map(nameOf)));
   const chosen = names.length === 0 ? items : items.filter((item) => names.includes(nameOf(item)));
   const text = await session.render(view, chosen, outputChoice(choice), { asSeenBy, unreachable });

@@ -22,10 +22,14 @@ export async function readDaemonConfig(
   session: Session,
 ): Promise<{ readonly config: BerthConfig; readonly agent: AgentConfig }> {
   const { readAgentConfig } = await import("@berth/runtime/config/config-reader");
+  return await readAgentConfig(await daemonConfigInit(options, session));
+}
+
+/** The sources of an agent that is started with these options. @throws as above */
+export async function daemonConfigInit(options: HostOptions, session: Session): Promise<ConfigInit> {
   const init = await configInit(options, session);
   // A pass takes them from its own options; the daemon has no other place for them.
-  const flags = { ...init.flags, ...(options.define === undefined ? {} : { classes: options.define }) };
-  return await readAgentConfig({ ...init, flags });
+  return { ...init, flags: { ...init.flags, ...(options.define === undefined ? {} : { classes: options.define }) } };
 }
 
 /** Where this host's agent is, from the same sources. @throws as above */

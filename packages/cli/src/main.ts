@@ -1,7 +1,7 @@
 import { type Command, CommanderError } from "commander";
 import { CliError, type UnknownWord } from "./cli-error.ts";
 import { type ExitCode, exitCodes } from "./exit-code.ts";
-import { buildProgram } from "./program.ts";
+import { buildProgram, subCommand } from "./program.ts";
 import { Session } from "./session.ts";
 import { outputTerminal, processTerminal, type Terminal } from "./terminal.ts";
 
@@ -24,7 +24,7 @@ export async function main(
   const words = new Set(argv[0] === "check" || argv[0] === "converge" ? [argv[0]] : argv);
   let program: Command | undefined;
   try {
-    program = await buildProgram(session, (entry) => words.has(entry.name));
+    program = await buildProgram(session, ({ name, alias = name }) => words.has(name) || words.has(alias));
     if (argv.length === 0) {
       session.note(program.helpInformation());
       return exitCodes.usage;
@@ -39,7 +39,7 @@ export async function main(
 /** The sub-command that the words lead to, or the program itself. */
 function invokedCommand(program: Command, argv: readonly string[]): Command {
   let command = program;
-  for (const word of argv) command = command.commands.find((one) => one.name() === word) ?? command;
+  for (const word of argv) command = subCommand(command, word) ?? command;
   return command;
 }
 

@@ -30,11 +30,17 @@ export async function buildProgram(session: Session, wanted: (entry: CommandEntr
   for (const entry of commandGroups.flatMap((heading) => commandTable.filter(({ group }) => group === heading))) {
     const command = program.command(entry.name).summary(entry.summary).description(sentence(entry.summary));
     command.helpGroup(entry.group).exitOverride();
+    if (entry.alias !== undefined) command.alias(entry.alias);
     if (wanted(entry)) (await entry.load()).define(command, session);
   }
   program.hook("preAction", (_program, command) => session.useOptionsOf(command));
   program.hook("preAction", (_program, command) => resolveGuestArguments(command, session));
   return program;
+}
+
+/** The sub-command with this name or alias. */
+export function subCommand(command: Command, word: string): Command | undefined {
+  return command.commands.find((one) => one.name() === word || one.aliases().includes(word));
 }
 
 /** Summaries stand in a list, descriptions stand alone. */

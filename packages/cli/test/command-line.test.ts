@@ -6,7 +6,7 @@ describe("the command line", () => {
   it("without a command shows what there is and counts as a mistake", async () => {
     const { exitCode, stdout, stderr } = await run([]);
     expect({ exitCode, stdout }).toEqual({ exitCode: 64, stdout: "" });
-    for (const { name, summary } of commandTable) expect(stderr).toMatch(new RegExp(`${name} .*${summary}`));
+    for (const { name, summary } of commandTable) expect(stderr).toMatch(new RegExp(`${name}[ |].*${summary}`));
   });
 
   it.each([["--help"], ["-h"], ["help"]])(
@@ -50,7 +50,7 @@ describe("the command line", () => {
     ],
     [
       ["get", "guets"],
-      'berth get: <kind> is one of guests, hosts, networks, claims, promises, not "guets"\n' +
+      'berth get: <kind> is one of guests, hosts, networks, claims, promises, holds, moves, not "guets"\n' +
         "  Did you mean guests?\n  See `berth get --help`.\n",
     ],
     [["fleet", "remove"], "berth fleet remove: missing required argument 'host'\n  See `berth fleet remove --help`.\n"],

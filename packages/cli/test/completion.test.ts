@@ -11,7 +11,15 @@ async function offered(line: string, socket: string): Promise<string> {
 }
 
 it.each([
-  ["c", "check converge confirm-dead classes completion"],
+  ["ch", "check"],
+  ["mi", "migrate"],
+  ["migrate web1 --w", "--wait"],
+  ["drain --f", "--force"],
+  ["drain --no-w", "--no-wait"],
+  ["keys ex", "export"],
+  ["config ", "show check help"],
+  ["get ho", "hosts holds"],
+  ["cordon h", "h1 h2 h3"],
   ["fleet key ex", "export"],
   ["plan --de", "--detailed-exitcode --define"],
   ["check --de", "--define"],

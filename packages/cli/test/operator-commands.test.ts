@@ -34,10 +34,40 @@ function majorityLost(votersOn: readonly string[] = ["h1", "h2", "h3"]): void {
   );
 }
 
+it.each(["move", "migrate", "move --cancel", "release", "retry", "accept-data", "explain", "describe"])(
+  "%s exits with 4 for an unknown guest, and suggests a known one",
+  async (command) => {
+    const { exitCode, stderr } = await berth(`${command} wbe1`, { USER: "ann" });
+    expect([exitCode, stderr]).toEqual([4, expect.stringContaining("web1")]);
+  },
+);
+
+it.each(["move web3", "move web3 --cancel", "drain h3 --dry-run"])("%s exits with 3 while h3 is down", async (line) => {
+  const { exitCode, stderr } = await berth(line);
+  expect([exitCode, stderr]).toEqual([3, expect.stringContaining("h3 cannot be reached from h1")]);
+});
+
+it("shows the agent's release beside the command's, or why it is unknown", async () => {
+  const items = async (socket: string) =>
+    JSON.parse((await run(["version", "-o", "json", "--socket", socket])).stdout).items;
+  expect(await items(agent.socketPath)).toMatchObject([{ name: "command" }, { release: fleetSnapshot().release }]);
+  expect((await items(`${agent.socketPath}.gone`))[1]).toMatchObject({ release: null, reason: expect.any(String) });
+});
+
+it("lists holds like other resources", async () => {
+  const orders = ["host/h2", "guest/web1"].map((subject) => ({ subject, serial: 1, remainingMs: 60_000 }));
+  agent.show(fleetSnapshot({ claims: { ...fleetSnapshot().claims, holds: { orders, isSettled: true } } }));
+  expect((await berth("get holds h2 -o name")).stdout).toBe("host/h2\n");
+  expect(JSON.parse((await berth("get holds -o json")).stdout)).toMatchObject({ kind: "HoldList", items: [{}, {}] });
+});
+
 describe("what is asked for in order", () => {
   it.each<[string, object[]]>([
     ["drain", [{ kind: "drain" }]],
     ["drain h1", [{ kind: "drain" }]],
+    ["drain --force --no-wait", [{ kind: "drain" }]],
+    ["cordon --anyway", [{ kind: "cordon" }]],
+    ["uncordon h1", [{ kind: "uncordon" }]],
     ["undrain", [{ kind: "undrain" }]],
     ["release web1", [{ kind: "release", guest: "web1" }]],
     ["release guest/web1 --to h2", [{ kind: "release", guest: "web1", to: "h2" }]],

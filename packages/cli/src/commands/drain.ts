@@ -1,7 +1,8 @@
 import type { GuestItem } from "@berth/agent/api/answers";
 import type { AgentClient } from "@berth/agent/api/client";
 import type { MovePlan } from "@berth/agent/move/move-calls";
-import type { Command } from "commander";
+import { AgentError } from "@berth/runtime/agent-error";
+import { type Command, Option } from "commander";
 import { type Act, type ActOptions, addActOption, tellActs } from "../act-answer.ts";
 import { type AgentOptions, addAgentOptions, connect } from "../agent-session.ts";
 import { CliError } from "../cli-error.ts";
@@ -18,7 +19,7 @@ import { type Progress, waitUntil } from "../wait-until.ts";
 
 interface Options extends AgentOptions, ActOptions, ConfirmOptions, MoveOptions {
   readonly bootAfter?: string;
-  readonly wait?: true;
+  readonly wait?: boolean;
   readonly timeout: string;
   readonly anyway?: true;
   readonly operator?: string;
@@ -28,12 +29,14 @@ export function define(command: Command, session: Session): void {
   command
     .argument("[host]", "the host to drain (default: this host)")
     .option("--wait", "show progress until the host owns no guest")
+    .option("--no-wait", "return at once (default)")
     .option("--timeout <period>", "how long --wait waits", "10m")
     .option(
       "--boot-after <period>",
       "restart guests that have not migrated within this period; at_shutdown: as configured",
     )
-    .option("--anyway", "drain even if a guest has no other host and will be down");
+    .option("--anyway", "drain even if a guest has no other host and will be down")
+    .addOption(new Option("--force", "same as --anyway").implies({ anyway: true }));
   addAgentOptions(addActOption(addOperatorOption(addConfirmOption(addMoveOptions(command)))))
     .addHelpText("after", help)
     .action((host: string | undefined, options: Options) => drain(host, options, session));
@@ -53,6 +56,14 @@ async function drain(named: string | undefined, options: Options, session: Sessi
     return tellActs([drained(host, "unchanged", null)], options, session, plan.asSeenBy);
   }
   const isUp = (await client.list("hosts")).items.some(({ name, state }) => name === host && state === "up");
+  if (!isUp && dryRun === true)
+    throw new AgentError(
+      "AGENT_UNREACHABLE",
+      `${host} cannot be reached from ${plan.asSeenBy}, so no drain can be planned`,
+      {
+        remedy: `see \`berth peers\`, or run the command on ${host} itself`,
+      },
+    );
   const plans = isUp ? await planDrain(client, host, names, bootAfter) : [];
   await showPlans(plans, options, session);
   if (options.dryRun === true) return;

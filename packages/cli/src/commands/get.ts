@@ -7,7 +7,7 @@ import { addHostOptions, addOutputOptions, choiceArgument, repeated } from "../o
 import type { Session } from "../session.ts";
 import { addWatchOption, show, type WatchOptions } from "../watch.ts";
 
-const kinds = ["guests", "hosts", "networks", "claims", "promises"] as const;
+const kinds = ["guests", "hosts", "networks", "claims", "promises", "holds", "moves"] as const;
 type Kind = (typeof kinds)[number];
 
 type Options = HostListOptions & AgentOptions & WatchOptions & { readonly local?: true };

@@ -1,15 +1,13 @@
 import type { HoldItem } from "@berth/agent/api/holds/hold-answers";
-import { timeOfDay } from "@berth/agent/fleet/holds";
 import { type Command, Option } from "commander";
 import { type ActOptions, addActOption, tellActs, wantsData } from "../act-answer.ts";
 import { type AgentOptions, addAgentOptions, connect } from "../agent-session.ts";
 import { CliError } from "../cli-error.ts";
 import { addConfirmOption, type ConfirmOptions } from "../confirm.ts";
 import { beginHold, endHold, switchOff } from "../hold/hold-acts.ts";
+import { holdView } from "../hold/hold-view.ts";
 import { collect } from "../membership/fleet-options.ts";
 import { addOperatorOption, askerName } from "../operation.ts";
-import type { ListView } from "../output/list-view.ts";
-import { formatDuration } from "../output/units.ts";
 import { parseEnd, parsePeriod } from "../period.ts";
 import type { Session } from "../session.ts";
 import { parseThing } from "../thing-name.ts";
@@ -82,17 +80,6 @@ async function list(options: Options, session: Session): Promise<void> {
     return session.note("Nothing is held. `berth hold --for 1h` holds the fleet.");
   await session.list(holdView, items, { output: options.output, headers: true }, { asSeenBy, unreachable });
 }
-
-const holdView: ListView<HoldItem> = {
-  kind: "HoldList",
-  columns: [
-    { title: "HELD", cell: ({ subject }) => subject },
-    { title: "UNTIL", cell: ({ until }) => timeOfDay(until) },
-    { title: "LEFT", cell: ({ remaining_seconds }) => formatDuration(remaining_seconds) },
-  ],
-  name: ({ subject }) => subject,
-  json: (item) => item,
-};
 
 const help = `
 A held host keeps its guests running without any network, and they do not fail over, even if it dies. A held guest is

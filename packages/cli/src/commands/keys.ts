@@ -4,6 +4,7 @@ import { addConfirmOption, type ConfirmOptions } from "../confirm.ts";
 import { type Insistence, recordDone } from "../membership/fleet-knowledge.ts";
 import { addFleetOptions, type FleetOptions, stateDirOf } from "../membership/fleet-options.ts";
 import { givenToken } from "../membership/given-token.ts";
+import { defineKeyCopies } from "../membership/key-commands.ts";
 import { removeMember } from "../membership/member-commands.ts";
 import { addOutputOptions, outputChoice } from "../options.ts";
 import type { ListView } from "../output/list-view.ts";
@@ -42,6 +43,7 @@ export function define(command: Command, session: Session): void {
     .action((host: string, options: FleetOptions & ActOptions & Insistence & ConfirmOptions) =>
       removeMember(host, { ...options, force: true, act: "keys revoke" }, session),
     );
+  defineKeyCopies(command, session);
 }
 
 interface KeyRow {

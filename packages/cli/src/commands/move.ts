@@ -8,7 +8,7 @@ import { addConfirmOption, type ConfirmOptions, confirmAct } from "../confirm.ts
 import { followMoves } from "../move/follow-moves.ts";
 import { addMoveOptions, type MoveOptions, tuningOf } from "../move/move-options.ts";
 import { moveView } from "../move/move-views.ts";
-import { planMoves, showPlans, startMoves, unlessOlder } from "../move/plan-moves.ts";
+import { listMoves, planMoves, showPlans, startMoves, unlessOlder } from "../move/plan-moves.ts";
 import { addOperatorOption, askerName, prepare } from "../operation.ts";
 import { parsePeriod } from "../period.ts";
 import type { Session } from "../session.ts";
@@ -18,7 +18,7 @@ interface Options extends AgentOptions, ActOptions, ConfirmOptions, MoveOptions 
   readonly to?: string;
   readonly boot?: true;
   readonly cancel?: true;
-  readonly wait: boolean;
+  readonly wait?: boolean;
   readonly timeout: string;
   readonly operator?: string;
 }
@@ -29,6 +29,7 @@ export function define(command: Command, session: Session): void {
     .option("--to <host>", "destination host (default: the best other host)")
     .option("--boot", "if it cannot migrate live, shut it down and restart it there")
     .option("--cancel", "cancel its migration; the guest keeps running where it is")
+    .option("--wait", "wait for the move (default)")
     .option("--no-wait", "return once the move is requested")
     .option("--timeout <period>", "how long to wait; the move continues afterwards", "1d");
   addAgentOptions(addActOption(addOperatorOption(addConfirmOption(addMoveOptions(command)))))
@@ -45,7 +46,7 @@ export function define(command: Command, session: Session): void {
 
 async function move(guest: string, client: AgentClient, options: Options, session: Session): Promise<void> {
   const [tuning, timeoutSeconds] = [tuningOf(options), parsePeriod("--timeout", options.timeout)];
-  const { to, operator = askerName(session), progress } = options;
+  const { to, operator = askerName(session), progress, wait = true } = options;
   const { host: from, asSeenBy } = (await prepare(client, { command: { kind: "plan-move", guest, to }, operator }))
     .plan;
   const plans = await planMoves(client, [{ guest, from, to }]);
@@ -54,10 +55,10 @@ async function move(guest: string, client: AgentClient, options: Options, sessio
   for (const plan of plans) refuseUnmeant(plan, options);
   await confirmAct([], options, session);
   await startMoves(client, plans, { tuning, operator });
-  const [end] = options.wait ? await followMoves(client, plans, { progress, timeoutSeconds }, session) : [];
-  if (!options.wait) session.note(`${from} was asked to move ${guest}: \`berth move\` shows the progress.`);
+  const [end] = wait ? await followMoves(client, plans, { progress, timeoutSeconds }, session) : [];
+  if (!wait) session.note(`${from} was asked to move ${guest}: \`berth move\` shows the progress.`);
   const details = { from, to: plans[0]?.to, how: plans[0]?.how, stale_disks: end?.stale_disks ?? [], operator };
-  const outcome = options.wait ? "done" : "asked";
+  const outcome = wait ? "done" : "asked";
   await tellActs([{ act: "move", target: `guest/${guest}`, outcome, details }], options, session, asSeenBy);
 }
 
@@ -74,7 +75,11 @@ async function cancel(guest: string, client: AgentClient, options: Options, sess
   const { host: from, asSeenBy } = (
     await prepare(client, { command: { kind: "cancel-move", guest, operator }, operator })
   ).plan;
-  await client.move(from, "cancel", { guest, operator });
+  if ((await unlessOlder(client.move(from, "cancel", { guest, operator }))) === undefined)
+    throw new CliError(
+      "MOVE_FAILED",
+      `${guest} has no migration to cancel: the release on ${from} does not support them`,
+    );
   session.note(`${from} is cancelling the move of ${guest}.`);
   const act = {
     act: "move --cancel",
@@ -86,10 +91,7 @@ async function cancel(guest: string, client: AgentClient, options: Options, sess
 }
 
 async function list(client: AgentClient, { output }: Options, session: Session): Promise<void> {
-  const { items: hosts, asSeenBy, unreachable } = await client.list("hosts");
-  const asked = hosts.filter(({ state, hypervisor }) => state === "up" && hypervisor);
-  const lists = await Promise.all(asked.map(({ name }) => unlessOlder(client.move(name, "list", {}))));
-  const items = lists.flatMap((answer) => answer?.items ?? []);
+  const { items, asSeenBy, unreachable } = await listMoves(client);
   if (items.length === 0) session.note("No guest has moved since the reachable agents started.");
   await session.list(moveView, items, { output, headers: true }, { asSeenBy, unreachable });
 }

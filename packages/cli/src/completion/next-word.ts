@@ -1,5 +1,6 @@
 /** What may be typed next, taken from the commands themselves: no option is offered that a command lacks, and none is missed. */
 import type { Command, Option } from "commander";
+import { subCommand } from "../program.ts";
 
 export interface Offer {
   readonly word: string;
@@ -28,7 +29,10 @@ export function nextWord(program: Command, before: readonly string[], current: s
   }
   const below = command.createHelp().visibleCommands(command);
   if (below.length > 0)
-    return { is: "one of", offers: below.map((one) => ({ word: one.name(), summary: one.summary() })) };
+    return {
+      is: "one of",
+      offers: below.flatMap((one) => [one.name(), ...one.aliases()].map((word) => ({ word, summary: one.summary() }))),
+    };
   const argument = command.registeredArguments.find(({ variadic }, index) => variadic || index === operands.length);
   // In `get guests NAME` the word before says what it names.
   const placeholder = argument?.name() === "name" ? operands[0] : argument?.name();
@@ -41,7 +45,7 @@ function readLine(program: Command, words: readonly string[]) {
   let option: Option | undefined;
   const operands: string[] = [];
   for (const word of words) {
-    const below = command.commands.find((one) => one.name() === word);
+    const below = subCommand(command, word);
     if (option !== undefined) option = undefined;
     else if (word.startsWith("-"))
       option = optionsOf(command).find(({ short, long, required }) => required && (short === word || long === word));

@@ -15,6 +15,11 @@ export function defineKeyCommands(fleet: Command, session: Session): void {
     .summary("export or import the fleet key")
     .description("Exports or imports the fleet key, which signs the member list.")
     .addHelpText("after", keyHelp);
+  defineKeyCopies(key, session);
+}
+
+/** `export` and `import`, below `fleet key` and below `keys`. */
+export function defineKeyCopies(key: Command, session: Session): void {
   addPassphraseOptions(
     addFleetOptions(addActOption(key.command("export").argument("<file>", "a file that does not exist yet"))),
   )

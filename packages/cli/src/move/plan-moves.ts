@@ -29,6 +29,14 @@ export async function unlessOlder<Result>(call: Promise<Result>): Promise<Result
   }
 }
 
+/** Each reachable host reports the migrations that it sends or has sent. */
+export async function listMoves(client: AgentClient) {
+  const { items: hosts, asSeenBy, unreachable } = await client.list("hosts");
+  const asked = hosts.filter(({ state, hypervisor }) => state === "up" && hypervisor);
+  const lists = await Promise.all(asked.map(({ name }) => unlessOlder(client.move(name, "list", {}))));
+  return { items: lists.flatMap((answer) => answer?.items ?? []), asSeenBy, unreachable };
+}
+
 /** Changes nothing. */
 export function planMoves(client: AgentClient, wanted: readonly WantedMove[]): Promise<MovePlan[]> {
   const among = wanted.filter(({ to }) => to === undefined).map(({ guest }) => guest);

@@ -41,6 +41,29 @@ export async function readAgentConfig(
   return { config: resolved(files, init), agent: resolveAgentConfig(sources) };
 }
 
+/** What one file, one variable or the command line sets. */
+export interface ConfigLayer extends ReadFile {
+  readonly source: "file" | "environment" | "flag";
+  /** The path or the variable. */
+  readonly name?: string;
+}
+
+/** The effective settings and their sources, lowest rank first, from one reading of the files. @throws AgentError CONFIG_INVALID */
+export async function readConfigLayers(init: ConfigInit) {
+  const texts = readTexts(init.file ?? init.env.BERTH_CONFIG);
+  const files = await parseFiles(texts);
+  const variables = Object.entries(init.env).map(([name, text]): ConfigLayer => {
+    const env = { [name]: text };
+    return { source: "environment", name, config: environmentConfig(env), agent: environmentAgentConfig(env) };
+  });
+  const layers: readonly ConfigLayer[] = [
+    ...files.map((file, at): ConfigLayer => ({ ...file, source: "file", name: texts[at]?.file ?? "" })),
+    ...variables,
+    { source: "flag", config: init.flags ?? {}, agent: {} },
+  ];
+  return { layers, config: resolved(files, init), agent: resolveAgentConfig(layers.map(({ agent }) => agent)) };
+}
+
 /** Matches any file that may set these keys; an escape sequence could spell one. */
 const namesPlace = /\b(run_dir|state_dir|socket)\b|\\/;
 

@@ -1,0 +1,85 @@
+import { redact, redactJson } from "@berth/model";
+import { AgentError } from "@berth/runtime/agent-error";
+import { readConfigLayers } from "@berth/runtime/config/config-reader";
+import { effectiveSettings, type Setting } from "@berth/runtime/config/effective-settings";
+import type { Command } from "commander";
+import { wantsData } from "../act-answer.ts";
+import { exitCodes } from "../exit-code.ts";
+import { daemonConfigInit } from "../host-config.ts";
+import { addHostOptions, addOutputOptions, type HostOptions, outputChoice } from "../options.ts";
+import type { ListView } from "../output/list-view.ts";
+import type { OutputChoice, Session } from "../session.ts";
+
+type Options = HostOptions & OutputChoice;
+
+export function define(command: Command, session: Session): void {
+  addHostOptions(addOutputOptions(command.command("show")))
+    .summary("show each setting and its source")
+    .description("Shows each setting and its source, without secrets.")
+    .addHelpText("after", showHelp)
+    .action(async (options: Options) => {
+      const settings = await effectiveSettings(await daemonConfigInit(options, session));
+      await session.list(settingView, settings, outputChoice(options));
+    });
+  addOutputOptions(command.command("check"))
+    .summary("check the configuration for errors")
+    .description("Checks files and variables; exits with 1 on errors.")
+    .option("--config <file>", "configuration file (default: /etc/berth/config.yaml)")
+    .action((options: Options) => check(options, session));
+}
+
+const settingView: ListView<Setting> = {
+  kind: "SettingList",
+  columns: [
+    { title: "KEY", cell: ({ key }) => key },
+    { title: "SOURCE", cell: ({ source, from }) => from ?? source },
+    { title: "VALUE", cell: ({ value }) => valueText(value) },
+  ],
+  name: ({ key }) => key,
+  json: (setting) => setting,
+};
+
+function valueText(value: unknown): string {
+  return typeof value === "string" && value !== "" ? redact(value) : redactJson(JSON.stringify(value));
+}
+
+interface Problem {
+  readonly file: string | null;
+  readonly line: number | null;
+  readonly column: number | null;
+  readonly message: string;
+}
+
+const problemView: ListView<Problem> = {
+  kind: "ConfigErrorList",
+  columns: [],
+  name: ({ file, line, message }) => (file === null ? message : `${file}:${line}`),
+  json: (problem) => problem,
+};
+
+async function check(options: Options, session: Session): Promise<void> {
+  let errors: readonly string[] = [];
+  try {
+    const { layers } = await readConfigLayers(await daemonConfigInit(options, session));
+    const files = layers.flatMap(({ source, name }) => (source === "file" ? [name] : []));
+    session.note(`The configuration is valid: ${files.join(", ") || "no file exists, so the defaults apply"}.`);
+  } catch (error) {
+    if (!(error instanceof AgentError && error.code === "CONFIG_INVALID")) throw error;
+    errors = redact(error.message).split("\n");
+    for (const text of errors) session.note(text);
+    session.exitCode = exitCodes.error;
+  }
+  if (wantsData(options)) await session.list(problemView, errors.map(problemOf), outputChoice(options));
+}
+
+/** A variable or an unreadable file has no line. */
+function problemOf(text: string): Problem {
+  const [, file, line, column, message = text] = /^(.+?):(\d+):(\d+): (.*)$/.exec(text) ?? [];
+  if (file === undefined) return { file: null, line: null, column: null, message };
+  return { file, line: Number(line), column: Number(column), message };
+}
+
+const showHelp = `
+These are the values for an agent started now, with this environment and these options. A running agent keeps those
+that it started with. Pushed policy takes precedence over "policy": see \`berth policy status\`.
+`;

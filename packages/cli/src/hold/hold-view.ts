@@ -1,0 +1,15 @@
+import type { HoldItem } from "@berth/agent/api/holds/hold-answers";
+import { timeOfDay } from "@berth/agent/fleet/holds";
+import type { ListView } from "../output/list-view.ts";
+import { formatDuration } from "../output/units.ts";
+
+export const holdView: ListView<HoldItem> = {
+  kind: "HoldList",
+  columns: [
+    { title: "HELD", cell: ({ subject }) => subject },
+    { title: "UNTIL", cell: ({ until }) => timeOfDay(until) },
+    { title: "LEFT", cell: ({ remaining_seconds }) => formatDuration(remaining_seconds) },
+  ],
+  name: ({ subject }) => subject,
+  json: (item) => item,
+};

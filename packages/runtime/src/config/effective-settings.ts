@@ -1,0 +1,76 @@
+/** The effective configuration under the keys of the configuration file, each value with its source. */
+import type { OnIsolated } from "@berth/claims";
+import { defaultUris } from "./berth-config.ts";
+import { type ConfigInit, type ConfigLayer, readConfigLayers } from "./config-reader.ts";
+
+export interface Setting {
+  /** Such as `weight` or `moves.port`. */
+  readonly key: string;
+  readonly value: unknown;
+  readonly source: ConfigLayer["source"] | "default";
+  /** The file or variable. */
+  readonly from: string | null;
+}
+
+type Fields = Readonly<Record<string, unknown>>;
+
+/** Fields whose key is not their name in snake case, less `Seconds`. */
+const keys: Readonly<Record<string, string>> = {
+  policyPath: "policy",
+  socketPath: "socket",
+  networkKeyFile: "network_key",
+  shutdownTimeoutMs: "shutdown_timeout",
+  storageFailoverSeconds: "storage_failover_after",
+  guestRules: "guests",
+  maxPauseMs: "max_pause",
+};
+
+/** Maps that are merged entry by entry, so that each entry has its own source. True where the user names the entries. */
+const merged: Readonly<Record<string, boolean>> = { uris: true, guestRules: true, guestDefaults: false, moves: false };
+
+/** Sorted by key; `classes` has a row for each source that adds some. @throws AgentError CONFIG_INVALID */
+export async function effectiveSettings(init: ConfigInit): Promise<readonly Setting[]> {
+  const { layers, config, agent } = await readConfigLayers(init);
+  const effective: Fields = {
+    allowNetwork: false,
+    fencing: null,
+    ...config,
+    ...agent,
+    ...(config.embedded && { powerUpWaitSeconds: 0 }),
+    uris: { ...defaultUris, ...config.uris },
+    guestDefaults: { data: "persistent", ...agent.guestDefaults },
+  };
+  const setBy = (layer: ConfigLayer): Fields => ({ ...layer.config, ...layer.agent });
+  const settings = Object.entries(effective).flatMap(([field, value]): Setting[] => {
+    const setting = layers.filter((layer) => setBy(layer)[field] !== undefined);
+    if (field === "classes" && setting.length > 0)
+      return setting.map((layer) => row(field, setBy(layer)[field], layer));
+    const entries = field in merged ? Object.entries(value as Fields) : [];
+    if (entries.length === 0) return [row(keyOf(field), asWritten(field, value), setting.at(-1))];
+    return entries.map(([name, entry]) => {
+      const layer = setting.findLast((each) => Object.hasOwn(setBy(each)[field] as Fields, name));
+      if (!merged[field]) return row(`${keyOf(field)}.${keyOf(name)}`, asWritten(name, entry), layer);
+      return row(`${keyOf(field)}.${name}`, typeof entry === "string" ? entry : ruleAsWritten(entry as Fields), layer);
+    });
+  });
+  return settings.sort((a, b) => Number(a.key > b.key) - Number(a.key < b.key));
+}
+
+function row(key: string, value: unknown, layer: ConfigLayer | undefined): Setting {
+  return { key, value, source: layer?.source ?? "default", from: layer?.name ?? null };
+}
+
+function keyOf(field: string): string {
+  return keys[field] ?? field.replace(/Seconds$/, "").replace(/[A-Z]/g, (letter) => `_${letter.toLowerCase()}`);
+}
+
+function ruleAsWritten(rule: Fields): Fields {
+  return Object.fromEntries(Object.entries(rule).map(([field, value]) => [keyOf(field), asWritten(field, value)]));
+}
+
+function asWritten(field: string, value: unknown): unknown {
+  if (field === "shutdownTimeoutMs") return Number(value) / 1_000;
+  if (field !== "onIsolated") return value;
+  const isolated = value as OnIsolated;
+  return isolated.kind === "pause-then-down" ? `pause_then_down:${isolated.afterMs / 1_000}` : isolated.kind;
+}
