@@ -55,7 +55,7 @@ export function requireUnreachable(host: HostId, { snapshot, strict }: Context):
 /** For a command whose next step asks that host: fails as a remote command would, with the reason and a remedy. */
 export function requireReachable(host: HostId, snapshot: AgentSnapshot): void {
   const peer = snapshot.peers.find(({ member }) => member.hostId === host);
-  if (peer === undefined || peer.state === "up" || peer.state === "suspect") return;
+  if (peer === undefined || peer.state === "up") return;
   if (peer.state === "incompatible") throw remoteFailure(host, { kind: "too-old" }, snapshot);
   const { heardAgeMs, heardBy = [] } = peer;
   throw remoteFailure(
