@@ -55,7 +55,7 @@ it("shows the agent's release beside the command's, or why it is unknown", async
 });
 
 it("lists holds like other resources", async () => {
-  const orders = ["host/h2", "guest/web1"].map((subject) => ({ subject, serial: 1, remainingMs: 60_000 }));
+  const orders = (["host/h2", "guest/web1"] as const).map((subject) => ({ subject, serial: 1, remainingMs: 60_000 }));
   agent.show(fleetSnapshot({ claims: { ...fleetSnapshot().claims, holds: { orders, isSettled: true } } }));
   expect((await berth("get holds h2 -o name")).stdout).toBe("host/h2\n");
   expect(JSON.parse((await berth("get holds -o json")).stdout)).toMatchObject({ kind: "HoldList", items: [{}, {}] });

@@ -1,5 +1,6 @@
 import { expect, it } from "vitest";
-import { failoverOf, isBlocked } from "../../src/api/views/failover.ts";
+import { failoverOf } from "../../src/api/views/failover.ts";
+import { isBlocked } from "../../src/api/views/failover-text.ts";
 import { knownGuests } from "../../src/api/views/fleet-guests.ts";
 import { hostItems } from "../../src/api/views/fleet-hosts.ts";
 import { checkRequest } from "../../src/operations/check-request.ts";

@@ -2,7 +2,7 @@
 import type { StartObstacle } from "@berth/claims";
 import { expect, it } from "vitest";
 import { explainGuest } from "../../src/api/views/explain-guest.ts";
-import { failoverText } from "../../src/api/views/failover.ts";
+import { failoverText } from "../../src/api/views/failover-text.ts";
 import { guestItems } from "../../src/api/views/fleet-guests.ts";
 import { statusItem } from "../../src/api/views/status-item.ts";
 import { readinessResults } from "../../src/doctor/readiness-check.ts";

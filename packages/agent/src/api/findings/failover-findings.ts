@@ -1,5 +1,5 @@
 import { shellWord } from "@berth/model";
-import { blockedText, isBlocked } from "../views/failover.ts";
+import { blockedText, isBlocked } from "../views/failover-text.ts";
 import { atMost, type FleetLook, type Found, listed, verb } from "./finding.ts";
 
 /** Guests that policy confines to one host are not among them: no failover is expected. */

@@ -2,7 +2,7 @@
 
 import { operands, shellWord } from "@berth/model";
 import type { GuestItem } from "../answers.ts";
-import { isBlocked } from "../views/failover.ts";
+import { isBlocked } from "../views/failover-text.ts";
 import { atMost, type FleetLook, type Found, listed, plural, verb } from "./finding.ts";
 import { awaitingHold } from "./hold-findings.ts";
 

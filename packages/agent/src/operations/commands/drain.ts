@@ -1,5 +1,6 @@
 import * as z from "zod";
-import { blockedText, failoverOf, isBlocked } from "../../api/views/failover.ts";
+import { failoverOf } from "../../api/views/failover.ts";
+import { blockedText, isBlocked } from "../../api/views/failover-text.ts";
 import { guestHold } from "../../fleet/holds.ts";
 import { guestsOwnedBy, whyStranded } from "../guest-checks.ts";
 import { isForWitness, refusal, requireHost, requireNotHeld } from "../host-checks.ts";
