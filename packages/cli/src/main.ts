@@ -1,7 +1,8 @@
 import { type Command, CommanderError } from "commander";
 import { CliError, type UnknownWord } from "./cli-error.ts";
 import { type ExitCode, exitCodes } from "./exit-code.ts";
-import { buildProgram, subCommand } from "./program.ts";
+import { subCommand } from "./options.ts";
+import { buildProgram } from "./program.ts";
 import { Session } from "./session.ts";
 import { outputTerminal, processTerminal, type Terminal } from "./terminal.ts";
 

@@ -105,3 +105,8 @@ function collectClasses(text: string, before: readonly string[] = []): readonly 
 export function repeated(text: string, before: readonly string[] = []): readonly string[] {
   return [...before, text];
 }
+
+/** The sub-command with this name or alias. */
+export function subCommand(command: Command, word: string): Command | undefined {
+  return command.commands.find((one) => one.name() === word || one.aliases().includes(word));
+}

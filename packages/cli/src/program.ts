@@ -38,11 +38,6 @@ export async function buildProgram(session: Session, wanted: (entry: CommandEntr
   return program;
 }
 
-/** The sub-command with this name or alias. */
-export function subCommand(command: Command, word: string): Command | undefined {
-  return command.commands.find((one) => one.name() === word || one.aliases().includes(word));
-}
-
 /** Summaries stand in a list, descriptions stand alone. */
 function sentence(summary: string): string {
   return `${summary.charAt(0).toUpperCase()}${summary.slice(1)}.`;
