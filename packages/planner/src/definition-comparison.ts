@@ -34,6 +34,8 @@ export interface ComparisonRequest {
   readonly stated: string;
   /** The same as elements. */
   readonly wanted: XmlElement;
+  /** `wanted` leaves out parts of `stated`. */
+  readonly isRewritten?: boolean;
   /** Whether it is all that policy wants, and not a few elements. */
   readonly complete: boolean;
   /** The definition for the next start. */
@@ -72,7 +74,10 @@ export function compareDefinition(request: ComparisonRequest): ComparedDefinitio
 function compare(request: ComparisonRequest): ComparedDefinition {
   const { wanted, complete, inactive, applied } = request;
   if (!complete) return editDefinition({ from: undefined, to: wanted, onto: inactive, stated: wanted }, "stated");
-  const [before, then] = [read(applied?.stated, request), read(applied?.applied, request)];
+  // In most runs both texts are the remembered ones, and are not parsed a second time.
+  const isSamePolicy = applied?.stated === request.stated && request.isRewritten !== true;
+  const before = isSamePolicy ? wanted : read(applied?.stated, request);
+  const then = applied?.applied === request.inactiveXml ? inactive : read(applied?.applied, request);
   const isRemembered = before !== undefined && then !== undefined;
   const images = keptImages(wanted, isRemembered ? before : undefined, inactive);
   const compared = isRemembered ? changedSince(request, before, then, images) : adopted(request, images);

@@ -273,7 +273,8 @@ function compareTexts(promise: NetworkPromise, uuid: string, texts: NetworkTexts
   }
   const stated = statedText(promise);
   const roots = { inactive: observed.root, inactiveXml: inactive, active: active === "" ? undefined : now.root };
-  const edit = compareDefinition({ stated, wanted, complete: true, ...roots, applied, reading, redacted: false });
+  const policy = { stated, wanted, isRewritten: wanted !== spec, complete: true };
+  const edit = compareDefinition({ ...policy, ...roots, applied, reading, redacted: false });
   const mergedXml = xmlToDefine(edit);
   const last = lastSettled(stated, inactive, mergedXml, applied);
   const from = applied?.running?.definition ?? last;
