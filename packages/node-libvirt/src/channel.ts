@@ -96,6 +96,8 @@ export class Channel implements Caller {
 
   #receive(chunk: Buffer): void {
     this.#keepAlive.heard();
+    // The calls that these replies make room for leave in one write.
+    this.#socket.cork();
     try {
       for (const frame of this.#splitter.push(chunk)) {
         this.#dispatch(decodeHeader(frame), new XdrReader(frame, headerBytes));
@@ -104,6 +106,8 @@ export class Channel implements Caller {
     } catch (error) {
       if (!(error instanceof LibvirtError)) throw error;
       this.#end(error);
+    } finally {
+      this.#socket.uncork();
     }
   }
 

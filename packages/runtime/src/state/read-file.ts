@@ -113,6 +113,8 @@ function readToEnd(file: number, path: string, status: Stats, kind: FileKind): B
     if (length === buffer.length) buffer = Buffer.concat([buffer], Math.min(length * 4, limit + 1));
     const count = readAvailable(file, buffer, length, status);
     if (count === 0 && !awaitsWriter) return buffer.subarray(0, length);
+    // The buffer had room for more, so this is the end.
+    if (length === 0 && count === status.size && status.isFile()) return buffer.subarray(0, count);
     if (count !== 0) awaitsWriter = false;
     if (count) length += count;
     else if (awaitsWriter && waitedMs >= writerWaitMs) {
