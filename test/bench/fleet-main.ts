@@ -140,7 +140,7 @@ function judgeCosts(costs: readonly IdleCost[]): readonly Target[] {
   return [
     { what: `agent's memory, ${size}`, limit: 150, seen: cost.memoryMib, unit: "MiB" },
     { what: `agent and dead-man together, ${size}`, limit: 160, seen: cost.togetherMib, unit: "MiB" },
-    { what: `agent's processor, ${size}`, limit: 2, seen: cost.core * 100, unit: "% of a core" },
+    { what: `agent's processor, ${size}`, limit: 1.5, seen: cost.core * 100, unit: "% of a core" },
   ];
 }
 
