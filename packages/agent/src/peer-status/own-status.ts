@@ -1,7 +1,6 @@
 import { availableParallelism, totalmem } from "node:os";
-import { isManagedType, whyUnknown } from "@berth/model";
+import { whyUnknown } from "@berth/model";
 import type { HostHealth } from "@berth/p2p/agent-notice";
-import { driftTag } from "@berth/p2p/agent-notice";
 import { diskOwnerProblem } from "@berth/storage";
 import { KeyCopyWatch } from "../fleet/key-copies.ts";
 import type { HostHypervisors } from "../guests/host-hypervisors.ts";
@@ -14,10 +13,10 @@ import type { HostContext, Membership } from "../host/host-context.ts";
 import { policyProblem } from "../host/policy-in-force.ts";
 import { release } from "../host/release.ts";
 import type { NoticeOf } from "../host/service.ts";
-import { failedPromises } from "../pass/pass-report.ts";
 import type { Reconciler } from "../reconcile/reconciler.ts";
 import type { DiskAccess } from "../storage/disk-access.ts";
 import type { RecordStore } from "../store/record-store.ts";
+import { summaryOf } from "./pass-summary.ts";
 import type { RollbackDetector } from "./rollback-detector.ts";
 
 export interface StatusSources extends Pick<HostContext, "home" | "network" | "policy" | "domains" | "ownership"> {
@@ -111,7 +110,7 @@ export class OwnStatus {
   }
 
   failedPromises(): NoticeOf<"failed-promises"> {
-    const failed = failedPromises(this.#sources.reconciler.lastReport).slice(0, limits.guests);
+    const failed = summaryOf(this.#sources.reconciler.lastReport).failed.slice(0, limits.guests);
     const promises = failed.map(({ name, outcome, reason }) => ({
       name: name.slice(0, limits.changeText),
       outcome,
@@ -123,14 +122,10 @@ export class OwnStatus {
   /** Undefined until there has been one. Managed guests are observed only by passes. */
   unknownGuests(): NoticeOf<"unknown-guests"> | undefined {
     const { domains, policy, reconciler } = this.#sources;
-    const local = [...domains.byName.values()].flatMap((domain) =>
-      domain.state === "unknown" && policy.promises.has(domain.name)
-        ? [{ guest: domain.name, why: whyUnknown(domain) }]
-        : [],
-    );
-    const managed = (reconciler.lastReport?.promises ?? []).flatMap(({ name, type, failure }) =>
-      failure?.code === "STATE_UNKNOWN" && isManagedType(type) ? [{ guest: name, why: failure.message }] : [],
-    );
+    const local = [...domains.byName.values()]
+      .filter(({ name, state }) => state === "unknown" && policy.promises.has(name))
+      .map((domain) => ({ guest: domain.name, why: whyUnknown(domain) }));
+    const managed = summaryOf(reconciler.lastReport).unknownManaged;
     const guests = [...local, ...managed].slice(0, limits.guests).map(({ guest, why }) => ({ guest, why: clip(why) }));
     this.#hadUnknownGuests ||= guests.length > 0;
     return this.#hadUnknownGuests ? { kind: "unknown-guests", guests } : undefined;
@@ -145,11 +140,8 @@ export class OwnStatus {
 
   #pendingChanges(): NonNullable<HostHealth["pending"]> {
     const short = (text: string) => text.slice(0, limits.changeText);
-    const guests = (this.#sources.reconciler.lastReport?.promises ?? []).filter(({ kind }) => kind === "guest");
-    const drifted = guests.flatMap(({ name, drift = [] }) =>
-      drift.map(({ what, remedy }) => ({ name, what, why: remedy, tag: driftTag })),
-    );
-    return [...drifted, ...guests.flatMap(({ name, pending }) => pending.map((change) => ({ name, ...change })))]
+    const { pending } = summaryOf(this.#sources.reconciler.lastReport);
+    return pending
       .slice(0, limits.changes)
       .map(({ name, what, why, tag }) => ({ name, what: short(what), why: short(why), tag }));
   }
