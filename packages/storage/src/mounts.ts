@@ -35,9 +35,14 @@ export function parseMounts(mountinfo: string): readonly Mount[] {
   });
 }
 
+/** The table is read several times a second and rarely changes. */
+let lastRead: { readonly text: string; readonly mounts: readonly Mount[] } = { text: "", mounts: [] };
+
 /** Empty if the process has ended. @throws AgentError STATE_FILE_UNAVAILABLE */
 export function readMounts(pid: number | "self" = "self"): readonly Mount[] {
-  return parseMounts(readTextOrUndefined(`/proc/${pid}/mountinfo`) ?? "");
+  const text = readTextOrUndefined(`/proc/${pid}/mountinfo`) ?? "";
+  if (text !== lastRead.text) lastRead = { text, mounts: parseMounts(text) };
+  return lastRead.mounts;
 }
 
 function unescapeOctal(field: string): string {

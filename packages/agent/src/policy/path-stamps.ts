@@ -83,7 +83,10 @@ function absolute(path: string): string {
 /** Other content has another inode, size or time of change. This call blocks on a mount that hangs. */
 export function stampOf(path: string): string {
   try {
-    const { ino, size, mtimeNs, ctimeNs, mode } = statSync(path, { bigint: true });
+    // Most watched paths are absent, and an exception costs more than the call.
+    const status = statSync(path, { bigint: true, throwIfNoEntry: false });
+    if (status === undefined) return "absent";
+    const { ino, size, mtimeNs, ctimeNs, mode } = status;
     return `${ino} ${size} ${mtimeNs} ${ctimeNs} ${mode}`;
   } catch {
     return "absent";

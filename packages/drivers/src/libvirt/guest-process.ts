@@ -2,7 +2,7 @@
  * Hypervisor processes without libvirt: found, recognised, killed. A pid alone names no process, because the kernel gives it
  * out again; a pid with its start time names one process for as long as the machine is up.
  */
-import { readdirSync, statSync, writeFileSync } from "node:fs";
+import { existsSync, readdirSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { GuestId, ProcessIdentity } from "@berth/claims";
 import { readOrUndefined, readTextOrUndefined } from "@berth/runtime/state/read-text";
@@ -92,6 +92,8 @@ export function hasEnded(target: ProcessIdentity): boolean {
  */
 export function guestProcess(named: NamedGuest, places: ProcessPaths = {}): ProcessIdentity | undefined {
   const file = join(places.pidDirectory ?? "/run/libvirt/qemu", `${named.guest}.pid`);
+  // Only QEMU's guests have one; an exception for each of the others is expensive.
+  if (!existsSync(file)) return undefined;
   const pid = Number(readOrUndefined(file)?.trim() || Number.NaN);
   return Number.isSafeInteger(pid) ? identify(pid, named) : undefined;
 }
