@@ -105,3 +105,28 @@ test("the next owner's start requires the version", () => {
   fleet.passUntil(() => start() !== undefined, 15_000);
   expect(start()).toMatchObject({ requires: recorded });
 });
+
+/** Whether the owner sends its claim again within two minutes of recording a version that one voter may not have received. */
+function repeatsClaim(isOneVoterCutOff: boolean): boolean {
+  const { fleet, owner, recorded, view } = startedPaused();
+  const other = [...fleet.machines.keys()].find((host) => host !== owner);
+  fleet.drop = (_from, to, { kind }) => isOneVoterCutOff && to === other && kind === "accept";
+  fleet.give(owner, { kind: "recorded", guest: "g", version: recorded });
+  fleet.pass(2_000);
+  expect(view()?.record).toEqual({ version: recorded, isPending: false });
+  let isRepeated = false;
+  fleet.drop = (from, _to, { kind }) => {
+    isRepeated ||= from === owner && kind === "accept";
+    return false;
+  };
+  fleet.pass(120_000);
+  return isRepeated;
+}
+
+test("a version that all voters have accepted is not sent again within minutes, even though a majority sufficed", () => {
+  expect(repeatsClaim(false)).toBe(false);
+});
+
+test("a version that one voter has missed is sent again", () => {
+  expect(repeatsClaim(true)).toBe(true);
+});

@@ -58,9 +58,10 @@ export class Attempt {
 
   /** Takes out a guest with all that was asked for it. @returns their names */
   remove(guest: GuestId): readonly GuestId[] {
-    const names = [...this.tries.values()].flatMap((t) =>
-      t.guest === guest || ("leader" in t.intent && t.intent.leader === guest) ? [t.guest] : [],
-    );
+    const names: GuestId[] = [];
+    this.tries.forEach(({ intent }, name) => {
+      if (name === guest || ("leader" in intent && intent.leader === guest)) names.push(name);
+    });
     for (const name of names) this.tries.delete(name);
     return names;
   }

@@ -12,6 +12,7 @@ import type { Ballot, ClaimValue, GuestId, HostId } from "../words.ts";
 import { Attempt } from "./attempt.ts";
 import type { Claiming } from "./claiming.ts";
 import { Fences } from "./fences.ts";
+import { LateAccepts } from "./late-accepts.ts";
 import { type MarkId, markHolder, markText } from "./marks.ts";
 import { onAcceptReply } from "./on-accept-reply.ts";
 import { onFenceStand } from "./on-fence-reply.ts";
@@ -27,6 +28,7 @@ const resendMs = 400;
 export class Claimant implements Claiming {
   readonly parts: ClaimantParts;
   readonly fences: Fences;
+  readonly lateAccepts = new LateAccepts();
   readonly attempts = new Map<string, Attempt>();
   readonly #under = new Map<GuestId, Attempt | undefined>();
   readonly #failures = new Map<GuestId, number>();
@@ -154,6 +156,8 @@ export class Claimant implements Claiming {
   }
 
   onAcceptReply(reply: AcceptReply, now: Now): void {
+    for (const { guest, value } of this.lateAccepts.take(reply, this.parts.membership.voterIds))
+      if (value !== undefined) this.#outcomes.push({ kind: "settled", guest, intent: "refresh", value });
     onAcceptReply(this, reply, now);
   }
 
@@ -236,6 +240,7 @@ export class Claimant implements Claiming {
 
   /** Repeats what was not answered, ends what takes too long. */
   tick(now: Now): void {
+    this.lateAccepts.expire(now);
     if (this.attempts.size > 0) this.fences.askAgain(now);
     if (now.bootMs < this.#nextResendMs) return;
     this.fences.resend(now, resendMs);
@@ -271,6 +276,7 @@ export class Claimant implements Claiming {
   /** Another voter set: everything under way starts again there. */
   onConfigChange(now: Now): void {
     this.fences.onConfigChange();
+    this.lateAccepts.clear();
     for (const attempt of [...this.attempts.values()])
       for (const open of [...attempt.tries.values()]) this.fail(attempt, open, "the voter set changed", now);
   }

@@ -2,6 +2,7 @@ import type { Now } from "../time.ts";
 import type { Ballot, GuestId } from "../words.ts";
 import type { Attempt } from "./attempt.ts";
 import type { Fences } from "./fences.ts";
+import type { LateAccepts } from "./late-accepts.ts";
 import type { ClaimantParts } from "./parts.ts";
 import type { Ended, SideIntent, Try } from "./try.ts";
 
@@ -9,6 +10,7 @@ import type { Ended, SideIntent, Try } from "./try.ts";
 export interface Claiming {
   readonly parts: ClaimantParts;
   readonly fences: Fences;
+  readonly lateAccepts: LateAccepts;
   readonly attempts: ReadonlyMap<string, Attempt>;
   sawBallot(ballot: Ballot): void;
   newRunId(): string;

@@ -2,6 +2,7 @@ import type { AcceptReply } from "../messages.ts";
 import type { Now } from "../time.ts";
 import { attemptKey } from "./attempt.ts";
 import type { Claiming } from "./claiming.ts";
+import { isAcceptedByAll } from "./late-accepts.ts";
 import { onRejected } from "./on-prepare-reply.ts";
 
 /** Accepts come in (protocol, step 7): a majority makes the value chosen, and nothing can undo that but a fence or a release. */
@@ -21,7 +22,7 @@ export function onAcceptReply(claimant: Claiming, reply: AcceptReply, now: Now):
     // All or none: a guest is this host's when its UUID and its disks are.
     const group = attempt.groupOf(t);
     const [leader] = group;
-    const everywhere = group.every(({ accepts }) => membership.voterIds.every((voter) => accepts.includes(voter)));
+    const everywhere = isAcceptedByAll(group, membership.voterIds);
     const isChosen = group.every(({ accepts }) => rules.isQuorum(membership.voterIds, accepts));
     if (leader?.value === undefined || !isChosen) continue;
     if (leader.intent.kind === "refresh") {
@@ -31,6 +32,7 @@ export function onAcceptReply(claimant: Claiming, reply: AcceptReply, now: Now):
         continue;
       }
       if (!everywhere && leader.intent.isUrgent !== true) continue;
+      if (!everywhere) claimant.lateAccepts.expect(attempt.key, group, now);
     }
     claimant.finish(attempt, leader, { kind: "chosen", value: leader.value, everywhere });
   }

@@ -60,7 +60,13 @@ export interface Try {
 }
 
 /** How a try ended. */
-export type Outcome = { readonly guest: GuestId; readonly intent: Intent["kind"] } & Ended;
+export type Outcome = { readonly guest: GuestId; readonly intent: Intent["kind"] } & (Ended | Settled);
+
+/** Follows `chosen` when the remaining voters have acknowledged an urgent refresh. */
+interface Settled {
+  readonly kind: "settled";
+  readonly value: ClaimValue;
+}
 
 /** The ways to end. */
 export type Ended =

@@ -20,6 +20,9 @@ export function onOutcome(parts: GuestParts, g: GuestState, outcome: Outcome, no
     case "chosen":
       onChosen(parts, g, outcome, now);
       return;
+    case "settled":
+      onSettled(g, outcome.value, now);
+      return;
     case "elsewhere":
       // A host that only asked has set the pause before it asks again; PREPAREs in a row would out-vote a claimant for ever.
       g.nextTryMs = outcome.intent === "refresh" ? Math.max(g.nextTryMs, outcome.retryAtMs) : outcome.retryAtMs;
@@ -34,6 +37,13 @@ export function onOutcome(parts: GuestParts, g: GuestState, outcome: Outcome, no
       if (outcome.intent === "refresh") askAgainAt(g, outcome.retryAtMs);
       return;
   }
+}
+
+/** The claim may have changed since it was sent, or be due again for another reason. */
+function onSettled(g: GuestState, { inc, epoch, runId }: ClaimValue, now: Now): void {
+  const claim = ownedClaim(g);
+  const isCurrent = claim?.inc === inc && claim.epoch === epoch && claim.runId === runId;
+  if (isCurrent && g.nextRefreshMs > now.bootMs) g.nextRefreshMs = refreshDueMs(now, refreshSettledMs);
 }
 
 function onChosen(

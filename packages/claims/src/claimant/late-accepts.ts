@@ -1,0 +1,61 @@
+/**
+ * An urgent refresh ends as soon as a majority has accepted it. The other voters usually answer a moment later. Counting their answers
+ * saves repeating every such claim within the next minute, which after a mass start is a write per guest at each voter.
+ */
+import type { AcceptReply } from "../messages.ts";
+import type { Now } from "../time.ts";
+import type { GuestId, VoterId } from "../words.ts";
+import { attemptKey } from "./attempt.ts";
+import type { Try } from "./try.ts";
+
+/** A voter that answers later than this lags, and gets the claim again. */
+const awaitedMs = 10_000;
+
+interface Awaited {
+  readonly untilMs: number;
+  /** A guest and its marks, under each of their names. */
+  readonly groups: Map<GuestId, readonly Try[]>;
+}
+
+export class LateAccepts {
+  /** By attempt, oldest first. */
+  readonly #awaited = new Map<string, Awaited>();
+
+  expect(key: string, group: readonly Try[], now: Now): void {
+    const awaited = this.#awaited.get(key) ?? { untilMs: now.bootMs + awaitedMs, groups: new Map() };
+    this.#awaited.set(key, awaited);
+    for (const { guest } of group) awaited.groups.set(guest, group);
+  }
+
+  /** The guests whose claims and marks all voters have now accepted. */
+  take({ ballot, voter, results }: AcceptReply, voters: readonly VoterId[]): readonly Try[] {
+    const groups = this.#awaited.get(attemptKey(ballot))?.groups;
+    if (groups === undefined) return [];
+    const settled: Try[] = [];
+    for (const { guest, rejectedBy, fenced } of results) {
+      const group = groups.get(guest) ?? [];
+      const [leader] = group;
+      if (leader === undefined || rejectedBy !== undefined || fenced === true) continue;
+      group.find((t) => t.guest === guest)?.accepts.push(voter);
+      if (!isAcceptedByAll(group, voters)) continue;
+      for (const t of group) groups.delete(t.guest);
+      settled.push(leader);
+    }
+    return settled;
+  }
+
+  expire(now: Now): void {
+    for (const [key, { untilMs }] of this.#awaited) {
+      if (untilMs > now.bootMs) return;
+      this.#awaited.delete(key);
+    }
+  }
+
+  clear(): void {
+    this.#awaited.clear();
+  }
+}
+
+export function isAcceptedByAll(group: readonly Try[], voters: readonly VoterId[]): boolean {
+  return group.every(({ accepts }) => voters.every((voter) => accepts.includes(voter)));
+}
