@@ -111,7 +111,7 @@ uninstall_all() {
 
 # firewalld refuses a configuration that names an unknown service, and would lock everyone out at its next start.
 remove_firewall_definitions() {
-  for service in berth berth-status; do
+  for service in berth berth-direct berth-status; do
     path=$firewalld_services/$service.xml
     [ -e "$root$path" ] && is_ours $path || continue
     if grep -Erqs --include='*.xml' "(<service +name|<include +service)=.$service[\"']" "$root/etc/firewalld"; then
@@ -119,7 +119,7 @@ remove_firewall_definitions() {
     else remove $path; fi
   done
   if is_ours $ufw_profiles; then remove $ufw_profiles; fi
-  if grep -qs '^### tuple ###.* berth\(-status\)\? ' "$root/etc/ufw/user.rules"; then
+  if grep -qs '^### tuple ###.* berth\(-status\|-direct\)\? ' "$root/etc/ufw/user.rules"; then
     say "ufw still admits Berth's ports: find the rules with ufw status numbered, and remove them with ufw delete NUMBER"
   fi
 }

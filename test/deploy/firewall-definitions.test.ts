@@ -1,5 +1,6 @@
 import { readFileSync } from "node:fs";
 import { defaultAgentConfig } from "@berth/runtime/config/agent-config";
+import { defaultMoveSettings, directPorts } from "@berth/runtime/config/move-settings";
 import { expect, it } from "vitest";
 import { defaultPorts, portName } from "../../packages/agent/src/host-facts/port-diagnosis.ts";
 import { defaultListen, withNextPort } from "../../packages/p2p/src/discovery/addresses.ts";
@@ -19,6 +20,12 @@ it.each([
     return numbers.split(",").map((port) => `${port}/${protocol}`);
   });
   expect(listed.sort()).toEqual(ports.toSorted());
+});
+
+it("the firewall definitions of berth-direct have the default range", () => {
+  const ports = directPorts(defaultMoveSettings);
+  expect(read("berth-direct.xml")).toContain(`<port protocol="tcp" port="${ports[0]}-${ports.at(-1)}"/>`);
+  expect(read("berth.ufw").split("[berth-direct]")[1]).toContain(`ports=${ports[0]}:${ports.at(-1)}/tcp`);
 });
 
 it("the join port is the one that the listener uses", () => {

@@ -49,6 +49,7 @@ describe("deploy/set-up.sh", () => {
       "/etc/systemd/system/berth-agent.service",
       "/etc/systemd/system/berth-dead-man.service",
       "/etc/ufw/applications.d/berth",
+      "/usr/lib/firewalld/services/berth-direct.xml",
       "/usr/lib/firewalld/services/berth-status.xml",
       "/usr/lib/firewalld/services/berth.xml",
       "/usr/local/bin/berth",

@@ -37,6 +37,14 @@ export interface MigrationOptions {
   readonly maxPauseMs: number;
   readonly autoConverge: boolean;
   readonly postCopy: boolean;
+  /** Memory travels over this many TCP connections between the hypervisors, instead of through the unix socket. */
+  readonly direct?: { readonly channels: number } | undefined;
+}
+
+/** Where the destination's hypervisor listens in a direct migration. */
+export interface DirectEndpoint {
+  readonly address: string;
+  readonly port: number;
 }
 
 /** Paths of the unix sockets that the source's hypervisor connects to, and the destination's listens on. */
@@ -61,7 +69,7 @@ export interface OutgoingMigration {
   readonly xml: string;
   readonly cookie: string;
   /** Resolves when the guest is paused here. If it rejects, the guest keeps running. */
-  send(cookie: string): Promise<{ readonly cookie: string; readonly postCopy: boolean }>;
+  send(cookie: string, direct?: DirectEndpoint): Promise<{ readonly cookie: string; readonly postCopy: boolean }>;
   startPostCopy(): Promise<void>;
   /** In post-copy: the link has failed, and the hypervisor would wait for another one for ever. */
   isPostCopyBroken(): Promise<boolean>;
@@ -94,12 +102,14 @@ export interface GuestMover {
   sourceObstacle(): Promise<Obstacle | undefined>;
   /** What this host lacks for a guest that runs as `xml` says, disks aside. */
   destinationObstacle(xml: string): Promise<Obstacle | undefined>;
+  /** The hypervisor's version. Absent where it has no direct transport. */
+  directVersion?(): Promise<number>;
   /** Creates the sockets' directory. */
   sockets(): Promise<MigrationSockets>;
   /** An empty disk of that size and format. Fails where the path is taken. */
   makeDisk(disk: RunningDisk): Promise<void>;
   begin(terms: MigrationOptions): Promise<OutgoingMigration>;
-  prepare(terms: MigrationOptions, offer: MigrationOffer): Promise<IncomingMigration>;
+  prepare(terms: MigrationOptions, offer: MigrationOffer, direct?: DirectEndpoint): Promise<IncomingMigration>;
   /** Of any outgoing migration; undefined if there is none. */
   progress(): Promise<MigrationProgress | undefined>;
   /** Whether the guest's process here has ended because it migrated. */

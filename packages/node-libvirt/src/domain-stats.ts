@@ -92,7 +92,11 @@ export const repeatedParameters = array<readonly [string, TypedValue]>(
     bytesMinimum: text.bytesMinimum + valueBytesMinimum,
     encode: (writer, [name, value]) => {
       text.encode(writer, name);
-      encodeTypedValue(writer, value, false);
+      // libvirt takes no other kind than its own.
+      if (name === "parallel.connections" && typeof value === "number") {
+        writer.uint32(kind.int);
+        writer.int32(value);
+      } else encodeTypedValue(writer, value, false);
     },
     decode: (reader) => [text.decode(reader), decodeTypedValue(reader)],
   },

@@ -21,6 +21,7 @@ const migrationFlags = flags({
   abortOnError: bit(12),
   autoConverge: bit(13),
   postCopy: bit(15),
+  parallel: bit(17),
   synchronousWrites: bit(18),
 });
 

@@ -37,7 +37,7 @@ guests: { db1: { mode: quorum, on_isolated: "pause_then_down:60", keep: newest_e
 log_level: debug
 weight: 2.5
 memory_overcommit: 1.5
-moves: { bandwidth: 80, max_pause: 50, auto_converge: false, post_copy_after: 9, address: 192.0.2.7, at_shutdown: 60 }
+moves: { bandwidth: 80, max_pause: 50, auto_converge: false, post_copy_after: 9, address: 192.0.2.7, direct: true, at_shutdown: 60 }
 remote_orders: false
 power_up_wait: 0
 storage_failover_after: 0
@@ -76,6 +76,7 @@ balance: auto
       postCopyAfter: 9,
       port: 7949,
       address: "192.0.2.7",
+      direct: true,
       atShutdown: 60,
     },
     remoteOrders: false,

@@ -49,5 +49,11 @@ export { isOnReplica, openFiles, type WritableFile, writableFiles } from "./open
 export { runTool, ToolError } from "./run-tool.ts";
 export { ScsiReservations } from "./scsi/reservations.ts";
 export { isOnScsiUnits, type ScsiUnit, scsiUnitsOf } from "./scsi/scsi-units.ts";
-export { connectionsOf, destroyConnections, probeConnectionDestroy, tcpConnections } from "./tcp-connections.ts";
+export {
+  connectionsOf,
+  destroyConnections,
+  destroyConnectionsAt,
+  probeConnectionDestroy,
+  tcpConnections,
+} from "./tcp-connections.ts";
 export { markUnfinished, unfinishedCopyProblem, unfinishedMarkPath, unmarkUnfinished } from "./unfinished-copy.ts";

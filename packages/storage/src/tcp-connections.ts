@@ -54,6 +54,11 @@ export async function destroyConnections(connections: readonly Endpoints[]): Pro
   return destroyed;
 }
 
+/** The same for all connections that have this address and port at one end. Listeners stay. */
+export function destroyConnectionsAt(end: keyof Endpoints, endpoint: string): Promise<number | string> {
+  return runSs(["-K", "-H", "-t", "-n", `${end === "local" ? "src" : "dst"} ${endpoint}`]);
+}
+
 /** `ss` normally takes a few milliseconds. */
 const ssTimeoutMs = 2_000;
 

@@ -12,12 +12,23 @@ const nothing = z.object({});
 
 const obstacle = z.object({ why: text, remedy: text });
 const door = z.object({ port: z.int().min(1).max(65_535), address: text });
+const directDoor = door.extend({ address: z.union([z.ipv4(), z.ipv6()]) });
+/** Of a host that has opted in to the direct transport. `version`: its hypervisor's. */
+const directOffer = z.object({ version: amount, cpus: z.int().min(1), obstacle: text.optional() });
+/** Of a live migration's memory. Absent before it is chosen, for a manual migration, and from an older release. */
+const transport = z.enum(["relay", "direct"]).optional();
 const speed = {
   bandwidth: z.int().min(0).max(1_000_000),
   maxPauseMs: z.int().min(1).max(60_000),
   autoConverge: z.boolean(),
 };
-const terms = z.object({ ...speed, copied: z.array(text), vouched: z.boolean(), postCopy: z.boolean() });
+const terms = z.object({
+  ...speed,
+  copied: z.array(text),
+  vouched: z.boolean(),
+  postCopy: z.boolean(),
+  direct: z.object({ channels: z.int().min(1).max(255) }).optional(),
+});
 const tuning = z.object({
   bandwidth: speed.bandwidth.exactOptional(),
   maxPauseMs: speed.maxPauseMs.exactOptional(),
@@ -47,9 +58,10 @@ const plan = z.object({
   ...{ guest, from: host, to: host.nullable() },
   /** `stay`: it would run nowhere else. */
   how: z.enum(["live", "boot", "stay"]),
-  /** Why not live, and what would make it so. */
+  /** Why not live, and what would make it so. Of a live migration: why not direct, although both hosts have opted in. */
   ...{ reason: text.nullable(), remedy: text.nullable() },
   ...{ memory_bytes: amount, disk_bytes: amount },
+  transport,
 });
 
 const item = z.object({
@@ -58,6 +70,7 @@ const item = z.object({
   ...{ memory_bytes: amount, memory_left_bytes: amount, disk_bytes: amount, disk_left_bytes: amount },
   ...{ bytes_per_second: amount, left_seconds: amount.nullable(), throttle_percent: amount },
   stale_disks: z.array(path),
+  transport,
 });
 
 /** Of operators, to a guest's owner. */
@@ -95,6 +108,7 @@ export const moveCalls = {
       lacksDisk: z.boolean(),
       /** Something lies at the path of each disk: the guest would boot from that, as after a takeover. */
       hasImages: z.boolean().optional(),
+      direct: directOffer.optional(),
     }),
   ],
   /** The peer probes the caller's ports, for doctor. An older release refuses the call. */
@@ -115,6 +129,8 @@ export const moveCalls = {
     }),
   ],
   knock: [z.object({ id }), door],
+  /** Only to a host whose `examine` has offered the direct transport. */
+  knockDirect: [z.object({ id }), directDoor],
   prepare: [
     z.object({
       id,
@@ -126,7 +142,7 @@ export const moveCalls = {
       cookie: text,
       definition: text.optional(),
     }),
-    z.object({ ticket: text, cookie: text, door }),
+    z.object({ ticket: text, cookie: text, door, direct: directDoor.optional() }),
   ],
   finish: [z.object({ id, cookie: text, postCopy: z.boolean() }), z.object({ cookie: text })],
   landed: [z.object({ id }), z.object({ over: z.boolean(), cookie: text.optional() })],
@@ -154,6 +170,7 @@ export type Image = z.infer<typeof image>;
 export type OfferedDisk = z.infer<typeof disk>;
 /** Where the destination waits for the link. */
 export type Door = z.infer<typeof door>;
+export type DirectOffer = z.infer<typeof directOffer>;
 /** How a guest would go. */
 export type MovePlan = z.infer<typeof plan>;
 /** How a move stands. */

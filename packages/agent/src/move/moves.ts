@@ -44,7 +44,7 @@ export class Moves implements Service {
       ...dependencies,
       self: home.self,
       exchange: this.exchange,
-      links: new FleetLinks({ network, key: key.signer, listen, settings: agent.moves }),
+      links: new FleetLinks({ network, key: key.signer, listen, settings: agent.moves, runDir: agent.runDir }),
       ledger: new DiskLedger(config.stateDir),
       board: new MoveBoard(home.self),
     };
@@ -100,6 +100,7 @@ export class Moves implements Service {
   }
 
   start(): void {
+    void this.#parts.links.direct.cutLeftovers();
     this.departures.requests.resumeDrain();
   }
 
@@ -149,6 +150,7 @@ export class Moves implements Service {
       examine: (from, question) => this.#clear(question.guest).then(() => examine(this.#parts, from, question)),
       probePorts: async (from, question) => (await this.#portChecks.promise)(from, question),
       knock: (from, { id }) => this.#parts.links.admitTrial(id, from),
+      knockDirect: (_from, { id }) => this.#parts.links.admitDirectTrial(id),
       prepare: (from, question) => this.arrivals.prepare(from, question),
       finish: (from, question) => this.arrivals.finish(from, question),
       landed: (from, { id }) => this.arrivals.landed(from, id),

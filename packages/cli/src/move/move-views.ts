@@ -9,23 +9,44 @@ const route: readonly Column<MovePlan | MoveItem>[] = [
   { title: "TO", cell: ({ to }) => to ?? "-" },
 ];
 
+const transportColumn: Column<MovePlan | MoveItem> = {
+  title: "TRANSPORT",
+  wide: true,
+  cell: ({ transport }) => transport ?? "-",
+};
+
 export const planView: ListView<MovePlan> = {
   kind: "MovePlanList",
-  columns: [...route, { title: "HOW", cell: ({ how }) => how }, { title: "DETAILS", cell: planDetails }],
+  columns: [
+    ...route,
+    { title: "HOW", cell: ({ how }) => how },
+    transportColumn,
+    { title: "DETAILS", cell: planDetails },
+  ],
   name: ({ guest }) => `guest/${guest}`,
   json: (plan) => plan,
 };
 
 export const moveView: ListView<MoveItem> = {
   kind: "MoveList",
-  columns: [...route, { title: "PHASE", cell: ({ phase }) => phase }, { title: "DETAILS", cell: moveDetails }],
+  columns: [
+    ...route,
+    { title: "PHASE", cell: ({ phase }) => phase },
+    transportColumn,
+    { title: "DETAILS", cell: moveDetails },
+  ],
   name: ({ guest }) => `guest/${guest}`,
   json: (item) => item,
 };
 
-function planDetails({ how, reason, remedy, memory_bytes, disk_bytes }: MovePlan): string {
+function planDetails({ how, reason, remedy, memory_bytes, disk_bytes, transport }: MovePlan): string {
   if (how !== "live") return `${reason}${remedy === null ? "" : `; to migrate it live, ${remedy}`}`;
-  return `${formatBytes(memory_bytes)} of memory${disk_bytes > 0 ? `, ${formatBytes(disk_bytes)} of local disks` : ""}`;
+  const parts = [
+    `${formatBytes(memory_bytes)} of memory${transport === "direct" ? " (direct, unencrypted)" : ""}`,
+    disk_bytes > 0 && `${formatBytes(disk_bytes)} of local disks`,
+    transport === "relay" && reason !== null && `through the relay because ${reason}`,
+  ];
+  return parts.filter((text) => text !== false).join(", ");
 }
 
 export function isFlowing({ phase }: MoveItem): boolean {
@@ -41,6 +62,7 @@ export function moveDetails(item: MoveItem): string {
   const parts = [
     item.disk_bytes > 0 && `disks ${part(item.disk_bytes, item.disk_left_bytes)}`,
     `memory ${part(item.memory_bytes, item.memory_left_bytes)}`,
+    item.transport === "direct" && "direct",
     item.left_seconds !== null && `${formatBytes(item.bytes_per_second)}/s, ${formatDuration(item.left_seconds)} left`,
     item.throttle_percent > 0 && `throttled by ${item.throttle_percent}%`,
   ];

@@ -33,6 +33,7 @@ const moves = z.strictObject({
   post_copy_after: z.number().min(0).optional(),
   port: z.int().min(1).max(65_535).optional(),
   address: z.union([z.ipv4(), z.ipv6()], "an IP address of this host is needed").optional(),
+  direct: z.boolean().optional(),
   at_shutdown: z.number().min(0).max(1_500).optional(),
 });
 

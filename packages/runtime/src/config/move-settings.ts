@@ -15,6 +15,8 @@ export interface MoveSettings extends MoveTuning {
   readonly port: number;
   /** This host's address on a network for moves. @default "": where its peers reach it */
   readonly address: string;
+  /** Memory travels between the hypervisors, neither encrypted nor authenticated, if both hosts set this. @default false */
+  readonly direct: boolean;
   /** Seconds for which a host that shuts down moves its guests live. @default 0: a failing battery does not wait */
   readonly atShutdown: number;
 }
@@ -26,5 +28,11 @@ export const defaultMoveSettings: MoveSettings = {
   postCopyAfter: 0,
   port: 7949,
   address: "",
+  direct: false,
   atShutdown: 0,
 };
+
+/** On which hypervisors listen for direct migrations: the 16 after `port`. */
+export function directPorts({ port }: Pick<MoveSettings, "port">): number[] {
+  return Array.from({ length: 16 }, (_, index) => port + 1 + index).filter((each) => each <= 65_535);
+}

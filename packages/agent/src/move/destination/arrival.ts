@@ -112,12 +112,13 @@ export class Arrival {
       disks.filter(({ target }) => terms.copied.includes(target)),
     );
     const door = await links.admit(this.id, this.from, await mover.sockets());
+    const direct = terms.direct && (await links.direct.reserve(this.id));
     this.#requireOpen();
     // The memory of its last stay here would make a policy change that the source has long applied look new, and move its disks back.
     const [, uuid] = /<uuid>\s*([^<\s]+)/.exec(offer.definition ?? "") ?? [];
     if (uuid !== undefined) new AppliedDefinitions(config).forget(uuid);
-    this.#receiving = await ownStarts.during(this.guest, () => mover.prepare(terms, offer));
-    return { ticket: this.ticket, cookie: this.#receiving.cookie, door };
+    this.#receiving = await ownStarts.during(this.guest, () => mover.prepare(terms, offer, direct));
+    return { ticket: this.ticket, cookie: this.#receiving.cookie, door, direct };
   }
 
   async #makeDisks(mover: GuestMover, disks: readonly OfferedDisk[]): Promise<void> {

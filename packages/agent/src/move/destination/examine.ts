@@ -4,6 +4,7 @@ import type { HostId } from "@berth/claims";
 import { unfinishedMarkPath } from "@berth/storage";
 import { folderObstacle, imageAt, roomObstacle } from "../disks/disk-images.ts";
 import { diskWay } from "../disks/disk-way.ts";
+import { directOffer } from "../link/transport.ts";
 import type { Answer, Question } from "../move-calls.ts";
 import { type MoveParts, withMover } from "../move-parts.ts";
 import { awaitsAcquire } from "./acquire-offered.ts";
@@ -40,7 +41,14 @@ export async function examine(
     ({ access, top }, index) => access !== "read" && ways[index] !== "there" && (top.local || !here.get(top.path)),
   );
   const hasImages = disks.every(({ access, top }) => access === "read" || here.get(top.path) !== undefined);
-  return { obstacle, copied: copied.map(({ target }) => target), lacksDisk, hasImages };
+  const direct = xml === undefined ? undefined : await incomingOffer(parts, guest);
+  return { obstacle, copied: copied.map(({ target }) => target), lacksDisk, hasImages, direct };
+}
+
+async function incomingOffer(parts: MoveParts, guest: string): Promise<Answer<"examine">["direct"]> {
+  const { direct, address } = parts.agent.moves;
+  const offer = direct ? await withMover(parts, guest, (mover) => directOffer(parts, mover)) : undefined;
+  return offer && address === "" ? { ...offer, obstacle: "has no moves.address" } : offer;
 }
 
 /** Why this host does not take the guest at this moment. */

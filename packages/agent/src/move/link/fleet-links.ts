@@ -10,6 +10,7 @@ import type { MoveSettings } from "@berth/runtime/config/move-settings";
 import { openingAdvice } from "../../host-facts/port-diagnosis.ts";
 import type { Door } from "../move-calls.ts";
 import type { MoveExchange } from "../move-exchange.ts";
+import { DirectStreams } from "./direct-streams.ts";
 import type { Passage } from "./link-ends.ts";
 import { MoveLink } from "./move-link.ts";
 
@@ -20,6 +21,7 @@ export interface FleetLinksInit {
   /** Multiaddrs on which this host listens for peers. */
   readonly listen: readonly string[];
   readonly settings: MoveSettings;
+  readonly runDir: string;
 }
 
 /** So long a trial keeps the port open at most, and so long its result stands for the other guests of a drain. */
@@ -27,13 +29,16 @@ const trialMs = 10_000;
 
 /** Links by the names of hosts: keys and addresses are those of the member list. */
 export class FleetLinks {
+  readonly direct: DirectStreams;
   readonly #init: FleetLinksInit;
   readonly #link: MoveLink;
   readonly #trials = new Map<HostId, Promise<Obstacle | undefined>>();
+  readonly #directTrials = new Map<HostId, Promise<string | undefined>>();
 
   constructor(init: FleetLinksInit) {
     this.#init = init;
     this.#link = new MoveLink(init.key);
+    this.direct = new DirectStreams(init.settings, init.runDir);
   }
 
   isUp(host: HostId): boolean {
@@ -61,23 +66,44 @@ export class FleetLinks {
     return this.admit(id, from, {});
   }
 
-  /** Finds a firewall before any guest is touched. */
-  tryOut(to: HostId, exchange: MoveExchange): Promise<Obstacle | undefined> {
-    const known = this.#trials.get(to);
-    if (known !== undefined) return known;
-    const trial = this.#try(to, exchange);
-    const forget = () => this.#trials.delete(to);
-    trial.then(() => setTimeout(forget, trialMs).unref(), forget);
-    this.#trials.set(to, trial);
-    return trial;
+  admitDirectTrial(id: string): Promise<Door> {
+    setTimeout(() => void this.close(id), trialMs).unref();
+    return this.direct.admitTrial(id);
   }
 
-  close(id: string): Promise<void> {
-    return this.#link.close(id);
+  /** Finds a firewall before any guest is touched. */
+  tryOut(to: HostId, exchange: MoveExchange): Promise<Obstacle | undefined> {
+    return remembered(this.#trials, to, () => this.#try(to, exchange));
+  }
+
+  /** The same for the direct transport. @returns why it cannot be used */
+  tryDirect(to: HostId, exchange: MoveExchange): Promise<string | undefined> {
+    return remembered(this.#directTrials, to, () => this.#tryDirect(to, exchange));
+  }
+
+  /** Ends a migration's streams. It can be repeated, as the hypervisor may open a direct one afterwards. Never rejects. */
+  async cut(id: string): Promise<void> {
+    await Promise.all([this.#link.close(id), this.direct.cut(id)]);
+  }
+
+  async close(id: string): Promise<void> {
+    await Promise.all([this.#link.close(id), this.direct.close(id)]);
   }
 
   stop(): void {
     this.#link.stop();
+    void this.direct.closeAll();
+  }
+
+  async #tryDirect(to: HostId, exchange: MoveExchange): Promise<string | undefined> {
+    const id = randomId();
+    const door = await exchange.ask(to, "knockDirect", { id }).catch(reasonOf);
+    if (typeof door === "string") return door;
+    const failure = await this.direct.probe(door).then(() => undefined, reasonOf);
+    await exchange.ask(to, "drop", { id });
+    return (
+      failure && `port ${door.port} of ${to} is unreachable (${failure}): allow the firewall service berth-direct there`
+    );
   }
 
   async #try(to: HostId, exchange: MoveExchange): Promise<Obstacle | undefined> {
@@ -104,6 +130,20 @@ export class FleetLinks {
     if (key === undefined) throw new AgentError("NOT_AUTHORISED", `${host} is not on the member list`);
     return key;
   }
+}
+
+function remembered<Result>(
+  trials: Map<HostId, Promise<Result>>,
+  to: HostId,
+  run: () => Promise<Result>,
+): Promise<Result> {
+  const known = trials.get(to);
+  if (known !== undefined) return known;
+  const trial = run();
+  const forget = () => trials.delete(to);
+  trial.then(() => setTimeout(forget, trialMs).unref(), forget);
+  trials.set(to, trial);
+  return trial;
 }
 
 function hostsOf(multiaddrs: readonly string[]): string[] {

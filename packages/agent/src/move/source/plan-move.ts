@@ -55,7 +55,9 @@ async function planTo(
     const way = await withMover(parts, guest, (mover) => survey(parts, mover, guest, to));
     if (way.how !== "live") return { how: way.how, reason: way.why, remedy: way.remedy };
     const disk_bytes = way.copied.reduce((sum, disk) => sum + copyBytes(disk), 0);
-    return { how: "live", memory_bytes: way.running.memoryBytes, disk_bytes };
+    const { transport } = way;
+    const reason = transport.kind === "relay" ? (transport.why ?? null) : null;
+    return { how: "live", memory_bytes: way.running.memoryBytes, disk_bytes, transport: transport.kind, reason };
   } catch (error) {
     return { how: "stay", reason: reasonOf(error) };
   }

@@ -4,6 +4,7 @@ import { setTimeout as delay } from "node:timers/promises";
 import type { GuestMover, OutgoingMigration } from "@berth/drivers/guest-mover";
 import { AgentError } from "@berth/runtime/agent-error";
 import type { MoveTuning } from "@berth/runtime/config/move-settings";
+import { channelCount } from "../link/transport.ts";
 import type { Question } from "../move-calls.ts";
 import { readCheckpoints } from "./carry-checkpoints.ts";
 import { type Departure, MustBoot, watchMs } from "./departure.ts";
@@ -34,7 +35,7 @@ export async function sendGuest(
   }
   const { definition, memoryBytes } = way.running;
   const terms = termsOf(departure, way, tuning);
-  departure.show({ memory_bytes: memoryBytes, memory_left_bytes: memoryBytes });
+  departure.show({ memory_bytes: memoryBytes, memory_left_bytes: memoryBytes, transport: way.transport.kind });
   await departure.noteDisks(way.copied);
   signal.throwIfAborted();
   const sending = await mover.begin(terms);
@@ -50,9 +51,12 @@ export async function sendGuest(
     xml: sending.xml,
     cookie: sending.cookie,
   };
-  const { ticket, cookie, door } = await parts.exchange.ask(to, "prepare", offer, signal);
+  const { ticket, cookie, door, direct } = await parts.exchange.ask(to, "prepare", offer, signal);
+  if ((direct === undefined) !== (terms.direct === undefined))
+    throw new AgentError("OPERATION_FAILED", `${to} did not accept the ${way.transport.kind} transport: try again`);
+  if (direct !== undefined) parts.links.direct.track(id, direct);
   // Without its link a migration fails at once, also one that hangs where libvirt cannot abort it.
-  signal.addEventListener("abort", () => void parts.links.close(id));
+  signal.addEventListener("abort", () => void parts.links.cut(id));
   await parts.links.dial(id, to, door, await mover.sockets());
   signal.throwIfAborted();
   const watch = new AbortController();
@@ -61,7 +65,7 @@ export async function sendGuest(
     { mover, sending, postCopyAfter: terms.postCopy ? tuning.postCopyAfter : undefined },
     watch.signal,
   );
-  const sent = await sending.send(cookie).finally(() => watch.abort());
+  const sent = await sending.send(cookie, direct).finally(() => watch.abort());
   try {
     const last = await parts.exchange.ask(to, "finish", { id, ...sent }, signal);
     await departure.handOver(ticket);
@@ -79,10 +83,12 @@ export async function sendGuest(
 
 function termsOf(
   { parts, guest }: Departure,
-  { disks, copied }: LiveWay,
+  { disks, copied, transport }: LiveWay,
   tuning: MoveTuning,
 ): Question<"prepare">["terms"] {
   const { bandwidth, maxPauseMs, autoConverge, postCopyAfter } = tuning;
+  // Disks change hands only when the destination has all of the guest.
+  const postCopy = postCopyAfter > 0 && copied.length === 0 && parts.domains.byName.get(guest)?.state === "running";
   return {
     ...{ bandwidth, maxPauseMs, autoConverge },
     copied: copied.map(({ target }) => target),
@@ -90,8 +96,8 @@ function termsOf(
     vouched: disks.some(
       (disk) => disk.access !== "read" && (disk.top.local || disk.top.isFile) && !copied.includes(disk),
     ),
-    // Disks change hands only when the destination has all of the guest.
-    postCopy: postCopyAfter > 0 && copied.length === 0 && parts.domains.byName.get(guest)?.state === "running",
+    postCopy,
+    ...(transport.kind === "direct" && { direct: { channels: channelCount(transport, { postCopy, bandwidth }) } }),
   };
 }
 
@@ -112,7 +118,7 @@ async function steer(
   departure.signal.addEventListener("abort", abort, { signal: until });
   for (await delay(watchMs); !until.aborted; await delay(watchMs)) {
     if (!departure.parts.links.isUp(departure.to)) departure.cancel(`${departure.to} became unreachable`);
-    if (departure.signal.aborted) await abort();
+    if (departure.signal.aborted) await Promise.all([departure.parts.links.cut(departure.id), abort()]);
     const progress = await mover.progress().catch(() => undefined);
     if (progress === undefined || until.aborted || departure.signal.aborted) continue;
     const { item, memorySeconds, hopeless } = pace.read(progress, performance.now());

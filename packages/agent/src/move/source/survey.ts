@@ -4,6 +4,7 @@ import type { GuestId, HostId } from "@berth/claims";
 import type { GuestMover, Obstacle, RunningGuest } from "@berth/drivers/guest-mover";
 import { AgentError } from "@berth/runtime/agent-error";
 import { folderObstacle, offeredDisks } from "../disks/disk-images.ts";
+import { chooseTransport, directOffer, type Transport } from "../link/transport.ts";
 import type { OfferedDisk } from "../move-calls.ts";
 import type { MoveParts } from "../move-parts.ts";
 import { bootObstacle, reportedObstacle } from "./boot-obstacle.ts";
@@ -14,6 +15,7 @@ export interface LiveWay {
   readonly running: RunningGuest;
   readonly disks: OfferedDisk[];
   readonly copied: readonly OfferedDisk[];
+  readonly transport: Transport;
 }
 
 /** `stay`: it would not boot there either. */
@@ -48,7 +50,10 @@ export async function survey(parts: MoveParts, mover: GuestMover, guest: GuestId
     on(to, there.obstacle) ??
     on(self, await folderObstacle(copied)) ??
     (await links.tryOut(to, exchange));
-  if (obstacle === undefined) return { how: "live", running, disks, copied };
+  if (obstacle === undefined) {
+    const offers = { here: await directOffer(parts, mover), there: there.direct };
+    return { how: "live", running, disks, copied, transport: await chooseTransport(parts, to, offers) };
+  }
   const lacksData = there.lacksDisk && parts.startCheck.waiver(guest) === undefined;
   // An older release does not tell what prevents only a live migration from what prevents a boot too.
   const isDoubtful = !parts.readiness.hasReported(to) && (there.obstacle !== undefined || there.lacksDisk);

@@ -1,8 +1,10 @@
 /** Migration of QEMU's guests. Each agent calls the phases at its own libvirtd, so no host gets at the libvirtd of another. */
 
+import { isIPv6 } from "node:net";
 import { domainSize, writeXml } from "@berth/domain-xml";
 import { type Connection, connect, type Domain, type MigrationFlags, type MigrationParameters } from "node-libvirt";
 import type {
+  DirectEndpoint,
   GuestCheckpoints,
   GuestMover,
   IncomingMigration,
@@ -71,6 +73,10 @@ class LibvirtMover implements GuestMover {
     return hostObstacle(this.#libvirt, rootOf(xml));
   }
 
+  directVersion(): Promise<number> {
+    return this.#libvirt.host.hypervisorVersion();
+  }
+
   sockets(): Promise<MigrationSockets> {
     this.#sockets ??= migrationSockets(this.#libvirt, this.#guest);
     return this.#sockets;
@@ -83,13 +89,15 @@ class LibvirtMover implements GuestMover {
   async begin(terms: MigrationOptions): Promise<OutgoingMigration> {
     const { migration, domains } = this.#libvirt;
     const domain = await this.#domain();
-    const parameters = parametersOf(terms, await this.sockets());
+    const sockets = await this.sockets();
+    const parameters = parametersOf(terms, sockets);
     const flags = { ...flagsOf(terms), changeProtection: true };
     await migration.setMaxDowntimeMs(domain, terms.maxPauseMs);
     return {
       ...(await migration.begin(domain, parameters, flags)),
-      send: async (answer) => {
-        const cookie = await migration.perform(domain, null, parameters, answer, flags, endless);
+      send: async (answer, direct) => {
+        const route = parametersOf(terms, sockets, direct);
+        const cookie = await migration.perform(domain, null, route, answer, flags, endless);
         return { cookie, postCopy: terms.postCopy && (await domains.state(domain)).reason === "postcopy" };
       },
       startPostCopy: () => migration.startPostCopy(domain),
@@ -99,7 +107,7 @@ class LibvirtMover implements GuestMover {
     };
   }
 
-  async prepare(terms: MigrationOptions, offer: MigrationOffer): Promise<IncomingMigration> {
+  async prepare(terms: MigrationOptions, offer: MigrationOffer, direct?: DirectEndpoint): Promise<IncomingMigration> {
     const { migration, domains } = this.#libvirt;
     // libvirt could do it in the last phase, but the guest stands still then.
     if (offer.definition !== undefined) {
@@ -108,9 +116,11 @@ class LibvirtMover implements GuestMover {
     }
     await listActivatedVolumes(this.#libvirt, rootOf(offer.xml));
     const flags = flagsOf(terms);
-    const parameters = parametersOf(terms, await this.sockets());
+    const parameters = parametersOf(terms, await this.sockets(), direct);
+    // Without it QEMU listens on every address. Only this phase accepts it beside a unix socket for disks.
+    const listen = direct === undefined ? [] : [["listen_address", direct.address] as const];
     const xml = ["destination_xml", withoutBacking(offer.xml, terms.copied)] as const;
-    const { cookie } = await migration.prepare([...parameters, xml], offer.cookie, flags, endless);
+    const { cookie } = await migration.prepare([...parameters, ...listen, xml], offer.cookie, flags, endless);
     const named: MigrationParameters = [...parameters, ["destination_name", this.#guest]];
     const finish = async (last: string, run: boolean) =>
       (await migration.finish(named, last, { ...flags, paused: !run }, false, endless)).cookie;
@@ -161,16 +171,26 @@ async function unlessOff<Result>(call: () => Promise<Result>): Promise<Result | 
   }
 }
 
-function flagsOf({ copied, vouched, autoConverge, postCopy }: MigrationOptions): MigrationFlags {
+function flagsOf({ copied, vouched, autoConverge, postCopy, direct }: MigrationOptions): MigrationFlags {
   const copyDisks = copied.length > 0;
   // Without synchronous writes a guest that writes faster than the link would never arrive.
   const disks = { copyDisks, synchronousWrites: copyDisks && autoConverge, unsafe: vouched };
-  return { live: true, abortOnError: true, autoConverge, postCopy, ...disks };
+  return { live: true, abortOnError: true, autoConverge, postCopy, parallel: (direct?.channels ?? 1) > 1, ...disks };
 }
 
-function parametersOf({ copied, bandwidth }: MigrationOptions, sockets: MigrationSockets): MigrationParameters {
+function tcpUri({ address, port }: DirectEndpoint): string {
+  return `tcp://${isIPv6(address) ? `[${address}]` : address}:${port}`;
+}
+
+function parametersOf(
+  { copied, bandwidth, direct }: MigrationOptions,
+  sockets: MigrationSockets,
+  endpoint?: DirectEndpoint,
+): MigrationParameters {
+  const channels = direct?.channels ?? 1;
   return [
-    ["migrate_uri", `unix://${sockets.memory}`],
+    ["migrate_uri", endpoint === undefined ? `unix://${sockets.memory}` : tcpUri(endpoint)],
+    ...(channels > 1 ? [["parallel.connections", channels] as const] : []),
     ...(bandwidth > 0 ? [["bandwidth", bandwidth] as const] : []),
     ...(copied.length > 0 ? [["disks_uri", `unix://${sockets.disks}`] as const] : []),
     ...copied.map((target) => ["migrate_disks", target] as const),
