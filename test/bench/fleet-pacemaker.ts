@@ -1,5 +1,5 @@
 /** Pacemaker on Corosync: three hosts, one resource, as Debian's packages make it. */
-import { type PeerHost, PeerRack, takenFile, takeoverMs, until } from "./fleet-peer-hosts.ts";
+import { addressOf, type PeerHost, PeerRack, takenFile, takeoverMs, until } from "./fleet-peer-hosts.ts";
 
 /** The settings that are measured one after the other on one cluster. */
 export interface PacemakerCase {
@@ -8,6 +8,31 @@ export interface PacemakerCase {
   readonly tokenMs: number;
   /** Power is cut by a fence device before a takeover; ours answers at once, those in racks take seconds. */
   readonly stonith: boolean;
+}
+
+export const debianTokenMs = 3000;
+
+/** Debian's packages, each with a file that proves it is installed. */
+export const pacemakerPackages = {
+  pacemaker: "/usr/sbin/pacemakerd",
+  "pacemaker-cli-utils": "/usr/sbin/crm_mon",
+  "pacemaker-resource-agents": "/usr/lib/ocf/resource.d/pacemaker/Dummy",
+  corosync: "/usr/sbin/corosync",
+};
+
+export const clusterDaemons: readonly (readonly [string, ...string[]])[] = [
+  ["corosync", "-f"],
+  // pacemakerd ends at once where corosync does not answer yet.
+  ["sh", "-c", "until corosync-cmapctl runtime.members >/dev/null 2>&1; do sleep 0.1; done; exec pacemakerd"],
+];
+
+type ClusterNode = Pick<PeerHost, "name" | "address">;
+
+const bareNodes = [1, 2, 3].map((number) => ({ name: `p${number}`, address: addressOf(number) }));
+
+export function fenceResource(hosts: readonly string[]): string {
+  return `<primitive id="fence" class="stonith" type="fence_bench"><instance_attributes id="fence-a">
+      <nvpair id="fence-a-hosts" name="pcmk_host_list" value="${hosts.join(" ")}"/></instance_attributes></primitive>`;
 }
 
 /** Yields the takeover times per case, milliseconds, after each run. */
@@ -34,9 +59,9 @@ export async function* measurePacemaker(
   }
 }
 
-function corosyncConf(tokenMs: number): string {
-  const node = (number: number) =>
-    `  node {\n    name: p${number}\n    nodeid: ${number}\n    ring0_addr: 10.79.0.${number}\n  }\n`;
+export function corosyncConf(tokenMs: number, nodes: readonly ClusterNode[] = bareNodes): string {
+  const node = ({ name, address }: ClusterNode, index: number) =>
+    `  node {\n    name: ${name}\n    nodeid: ${index + 1}\n    ring0_addr: ${address}\n  }\n`;
   return `totem {
   version: 2
   cluster_name: bench
@@ -56,15 +81,13 @@ quorum {
   provider: corosync_votequorum
 }
 nodelist {
-${[1, 2, 3].map(node).join("")}}
+${nodes.map(node).join("")}}
 `;
 }
 
 function startCluster(host: PeerHost, tokenMs: number): void {
   host.write("/etc/corosync/corosync.conf", corosyncConf(tokenMs));
-  host.start("corosync", "-f");
-  // pacemakerd ends at once where corosync does not answer yet.
-  host.start("sh", "-c", "until corosync-cmapctl runtime.members >/dev/null 2>&1; do sleep 0.1; done; exec pacemakerd");
+  for (const daemon of clusterDaemons) host.start(...daemon);
 }
 
 async function allOnline(rack: PeerRack): Promise<void> {
@@ -96,8 +119,7 @@ async function createResource(rack: PeerRack): Promise<void> {
     "--scope",
     "resources",
     "--xml-text",
-    `<primitive id="fence" class="stonith" type="fence_bench"><instance_attributes id="fence-a">
-      <nvpair id="fence-a-hosts" name="pcmk_host_list" value="p1 p2 p3"/></instance_attributes></primitive>`,
+    fenceResource(bareNodes.map(({ name }) => name)),
   );
 }
 

@@ -8,7 +8,7 @@ import { existsSync, rmSync, writeFileSync } from "node:fs";
 import { measureEtcd } from "./fleet-etcd.ts";
 import type { FleetFigure } from "./fleet-figures.ts";
 import { measureKeepalived } from "./fleet-keepalived.ts";
-import { measurePacemaker, type PacemakerCase } from "./fleet-pacemaker.ts";
+import { debianTokenMs, measurePacemaker, type PacemakerCase, pacemakerPackages } from "./fleet-pacemaker.ts";
 import { measureSerf } from "./fleet-serf.ts";
 
 /** One program that is measured beside Berth. */
@@ -23,22 +23,16 @@ export interface Peer {
 const common = { tini: "/usr/bin/tini", iproute2: "/usr/sbin/ip" };
 
 const pacemakerCases: readonly PacemakerCase[] = [
-  { name: "pacemaker + corosync", tokenMs: 3000, stonith: false },
+  { name: "pacemaker + corosync", tokenMs: debianTokenMs, stonith: false },
   { name: "pacemaker + corosync, token 1 s", tokenMs: 1000, stonith: false },
-  { name: "pacemaker + corosync, stonith", tokenMs: 3000, stonith: true },
+  { name: "pacemaker + corosync, stonith", tokenMs: debianTokenMs, stonith: true },
 ];
 
 /** All of them. */
 export const peers: readonly Peer[] = [
   {
     name: "pacemaker",
-    packages: {
-      ...common,
-      pacemaker: "/usr/sbin/pacemakerd",
-      "pacemaker-cli-utils": "/usr/sbin/crm_mon",
-      "pacemaker-resource-agents": "/usr/lib/ocf/resource.d/pacemaker/Dummy",
-      corosync: "/usr/sbin/corosync",
-    },
+    packages: { ...common, ...pacemakerPackages },
     async *measure(folder, runs) {
       for await (const times of measurePacemaker(folder, pacemakerCases, runs)) {
         yield times.flatMap((ms, index) => takeovers(pacemakerCases[index]?.name ?? "", ms));
@@ -83,7 +77,7 @@ function takeovers(program: string, ms: readonly number[]): readonly FleetFigure
  *
  * @throws Error with the sentence that says why it cannot be measured here
  */
-export function install({ packages }: Peer): void {
+export function install({ packages }: Pick<Peer, "packages">): void {
   const missing = Object.entries(packages).flatMap(([name, file]) => (existsSync(file) ? [] : [name]));
   if (process.getuid?.() !== 0) throw new Error("namespaces need root");
   if (missing.length === 0) return;

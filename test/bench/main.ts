@@ -18,6 +18,7 @@ import { renderFleetFigures, renderFleetTargets } from "./fleet-figures.ts";
 import { benchFleet, casesNamed, type FleetBench, fleetNotes, renderCosts } from "./fleet-main.ts";
 import { measureInstalled } from "./installed.ts";
 import { measureKvmOnly } from "./kvm-only.ts";
+import { benchMassFailover } from "./mass-failover.ts";
 import { benchMove } from "./move.ts";
 import { measure, measureInTurns, type Program, requireTools } from "./process.ts";
 import { berthConverge, cfAgent, type RunPlace, virshList, virshStates } from "./programs.ts";
@@ -36,6 +37,10 @@ const { values } = parseArgs({
     case: { type: "string", multiple: true, default: [] },
     // Of the case first-write.
     storage: { type: "string", multiple: true, default: [] },
+    // Of the case mass-failover.
+    guests: { type: "string", default: "50" },
+    // Of the cases mass-failover, move and move-speed.
+    rounds: { type: "string" },
     minutes: { type: "string", default: "25" },
   },
 });
@@ -43,7 +48,9 @@ if (!/^(host|checks|kvm|installed|views|readiness|fleet|host installed views rea
   throw new Error(`--only is host, checks, kvm, installed, views, readiness or fleet, not ${values.only}`);
 }
 // These have tables of their own, and run alone.
-if (["first-write", "move", "record-window", "soak"].includes(values.case.join())) values.only = values.case.join();
+if (["first-write", "mass-failover", "move", "move-speed", "record-window", "soak"].includes(values.case.join()))
+  values.only = values.case.join();
+const [guests, rounds] = [countOf("guests"), countOf("rounds")];
 const folder = mkdtempSync(join(tmpdir(), "berth-bench-"));
 const figures: Figure[] = [];
 const targets: Target[] = [];
@@ -75,12 +82,22 @@ try {
   if (values.only === "soak" && !(await benchSoak(values.quick))) process.exitCode = 1;
   if (values.only === "first-write" && !(await benchFirstWrite(values.storage, values.quick ? 1 : 3)))
     process.exitCode = 1;
-  if (values.only === "move" && !(await benchMove(runs))) process.exitCode = 1;
+  if (values.only.startsWith("move") && !(await benchMove(rounds ?? runs, values.only === "move-speed")))
+    process.exitCode = 1;
+  if (values.only === "mass-failover" && !(await benchMassFailover(guests ?? 0, rounds ?? (values.quick ? 1 : 3))))
+    process.exitCode = 1;
   if (!targets.every(isMet)) process.exitCode = 1;
   keep();
   if (values.only.includes("fleet")) await benchFleetToo();
 } finally {
   rmSync(folder, { recursive: true, force: true });
+}
+
+function countOf(option: "guests" | "rounds"): number | undefined {
+  const text = values[option];
+  if (text === undefined) return undefined;
+  if (!/^[1-9]\d*$/.test(text)) throw new Error(`--${option} is a whole number from 1, not ${text}`);
+  return Number(text);
 }
 
 /** What there is so far, in the file of `--json`. */

@@ -1,22 +1,40 @@
-/** `npm run bench -- --case move`: how long a guest stands still, and how fast its memory travels, beside `virsh migrate` over plain TCP. */
+/**
+ * `npm run bench -- --case move`: how long a guest stands still, and how fast its memory travels, beside `virsh migrate`.
+ * `--case move-speed` runs only the two comparisons in which both or neither encrypt.
+ */
 import { loadavg } from "node:os";
 import { agentOf, moveOf, startMovingFleet, virshMigrate } from "../move/moving-fleet.ts";
 import { withBallast } from "../move/moving-guests.ts";
 import type { Fleet } from "../support/fleet/fleet.ts";
-import type { FleetHost } from "../support/fleet/fleet-host.ts";
-import { fleetGuestXml } from "../support/fleet/fleet-policy.ts";
+import { addressOf, type FleetHost } from "../support/fleet/fleet-host.ts";
+import { fleetConfig, fleetGuestXml } from "../support/fleet/fleet-policy.ts";
 import { nowMs } from "../support/fleet/recorder.ts";
 import { handOversOf, quantile } from "../support/fleet/run-record.ts";
 import { markdown } from "./markdown.ts";
+import { migrationCertificates } from "./migration-certificates.ts";
 
-/** What each guest has in its memory, and the rate of the network. */
-const settings = [
+interface Setting {
+  readonly title: string;
+  /** What each guest has in its memory. */
+  readonly mib: number;
+  /** Of the network. @default no limit */
+  readonly rate?: string;
+  readonly judged: boolean;
+  /** `tls`: both encrypt. `direct`: neither does. @default only Berth encrypts */
+  readonly alike?: "tls" | "direct";
+  /** The target of a like-for-like comparison, which has none for the pause. */
+  readonly speedLeast?: number;
+}
+
+const settings: readonly Setting[] = [
   { title: "256 MiB, 1 Gbit/s", mib: 256, rate: "1gbit", judged: true },
-  { title: "256 MiB, no limit but the processors", mib: 256, rate: undefined, judged: false },
-  { title: "1 MiB, no limit: the hand-over alone", mib: 1, rate: undefined, judged: false },
-] as const;
+  { title: "256 MiB, no limit but the processors", mib: 256, judged: false },
+  { title: "1 MiB, no limit: the hand-over alone", mib: 1, judged: false },
+  { title: "256 MiB, no limit, default beside virsh --tls", mib: 256, judged: true, alike: "tls", speedLeast: 1 },
+  { title: "256 MiB, no limit, direct beside plain virsh", mib: 256, judged: true, alike: "direct", speedLeast: 0.9 },
+];
 
-const [pauseMost, speedLeast] = [1.3, 0.8];
+const pauseMost = 1.3;
 
 interface Sample {
   readonly pauseMs: number;
@@ -24,11 +42,12 @@ interface Sample {
 }
 
 /** Prints its table. @returns whether the targets are met */
-export async function benchMove(rounds: number): Promise<boolean> {
+export async function benchMove(rounds: number, onlyAlike: boolean): Promise<boolean> {
   const load = loadavg()[0]?.toFixed(1);
   const rows: string[][] = [];
   let isMet = true;
-  for (const setting of settings) {
+  for (const setting of settings.filter(({ alike }) => alike !== undefined || !onlyAlike)) {
+    const { speedLeast = 0.8 } = setting;
     const { ours, bare } = await takeTurns(setting, rounds);
     const row = (what: string, key: keyof Sample, target: string, holds: (ratio: number) => boolean) => {
       const [one = 0, other = 0] = [ours, bare].map((all) =>
@@ -41,7 +60,7 @@ export async function benchMove(rounds: number): Promise<boolean> {
       rows.push([setting.title, what, one.toFixed(0), other.toFixed(0), (one / other).toFixed(2), verdict]);
       isMet &&= !setting.judged || holds(one / other);
     };
-    row("pause, ms", "pauseMs", `at most ${pauseMost}`, (ratio) => ratio <= pauseMost);
+    if (setting.alike === undefined) row("pause, ms", "pauseMs", `at most ${pauseMost}`, (ratio) => ratio <= pauseMost);
     if (setting.mib > 1) row("MiB/s", "mibPerSecond", `at least ${speedLeast}`, (ratio) => ratio >= speedLeast);
   }
   process.stdout.write(
@@ -54,9 +73,19 @@ export async function benchMove(rounds: number): Promise<boolean> {
 }
 
 /** Two guests of one definition on the same hosts: policy promises one, and the other is libvirt's alone. */
-async function takeTurns({ mib, rate }: (typeof settings)[number], rounds: number) {
+async function takeTurns({ mib, rate, alike }: Setting, rounds: number) {
   const edit = (xml: string) => withBallast(xml, mib);
-  await using fleet = await startMovingFleet({ guests: [{ name: "ours", edit }], later: ["bare"], hook: false });
+  using certificates = alike === "tls" ? migrationCertificates([1, 2].map(addressOf)) : undefined;
+  const transport = alike === "direct" ? "direct" : "relay";
+  const options = ["--auto-converge", ...(alike === "tls" ? ["--tls"] : [])];
+  await using fleet = await startMovingFleet({
+    ...{ guests: [{ name: "ours", edit }], later: ["bare"], hook: false },
+    qemuSettings: certificates?.qemuSettings ?? [],
+    prepare: (hosts) => {
+      for (const host of alike === "direct" ? hosts : [])
+        host.writeConfig(fleetConfig([`moves: { direct: true, address: ${host.address} }`]));
+    },
+  });
   let [from, to] = [fleet.host("h1"), fleet.host("h2")];
   await from.createByHand(fleetGuestXml({ name: "bare", edit }, ""));
   for (const { libvirtd } of rate === undefined ? [] : [from, to])
@@ -64,10 +93,12 @@ async function takeTurns({ mib, rate }: (typeof settings)[number], rounds: numbe
   const samples = { ours: [] as Sample[], bare: [] as Sample[] };
   for (let round = 0; round < rounds; round += 1, [from, to] = [to, from]) {
     const moves = [{ guest: "ours", to: to.name, boots: false }];
-    samples.bare.push(await sample(fleet, "bare", to, () => virshMigrate(from, to, "bare", "--auto-converge")));
+    samples.bare.push(await sample(fleet, "bare", to, () => virshMigrate(from, to, "bare", ...options)));
     const move = () => agentOf(from).move(from.name, "start", { moves, operator: "bench" });
     samples.ours.push(await sample(fleet, "ours", to, move));
-    if ((await moveOf(from, "ours"))?.phase !== "arrived") throw new Error("the guest did not move live");
+    const record = await moveOf(from, "ours");
+    if (record?.phase !== "arrived" || record.transport !== transport)
+      throw new Error(`the guest did not migrate live with the ${transport} transport: ${JSON.stringify(record)}`);
   }
   return samples;
 }
