@@ -21,6 +21,8 @@ beforeAll(async () => {
       { name: "shared", disk: "unlocked", edit: (xml) => withBallast(xml, 32) },
       { name: "local", disk: "locked", edit: withLocalDisk },
     ],
+    // Post-copy needs userfaultfd, which the machine may deny to other users.
+    qemuSettings: ['user = "root"'],
     prepare: (hosts) => {
       for (const host of hosts)
         host.writeConfig(fleetConfig([`moves: { direct: ${host.name !== "h3"}, address: ${host.address} }`]));

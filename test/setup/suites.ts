@@ -54,6 +54,12 @@ export const extendedSuites: Readonly<Record<string, Suite>> = {
     files: ["packages/cli/test/emacs.integration.test.ts"],
     needs: ["emacs"],
   },
+  everyday: {
+    description: "everyday work with guests on real hosts",
+    files: ["test/everyday/*.test.ts"],
+    needs: ["libvirt"],
+    serial: true,
+  },
   firewall: {
     description: "the firewalld and ufw definitions, blocked ports and doctor's probes on systemd hosts",
     files: ["test/firewall/*.system.test.ts"],
