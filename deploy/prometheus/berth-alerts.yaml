@@ -75,6 +75,14 @@ groups:
           summary: "Paused by an I/O error (fleet {{ $labels.fleet }})"
           description: "Free space on the guest's storage, or restore access to it. The guest keeps its memory and resumes automatically. `berth status` has the details."
           runbook: "docs/troubleshooting.md#guest_io_error"
+      - alert: BerthGuestUplinkDown
+        expr: 'max by (fleet) (berth_finding{code="GUEST_UPLINK_DOWN",level!="itself"}) > 0'
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "Guests without a network uplink (fleet {{ $labels.fleet }})"
+          description: "Check the NIC, its cable and its switch port, or migrate the guest with `berth move GUEST`. `berth status` has the details."
+          runbook: "docs/troubleshooting.md#guest_uplink_down"
       - alert: BerthHoldEndsUnheard
         expr: 'max by (fleet) (berth_finding{code="HOLD_ENDS_UNHEARD",level!="itself"}) > 0'
         for: 30s

@@ -51,3 +51,9 @@ export const withAgent = {
       ...[...out(0xc012, 7, 1), ...out(0xc010, 3, 2)], // the driver is ready, and rings
     ]),
 };
+
+/** Sets its watchdog to 2 s, and never feeds it. */
+export const watchdogged = {
+  devices: "<watchdog model='ib700' action='reset'/>",
+  rom: () => actingRom("watchdogged", 1_000, out(0x443, 14, 1)),
+};

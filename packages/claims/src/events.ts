@@ -112,6 +112,12 @@ export type HostEvent =
   | { readonly kind: "message"; readonly from: HostId; readonly message: Message }
   /** The whole list of domains of this host; a guest that is not listed is off, and confirmed to be. */
   | { readonly kind: "observed"; readonly guests: readonly GuestObservation[] }
+  /** A running guest's watchdog device has acted, or its guest agent has been silent for longer than its policy allows. */
+  | {
+      readonly kind: "guest-fault";
+      readonly guest: GuestId;
+      readonly fault: "watchdog-reset" | "watchdog-poweroff" | "agent-silent";
+    }
   /** An act ended. Its effect is believed only from the next observation, except that `failed` allows a retry. */
   | {
       readonly kind: "act-done";

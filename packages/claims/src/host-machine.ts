@@ -6,6 +6,7 @@
 import type { HostEvent, OperatorCommand, StartEvent } from "./events.ts";
 import { booksOf } from "./guests/bookkeeping.ts";
 import { beginDrain, endDrain, offerTerms, setCordon } from "./guests/drain-terms.ts";
+import { onGuestFault } from "./guests/faults.ts";
 import { buildFeed } from "./guests/feed.ts";
 import { strandedGuests } from "./guests/leaving.ts";
 import { noteSurrendered, onStores } from "./guests/lost-store.ts";
@@ -113,6 +114,9 @@ export class HostMachine implements Host {
       case "recorded":
         onRecorded(guests.parts, event, now);
         return;
+      case "guest-fault":
+        onGuestFault(guests.parts, event, now);
+        return;
       case "readiness":
         onReadiness(guests.parts, event);
         return;
@@ -134,12 +138,7 @@ export class HostMachine implements Host {
         life.collection.onRemains(event.guests);
         return;
       case "capacity":
-        if (here.hypervisorUp !== event.hypervisorUp) guests.touchAll();
-        here.weight = event.weight;
-        here.memoryFreeKib = event.memoryFreeKib;
-        here.memoryForGuestsKib = event.memoryForGuestsKib ?? Number.MAX_SAFE_INTEGER;
-        here.hypervisorUp = here.hypervisor && event.hypervisorUp;
-        guests.hostDirty = true;
+        this.#onCapacity(life, event);
         return;
       case "dead-man-alive":
         noteSurrendered(guests.parts, event.surrendered ?? []);
@@ -158,6 +157,15 @@ export class HostMachine implements Host {
         this.#onOperator(life, event.command, now);
         return;
     }
+  }
+
+  #onCapacity({ guests, here }: Life, event: Extract<HostEvent, { kind: "capacity" }>): void {
+    if (here.hypervisorUp !== event.hypervisorUp) guests.touchAll();
+    here.weight = event.weight;
+    here.memoryFreeKib = event.memoryFreeKib;
+    here.memoryForGuestsKib = event.memoryForGuestsKib ?? Number.MAX_SAFE_INTEGER;
+    here.hypervisorUp = here.hypervisor && event.hypervisorUp;
+    guests.hostDirty = true;
   }
 
   #onOperator(life: Life, command: OperatorCommand, now: Now): void {

@@ -119,6 +119,64 @@ test("a guest that KVM has halted starts anew like one that crashed: at once the
   expect(notes("GUEST_CRASHED")).toMatchObject([halted, halted]);
 });
 
+test("resets by a guest's watchdog count as crashes, stop nothing, and are forgotten after ten quiet minutes", () => {
+  const { fleet, owner, seen, notes } = steady();
+  for (const crashes of [undefined, 2, 3]) {
+    fleet.give(owner, { kind: "guest-fault", guest: "g", fault: "watchdog-reset" });
+    fleet.pass(4_000);
+    expect(seen()?.crashes).toBe(crashes);
+  }
+  expect(notes("GUEST_CRASHED").at(-1)?.text).toBe("g was reset by its watchdog 4 s after its start");
+  expect(fleet.machine(owner).acts).toEqual([]);
+  fleet.pass(600_000);
+  fleet.look(owner);
+  expect(seen()?.crashes).toBeUndefined();
+});
+
+test("a guest that its watchdog powers off has crashed", () => {
+  const { fleet, owner, notes } = steady();
+  fleet.give(owner, { kind: "guest-fault", guest: "g", fault: "watchdog-poweroff" });
+  end(fleet, owner, undefined);
+  expect(notes("GUEST_CRASHED")).toMatchObject([{ text: expect.stringContaining("powered off by its watchdog") }]);
+  fleet.passUntil(() => fleet.running("g").length === 1, 3_000);
+});
+
+const silence = { kind: "guest-fault", guest: "g", fault: "agent-silent" } as const;
+
+test("a guest whose agent is silent restarts like one that crashed: at once the first time, then after a pause", () => {
+  const { fleet, owner, notes } = steady();
+  fleet.give(owner, silence);
+  fleet.pass(3_000);
+  expect(fleet.machine(owner).acts).toEqual(["destroy g", "start-paused g", "resume g"]);
+  fleet.give(owner, silence);
+  fleet.pass(8_000);
+  expect(fleet.running("g")).toEqual([]);
+  fleet.passUntil(() => fleet.running("g").length === 1, 5_000);
+  const silent = { text: expect.stringContaining("its guest agent fell silent") };
+  expect(notes("GUEST_CRASHED")).toMatchObject([silent, silent]);
+});
+
+test.each<[string, (fleet: SmallFleet, owner: string) => void]>([
+  ["is paused", (fleet, owner) => turn(fleet, owner, "paused", "job")],
+  [
+    "is held",
+    (fleet, owner) => {
+      fleet.give(owner, { kind: "operator", command: { kind: "hold", subject: "guest/g", forMs: 600_000, stamp: 1 } });
+      fleet.pass(3_000);
+    },
+  ],
+  [
+    "could not be started again",
+    (fleet, owner) => fleet.give(owner, { kind: "capacity", weight: 1, memoryFreeKib: 1e9, hypervisorUp: false }),
+  ],
+])("a silent agent does not end a guest that %s", (_title, arrange) => {
+  const { fleet, owner } = steady();
+  arrange(fleet, owner);
+  fleet.give(owner, silence);
+  fleet.pass(100);
+  expect(fleet.machine(owner).acts).not.toContain("destroy g");
+});
+
 test("memory that was saved on the owner is used by its next start, and only by that", () => {
   const { fleet, owner } = steady();
   end(fleet, owner, "saved");

@@ -1,5 +1,6 @@
 import type { Observation } from "@berth/model";
 import type { Step } from "@berth/planner";
+import type { GuestProbes } from "./guest-probes.ts";
 
 /** Which of libvirt's two definitions of an active domain or network: what runs now, or what the next start uses. */
 export type XmlView = "active" | "inactive";
@@ -57,6 +58,8 @@ export interface Hypervisor {
   readonly concurrency: StepConcurrency;
   /** False once the connection is lost: every call then fails, and a new connection must be opened. */
   readonly alive: boolean;
+  /** Absent if the hypervisor cannot look into its guests. */
+  readonly guestProbes?: GuestProbes;
   /**
    * All domains and networks, promised or not, in a constant number of calls. Sizes that the bulk call lacks are 0, for unknown.
    *

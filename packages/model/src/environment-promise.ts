@@ -78,6 +78,8 @@ export interface PlacementTags {
   readonly preferred?: readonly string[];
   /** A number is seconds. */
   readonly up?: "agent" | number;
+  /** The guest is restarted when its guest agent has been silent for so long. */
+  readonly agentTimeoutSeconds?: number;
 }
 
 /** One guest that policy wants. */

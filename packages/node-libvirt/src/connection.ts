@@ -7,13 +7,14 @@ import { checkpointProcedures } from "./checkpoint.ts";
 import { type DomainLifecycleEvent, domainLifecycle, domainLifecycleEvent, domainProcedures } from "./domain.ts";
 import { clientError, type LibvirtError } from "./errors.ts";
 import { EventHub, eventLifecycle, type Subscription } from "./events.ts";
+import { domainReboot, domainWatchdog, eventReboot, eventWatchdog, type WatchdogAction } from "./guest-events.ts";
 import type { Domain } from "./handle.ts";
 import { connectionProcedures, hostProcedures } from "./host.ts";
 import { type KeepAliveInit, keepAliveDefault } from "./keepalive.ts";
 import { migrationProcedures } from "./migration.ts";
 import { type Networks, networkDriver } from "./network-driver.ts";
 import { bind, type Methods } from "./procedure.ts";
-import { type QemuMonitor, qemuMonitor } from "./qemu.ts";
+import { guestAgentProcedures, type QemuMonitor, qemuMonitor } from "./qemu.ts";
 import { SecondaryDriver, type SecondaryDriverInit } from "./secondary-driver.ts";
 import { secretProcedures } from "./secret.ts";
 import { parseUri, type Target } from "./sockets.ts";
@@ -42,6 +43,12 @@ const goodbyeMs = 1_000;
 export interface Domains extends Methods<typeof domainProcedures> {
   /** Calls `listener` at each lifecycle event: of `domain`, or of all. */
   onLifecycle(listener: (event: DomainLifecycleEvent) => void, domain?: Domain): Promise<Subscription>;
+  /** Calls `listener` when a domain reboots or is reset. */
+  onReboot(listener: (event: { readonly domain: Domain }) => void): Promise<Subscription>;
+  /** Calls `listener` when a domain's watchdog device expires. */
+  onWatchdog(
+    listener: (event: { readonly domain: Domain; readonly action: WatchdogAction }) => void,
+  ): Promise<Subscription>;
 }
 
 /** An open connection. It decides nothing: each method is one call of libvirt's. */
@@ -54,6 +61,7 @@ export interface Connection {
   readonly networks: Networks;
   readonly migration: Methods<typeof migrationProcedures>;
   readonly checkpoints: Methods<typeof checkpointProcedures>;
+  readonly guestAgent: Methods<typeof guestAgentProcedures>;
   readonly pools: Methods<typeof poolProcedures>;
   readonly volumes: Methods<typeof volumeProcedures>;
   readonly secrets: Methods<typeof secretProcedures>;
@@ -128,6 +136,8 @@ function openConnection(
   socketPath: string,
 ): Connection {
   const domainEvents = new EventHub(channel, domainLifecycle);
+  const reboots = new EventHub(channel, domainReboot);
+  const watchdogs = new EventHub(channel, domainWatchdog);
   const storage = new SecondaryDriver(channel, { open });
   const close = async () => {
     if (channel.free) {
@@ -145,6 +155,8 @@ function openConnection(
       ...bind(channel, domainProcedures),
       onLifecycle: (listener, domain) =>
         domainEvents.subscribe([eventLifecycle, domain], (message) => listener(domainLifecycleEvent(message))),
+      onReboot: (listener) => reboots.subscribe([eventReboot, undefined], listener),
+      onWatchdog: (listener) => watchdogs.subscribe([eventWatchdog, undefined], listener),
     },
     networks: networkDriver(channel, open),
     migration: bind(channel, migrationProcedures),
@@ -152,6 +164,7 @@ function openConnection(
     pools: bind(storage, poolProcedures),
     volumes: bind(storage, volumeProcedures),
     secrets: bind(new SecondaryDriver(channel, { open }), secretProcedures),
+    guestAgent: bind(channel, guestAgentProcedures),
     monitor: qemuMonitor(channel),
     closed: channel.closed,
     close,

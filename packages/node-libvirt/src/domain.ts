@@ -144,6 +144,19 @@ const diskErrors = struct({
 /** Since 1970, in UTC. */
 const guestTime = struct({ seconds: uint64, nanoseconds: uint32 });
 
+/** virDomainInterfaceAddressesSource, followed by unused flags. */
+const addressSource = withoutFlags(enumeration(["lease", "agent", "arp"], "lease"));
+
+/** virDomainInterface; libvirt sends 2048 of each at most. */
+const interfaces = array(
+  struct({
+    name: text,
+    mac: nullable(text),
+    addresses: array(struct({ type: int32, address: text, prefix: uint32 }), 2048),
+  }),
+  2048,
+);
+
 /** The methods of `connection.domains`. */
 export const domainProcedures = {
   /** All domains which pass the filter. */
@@ -271,6 +284,8 @@ export const domainProcedures = {
   jobStats: procedure("DOMAIN_GET_JOB_STATS", 298, [domain, flags({ completed: bit(0), keepCompleted: bit(1) })], job),
   /** @throws LibvirtError `VIR_ERR_OPERATION_INVALID` where there is no job */
   abortJob: procedure("DOMAIN_ABORT_JOB", 164, [domain], nothing),
+  /** From libvirt's DHCP leases, the guest agent (not on a read-only connection) or the host's ARP table. */
+  interfaceAddresses: procedure("DOMAIN_INTERFACE_ADDRESSES", 353, [domain, addressSource], interfaces),
   /** The guest's clock, from its guest agent. */
   time: procedure("DOMAIN_GET_TIME", 337, [withoutFlags(domain)], guestTime),
   /** Steps the guest's clock, through its guest agent. */

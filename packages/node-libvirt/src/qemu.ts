@@ -3,7 +3,7 @@
  * the guest as tainted from then on. Numbers: libvirt's `src/remote/qemu_protocol.x`.
  */
 import type { CallOptions } from "./call-options.ts";
-import { flags, text } from "./codec.ts";
+import { flags, int32, nullable, text } from "./codec.ts";
 import { clientError } from "./errors.ts";
 import { qemuProgram } from "./frame.ts";
 import { type Domain, domainHandle } from "./handle.ts";
@@ -20,6 +20,18 @@ export const monitorProcedure = procedure(
   text,
   qemuProgram,
 );
+
+/** The methods of `connection.guestAgent`. */
+export const guestAgentProcedures = {
+  /** Takes a command as JSON and the seconds to wait, and returns the guest agent's answer as it stands. */
+  command: procedure(
+    "QEMU_DOMAIN_AGENT_COMMAND",
+    3,
+    [domainHandle, text, int32, flags({})],
+    nullable(text),
+    qemuProgram,
+  ),
+} as const;
 
 /** What can be asked of one guest's QEMU. */
 export interface QemuMonitor {

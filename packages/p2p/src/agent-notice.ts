@@ -62,6 +62,13 @@ export interface HealthCondition {
   readonly why: string;
 }
 
+export interface GuestNetworkReport {
+  readonly guest: GuestId;
+  readonly addresses: readonly string[];
+  /** Names the bridge and its NICs. */
+  readonly deadUplink?: string;
+}
+
 export interface FailedPromise {
   /** With its kind: `network/default`. */
   readonly name: string;
@@ -135,6 +142,7 @@ export type AgentNotice =
   | ({ readonly kind: "watchdog" } & WatchdogReport)
   /** Guests whose state the sender's hypervisor cannot tell. Adverts have no word for that. */
   | { readonly kind: "unknown-guests"; readonly guests: readonly { readonly guest: string; readonly why: string }[] }
+  | { readonly kind: "guest-networks"; readonly guests: readonly GuestNetworkReport[] }
   | { readonly kind: "failed-promises"; readonly promises: readonly FailedPromise[] }
   /** The guests that the sender may run by policy, but could not start. */
   | { readonly kind: "readiness"; readonly obstacles: readonly StartObstacle[] }

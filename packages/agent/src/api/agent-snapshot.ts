@@ -67,6 +67,8 @@ export interface AgentSnapshot {
   readonly failedPromises?: ReadonlyMap<HostId, { readonly promises: readonly FailedPromise[] }>;
   /** Promised guests whose state a host's hypervisor cannot tell, this host included. */
   readonly unknownGuests?: ReadonlyMap<HostId, Omit<NoticeOf<"unknown-guests">, "kind">>;
+  /** The addresses and dead uplinks of each host's guests. Hosts of older releases are missing. */
+  readonly guestNetworks?: ReadonlyMap<HostId, Omit<NoticeOf<"guest-networks">, "kind">>;
   /** The guests that each host could not start, this one included. Hosts of older releases are missing. */
   readonly readiness?: ReadonlyMap<HostId, { readonly obstacles: readonly StartObstacle[] }>;
   /** What each host's probes say of its stores, and its guests that have lost theirs. */

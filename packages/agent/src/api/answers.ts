@@ -24,6 +24,10 @@ export interface GuestItem {
   /** What its host says is wrong with it, whatever its state at this moment. */
   readonly condition?: "crashing" | "crashed" | "io-error" | "storage-lost" | "state-unknown";
   readonly condition_reason?: string;
+  /** IP addresses, as far as its host knows them. Absent from an agent of an older release. */
+  readonly addresses?: readonly string[];
+  /** Which of its bridges has lost which uplink. */
+  readonly dead_uplink?: string;
   /** The end of its own hold. */
   readonly held_until?: string;
   /** Of a guest that runs on no host, such as `ec2:eu-central-1`: `host` is the one that manages it then, and `state` says whether it does. */

@@ -17,9 +17,11 @@ import { HostGuests } from "../guests/host-guests.ts";
 import { HostHypervisors } from "../guests/host-hypervisors.ts";
 import { mendKnownTypes } from "../guests/known-types.ts";
 import { OwnStarts } from "../guests/own-starts.ts";
+import { AgentWatch } from "../health/agent-watch.ts";
 import { DeadManMonitor } from "../health/dead-man-monitor.ts";
 import { DiskSpaceMonitor } from "../health/disk-space-monitor.ts";
 import { GuestHealth } from "../health/guest-health.ts";
+import { GuestNetworks } from "../health/guest-networks.ts";
 import { HealthMonitor } from "../health/health-monitor.ts";
 import { LagMonitor } from "../health/lag-monitor.ts";
 import { LeaseChannelMonitor } from "../health/lease-channel-monitor.ts";
@@ -81,6 +83,7 @@ export function createServices(resources: Resources, source: SnapshotSource) {
   const base = withStatus(withGuests(withFleet(withState(resources))));
   const services = { ...base, operations: new Operations(base, source) };
   subscribe(services);
+  subscribeGuestMonitors(services);
   const { policyService, guests, reconciler, recordExchange, recorder, rollout, moves, operations } = services;
   const { lag, health, diskSpace, rollbacks, peerStatus } = services;
   // Policy starts before the guests: it may name hypervisors that the first poll must include.
@@ -95,6 +98,9 @@ export function createServices(resources: Resources, source: SnapshotSource) {
     services.ports,
     services.replicas,
     services.replication,
+    services.guestNetworks,
+    services.guestNetworks.replicated,
+    services.agentWatch,
     new ReplicaRejoin(services),
     new FormerGuests(services),
     lag,
@@ -171,6 +177,8 @@ function withStatus(base: ReturnType<typeof withGuests>) {
     leaseChannel: new LeaseChannelMonitor(base),
     diskSpace: new DiskSpaceMonitor(base.home.stateDir, base.eventLog),
     guestHealth: new GuestHealth(base, base.guests),
+    guestNetworks: new GuestNetworks(base),
+    agentWatch: new AgentWatch(base),
     replication: new ReplicationMonitor(base),
     rollbacks: new RollbackDetector(base),
   };
@@ -241,5 +249,25 @@ function subscribe(services: ReturnType<typeof withStatus> & { readonly operatio
   });
   network.onNotice((_from, { kind }) => {
     if (kind === "journal") services.guestHealth.onActivity();
+  });
+}
+
+function subscribeGuestMonitors({ events, protocol, guestNetworks, agentWatch }: ReturnType<typeof withStatus>): void {
+  events.on("domains-polled", () => {
+    guestNetworks.onPolled();
+    agentWatch.onPolled();
+  });
+  events.on("domain-changed", (guest) => guestNetworks.onRedefined(guest));
+  events.on("domain-event", ({ domain, change }) => {
+    if (change !== "defined") agentWatch.onInterrupted(domain);
+    if (change === "resumed") guestNetworks.onRestarted(domain);
+  });
+  events.on("frozen-guests-changed", (frozen) => {
+    for (const guest of frozen) agentWatch.onInterrupted(guest);
+  });
+  events.on("guest-signal", (guest, signal) => {
+    agentWatch.onRebooted(guest);
+    if (signal === "rebooted") guestNetworks.onRestarted(guest);
+    else protocol.handle({ kind: "guest-fault", guest, fault: signal });
   });
 }

@@ -45,6 +45,7 @@ export function takeSnapshot(services: Services, startedMs: number): AgentSnapsh
     troubles: peerStatus.problems.values(),
     failedPromises: peerStatus.failedPromises.values(),
     unknownGuests: peerStatus.unknownGuests.values(),
+    guestNetworks: services.guestNetworks.replicated.values(),
     readiness: services.readiness.reports(),
     stores: services.stores.reports(),
     replication: services.replication.reports(),

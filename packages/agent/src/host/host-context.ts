@@ -1,5 +1,6 @@
 import type { EventEmitter } from "node:events";
 import type { Act, DurableRecord, GuestId, Note, OperatorCommand, StartObstacle } from "@berth/claims";
+import type { GuestSignal } from "@berth/drivers/guest-probes";
 import type { LifecycleEvent } from "@berth/drivers/hypervisor";
 import type { NoticeChannel } from "@berth/p2p/agent-notice";
 import type { FleetHome, MemberDocument } from "@berth/p2p/member-document";
@@ -21,6 +22,7 @@ export interface HostEvents {
   /** The agent cannot continue. */
   fatal: [unknown];
   "domain-event": [LifecycleEvent];
+  "guest-signal": [GuestId, GuestSignal];
   /** A domain's definition may have changed. */
   "domain-changed": [GuestId];
   /** The protocol has seen the result of a poll. */

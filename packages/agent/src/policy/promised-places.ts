@@ -40,7 +40,7 @@ function workOut(all: readonly EnvironmentPromise[]): Places {
 }
 
 function tagsOf({ placement = {}, type }: GuestPromise): Place {
-  const { prefer, preferred, up, ...rest } = placement;
+  const { prefer, preferred, up, agentTimeoutSeconds: _, ...rest } = placement;
   const wishes = { ...rest, ...(prefer && { prefer: prefer.map(placementKey) }) };
   return {
     ...(Object.keys(wishes).length > 0 && { wishes }),

@@ -20,22 +20,30 @@ async function read(promises: string) {
 
 it("reads every tag, with the classes of the promise's own bundle", async () => {
   const { places, warnings } = await read(
-    '"a" meta => { "priority=0", "apart=x", "apart = y", "with=z", "prefer=ssd", "prefer=!ssd", "up=30", "team=7" };',
+    '"a" meta => { "priority=0", "apart=x", "apart = y", "with=z", "prefer=ssd", "prefer=!ssd", "up=30", "agent_timeout=60", "team=7" };',
   );
   expect(warnings).toEqual([]);
   const wishes = { priority: 0, apart: ["x", "y"], with: ["z"], prefer: ["ssd", "!ssd"] };
   expect(places.a).toEqual({ wishes, preferred: ["ssd"], up: 30_000, definition: expect.any(String) });
 });
 
-it.each(["priority=100", "priority=high", "apart=", "with=a,b", "prefer=a|(", "prefer=", "up=-1"])(
-  "warns of %s and leaves it out",
-  async (tag) => {
-    expect(await read(`"a" meta => { "${tag}" };`)).toEqual({
-      places: { a: { definition: expect.any(String) } },
-      warnings: ["GUEST_META_INVALID"],
-    });
-  },
-);
+it.each([
+  "priority=100",
+  "priority=high",
+  "apart=",
+  "with=a,b",
+  "prefer=a|(",
+  "prefer=",
+  "up=-1",
+  "agent_timeout=9",
+  "agent_timeout=2m",
+  "agent_timeout=86401",
+])("warns of %s and leaves it out", async (tag) => {
+  expect(await read(`"a" meta => { "${tag}" };`)).toEqual({
+    places: { a: { definition: expect.any(String) } },
+    warnings: ["GUEST_META_INVALID"],
+  });
+});
 
 it("waits for all guests of a handle, also for those that are promised on other hosts only", async () => {
   const { places, warnings } = await read('"web" depends_on => { "db" }; elsewhere:: "$(dbs)" handle => "db";');

@@ -65,7 +65,7 @@ function endHalted(parts: GuestParts, g: GuestState, now: Now): void {
     parts.wakeGuest(g, now.bootMs + lookMs);
     return;
   }
-  g.runs.isHalted = true;
+  g.runs.failure = "halted";
   say(g, "starting", why);
   force(parts, g, "destroy", `it was ${why}`, now);
 }

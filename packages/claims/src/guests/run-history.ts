@@ -18,8 +18,8 @@ export interface Runs {
   hasTriedElsewhere: boolean;
   /** An operator ended the last one, which says nothing against the host. */
   isByHand: boolean;
-  /** KVM gave up on this run, and that is why Berth ends it. */
-  isHalted: boolean;
+  /** Why this run is about to end, where that makes it a crash: KVM gave up on it, its guest agent is silent, or its watchdog expired. */
+  failure: "halted" | "silent" | "watchdog" | undefined;
   /** This run is up, as its promise means that. */
   isUp: boolean;
   endedMs: number;
@@ -36,7 +36,7 @@ export function noRuns(): Runs {
   return {
     ...{ sinceMs: undefined, runningMs: undefined, pausedMs: 0, suspendedMs: Number.NEGATIVE_INFINITY },
     migrationEndedMs: Number.NEGATIVE_INFINITY,
-    ...{ hasTriedElsewhere: false, isByHand: false, isHalted: false, isUp: false },
+    ...{ hasTriedElsewhere: false, isByHand: false, failure: undefined, isUp: false },
     ...{ short: 0, endedMs: 0, ended: "", diskTries: 0, diskAgainMs: 0 },
   };
 }

@@ -21,6 +21,8 @@ export const crashWord = "crashing";
 const endings: Readonly<Record<string, string>> = {
   crashed: "crashed",
   halted: "was halted by a KVM error",
+  silent: "was stopped because its guest agent fell silent",
+  watchdog: "was powered off by its watchdog",
   destroyed: "was destroyed manually",
 };
 
@@ -37,8 +39,8 @@ export function noteRun(parts: GuestParts, g: GuestState, seen: GuestObservation
     forgetMarks(parts, g, seen.state);
     return;
   }
-  const { sinceMs, isHalted } = runs;
-  runs.isHalted = false;
+  const { sinceMs, failure } = runs;
+  runs.failure = undefined;
   runs.sinceMs = undefined;
   runs.runningMs = undefined;
   runs.isUp = false;
@@ -47,9 +49,9 @@ export function noteRun(parts: GuestParts, g: GuestState, seen: GuestObservation
     noteSaved(parts, g);
     return;
   }
-  if (!isHalted && !endedByItself(parts, g, now)) return;
-  const cause = isHalted ? "halted" : seen?.cause;
-  const hasCrashed = isHalted || cause === "crashed";
+  if (failure === undefined && !endedByItself(parts, g, now)) return;
+  const cause = failure ?? seen?.cause;
+  const hasCrashed = failure !== undefined || cause === "crashed";
   const forMs = now.bootMs - sinceMs;
   runs.short = forMs < shortMs ? runs.short + 1 : 0;
   runs.endedMs = now.bootMs;
@@ -62,6 +64,17 @@ export function noteRun(parts: GuestParts, g: GuestState, seen: GuestObservation
     guest: g.guest,
     text: `${g.guest} ${runs.ended} ${seconds(forMs)} after its start${again}`,
   });
+}
+
+/** The process runs on, but the guest boots again: one run has crashed, and the next begins. */
+export function noteReset({ outbox }: GuestParts, { guest, runs }: GuestState, now: Now): void {
+  const forMs = now.bootMs - (runs.sinceMs ?? now.bootMs);
+  runs.short = forMs < shortMs ? runs.short + 1 : 0;
+  runs.sinceMs = now.bootMs;
+  runs.isByHand = false;
+  runs.ended = "was reset by its watchdog";
+  const text = `${guest} ${runs.ended} ${seconds(forMs)} after its start`;
+  outbox.note({ level: "warning", code: "GUEST_CRASHED", guest, text });
 }
 
 /** Its memory belongs to this claim: while that holds, no other host has written to the disks. */

@@ -21,6 +21,7 @@ export const fleetGuestView: ListView<GuestItem> = {
     { title: "WHY", cell: ({ here }) => here?.reason ?? "-", wide: true },
     { title: "FAILOVER", cell: ({ failover }) => (failover ? failoverText(failover) : "-"), wide: true },
     age(({ age_seconds }) => age_seconds),
+    { title: "ADDRESSES", cell: ({ addresses }) => addresses?.join(",") || "-", wide: true },
   ],
   name: ({ name }) => `guest/${name}`,
   json: (item) => item,

@@ -4,6 +4,7 @@ import { isDoctorDomain } from "@berth/model";
 import type { Step } from "@berth/planner";
 import { diskHost, statPaths } from "@berth/storage";
 import { type Connection, connect, type Domain, type DomainLifecycleEvent, type Network } from "node-libvirt";
+import type { GuestProbes } from "../guest-probes.ts";
 import type {
   Hypervisor,
   LifecycleEvent,
@@ -23,6 +24,7 @@ import { HaltedGuests } from "./halted-guests.ts";
 import { needsEfi } from "./image-firmware.ts";
 import { LibvirtChanges } from "./libvirt-changes.ts";
 import { isLibvirtCode, libvirtFailure, unreachable } from "./libvirt-failure.ts";
+import { LibvirtGuestProbes } from "./libvirt-guest-probes.ts";
 import { observeConnection, observeStates, withSizes } from "./libvirt-observation.ts";
 import { withUntrackedGuests } from "./untracked-guests.ts";
 import { volumeCapacity, volumeExists } from "./volume-performer.ts";
@@ -69,6 +71,7 @@ const statesOnly: ReadonlySet<Step["kind"]> = new Set([
 class LibvirtHypervisor implements Hypervisor {
   readonly uri: string;
   readonly concurrency: StepConcurrency = { changes: 2 * availableParallelism(), stops: stopsMax };
+  readonly guestProbes?: GuestProbes;
   readonly #reads: Connection;
   readonly #cache = new XmlCache(passesUntilRefresh);
   readonly #stops = new DomainStops();
@@ -92,6 +95,7 @@ class LibvirtHypervisor implements Hypervisor {
     this.#changes = new LibvirtChanges({ stops: this.#stops }, { uri: this.uri });
     this.#halts = new HaltedGuests(this.uri);
     this.#clocks = new GuestClocks({ reads: this.#reads, open: () => connect(this.uri) });
+    if (this.uri.startsWith("qemu")) this.guestProbes = new LibvirtGuestProbes(this.#reads, () => connect(this.uri));
     this.#texts = new DefinitionTexts({
       reads: this.#reads,
       changes: this.#changes,

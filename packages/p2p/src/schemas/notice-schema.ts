@@ -44,6 +44,11 @@ const storeReport = z.strictObject({
   forMs: z.number().nonnegative(),
   ageMs: z.number().nonnegative(),
 });
+const guestNetwork = z.strictObject({
+  guest: guestId,
+  addresses: z.array(z.string().regex(/^[\d.:a-f]{2,45}$/)).max(64),
+  deadUplink: text.exactOptional(),
+});
 const requestId = z.string().regex(/^[0-9a-f]{32}$/);
 
 const event: z.ZodType<ReportedEvent> = z.strictObject({
@@ -100,6 +105,7 @@ export const noticeSchema: z.ZodType<AgentNotice> = z.discriminatedUnion("kind",
     kind: z.literal("unknown-guests"),
     guests: z.array(z.strictObject({ guest: guestId, why: text })).max(count),
   }),
+  z.strictObject({ kind: z.literal("guest-networks"), guests: z.array(guestNetwork).max(16 * count) }),
   z.strictObject({ kind: z.literal("set-back"), disk }),
   z.strictObject({ kind: z.literal("powered-off"), host: hostId, inc: counter }),
   z.strictObject({

@@ -102,6 +102,7 @@ export function featureOfNotice(notice: AgentNotice): string {
   if (kind === "move-call" || kind === "move-answer") return "moves";
   if (kind === "state-record" || kind === "state-want") return "state-records";
   if (kind === "powered-off" || kind === "unknown-guests" || kind === "replication") return kind;
+  if (kind === "guest-networks") return kind;
   if (kind === "watchdog") return "profiles";
   if (kind === "journal") return "journals";
   return kind === "order" || kind === "order-answer" ? "orders" : "notices";

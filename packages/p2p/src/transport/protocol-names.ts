@@ -29,6 +29,7 @@ export const protocolFeatures: readonly string[] = [
   "collection",
   "replication",
   "lease-channel",
+  "guest-networks",
   "paths",
   "powered-off",
   "unknown-guests",

@@ -19,6 +19,13 @@ export const metaTags: ReadonlyMap<string, readonly [takes: string, doc: string]
     "up",
     ["agent, or whole seconds", "When it counts as up for guests that depend on it. Default: as soon as it runs."],
   ],
+  [
+    "agent_timeout",
+    [
+      "whole seconds from 10 to 86400",
+      "Restart the guest when its guest agent stops answering for this long. Default: never.",
+    ],
+  ],
   ["mode", ["quorum or gossip", "quorum: never two copies. gossip: always one where a host lives."]],
   [
     "on_isolated",
@@ -52,6 +59,10 @@ function readTag(tag: string, value: string, before: PlacementTags, { context }:
       return /^\d\d?$/.test(value) && { priority: Number(value) };
     case "up":
       return value === "agent" ? { up: value } : /^\d{1,5}$/.test(value) && { up: Number(value) };
+    case "agent_timeout": {
+      const seconds = /^\d+$/.test(value) ? Number(value) : 0;
+      return seconds >= 10 && seconds <= 86_400 && { agentTimeoutSeconds: seconds };
+    }
     case "apart":
     case "with":
       return /^[^\s,$]+$/.test(value) && { [tag]: added(before[tag]) };

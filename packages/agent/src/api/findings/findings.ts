@@ -90,6 +90,13 @@ export const findingRules = {
       "Free space on the guest's storage, or restore access to it. The guest keeps its memory and resumes automatically.",
     find: guests.lacksDisk,
   },
+  GUEST_UPLINK_DOWN: {
+    level: "now",
+    alert: { of: "fleet", after: "1m" },
+    title: "Guests without a network uplink",
+    whatToDo: "Check the NIC, its cable and its switch port, or migrate the guest with `berth move GUEST`.",
+    find: guests.lacksUplink,
+  },
   HOLD_ENDS_UNHEARD: {
     level: "now",
     alert: { of: "fleet", after: "30s" },

@@ -81,6 +81,13 @@ export function lacksDisk({ guests }: FleetLook): Found | undefined {
   );
 }
 
+export function lacksUplink({ guests }: FleetLook): Found | undefined {
+  return ailing(
+    guests.flatMap((copy) => (copy.dead_uplink === undefined ? [] : { ...copy, condition_reason: copy.dead_uplink })),
+    ["has lost its network uplink", "have lost their network uplink"],
+  );
+}
+
 /** Its hypervisor responds, but cannot tell its state. */
 export function hasUnknownState({ guests }: FleetLook): Found | undefined {
   const found = ailing(

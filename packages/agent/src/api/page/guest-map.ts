@@ -54,7 +54,8 @@ export function guestMap(facts: PageFacts): Markup {
 
 function boat(copy: GuestItem, { names }: PageFacts, areMarks: boolean): Markup {
   const [kind, word] = shown(copy);
-  const text = html`${copy.name}${word !== "" && html` <small>${word}</small>`}`;
+  const note = word || (names.size <= sizes.large && copy.addresses?.[0]) || "";
+  const text = html`${copy.name}${note !== "" && html` <small>${note}</small>`}`;
   // One letter more for each of thousands is what a slow line feels.
   if (areMarks && kind === "runs") return html`<li>${text}`;
   const target = names.size <= explainedMost ? `#why-${copy.name}` : `?guest=${encodeURIComponent(copy.name)}`;

@@ -1,0 +1,66 @@
+/** Whether a bridge or a macvtap's device still leads anywhere, according to sysfs. What cannot be read is not dead. */
+import { existsSync, readdirSync } from "node:fs";
+import { join } from "node:path";
+import { readUtf8 } from "@berth/runtime/state/read-file";
+
+const deadStates = ["down", "lowerlayerdown", "notpresent"];
+/** libvirt's and Xen's names for guests' ports. */
+const guestPort = /^(?:vnet|vif)\d/;
+
+export class Uplinks {
+  readonly #root: string;
+  /** The uplinks that each bridge last had: a NIC that vanishes leaves no trace in sysfs. */
+  readonly #former = new Map<string, { readonly index: string; readonly ports: readonly string[] }>();
+
+  constructor(root = "/sys/class/net") {
+    this.#root = root;
+  }
+
+  /** Names the device and its dead NICs; undefined while any uplink works or may work, and for a bridge that never had one. */
+  problem(device: string): string | undefined {
+    const faults = this.#faults(device);
+    if (faults.length === 0) return undefined;
+    return `${this.#has(device, "brif") ? "bridge" : "device"} ${device} has no uplink: ${faults.join(", ")}`;
+  }
+
+  /** Empty unless the device is certainly dead. The kernel allows no cycle among lower devices. */
+  #faults(device: string): readonly string[] {
+    try {
+      if (this.#has(device, "brif")) return this.#bridgeFaults(device);
+      const lowers = readdirSync(join(this.#root, device)).flatMap((name) => /^lower_(.+)/.exec(name)?.[1] ?? []);
+      const below = this.#ifAllDead(lowers);
+      if (below.length > 0) return below.map((fault) => `${fault} (under ${device})`);
+      return deadStates.includes(this.#read(device, "operstate")) ? [`${device} is down`] : [];
+    } catch {
+      return [];
+    }
+  }
+
+  /** A bridge's own state says nothing, because any guest keeps it up. */
+  #bridgeFaults(bridge: string): readonly string[] {
+    const index = this.#read(bridge, "ifindex");
+    const ports = readdirSync(join(this.#root, bridge, "brif")).filter(
+      (port) => !guestPort.test(port) && !this.#has(port, "tun_flags") && this.#has(port, "ifindex"),
+    );
+    if (ports.length > 0) {
+      // Containers come and go with ports of such names.
+      this.#former.set(bridge, { index, ports: ports.filter((port) => !port.startsWith("veth")) });
+      return this.#ifAllDead(ports);
+    }
+    const former = this.#former.get(bridge);
+    return former?.index === index ? former.ports.map((port) => `${port} was removed from ${bridge}`) : [];
+  }
+
+  #ifAllDead(devices: readonly string[]): readonly string[] {
+    const faults = devices.map((device) => this.#faults(device));
+    return faults.every(({ length }) => length > 0) ? faults.flat() : [];
+  }
+
+  #has(device: string, name: string): boolean {
+    return existsSync(join(this.#root, device, name));
+  }
+
+  #read(device: string, name: string): string {
+    return readUtf8(join(this.#root, device, name), "state").trim();
+  }
+}

@@ -1,0 +1,66 @@
+import type { PingResult } from "@berth/drivers/guest-probes";
+import { expect, test } from "vitest";
+import { type Excuses, judgeSilence, type Moment, noSilence } from "../../src/health/agent-silence.ts";
+
+const excuses: Excuses = {
+  isPaused: false,
+  isMigrating: false,
+  isHeld: false,
+  isStopping: false,
+  isStorageLost: false,
+  isHypervisorDown: false,
+};
+const ping = (result: PingResult, second: number) => ({ ping: { result, askedMs: second * 1_000 } });
+
+/** The second of the restart, if the timeout is 30 s and the agent answers until second 9. `change` returns null for a missed judgement. */
+function restartAt(change: (second: number) => Partial<Moment> | null | false = () => false): number | undefined {
+  let silence = noSilence(0);
+  for (let second = 1; second < 500; second += 1) {
+    const changed = change(second);
+    if (changed === null) continue;
+    const usual = { nowMs: second * 1_000, timeoutMs: 30_000, excuses };
+    const verdict = judgeSilence(silence, {
+      ...usual,
+      ...ping(second < 10 ? "answered" : "silent", second - 1),
+      ...changed,
+    });
+    if (verdict.restart) return second;
+    silence = verdict.silence;
+  }
+  return undefined;
+}
+
+test("a guest is restarted once its agent has been silent for the whole timeout", () => {
+  expect(restartAt()).toBe(40);
+});
+
+test("an agent that has never answered causes no restart", () => {
+  expect(restartAt((second) => ping("silent", second - 1))).toBeUndefined();
+});
+
+test("one answer starts the count again", () => {
+  expect(restartAt((second) => second === 39 && ping("answered", 38))).toBe(70);
+});
+
+test.each(Object.keys(excuses))("time does not count while %s", (excuse) => {
+  expect(restartAt((second) => second >= 20 && second < 100 && { excuses: { ...excuses, [excuse]: true } })).toBe(130);
+});
+
+test("time does not count while Berth's agent is stalled", () => {
+  expect(restartAt((second) => (second >= 20 && second < 100 ? null : false))).toBe(131);
+});
+
+test("any other error of libvirt is not silence", () => {
+  expect(restartAt((second) => second >= 20 && ping("unknown", second - 1))).toBeUndefined();
+  expect(restartAt((second) => second === 39 && ping("unknown", 38))).toBe(70);
+});
+
+test("time does not count while libvirtd sits on a ping", () => {
+  const late = (second: number) => (second < 100 ? { ping: undefined } : second === 100 && ping("silent", 19));
+  expect(restartAt((second) => second >= 20 && late(second))).toBe(131);
+});
+
+test("a ping that spanned a pause proves nothing", () => {
+  const paused = { excuses: { ...excuses, isPaused: true } };
+  expect(restartAt((second) => (second === 20 ? paused : second === 21 && ping("silent", 17)))).toBe(52);
+});

@@ -1,0 +1,71 @@
+/** Each call to a guest agent gets a connection of its own and is never abandoned, for the reasons in `guest-clocks.ts`. */
+import { readUtf8 } from "@berth/runtime/state/read-file";
+import { type Connection, LibvirtError } from "node-libvirt";
+import type { GuestProbes, GuestSignal, GuestWiring, PingResult } from "../guest-probes.ts";
+import { devicesOf, rootOf, stated } from "./migration/running-disks.ts";
+import { arpAddresses, usableAddresses } from "./reported-addresses.ts";
+
+const pingSeconds = 5;
+const endless = { deadlineMs: Number.POSITIVE_INFINITY };
+
+export class LibvirtGuestProbes implements GuestProbes {
+  readonly #reads: Connection;
+  readonly #open: () => Promise<Connection>;
+
+  /** @param open opens a writable connection */
+  constructor(reads: Connection, open: () => Promise<Connection>) {
+    this.#reads = reads;
+    this.#open = open;
+  }
+
+  async wiring(name: string): Promise<GuestWiring> {
+    const { domains } = this.#reads;
+    const root = rootOf(await domains.xml(await domains.lookupByName(name)));
+    const cards = devicesOf(root, "interface");
+    // The kernel does not know the uplinks of an Open vSwitch bridge.
+    const plugged = cards.filter(
+      (card) => stated(card, "link", "state") !== "down" && stated(card, "virtualport", "type") !== "openvswitch",
+    );
+    const devices = plugged.flatMap(
+      (card) => stated(card, "source", card.attributes.get("type") === "direct" ? "dev" : "bridge") ?? [],
+    );
+    return {
+      macs: cards.flatMap((card) => stated(card, "mac", "address")?.toLowerCase() ?? []),
+      devices: [...new Set(devices)],
+      isAgentConnected: devicesOf(root, "channel").some(
+        (channel) =>
+          stated(channel, "target", "name") === "org.qemu.guest_agent.0" &&
+          stated(channel, "target", "state") === "connected",
+      ),
+    };
+  }
+
+  async addresses(name: string, source: "lease" | "arp" | "agent", macs: readonly string[]) {
+    // libvirt 9.0 cannot read this table from recent kernels ("wrong nlmsg len").
+    if (source === "arp") return arpAddresses(readUtf8("/proc/net/arp", "state"), macs);
+    const domain = await this.#reads.domains.lookupByName(name);
+    await using own = source === "agent" ? await this.#open() : undefined;
+    return usableAddresses(await (own ?? this.#reads).domains.interfaceAddresses(domain, source, endless), macs);
+  }
+
+  /** libvirt's ordinary agent calls have no time limit once the agent has answered, so they would never report that it hangs. */
+  async ping(name: string): Promise<PingResult> {
+    try {
+      await using connection = await this.#open();
+      const domain = await connection.domains.lookupByName(name);
+      await connection.guestAgent.command(domain, '{"execute":"guest-ping"}', pingSeconds, undefined, endless);
+      return "answered";
+    } catch (error) {
+      if (!(error instanceof LibvirtError) || error.code !== "VIR_ERR_AGENT_UNRESPONSIVE") return "unknown";
+      // libvirt uses the same code when its own end of the channel has failed.
+      return error.message.includes("due to an error") ? "unknown" : "silent";
+    }
+  }
+
+  async onSignal(listener: (name: string, signal: GuestSignal) => void): Promise<void> {
+    await this.#reads.domains.onWatchdog(({ domain, action }) => {
+      if (action === "reset" || action === "poweroff") listener(domain.name, `watchdog-${action}`);
+    });
+    await this.#reads.domains.onReboot(({ domain }) => listener(domain.name, "rebooted"));
+  }
+}

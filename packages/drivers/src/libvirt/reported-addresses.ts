@@ -1,0 +1,47 @@
+/** A guest controls what its agent reports and what the ARP table learns, so only well-formed addresses pass, and only a few. */
+import { BlockList, isIP, SocketAddress } from "node:net";
+import { addressesMax } from "../guest-probes.ts";
+
+export interface ReportedInterface {
+  readonly mac?: string | null | undefined;
+  readonly addresses: readonly { readonly address: string }[];
+}
+
+/** Unspecified, loopback, link-local, multicast and broadcast. */
+const useless = new BlockList();
+useless.addSubnet("0.0.0.0", 8);
+useless.addSubnet("127.0.0.0", 8);
+useless.addSubnet("169.254.0.0", 16);
+useless.addSubnet("224.0.0.0", 4);
+useless.addAddress("255.255.255.255");
+useless.addSubnet("::", 127, "ipv6");
+useless.addSubnet("fe80::", 10, "ipv6");
+useless.addSubnet("ff00::", 8, "ipv6");
+
+const examinedMax = 256;
+
+/** Interfaces that the definition lacks, such as a container bridge, count only if no other has an address: a passed-through NIC is one too. */
+export function usableAddresses(interfaces: readonly ReportedInterface[], macs: readonly string[]): readonly string[] {
+  const defined = addressesOf(interfaces.filter(({ mac }) => macs.includes(mac?.toLowerCase() ?? "")));
+  return defined.length > 0 ? defined : addressesOf(interfaces);
+}
+
+/** @param table the text of `/proc/net/arp`, where a failed entry keeps its MAC address but has no flags */
+export function arpAddresses(table: string, macs: readonly string[]): readonly string[] {
+  const lines = table.split("\n").filter((line) => macs.some((mac) => line.includes(mac)));
+  const entries = lines.map((line) => line.split(/\s+/)).filter(([, , flags]) => flags !== "0x0");
+  return addressesOf([{ addresses: entries.map(([address = ""]) => ({ address })) }]);
+}
+
+function addressesOf(interfaces: readonly ReportedInterface[]): readonly string[] {
+  const reported = interfaces.flatMap(({ addresses }) => addresses).slice(0, examinedMax);
+  const usable = [...new Set(reported.flatMap(({ address }) => canonical(address) ?? []))];
+  return usable.sort((a, b) => isIP(a) - isIP(b)).slice(0, addressesMax);
+}
+
+function canonical(address: string): string | undefined {
+  // `isIP` alone accepts a zone of any length.
+  if (!/^[\d.:a-f]{2,45}$/i.test(address) || isIP(address) === 0) return undefined;
+  const family = isIP(address) === 4 ? "ipv4" : "ipv6";
+  return useless.check(address, family) ? undefined : new SocketAddress({ address, family }).address;
+}
