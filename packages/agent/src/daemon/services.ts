@@ -257,7 +257,6 @@ function subscribeGuestMonitors({ events, protocol, guestNetworks, agentWatch }:
     guestNetworks.onPolled();
     agentWatch.onPolled();
   });
-  events.on("domain-changed", (guest) => guestNetworks.onRedefined(guest));
   events.on("domain-event", ({ domain, change }) => {
     if (change !== "defined") agentWatch.onInterrupted(domain);
     if (change === "resumed") guestNetworks.onRestarted(domain);

@@ -75,12 +75,6 @@ export class GuestNetworks implements Service {
     if (tracked !== undefined) Object.assign(tracked, { sinceMs: this.#deps.clock.now().bootMs, dueMs: 0 });
   }
 
-  /** An interface may have been attached. */
-  onRedefined(guest: GuestId): void {
-    const tracked = this.#tracked.get(guest);
-    if (tracked !== undefined) tracked.dueMs = Math.min(tracked.dueMs, this.#deps.clock.now().bootMs + intervalMinMs);
-  }
-
   tick(): void {
     const { clock, domains, network } = this.#deps;
     const nowMs = clock.now().bootMs;

@@ -11,6 +11,7 @@ const endless = { deadlineMs: Number.POSITIVE_INFINITY };
 export class LibvirtGuestProbes implements GuestProbes {
   readonly #reads: Connection;
   readonly #open: () => Promise<Connection>;
+  readonly #pings = new Map<string, Promise<PingResult>>();
 
   /** @param open opens a writable connection */
   constructor(reads: Connection, open: () => Promise<Connection>) {
@@ -48,8 +49,15 @@ export class LibvirtGuestProbes implements GuestProbes {
     return usableAddresses(await (own ?? this.#reads).domains.interfaceAddresses(domain, source, endless), macs);
   }
 
+  /** Callers share a ping: libvirt would queue a second one, which would then look like a stall of libvirtd. */
+  ping(name: string): Promise<PingResult> {
+    const ping = this.#pings.get(name) ?? this.#ping(name).finally(() => this.#pings.delete(name));
+    this.#pings.set(name, ping);
+    return ping;
+  }
+
   /** libvirt's ordinary agent calls have no time limit once the agent has answered, so they would never report that it hangs. */
-  async ping(name: string): Promise<PingResult> {
+  async #ping(name: string): Promise<PingResult> {
     try {
       await using connection = await this.#open();
       const domain = await connection.domains.lookupByName(name);
