@@ -8,6 +8,7 @@ import { labPackages, unpackLabPackages } from "../storage/lab/packages.ts";
 import { buildRootWith, rootWith } from "../support/debian13/root.ts";
 import { faketimeLibrary } from "../support/faketime.ts";
 import { agentGuestFiles, buildAgentGuest } from "../support/linux-guest/agent-guest.ts";
+import { buildCloudImage, cloudImage } from "../support/linux-guest/cloud-image.ts";
 import { buildLinuxGuestImage, linuxGuestImage } from "../support/linux-guest/guest.ts";
 import { installMoto, motoProblem, motoServer } from "../support/moto.ts";
 import { installReleasedCheckout, releasedCheckout, releasedCommitProblem } from "../support/released-checkout.ts";
@@ -43,6 +44,17 @@ const table = {
   },
   cfengine: { packages: { cfengine3: "/usr/bin/cf-promises" } },
   chromium: { packages: { chromium: "/usr/bin/chromium" } },
+  "cloud-image": {
+    packages: {
+      mmdebstrap: "/usr/bin/mmdebstrap",
+      mtools: "/usr/bin/mformat",
+      fdisk: "/usr/sbin/sfdisk",
+      e2fsprogs: "/usr/sbin/mkfs.ext4",
+      "openssh-client": "/usr/bin/ssh",
+      xorriso: "/usr/bin/xorriso",
+    },
+    download: { path: cloudImage, fetch: buildCloudImage },
+  },
   debian13: {
     obstacle: () => (debianRelease() === undefined ? "needs Debian and its mirror" : namespaceProblem()),
     packages: { mmdebstrap: "/usr/bin/mmdebstrap" },

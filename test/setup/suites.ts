@@ -57,7 +57,7 @@ export const extendedSuites: Readonly<Record<string, Suite>> = {
   everyday: {
     description: "everyday work with guests on real hosts",
     files: ["test/everyday/*.test.ts"],
-    needs: ["libvirt", "agent-guest"],
+    needs: ["libvirt", "agent-guest", "systemd-host", "cloud-image"],
     serial: true,
   },
   firewall: {

@@ -111,9 +111,9 @@ export class SystemdHost {
   }
 
   /** Starts a line of shell there and leaves it running. */
-  start(line: string): ChildProcess {
+  start(line: string, stdio: "ignore" | "pipe" = "ignore"): ChildProcess {
     const args = ["--target", String(this.#pid), "--all", "sh", "-c", line];
-    return spawn("nsenter", args, { env: environment, stdio: "ignore" });
+    return spawn("nsenter", args, { env: environment, stdio });
   }
 
   /** Ends all that runs there at once. The disk keeps everything that was written, synced or not. */

@@ -108,6 +108,12 @@ export const commandTable: readonly CommandEntry[] = [
     load: () => import("./commands/converge.ts"),
   },
   {
+    name: "new",
+    group: "Policy commands:",
+    summary: "generate policy for a new guest from a cloud image",
+    load: () => import("./commands/new.ts"),
+  },
+  {
     name: "import",
     group: "Policy commands:",
     summary: "generate policy from this host's existing guests",

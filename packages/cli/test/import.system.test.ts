@@ -94,7 +94,10 @@ it("writes a named bundle that an earlier import can include, although both use 
   expect(second.stderr).toContain('"later" to its `bundlesequence`');
   const file = join(folder, "site.cf");
   writeFileSync(join(folder, "later.cf"), second.stdout);
-  writeFileSync(file, first.stdout.replace('{ "imported" };', '{ "imported", "later" }; inputs => { "later.cf" };'));
+  writeFileSync(
+    file,
+    `${first.stdout}body common control { bundlesequence => { "later" }; inputs => { "later.cf" }; }`,
+  );
   const promises = await run(["promises", file]);
   expect(promises, promises.stderr).toMatchObject({ exitCode: 0, stdout: expect.stringContaining("spare") });
   expect(promises.stdout).toContain("web 1");

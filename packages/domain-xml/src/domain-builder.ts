@@ -4,7 +4,8 @@
  * a serial console, a channel for a guest agent, ACPI so that the guest hears a request to power off, no display.
  * Everything that a guest keeps for life (UUID, MAC) comes from its name, so any host builds the same guest.
  */
-import type { EnvironmentInterface, GuestType } from "@berth/model";
+import type { CloudLogin, EnvironmentInterface, GuestType } from "@berth/model";
+import { seedDisk, userDataElement } from "./cloud-seed.ts";
 import type { GuestKind, HostCapabilities } from "./host-capabilities.ts";
 import { guestMac, guestUuid } from "./uuid.ts";
 import { builtMachine } from "./vmware/machine-building.ts";
@@ -22,6 +23,8 @@ export interface BuildRequest {
   readonly diskPath?: string;
   /** Absolute path of an image that tells the guest who it is at its first boot, as cloud-init reads it. @default none */
   readonly seedPath?: string;
+  /** Gives the guest a seed that its host builds, in place of `seedPath`, and a display. @default none */
+  readonly login?: CloudLogin;
   /** What the disk's image boots from. @default "bios", where the processor has one */
   readonly firmware?: "bios" | "efi";
   /** The virtual network of its interface. @default none: the guest has no interface */
@@ -88,7 +91,7 @@ function domainElement(request: BuildRequest, type: string, kind: GuestKind): Xm
   return newElement("domain", { type }, [
     newElement("name", {}, [request.name]),
     newElement("uuid", {}, [guestUuid(request.name, request.identitySeed)]),
-    request.interface === undefined ? undefined : metadataElement(request.interface),
+    metadataElement(request),
     room?.maxMemory,
     newElement("memory", { unit: "KiB" }, [String(request.memoryKib ?? memoryKibDefault)]),
     room?.vcpu ?? newElement("vcpu", {}, [String(request.cpus ?? 1)]),
@@ -179,13 +182,29 @@ function bootOrder(request: BuildRequest): string[] {
   return request.network === undefined ? disk : [...disk, "network"];
 }
 
-/** What policy says of addresses and host name, for tools that look at the guest: Berth itself does not act on it. */
-export function metadataElement(wanted: EnvironmentInterface): XmlElement {
+/** What policy says of addresses, host name and login; undefined if it says nothing. */
+export function metadataElement(guest: Pick<BuildRequest, "interface" | "login">): XmlElement | undefined {
+  if (guest.interface === undefined && guest.login === undefined) return undefined;
+  return newElement("metadata", {}, [
+    guest.interface && addressesElement(guest.interface),
+    guest.login && userDataElement(guest.login),
+  ]);
+}
+
+function addressesElement(wanted: EnvironmentInterface): XmlElement {
   const name = wanted.name === undefined ? undefined : newElement("berth:hostname", {}, [wanted.name]);
   const addresses = wanted.addresses.map((address) => newElement("berth:address", {}, [address]));
-  return newElement("metadata", {}, [
-    newElement("berth:guest", { "xmlns:berth": metadataNamespace }, [name, ...addresses]),
-  ]);
+  return newElement("berth:guest", { "xmlns:berth": metadataNamespace }, [name, ...addresses]);
+}
+
+function cloudDevices({ name, login, seedPath }: BuildRequest, kind: GuestKind): XmlElement[] {
+  if (login === undefined) return seedPath === undefined ? [] : [seedElement(seedPath)];
+  return [
+    seedDisk(name),
+    // The display has no password, so it is not on a port that every local user can reach.
+    newElement("graphics", { type: "vnc" }, [newElement("listen", { type: "socket" })]),
+    newElement("video", {}, [newElement("model", { type: isX86(kind) ? "vga" : "virtio" })]),
+  ];
 }
 
 function devices(request: BuildRequest, type: string, kind: GuestKind): (XmlElement | undefined)[] {
@@ -194,7 +213,7 @@ function devices(request: BuildRequest, type: string, kind: GuestKind): (XmlElem
   return [
     emulator === undefined || !isFull ? undefined : newElement("emulator", {}, [emulator]),
     request.diskPath === undefined ? undefined : diskElement(request.diskPath, type),
-    request.seedPath === undefined || !isFull ? undefined : seedElement(request.seedPath),
+    ...(isFull ? cloudDevices(request, kind) : []),
     request.network === undefined ? undefined : interfaceElement(request, request.network, type),
     ...(isFull ? ports(machineOf(kind)) : []),
     newElement("serial", { type: "pty" }),

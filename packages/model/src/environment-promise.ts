@@ -82,12 +82,20 @@ export interface PlacementTags {
   readonly agentTimeoutSeconds?: number;
 }
 
+/** The login that cloud-init creates in a guest, from the tags `cloud_user` and `cloud_key`. */
+export interface CloudLogin {
+  readonly user: string;
+  /** Lines of `authorized_keys`; at least one. */
+  readonly keys: readonly string[];
+}
+
 /** One guest that policy wants. */
 export interface GuestPromise extends EnvironmentPromiseBase {
   readonly kind: "guest";
   readonly type: GuestType;
   readonly interface?: EnvironmentInterface;
   readonly placement?: PlacementTags;
+  readonly login?: CloudLogin;
 }
 
 /** One virtual network that policy wants. Networks belong to their host and need no claim. */

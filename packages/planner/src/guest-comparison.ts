@@ -17,6 +17,7 @@ import {
   metadataElement,
   newElement,
   parseXml,
+  seedDisk,
   sizeOfAttributeKib,
   usesDisk,
   writeXml,
@@ -90,7 +91,8 @@ function vanished(name: string): GuestComparison {
 export function statedText(promise: EnvironmentPromise): string {
   const { cpus, memoryKib, spec } = promise.resources;
   if (spec !== undefined) return spec.xml;
-  return JSON.stringify([cpus, memoryKib, promise.kind === "guest" ? promise.interface : undefined]);
+  const guest = promise.kind === "guest" ? promise : undefined;
+  return JSON.stringify([cpus, memoryKib, guest?.interface, ...(guest?.login ? [guest.login] : [])]);
 }
 
 function compare(
@@ -156,13 +158,14 @@ function partialDefinition(promise: GuestPromise, observed: XmlElement): XmlElem
   const { cpus, memoryKib } = promise.resources;
   const network = promise.interface?.network;
   if (promise.type === "esx") return machinePart({ cpus, memoryKib, network });
+  const devices = [promise.login && seedDisk(promise.name), network === undefined ? undefined : interfaceOn(network)];
   return newElement("domain", {}, [
-    promise.interface === undefined ? undefined : metadataElement(promise.interface),
+    metadataElement(promise),
     memoryKib === undefined ? undefined : newElement("memory", { unit: "KiB" }, [String(memoryKib)]),
     memoryKib === undefined ? undefined : newElement("currentMemory", { unit: "KiB" }, [String(memoryKib)]),
     ...(memoryKib === undefined ? [] : cellElements(memoryKib, observed)),
     cpus === undefined ? undefined : vcpuElement(cpus, domainSize(observed).vcpusMaximum),
-    network === undefined ? undefined : newElement("devices", {}, [interfaceOn(network)]),
+    devices.some(Boolean) ? newElement("devices", {}, devices) : undefined,
   ]);
 }
 

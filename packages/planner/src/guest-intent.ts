@@ -72,7 +72,7 @@ function whyNotHere(promise: GuestPromise, owned: Ownership): string {
 /** Whether the promise says anything of what the guest is made of. */
 export function describesGuest(promise: GuestPromise): boolean {
   const { spec, cpus, memoryKib, diskMb, baseline } = promise.resources;
-  return [spec, cpus, memoryKib, diskMb, baseline, promise.interface].some((part) => part !== undefined);
+  return [spec, cpus, memoryKib, diskMb, baseline, promise.interface, promise.login].some((part) => part !== undefined);
 }
 
 /**

@@ -240,6 +240,7 @@ function builtGuest(intent: GuestIntent, context: GuestContext): Preparation {
     ...(context.xml.efiImages?.has(resources.baseline ?? diskPath ?? "") === true ? { firmware: "efi" } : {}),
     ...(network === undefined ? {} : { network }),
     ...(promise.interface === undefined ? {} : { interface: promise.interface }),
+    ...(promise.login === undefined ? {} : { login: promise.login }),
     capabilities,
     identitySeed: context.settings.identitySeed,
   });

@@ -1,4 +1,5 @@
 import { blockWords, canonify } from "@berth/policy";
+import { quoted, selfStarting, shortDigest } from "./generated-policy.ts";
 
 export interface Existing {
   readonly name: string;
@@ -25,15 +26,20 @@ export function importedPolicy({ existing, environmentHost, bundle }: ImportInit
   const bodies = new Map<Existing, string>();
   // CFEngine takes any body named `control` for a control body.
   const taken = new Set([...blockWords, "control"]);
-  for (const one of existing)
-    bodies.set(one, freeName(canonify(bundle === undefined ? one.name : `${bundle}_${one.name}`), taken));
+  const mark = shortDigest(JSON.stringify([existing, environmentHost]));
+  for (const one of existing) {
+    // Another import may have the same network, or a guest whose name differs only in punctuation.
+    const mayRecur = one.type.endsWith("_net") || canonify(one.name) !== one.name;
+    const own = mayRecur ? `${one.name}_${mark}` : one.name;
+    bodies.set(one, freeName(canonify(bundle === undefined ? own : `${bundle}_${one.name}`), taken));
+  }
   const promises = existing.map((one) => promiseOf(one, bodies.get(one) ?? "", environmentHost));
   const definitions = existing.map((one) => {
     return `body environment_resources ${bodies.get(one)}\n{\n  env_spec => ${quoted(one.xml.trimEnd())};\n}\n`;
   });
   return [
-    ...(bundle === undefined ? [`body common control\n{\n  bundlesequence => { "imported" };\n}\n`] : []),
-    `bundle agent ${bundle ?? "imported"}\n{\nguest_environments:\n${promises.join("\n")}}\n`,
+    ...(bundle === undefined ? [selfStarting("import", `imported_${mark}`)] : []),
+    `bundle agent ${bundle ?? `imported_${mark}`}\n{\nguest_environments:\n${promises.join("\n")}}\n`,
     ...definitions,
   ].join("\n");
 }
@@ -57,9 +63,4 @@ function freeName(wanted: string, taken: Set<string>): string {
   for (let number = 2; taken.has(name); number += 1) name = `${start}_${number}`;
   taken.add(name);
   return name;
-}
-
-/** A string of the policy language that evaluates to this text. */
-function quoted(text: string): string {
-  return `"${text.replace(/[\\"]/g, "\\$&").replace(/\$(?=[({])/g, "$(const.dollar)")}"`;
 }

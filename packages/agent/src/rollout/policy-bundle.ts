@@ -32,13 +32,28 @@ export function packPolicy(entry: string, paths: readonly string[]): PolicyConte
   const texts = files.map(({ name, bytes }) => [name, bytes.toString("latin1")]);
   const executables = files.filter(({ isExecutable }) => isExecutable).map(({ name }) => name);
   if (executables.length > 0) texts.push([executablesEntry, Buffer.from(executables.join("\0")).toString("latin1")]);
+  return sealed(relative(folder, entry), texts, folder, files);
+}
+
+/** The same files, with text appended to the entry file. A policy that has no files yet gets a `promises.cf`. @throws as `packPolicy` */
+export async function withAppended({ entry, bundle }: PolicyContent, addition: string): Promise<PolicyContent> {
+  const files = entry === null ? new Map<string, Buffer>() : await readBundle(bundle);
+  const name = entry ?? "promises.cf";
+  const before = files.get(name);
+  files.set(name, Buffer.concat([...(before ? [before, Buffer.from("\n")] : []), Buffer.from(addition)]));
+  const texts = [...files].map(([path, bytes]) => [path, bytes.toString("latin1")]);
+  const sizes = [...files].map(([path, bytes]) => ({ name: path, size: bytes.length }));
+  return sealed(name, texts, "the fleet's policy", sizes);
+}
+
+function sealed(entry: string, texts: readonly string[][], folder: string, files: readonly SizedFile[]): PolicyContent {
   const text = JSON.stringify(Object.fromEntries(texts));
   const bundle = gzipSync(text, { level: 9 }).toString("base64");
   if (bundle.length > bundleCharsMax) {
     const size = `${Math.ceil(bundle.length / 1_000)} kB compressed, and at most ${bundleCharsMax / 1_000} kB are allowed`;
     throw tooBig(folder, files, size);
   }
-  return { entry: relative(folder, entry), bundle, digest: digestOf(`${relative(folder, entry)}\0${text}`) };
+  return { entry, bundle, digest: digestOf(`${entry}\0${text}`) };
 }
 
 interface SizedFile {

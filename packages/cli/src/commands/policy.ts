@@ -1,4 +1,4 @@
-import { statSync } from "node:fs";
+import { existsSync, mkdtempSync, renameSync, rmSync, statSync } from "node:fs";
 import { basename, join, resolve } from "node:path";
 import type { PolicyContent } from "@berth/agent/rollout/policy-bundle";
 import type { HostRollout } from "@berth/agent/rollout/rollout-states";
@@ -21,7 +21,7 @@ import { confirmPush, type PreviewOptions, showPush } from "../push-preview.ts";
 import type { OutputChoice, Session } from "../session.ts";
 import { type Progress, waitUntil } from "../wait-until.ts";
 
-interface SignOptions extends PreviewOptions, ActOptions {
+export interface SignOptions extends PreviewOptions, ActOptions {
   readonly dryRun?: true;
   readonly wait?: true;
   readonly timeout: string;
@@ -46,6 +46,10 @@ export function define(command: Command, session: Session): void {
     .description("Shows which pushed policy each host follows, and why a host does not follow the newest.")
     .option("--detailed-exitcode", "exit 2 while a host does not follow the newest one")
     .action((options: StatusOptions) => status(options, session));
+  addFleetOptions(command.command("pull").argument("<directory>", "a directory that does not exist yet"))
+    .summary("copy the newest pushed policy into a directory")
+    .description("Copies the newest pushed policy into a directory.")
+    .action((directory: string, options: FleetOptions) => pull(resolve(directory), options, session));
   addSignOptions(command.command("rollback"))
     .summary("roll back to an earlier policy")
     .description("Deploys an earlier policy to every host again, under a new number.")
@@ -59,7 +63,7 @@ export function define(command: Command, session: Session): void {
 
 type StatusOptions = FleetOptions & OutputChoice & { readonly detailedExitcode?: true };
 
-function addSignOptions(command: Command): Command {
+export function addSignOptions(command: Command): Command {
   return addFleetOptions(addActOption(addConfirmOption(command)))
     .option("-n, --dry-run", "only list what would stop, move or be deleted")
     .option("--wait", "return once every reachable host follows it")
@@ -88,6 +92,25 @@ async function push(path: string | undefined, options: PushOptions, session: Ses
   await requirePusher(stateDir);
   await requireSame(stateDir);
   await sign(typed, { ...content, first: options.first }, session);
+}
+
+async function pull(directory: string, options: FleetOptions, session: Session): Promise<void> {
+  const { newestDocument } = await import("@berth/agent/rollout/policy-shelf");
+  const { unpackPolicy } = await import("@berth/agent/rollout/policy-bundle");
+  const newest = newestDocument(await stateDirOf(options, session));
+  if (newest === undefined || newest.entry === null)
+    throw new CliError("NOT_FOUND", "no pushed policy is in force: each host reads its own files");
+  if (existsSync(directory))
+    throw new CliError("REFUSED", `${directory} already exists`, { remedy: "Name a new directory." });
+  // Unpacking removes leftovers beside its target, which here could be the operator's files.
+  const work = mkdtempSync(`${directory}-`);
+  try {
+    await unpackPolicy({ ...newest, entry: newest.entry }, join(work, "files"));
+    renameSync(join(work, "files"), directory);
+  } finally {
+    rmSync(work, { recursive: true, force: true });
+  }
+  session.note(`Policy ${newest.number} is in ${join(directory, newest.entry)}.`);
 }
 
 async function pushRest(options: PushOptions, session: Session): Promise<void> {
@@ -141,9 +164,11 @@ interface Push extends PolicyContent {
   /** @default the next one */
   readonly number?: number;
   readonly isWithdrawn?: boolean;
+  /** The policy that this one was made from: nothing is signed unless it is still the newest. */
+  readonly extending?: { readonly signature: string | undefined };
 }
 
-async function sign(typed: Typed, wanted: Push, session: Session): Promise<void> {
+export async function sign(typed: Typed, wanted: Push, session: Session): Promise<void> {
   const { options, act } = typed;
   if (options.dryRun === true) return showPush(wanted, options, session);
   const stateDir = await stateDirOf(options, session);
@@ -152,11 +177,12 @@ async function sign(typed: Typed, wanted: Push, session: Session): Promise<void>
     import("@berth/agent/rollout/policy-shelf"),
     import("@berth/agent/fleet/audit-trail"),
   ]);
-  const previewed = newestDocument(stateDir)?.signature;
+  const previewed = (wanted.extending ?? newestDocument(stateDir))?.signature;
+  const isUnconditional = session.terminal.person === undefined && wanted.extending === undefined;
   await confirmPush(wanted, options, session);
   const by = options.operator ?? askerName(session);
   const document = await pushPolicy(stateDir, { by, nowMs: session.terminal.nowMs() }, (newest) => {
-    if (session.terminal.person === undefined || newest?.signature === previewed) return wanted;
+    if (isUnconditional || newest?.signature === previewed) return wanted;
     throw new CliError("REFUSED", `policy ${newest?.number} was pushed in the meantime: nothing was done`, {
       remedy: "Check `berth policy status`, and repeat the command if it still applies.",
     });
@@ -211,7 +237,7 @@ async function waitForHosts(
 }
 
 /** A policy with errors is not signed. @throws CliError POLICY_INVALID, NO_POLICY */
-async function packed(path: string | undefined, options: PushOptions, session: Session) {
+export async function packed(path: string | undefined, options: PushOptions, session: Session) {
   const { config } = await readDaemonConfig(options, session);
   const named = resolve(path ?? config.policyPath);
   const kind = statSync(named, { throwIfNoEntry: false });

@@ -17,6 +17,7 @@ import { changeLive, isLiveStep } from "./live-changes.ts";
 import { listActivatedVolumes } from "./logical-pools.ts";
 import { rootOf, writtenFiles } from "./migration/running-disks.ts";
 import { defineDomain } from "./older-libvirt.ts";
+import { writeSeed } from "./seed-image.ts";
 
 /** How long libvirt may take to destroy a guest. @default 2 min: a frozen QEMU takes 10 s, a slow host 80 s */
 const destroyDeadlineMs = 120_000;
@@ -100,6 +101,7 @@ export class DomainPerformer {
     const definition = rootOf(await domains.xml(domain, { inactive: true }));
     await listActivatedVolumes(this.#connection, definition);
     await this.#refuseUnfinishedCopy(definition);
+    await writeSeed(definition);
     if (discardSave) await this.#removeManagedSave(domain);
     await this.#move(domain, ["shutoff", "crashed"], paused ? "paused" : "running", () => this.#create(domain, paused));
     // A managed save image remembers whether the guest ran or was paused, and some drivers go by that.

@@ -5,6 +5,7 @@ import {
   childrenNamed,
   descend,
   elementsOf,
+  isSeedPath,
   newElement,
   normalUuid,
   readDisk,
@@ -18,7 +19,8 @@ import { withoutAdditions } from "./older-libvirt.ts";
 
 export function diskRequirements(domain: XmlElement): Requirement[] {
   return devicesOf(domain, "disk").flatMap((disk) => {
-    if (isOptional(disk)) return [];
+    // Each host builds a seed when it needs it.
+    if (isOptional(disk) || isSeedPath(readDisk(disk)?.place ?? "")) return [];
     const isMedium = ["cdrom", "floppy"].includes(attributeOf(disk, "device") ?? "");
     const isWritten = !isMedium && childNamed(disk, "readonly") === undefined;
     const owner = isWritten ? { disk: stated(disk, "target", "dev") ?? "" } : {};

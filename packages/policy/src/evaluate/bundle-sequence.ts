@@ -35,7 +35,14 @@ export function bundleSequence(
     return meant.map((attribute) => ({ attribute, context }));
   });
   if (sequences.length === 0) return isMeant ? findMain(start, state) : [];
-  return sequences.flatMap(({ attribute, context }) => entries(attribute, context));
+  const listed = sequences.flatMap(({ attribute, context }) => entries(attribute, context));
+  // Generated policy that is appended to a file must not displace that file's `main`.
+  const main = state.bundles.get("default:main");
+  const isAppended = controlBodies(files, "common").every(
+    ({ namespace, attributes }) => namespace.startsWith("berth_") || !attributes.some(isSequence),
+  );
+  const addsMain = isMeant && isAppended && main !== undefined && !listed.some(({ bundle }) => bundle === main);
+  return addsMain ? [{ bundle: main, args: [] }, ...listed] : listed;
 }
 
 /** Whether the files say what is to run: a sequence, or `main`. A file of a library does not. */

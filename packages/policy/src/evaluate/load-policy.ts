@@ -21,6 +21,9 @@ export interface LoadedPolicy {
   readonly diagnostics: readonly Diagnostic[];
 }
 
+/** How the output of `berth import` and `berth new` begins. A `promises.cf` that begins so includes the files beside it that do. */
+export const generatedHeading = "# Written by berth ";
+
 /** Reads the entry file and everything it includes. `rehearseBundles` gives variables their values so far. */
 export function loadPolicy(
   state: EvaluationState,
@@ -29,6 +32,7 @@ export function loadPolicy(
 ): LoadedPolicy {
   const loader = new PolicyLoader(state, rehearseBundles);
   loader.add(entry.file, entry.text, true);
+  if (/(?:^|\/)promises\.cf$/.test(entry.file) && entry.text.startsWith(generatedHeading)) loader.addGenerated();
   for (let grew = true; grew; ) {
     const needed = loader.neededBundles();
     if (needed.length > 0) rehearseBundles(needed);
@@ -68,6 +72,21 @@ class PolicyLoader implements LoadedPolicy {
     const bundles = parsed.ast.blocks.filter((block) => block.kind === "bundle");
     this.#rehearse(bundles.filter(({ name }) => isEntry || name.text !== "__main__"));
     this.addInputs([parsed.ast]);
+  }
+
+  addGenerated(): void {
+    const { world, places } = this.#state;
+    const names = world.folderNames?.(this.#identity(places.entryDirectory)) ?? [];
+    for (const name of names.filter((each) => /^[^.].*\.cf$/.test(each)).sort()) {
+      const file = readPolicyFile(world, joined(places.entryDirectory, name));
+      // An unreadable file may hold guests, so it is reported like any other input.
+      if (file.ok && !file.text.startsWith(generatedHeading)) continue;
+      this.#addInput({
+        path: name,
+        unknown: false,
+        position: { file: this.files[0]?.position.file ?? "", line: 1, column: 1 },
+      });
+    }
   }
 
   /** The bundles that decide which files are read next. */

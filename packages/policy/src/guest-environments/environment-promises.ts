@@ -16,6 +16,7 @@ import { parseInteger } from "../functions/number-text.ts";
 import { canonify } from "../hard-classes/canonify.ts";
 import { hostNames } from "../hard-classes/hard-classes.ts";
 import { hostByName } from "./attribute-problem.ts";
+import { readLogin } from "./cloud-login.ts";
 import { contradictionOf, environmentKey } from "./contradiction.ts";
 import { AttributeReader, type PlacedText } from "./environment-attributes.ts";
 import { suspendedNetwork } from "./guest-combinations.ts";
@@ -82,7 +83,11 @@ function readPromise(
   if (!isGuestType(type)) return undefined;
   const environmentInterface = readInterface(reader);
   warnOfLacks(type, state, reader);
-  const guest = Object.assign(shared, { kind: "guest" as const, type }, readPlacement(round, shared.meta));
+  const tags = {
+    ...readPlacement(round, shared.meta),
+    ...readLogin(round, reader, { type, resources, meta: shared.meta }),
+  };
+  const guest = Object.assign(shared, { kind: "guest" as const, type }, tags);
   return environmentInterface === undefined ? guest : { ...guest, interface: environmentInterface };
 }
 

@@ -23,7 +23,16 @@ export function hardClasses(facts: HostFacts): ReadonlySet<string> {
 
 function agentClasses(): string[] {
   const features = [...languageFeatures].flatMap(prefixes).map((name) => `feature_${name}`);
-  return ["any", "agent", ...prefixes("cfengine_3_21_0"), "community_edition", "berth", "feature", ...features];
+  return [
+    "any",
+    "agent",
+    ...prefixes("cfengine_3_21_0"),
+    "community_edition",
+    "berth",
+    "berth_cloud_init",
+    "feature",
+    ...features,
+  ];
 }
 
 /** `a_b_c` gives `a`, `a_b` and `a_b_c`. */

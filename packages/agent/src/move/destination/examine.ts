@@ -1,6 +1,7 @@
 /** The destination's part of the check. It changes nothing. */
 
 import type { HostId } from "@berth/claims";
+import { isSeedPath } from "@berth/domain-xml";
 import { unfinishedMarkPath } from "@berth/storage";
 import { folderObstacle, imageAt, roomObstacle } from "../disks/disk-images.ts";
 import { diskWay } from "../disks/disk-way.ts";
@@ -21,7 +22,8 @@ export async function examine(
   if (xml !== undefined) await parts.readiness.refresh(guest);
   const paths = disks.flatMap(({ top, below }) => [top, ...below].map(({ path }) => path));
   const here = new Map(await Promise.all(paths.map(async (path) => [path, await imageAt(path)] as const)));
-  for (const disk of disks) if (!here.get(disk.path) && awaitsAcquire(disk)) here.set(disk.path, disk.top);
+  for (const disk of disks)
+    if (!here.get(disk.path) && (awaitsAcquire(disk) || isSeedPath(disk.path))) here.set(disk.path, disk.top);
   const ways = disks.map((disk) => diskWay(disk, (path) => here.get(path)));
   for (const [index, { path }] of disks.entries()) {
     // A shared file that the guest runs from is complete, even while its mark is still there.

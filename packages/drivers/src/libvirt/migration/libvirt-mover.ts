@@ -20,6 +20,7 @@ import type {
 import { isLibvirtCode, unreachable } from "../libvirt-failure.ts";
 import { listActivatedVolumes } from "../logical-pools.ts";
 import { defineDomain } from "../older-libvirt.ts";
+import { writeSeed } from "../seed-image.ts";
 import { hostObstacle, refusal, withRealProcessor } from "./host-fit.ts";
 import { libvirtCheckpoints } from "./libvirt-checkpoints.ts";
 import { makeEmptyDisk, migrationSockets } from "./migration-places.ts";
@@ -109,6 +110,7 @@ class LibvirtMover implements GuestMover {
 
   async prepare(terms: MigrationOptions, offer: MigrationOffer, direct?: DirectEndpoint): Promise<IncomingMigration> {
     const { migration, domains } = this.#libvirt;
+    await writeSeed(rootOf(offer.xml));
     // libvirt could do it in the last phase, but the guest stands still then.
     if (offer.definition !== undefined) {
       const domain = await defineDomain(this.#libvirt, withoutBacking(offer.definition, terms.copied));

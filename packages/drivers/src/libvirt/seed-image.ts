@@ -1,0 +1,55 @@
+import { chmod, mkdir, mkdtemp, rename, rm, stat, truncate, writeFile } from "node:fs/promises";
+import { dirname, join } from "node:path";
+import { cloudSeedOf, type XmlElement } from "@berth/domain-xml";
+import { AgentError, reasonOf } from "@berth/runtime/agent-error";
+import { runTool, ToolError } from "@berth/storage";
+
+/** Live migration needs the same size on both hosts, whichever tool each has. It must never change. */
+const seedBytes = 1024 ** 2;
+
+/** Builds the cloud-init seed of a guest whose definition has one. @throws AgentError OPERATION_FAILED */
+export async function writeSeed(domain: XmlElement): Promise<void> {
+  const seed = cloudSeedOf(domain);
+  if (seed === undefined) return;
+  try {
+    const directory = dirname(seed.path);
+    await mkdir(directory, { recursive: true });
+    // The agent's umask would shut QEMU's user out.
+    for (const each of [dirname(directory), directory]) await chmod(each, (await stat(each)).mode | 0o111);
+    await writeSeedImage(seed.path, seed.files);
+  } catch (error) {
+    const message = `its cloud-init seed cannot be built: ${reasonOf(error)}`;
+    throw new AgentError("OPERATION_FAILED", message, { cause: error });
+  }
+}
+
+/** Replaces the file atomically, so a QEMU that has it open keeps its own. */
+export async function writeSeedImage(path: string, files: Readonly<Record<string, string>>): Promise<void> {
+  const work = await mkdtemp(join(dirname(path), ".new-"));
+  try {
+    for (const [name, text] of Object.entries(files)) await writeFile(join(work, name), text);
+    const image = join(work, "image");
+    const sources = Object.keys(files).map((name) => join(work, name));
+    await makeIso(["-quiet", "-output", image, "-volid", "cidata", "-joliet", "-rock", ...sources]);
+    if ((await stat(image)).size > seedBytes)
+      throw new AgentError("OPERATION_FAILED", "it exceeds 1 MiB; remove some cloud_key tags");
+    await truncate(image, seedBytes);
+    await chmod(image, 0o644);
+    await rename(image, path);
+  } finally {
+    await rm(work, { recursive: true, force: true });
+  }
+}
+
+async function makeIso(args: readonly string[]): Promise<void> {
+  const isMissing = (error: unknown) => error instanceof ToolError && error.exit === "missing";
+  const options = { package: "xorriso", timeoutMs: 30_000 };
+  try {
+    await runTool(["xorriso", "-as", "mkisofs", ...args], options);
+  } catch (error) {
+    if (!isMissing(error)) throw error;
+    await runTool(["genisoimage", ...args], options).catch((other: unknown) => {
+      throw isMissing(other) ? error : other;
+    });
+  }
+}

@@ -1,0 +1,18 @@
+/** A Debian cloud image with the real cloud-init and sshd. */
+import { execFileSync } from "node:child_process";
+import { hash } from "node:crypto";
+import { mkdirSync, readFileSync } from "node:fs";
+import { dirname, join } from "node:path";
+import { linuxGuestImage } from "./guest.ts";
+
+const script = join(import.meta.dirname, "cloud-image.sh");
+
+/** A suite gets it by needing `cloud-image`. */
+export function cloudImage(): string {
+  return join(dirname(linuxGuestImage()), `cloud-${hash("sha256", readFileSync(script)).slice(0, 12)}.qcow2`);
+}
+
+export function buildCloudImage(): void {
+  mkdirSync(dirname(cloudImage()), { recursive: true });
+  execFileSync(script, [cloudImage()], { stdio: ["ignore", "inherit", "inherit"] });
+}
