@@ -22,6 +22,7 @@ import {
 import { type Patience, whenGivenUp } from "./give-up.ts";
 import { KeepAlive, type KeepAliveInit } from "./keepalive.ts";
 import type { Caller, Procedure } from "./procedure.ts";
+import { CallStream } from "./stream.ts";
 import { XdrReader } from "./xdr.ts";
 
 /** Sees the payload of each event of one procedure number. @throws LibvirtError `DECODE` when it cannot be read */
@@ -40,6 +41,8 @@ export class Channel implements Caller {
   readonly #keepAlive: KeepAlive;
   readonly #events = new Map<number, EventHandler>();
   #failure: LibvirtError | undefined;
+  #lastReply: FrameHeader | undefined;
+  #stream: CallStream | undefined;
 
   /** Takes over a connected socket. */
   constructor(socket: Socket, deadlineMs: number) {
@@ -80,6 +83,19 @@ export class Channel implements Caller {
     return this.#calls.submit(procedure, args, options, onResult);
   }
 
+  /** Makes a call that opens a stream. The connection then belongs to the stream, and ends with it. */
+  async openStream<Args extends readonly unknown[]>(
+    procedure: Procedure<Args, unknown>,
+    args: Args,
+    options?: CallOptions,
+  ): Promise<CallStream> {
+    if (this.#stream !== undefined) throw new TypeError("this connection already carries a stream");
+    await this.call(procedure, args, options, () => {
+      this.#stream = new CallStream(this.#socket, this.#lastReply as FrameHeader);
+    });
+    return this.#stream as unknown as CallStream;
+  }
+
   /** Sends the events of a procedure number to `handler`. Those without a handler are dropped. */
   onEvent(procedureNumber: number, handler: EventHandler): void {
     this.#events.set(procedureNumber, handler);
@@ -100,7 +116,9 @@ export class Channel implements Caller {
     this.#socket.cork();
     try {
       for (const frame of this.#splitter.push(chunk)) {
-        this.#dispatch(decodeHeader(frame), new XdrReader(frame, headerBytes));
+        const header = decodeHeader(frame);
+        if (this.#stream?.owns(header)) this.#stream.receive(header, frame);
+        else this.#dispatch(header, new XdrReader(frame, headerBytes));
         if (this.#failure !== undefined) return;
       }
     } catch (error) {
@@ -120,6 +138,7 @@ export class Channel implements Caller {
     if (program === keepAliveProgram) {
       this.#keepAlive.receive(header);
     } else if (type === messageType.reply && (status === messageStatus.ok || status === messageStatus.error)) {
+      this.#lastReply = header;
       this.#calls.reply(header, reader);
     } else if (type === messageType.message && status === messageStatus.ok) {
       // An event that cannot be read ends the connection: its listener would otherwise miss it and never know.

@@ -1,6 +1,7 @@
 /** Opening a connection: socket, authentication, keepalive, then the URI; and what can be done with it. */
 
 import { existsSync } from "node:fs";
+import type { Duplex } from "node:stream";
 import type { CallOptions } from "./call-options.ts";
 import { Channel, dial } from "./channel.ts";
 import { checkpointProcedures } from "./checkpoint.ts";
@@ -19,6 +20,7 @@ import { SecondaryDriver, type SecondaryDriverInit } from "./secondary-driver.ts
 import { secretProcedures } from "./secret.ts";
 import { parseUri, type Target } from "./sockets.ts";
 import { poolProcedures, volumeProcedures } from "./storage.ts";
+import { openConsoleProcedure } from "./stream.ts";
 
 /** Settings of a connection. */
 export interface ConnectOptions {
@@ -67,6 +69,16 @@ export interface Connection {
   readonly secrets: Methods<typeof secretProcedures>;
   /** Guests' own monitors, where the connection is to QEMU's driver. */
   readonly monitor: QemuMonitor;
+  /**
+   * The console with this alias, or the first one. Use a connection of its own, without keepalive: output that is not read stalls
+   * the connection, and destroying the stream closes it.
+   */
+  openConsole(
+    domain: Domain,
+    alias?: string,
+    flags?: { readonly force?: boolean },
+    options?: CallOptions,
+  ): Promise<Duplex>;
   /** Resolves when the connection has ended: with the reason, or with undefined after {@link close}. Never rejects. */
   readonly closed: Promise<LibvirtError | undefined>;
   /** Ends the connection; calls still waiting are rejected with `CONNECTION_CLOSED`. */
@@ -166,6 +178,8 @@ function openConnection(
     secrets: bind(new SecondaryDriver(channel, { open }), secretProcedures),
     guestAgent: bind(channel, guestAgentProcedures),
     monitor: qemuMonitor(channel),
+    openConsole: (domain, alias, flags, options) =>
+      channel.openStream(openConsoleProcedure, [domain, alias, flags], options),
     closed: channel.closed,
     close,
     [Symbol.asyncDispose]: close,

@@ -25,9 +25,9 @@ export const keepAliveProgram = 0x6b656570;
 export const programVersion = 1;
 
 /** virNetMessageType, as far as this client speaks it. */
-export const messageType = { call: 0, reply: 1, message: 2 } as const;
+export const messageType = { call: 0, reply: 1, message: 2, stream: 3 } as const;
 /** virNetMessageStatus, as far as this client speaks it. */
-export const messageStatus = { ok: 0, error: 1 } as const;
+export const messageStatus = { ok: 0, error: 1, continue: 2 } as const;
 
 /** The six words in front of a payload. */
 export interface FrameHeader {
