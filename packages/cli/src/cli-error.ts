@@ -18,6 +18,7 @@ export type CliErrorCode =
   /** What was asked for was begun and did not end within the time given. */
   | "NOT_DONE_YET"
   | "MESSAGE_TOO_LARGE"
+  | "CONSOLE_TAKEN"
   | "MOVE_FAILED"
   | "DEMO_FAILED"
   /** A simulation could not be started, or did not come to what was waited for. */

@@ -144,6 +144,12 @@ export const commandTable: readonly CommandEntry[] = [
     load: () => import("./commands/classes.ts"),
   },
   {
+    name: "console",
+    group: "Guest commands:",
+    summary: "attach to a guest's serial console or display",
+    load: () => import("./commands/console.ts"),
+  },
+  {
     name: "move",
     alias: "migrate",
     group: "Maintenance commands:",

@@ -4,11 +4,13 @@
  */
 
 import { join } from "node:path";
+import type { Duplex } from "node:stream";
 import { type CloudType, type GuestType, guestTypes } from "@berth/model";
 import { AgentError } from "@berth/runtime/agent-error";
 import { type BerthConfig, uriOf } from "@berth/runtime/config/berth-config";
 import type { DiskAuth } from "@berth/storage";
 import type { FenceDriver } from "./fence-driver.ts";
+import type { ConsoleOpener, ConsoleRequest } from "./guest-console.ts";
 import type { GuestMover } from "./guest-mover.ts";
 import type { HostFit } from "./host-fit.ts";
 import type { Hypervisor } from "./hypervisor.ts";
@@ -40,6 +42,8 @@ export interface HypervisorDriver {
   readonly fences?: (uri: string) => boolean;
   /** Live migration. @throws AgentError HYPERVISOR_UNREACHABLE */
   readonly migrate?: (hypervisor: Hypervisor, guest: string, runDir: string) => Promise<GuestMover>;
+  /** Serial consoles and VNC displays. */
+  readonly console?: ConsoleOpener;
   /** Failover readiness, behind the URIs to which it applies. Without it a host counts as ready for every guest. */
   readonly fit?: { readonly applies: (uri: string) => boolean; readonly open: (uri: string) => Promise<HostFit> };
 }
@@ -47,6 +51,8 @@ export interface HypervisorDriver {
 const libvirt = {
   open: async (uri: string) => (await import("./libvirt/libvirt-hypervisor.ts")).openLibvirtHypervisor(uri),
   probe: async (uri: string) => (await import("./libvirt/connection-probe.ts")).readLibvirtVersion(uri),
+  console: async (uri: string, request: ConsoleRequest) =>
+    (await import("./libvirt/libvirt-console.ts")).openLibvirtConsole(uri, request),
 } satisfies HypervisorDriver;
 
 const cloud = (type: CloudType): HypervisorDriver => ({
@@ -64,6 +70,8 @@ const embedded = {
     (await import("./embedded/embedded-fence-driver.ts")).openEmbeddedFenceDriver(stateDir),
   migrate: async (hypervisor, guest, runDir) =>
     new (await import("./embedded/embedded-mover.ts")).EmbeddedMover(hypervisor, guest, runDir),
+  console: async (_uri, request, stateDir) =>
+    (await import("./embedded/embedded-console.ts")).openEmbeddedConsole(join(stateDir, "embedded.json"), request),
 } satisfies HypervisorDriver;
 
 export const drivers = {
@@ -138,6 +146,14 @@ export async function openGuestMover(
   if (migrate === undefined)
     throw new AgentError("OPERATION_INVALID", `${hypervisor.uri} does not support live migration`);
   return migrate(hypervisor, guest, runDir);
+}
+
+/** @throws AgentError see {@link ConsoleOpener} */
+export async function openGuestConsole(uri: string, request: ConsoleRequest, config: BerthConfig): Promise<Duplex> {
+  const { console: open } = driverAt(uri, config);
+  if (open === undefined)
+    throw new AgentError("OPERATION_INVALID", `the hypervisor of ${request.guest} offers no console`);
+  return open(uri, request, config.stateDir);
 }
 
 export function isFenced(uri: string, config: BerthConfig): boolean {

@@ -188,6 +188,19 @@ export type AgentNotice =
   /** A live migration request. The agent's `move/move-calls.ts` has the schemas of the bodies. */
   | { readonly kind: "move-call"; readonly id: string; readonly call: string; readonly body: unknown }
   | { readonly kind: "move-answer"; readonly id: string; readonly body: unknown; readonly refusal?: string }
+  /** The agent's `console/console-calls.ts` has the schemas of the bodies. */
+  | {
+      readonly kind: "console-call";
+      readonly id: string;
+      readonly call: "open" | "read" | "write" | "close";
+      readonly body: unknown;
+    }
+  | {
+      readonly kind: "console-answer";
+      readonly id: string;
+      readonly body: unknown;
+      readonly failure?: { readonly code: string; readonly message: string; readonly remedy?: string };
+    }
   /** A host with a newer pushed policy sends it. */
   | { readonly kind: "policy-standing"; readonly standing: RolloutStatus }
   | { readonly kind: "policy"; readonly document: PolicyDocument };

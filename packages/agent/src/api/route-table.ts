@@ -12,6 +12,7 @@ import { operateBody, ordersBody } from "../operations/request-schema.ts";
 import type { AgentSnapshot } from "./agent-snapshot.ts";
 import { agentStatus } from "./agent-status.ts";
 import { RefusedRequest } from "./api-failure.ts";
+import { consoleRoutes } from "./console-routes.ts";
 import { envelope } from "./envelope.ts";
 import { eventsQuery, isAskedFor, withPeerEvents } from "./event-query.ts";
 import { followEvents } from "./follow-events.ts";
@@ -135,6 +136,7 @@ export const routes: readonly Route[] = [
   moveQuery("list", "the host's current and recent migrations"),
   moveCommand("start", "move", "starts migrations from the host"),
   moveCommand("cancel", "cancel-move", "cancels a migration"),
+  ...consoleRoutes,
   post(
     "/v1/reload",
     "reloads the policy and returns the one in force",

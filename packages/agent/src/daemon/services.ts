@@ -7,6 +7,7 @@ import { EventEmitter } from "node:events";
 import type { Host } from "@berth/claims";
 import type { HypervisorOpener } from "@berth/drivers/driver-table";
 import type { HostKey } from "@berth/p2p/identity/host-key";
+import { Consoles } from "../console/consoles.ts";
 import type { DeadManLink } from "../dead-man/dead-man-link.ts";
 import { deadManPaths } from "../dead-man/file-link.ts";
 import type { EventLog } from "../events/event-log.ts";
@@ -81,7 +82,7 @@ export type Services = ReturnType<typeof createServices>;
 /** @param source the snapshot of all services, against which operator commands are validated */
 export function createServices(resources: Resources, source: SnapshotSource) {
   const base = withStatus(withGuests(withFleet(withState(resources))));
-  const services = { ...base, operations: new Operations(base, source) };
+  const services = { ...base, consoles: new Consoles(base), operations: new Operations(base, source) };
   subscribe(services);
   subscribeGuestMonitors(services);
   const { policyService, guests, reconciler, recordExchange, recorder, rollout, moves, operations } = services;
@@ -90,6 +91,7 @@ export function createServices(resources: Resources, source: SnapshotSource) {
   const working = [policyService, guests, reconciler, recordExchange, recorder, rollout, moves, operations];
   const group = new ServiceGroup([
     ...working,
+    services.consoles,
     services.readiness,
     services.stores,
     services.fencing,

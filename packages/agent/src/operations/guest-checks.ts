@@ -10,7 +10,7 @@ import { hearings } from "../api/views/hearing.ts";
 import { notFound, refusal, requireHost } from "./host-checks.ts";
 
 /** For this host its own protocol state decides; for others, the newest claim. */
-function ownerOf({ view, claim }: KnownGuest, self: HostId): HostId | undefined {
+export function ownerOf({ view, claim }: KnownGuest, self: HostId): HostId | undefined {
   if (view?.owned === true) return self;
   const owner = claim?.claim.owner ?? undefined;
   return owner === self ? undefined : owner;

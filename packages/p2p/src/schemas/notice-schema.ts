@@ -145,6 +145,18 @@ export const noticeSchema: z.ZodType<AgentNotice> = z.discriminatedUnion("kind",
   z.strictObject({ kind: z.literal("order-answer"), id: requestId, refusal: text.exactOptional() }),
   z.strictObject({ kind: z.literal("move-call"), id: requestId, call: id, body: z.unknown() }),
   z.strictObject({ kind: z.literal("move-answer"), id: requestId, body: z.unknown(), refusal: text.exactOptional() }),
+  z.strictObject({
+    kind: z.literal("console-call"),
+    id: requestId,
+    call: z.enum(["open", "read", "write", "close"]),
+    body: z.unknown(),
+  }),
+  z.strictObject({
+    kind: z.literal("console-answer"),
+    id: requestId,
+    body: z.unknown(),
+    failure: z.strictObject({ code: id, message: text, remedy: text.exactOptional() }).exactOptional(),
+  }),
   z.strictObject({ kind: z.literal("policy-standing"), standing: rolloutStatusSchema }),
   z.strictObject({ kind: z.literal("policy"), document: policyDocumentSchema }),
 ]);

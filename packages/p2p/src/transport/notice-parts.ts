@@ -80,6 +80,8 @@ const membersOnly: ReadonlySet<AgentNotice["kind"]> = new Set([
   "order-answer",
   "move-call",
   "move-answer",
+  "console-call",
+  "console-answer",
   "policy-standing",
   "policy",
   "set-back",
@@ -103,6 +105,7 @@ export function featureOfNotice(notice: AgentNotice): string {
   if (kind === "state-record" || kind === "state-want") return "state-records";
   if (kind === "powered-off" || kind === "unknown-guests" || kind === "replication") return kind;
   if (kind === "guest-networks") return kind;
+  if (kind === "console-call" || kind === "console-answer") return "consoles";
   if (kind === "watchdog") return "profiles";
   if (kind === "journal") return "journals";
   return kind === "order" || kind === "order-answer" ? "orders" : "notices";

@@ -30,6 +30,7 @@ export const protocolFeatures: readonly string[] = [
   "replication",
   "lease-channel",
   "guest-networks",
+  "consoles",
   "paths",
   "powered-off",
   "unknown-guests",

@@ -1,0 +1,55 @@
+/**
+ * A console is a series of calls to the guest's owner, with at most one `read` and one `write` outstanding. Nothing is sent
+ * that the client has not asked for, which gives back pressure from end to end. The local API has the same calls.
+ */
+import * as z from "zod";
+
+export const consoleLimits = {
+  /** On one owner. */
+  sessions: 16,
+  /** Output in transit from one owner, shared by its sessions: all that a vote can find ahead of it on the connection. */
+  windowBytes: 48 * 1024,
+  writeBytes: 3 * 1024,
+  /** What one host sends. Encoded, it is a third of the rate above which a peer drops messages. */
+  bytesPerSecond: 1024 * 1024,
+  /** How long `read` waits for output, and `write` for room. */
+  waitMs: 2_000,
+  /** A session without a `read` for this long is closed, so that its guest can write again. */
+  idleMs: 10_000,
+} as const;
+
+const session = z.string().regex(/^[0-9a-f]{32}$/);
+const name = z.string().min(1).max(256);
+const base64 = (bytes: number) => z.base64().max(4 * Math.ceil(bytes / 3));
+/** `closed`: the guest stopped or left. `taken`: by `force`. `expired`: the owner has no such session. */
+const end = z.strictObject({ reason: z.enum(["closed", "taken", "expired"]), by: z.string().max(1_000).optional() });
+
+export const consoleCalls = {
+  open: [
+    z.strictObject({
+      guest: name,
+      operator: name,
+      device: z.enum(["serial", "vnc"]).optional(),
+      force: z.boolean().optional(),
+      /** The caller's previous session, which the owner may still have. */
+      replaces: session.optional(),
+    }),
+    z.strictObject({ session }),
+  ],
+  read: [z.strictObject({ session }), z.strictObject({ data: base64(consoleLimits.windowBytes), end: end.optional() })],
+  write: [
+    z.strictObject({ session, data: base64(consoleLimits.writeBytes) }),
+    z.strictObject({ accepted: z.boolean() }),
+  ],
+  close: [z.strictObject({ session }), z.strictObject({})],
+} as const;
+
+export type ConsoleCall = keyof typeof consoleCalls;
+export type ConsoleRequest<Call extends ConsoleCall> = z.infer<(typeof consoleCalls)[Call][0]>;
+export type ConsoleReply<Call extends ConsoleCall> = z.infer<(typeof consoleCalls)[Call][1]>;
+export type ConsoleEnd = z.infer<typeof end>;
+
+export interface Attachment {
+  readonly host: string;
+  readonly session: string;
+}

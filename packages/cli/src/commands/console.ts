@@ -1,0 +1,60 @@
+import { AgentError } from "@berth/runtime/agent-error";
+import type { Command } from "commander";
+import { type AgentOptions, addAgentOptions, connect } from "../agent-session.ts";
+import { CliError } from "../cli-error.ts";
+import { addOperatorOption, askerName } from "../operation.ts";
+import { parsePeriod } from "../period.ts";
+import type { Session } from "../session.ts";
+import { parseGuest } from "../thing-name.ts";
+
+interface Options extends AgentOptions {
+  readonly force?: true;
+  readonly vnc?: true;
+  readonly listen?: string;
+  readonly linger: string;
+  readonly timeout: string;
+  readonly operator?: string;
+}
+
+export function define(command: Command, session: Session): void {
+  command
+    .argument("<guest>", "guest/NAME or NAME")
+    .option("--force", "take over a console in use")
+    .option("--vnc", "forward the display to a Unix socket instead")
+    .option("--listen <path>", "that socket (default: a temporary one)")
+    .option("--linger <period>", "keep printing after stdin ends", "2s")
+    .option("--timeout <period>", "stop waiting to reattach", "5m");
+  addAgentOptions(addOperatorOption(command))
+    .addHelpText("after", help)
+    .action((guest: string, options: Options) => attach(parseGuest(guest), options, session));
+}
+
+async function attach(guest: string, options: Options, session: Session): Promise<void> {
+  const { vnc, force, listen, operator = askerName(session) } = options;
+  if (listen !== undefined && !vnc) throw new CliError("USAGE", "--listen needs --vnc");
+  if (force && vnc) throw new CliError("USAGE", "--force applies to the serial console, not to --vnc");
+  const periods = { lingerMs: periodMs("--linger", options.linger), timeoutMs: periodMs("--timeout", options.timeout) };
+  const client = await connect(options, session);
+  const request = { guest, operator, device: vnc ? "vnc" : "serial", force } as const;
+  const first = await client.attach(request).catch((error: unknown) => {
+    if (!(error instanceof AgentError && error.message.startsWith("no such API route"))) throw error;
+    const remedy = "restart it after the upgrade: systemctl restart berth-agent";
+    throw new AgentError("OPERATION_INVALID", "this host's agent is too old to serve consoles", { remedy });
+  });
+  // A closed terminal must free the console at once.
+  const hangUp = new AbortController();
+  process.once("SIGHUP", () => hangUp.abort());
+  const interrupt = AbortSignal.any([session.terminal.interruptSignal(), hangUp.signal]);
+  const run = { client, session, request, first, interrupt };
+  if (vnc) await (await import("../console/display.ts")).forwardDisplay(run, listen);
+  else await (await import("../console/serial.ts")).followSerial(run, periods);
+}
+
+/** Within the range of a timer. */
+function periodMs(flag: string, text: string): number {
+  return Math.min(1_000 * parsePeriod(flag, text), 2 ** 31 - 1);
+}
+
+const help = `
+Ctrl-] detaches. It reattaches after a migration, failover or restart. stdin and stdout may be pipes.
+`;

@@ -1,0 +1,89 @@
+/** Connects this process's stdin and stdout to a guest's serial console, wherever the guest goes. */
+import { setTimeout as delay } from "node:timers/promises";
+import type { AgentClient } from "@berth/agent/api/client";
+import type { Attachment, ConsoleRequest } from "@berth/agent/console/console-calls";
+import { AgentError } from "@berth/runtime/agent-error";
+import { CliError } from "../cli-error.ts";
+import type { Session } from "../session.ts";
+import { type Outcome, relay } from "./attachment.ts";
+import { InputQueue } from "./input-queue.ts";
+
+export interface ConsoleRun {
+  readonly client: AgentClient;
+  readonly session: Session;
+  readonly request: ConsoleRequest<"open">;
+  /** The session that is already open. */
+  readonly first: Attachment;
+  readonly interrupt: AbortSignal;
+}
+
+export interface SerialOptions {
+  readonly lingerMs: number;
+  readonly timeoutMs: number;
+}
+
+const retryMs = 250;
+
+export async function followSerial(run: ConsoleRun, { lingerMs, timeoutMs }: SerialOptions): Promise<void> {
+  const { client, session, request } = run;
+  const { stdin, stdout } = process;
+  const isTerminal = stdin.isTTY === true;
+  const detach = new AbortController();
+  const signal = AbortSignal.any([run.interrupt, detach.signal]);
+  const stop = () => detach.abort();
+  const input = new InputQueue(stdin, isTerminal ? stop : undefined);
+  const local = { input, output: stdout, onInputSent: () => void setTimeout(stop, lingerMs).unref() };
+  stdout.once("error", stop);
+  if (isTerminal) stdin.setRawMode(true);
+  try {
+    session.note(`Attached to ${request.guest} on ${run.first.host}.${isTerminal ? " Ctrl-] detaches." : ""}`);
+    for (let attachment: Attachment | undefined = run.first; attachment !== undefined; ) {
+      const outcome = await relay(client, attachment, local, signal);
+      if (isTerminal) session.note("");
+      if (outcome.reason === "detached") return;
+      if (outcome.reason === "taken") throw new CliError("CONSOLE_TAKEN", `${outcome.by} took over the console`);
+      session.note(`${explain(outcome, request.guest, attachment.host)}; waiting to reattach.`);
+      attachment = await reattach(run, attachment, timeoutMs, signal);
+      // Keys pressed meanwhile were not meant for whatever the guest shows now.
+      if (isTerminal) input.discard();
+      if (attachment !== undefined) session.note(`Reattached to ${request.guest} on ${attachment.host}.`);
+    }
+  } finally {
+    if (isTerminal) stdin.setRawMode(false);
+    stdin.destroy();
+  }
+}
+
+export function explain({ reason, by }: Outcome, guest: string, host: string): string {
+  if (reason === "lost") return `The connection to ${guest} was lost (${by})`;
+  if (reason === "expired") return `${host} closed the session, because it was not read or the agent restarted`;
+  return `${guest} has stopped or left ${host}`;
+}
+
+/** Never by force, or two clients would take the console from each other for ever. @returns undefined once aborted */
+async function reattach(
+  { client, session, request }: ConsoleRun,
+  previous: Attachment,
+  timeoutMs: number,
+  signal: AbortSignal,
+): Promise<Attachment | undefined> {
+  const startMs = performance.now();
+  const reported = new Set<string>();
+  while (!signal.aborted) {
+    try {
+      return await client.attach({ ...request, force: false, replaces: previous.session });
+    } catch (error) {
+      const waitedMs = performance.now() - startMs;
+      const isFinal = !(error instanceof AgentError) || error.code === "REFUSED" || error.code === "NOT_AUTHORISED";
+      if (isFinal || waitedMs >= timeoutMs) throw error;
+      // A migration passes through several states that are not worth a line.
+      if (waitedMs < 2_000) await delay(retryMs);
+      else {
+        if (!reported.has(error.message)) session.note(`Still waiting: ${error.message}.`);
+        reported.add(error.message);
+        await delay(4 * retryMs, undefined, { signal }).catch(() => {});
+      }
+    }
+  }
+  return undefined;
+}
