@@ -209,7 +209,8 @@ describe("tokens", () => {
 });
 
 /** Daemons, scripts for shells and what belongs to a simulation: no script reads what these print. */
-const without = /^berth (demo|agent|dead-man|witness|hook|mark-replica|console|completion|man-page|language-server|sim .*)$/;
+const without =
+  /^berth (demo|agent|dead-man|witness|hook|mark-replica|console|completion|man-page|language-server|sim .*)$/;
 
 describe("every command", () => {
   it("takes -o with the same five formats, but for daemons, simulations and what shells and editors start", async () => {

@@ -4,17 +4,17 @@ import { agentClient } from "@berth/agent/api/client";
 import { type RunningApi, startApi } from "@berth/agent/api/start-api";
 import { consoleLimits } from "@berth/agent/console/console-calls";
 import { afterAll, beforeAll, beforeEach, expect, it, onTestFinished, vi } from "vitest";
-import { startClient } from "../../../test/support/console-client.ts";
-import { ownLoopback } from "../../../test/support/loopback.ts";
-import { readActs } from "../../agent/src/fleet/audit-trail.ts";
-import { DaemonFleet } from "../../agent/test/daemon/daemon-fleet.ts";
-import { builtGuest } from "../../agent/test/daemon/daemon-guests.ts";
-import { productionInternals } from "../../p2p/src/peer-internals.ts";
-import { run } from "./terminal-double.ts";
+import { readActs } from "../../packages/agent/src/fleet/audit-trail.ts";
+import { DaemonFleet } from "../../packages/agent/test/daemon/daemon-fleet.ts";
+import { builtGuest } from "../../packages/agent/test/daemon/daemon-guests.ts";
+import { run } from "../../packages/cli/test/terminal-double.ts";
+import { productionInternals } from "../../packages/p2p/src/peer-internals.ts";
+import { startClient } from "../support/console-client.ts";
+import { ownLoopback } from "../support/loopback.ts";
 
 vi.setConfig({ testTimeout: 120_000, hookTimeout: 120_000 });
 
-const launcher = fileURLToPath(new URL("../bin/berth.js", import.meta.url));
+const launcher = fileURLToPath(new URL("../../packages/cli/bin/berth.js", import.meta.url));
 const log = { debug() {}, info() {}, warn() {}, error() {} } as never;
 const apis = new Map<string, RunningApi>();
 let fleet: DaemonFleet;
