@@ -21,6 +21,8 @@ export function recordedOperations(snapshot: () => AgentSnapshot, stateDir: stri
       },
       agent: { remoteOrders: true },
       network: { sendNotice: () => ({ kind: "queued" }), broadcastNotice: () => {}, onNotice: () => () => {} },
+      ownership: { standing: () => ({}) },
+      hypervisors: { of: async () => ({}) },
       startCheck: { accept: () => {} },
       eventLog: { write: () => {} },
       protocol: { handle: (event) => event.kind === "operator" && operated.push(event.command) },

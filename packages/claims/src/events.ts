@@ -71,6 +71,14 @@ export type OperatorCommand =
   | { readonly kind: "claim"; readonly guest: GuestId }
   /** Hold something still for so long; 0 ends the hold. `stamp` grows from order to order: the time of day will do. */
   | { readonly kind: "hold"; readonly subject: HoldSubject; readonly forMs: number; readonly stamp: number }
+  /** Keep a guest off on every host, for `forMs` or without an end; 0 lifts the stop. `stamp` as for a hold. */
+  | {
+      readonly kind: "stop";
+      readonly guest: GuestId;
+      readonly by: string;
+      readonly forMs?: number;
+      readonly stamp: number;
+    }
   /** This host is being switched off in order: it shuts its guests down and keeps their claims, gives its long lease back, and stays held. */
   | { readonly kind: "switching-off" }
   /** The agent is about to stop, and another is expected within `forMs`. `stamp` as for a hold. */

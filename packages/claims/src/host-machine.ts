@@ -203,6 +203,11 @@ export class HostMachine implements Host {
         life.holds.order({ subject, serial, remainingMs, ...(typeof owner === "string" && { owner }) }, now);
         return;
       }
+      case "stop": {
+        const { guest, by, forMs, stamp: serial } = command;
+        life.holds.stops.order({ guest, by, serial, ...(forMs !== undefined && { remainingMs: forMs }) }, now);
+        return;
+      }
       case "restarting":
         life.grace.begin(command, [...guests.parts.all.values()].some(hasCopyOrClaim), now);
         return;
@@ -240,6 +245,7 @@ export class HostMachine implements Host {
     if (isSwitchedOff(guests.parts)) life.longLease.giveBack();
     life.grace.tick(now);
     if (life.longLease.tick(now)) guests.onLeaseChange();
+    guests.applyStops();
     const leased = holder.isLeased(now);
     if (leased !== this.#wasLeased) {
       this.#wasLeased = leased;
@@ -305,6 +311,7 @@ export class HostMachine implements Host {
         lease,
         life.longLease.nextMs,
         life.holds.nextMs,
+        life.holds.stops.nextMs,
         life.collection.nextMs,
         life.grace.nextMs,
         clearing,

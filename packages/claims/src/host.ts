@@ -6,7 +6,7 @@
  */
 
 import type { HostEvent } from "./events.ts";
-import type { HoldOrder } from "./hold/hold-messages.ts";
+import type { HoldOrder, StopOrder } from "./hold/hold-messages.ts";
 import type { GossipEntry } from "./messages.ts";
 import type { DrainTerms } from "./move/move-state.ts";
 import type { Books } from "./placement/books.ts";
@@ -102,6 +102,9 @@ export interface GuestView {
   readonly trouble?: string;
   /** What the start of an owned guest waits for, such as another host's lock. */
   readonly startAwaits?: string;
+  readonly isInGossipMode?: true;
+  /** Who ordered the stop that is in force. */
+  readonly stoppedBy?: string;
   /** Why the drain of this host leaves the guest here for now. */
   readonly drainWaits?: string;
   /** It runs here, and a store of it does not respond: which, and what becomes of the guest. */
@@ -121,6 +124,8 @@ export interface HostView {
   readonly leaseRemainingMs: number;
   /** The holds in force, where there are or were any. `isSettled`: a majority knows of them, and this host's lease is as long as they say. */
   readonly holds?: { readonly orders: readonly HoldOrder[]; readonly isSettled: boolean };
+  /** Stops in force and lifted ones, where there are any. `isConfirmed`: a majority has reported the order from its disks. */
+  readonly stops?: readonly (StopOrder & { readonly isConfirmed: boolean })[];
   /** After `restarting`, until the long leases that the restart needs are granted. */
   readonly preparesRestart?: true;
   /** While this host is being drained. */

@@ -8,7 +8,14 @@ export { createDeadMan } from "./dead-man/create-dead-man.ts";
 export type { DeadMan } from "./dead-man/dead-man.ts";
 export type * from "./events.ts";
 export { type Copy, compareCopies, survivor } from "./guests/survivor-order.ts";
-export { type HoldOrder, type HoldSubject, holdMostMs, holdsMost } from "./hold/hold-messages.ts";
+export {
+  fitsOneMessage,
+  type HoldOrder,
+  type HoldSubject,
+  holdMostMs,
+  holdsMost,
+  type StopOrder,
+} from "./hold/hold-messages.ts";
 export type * from "./host.ts";
 export * from "./lease-keeper/boundary.ts";
 export { commonWake } from "./loop/common-wake.ts";

@@ -7,7 +7,7 @@
  * host, so that a takeover of a thousand guests costs a handful of messages (`voter/`).
  */
 import type { Collect, CollectReply } from "./collection/collect-messages.ts";
-import type { Hold, HoldReply } from "./hold/hold-messages.ts";
+import type { Hold, HoldReply, WithStops } from "./hold/hold-messages.ts";
 import type { Ballot, ClaimValue, Configuration, GuestId, HostId, KnownHost, Register, VoterId } from "./words.ts";
 
 /** Guests per message: 96 answers of at most 530 bytes, owners included, stay below the 64 KiB that a peer may send. */
@@ -140,7 +140,7 @@ export interface Seal extends Request {
   readonly next: Configuration;
 }
 /** Answer to SEAL. */
-export interface SealReply extends Reply {
+export interface SealReply extends Reply, WithStops {
   readonly kind: "seal-reply";
   readonly sealed: boolean;
 }
@@ -180,7 +180,7 @@ export interface InstallReply extends Reply {
   readonly pageNumber: number;
 }
 /** Step 11: all pages are there; answer for the new configuration from now on. */
-export interface Activate extends Request {
+export interface Activate extends Request, WithStops {
   readonly kind: "activate";
   readonly next: Configuration;
   readonly copy: string;

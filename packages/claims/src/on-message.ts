@@ -18,6 +18,9 @@ export interface MessageComponents {
 /** One message whose sender the transport has authenticated. Another fleet's, and answers to an earlier life, are dropped. */
 export function onMessage(components: MessageComponents, life: Life, from: HostId, message: Message, now: Now): void {
   if (message.fleet !== life.membership.fleet) return;
+  // Before the message itself, so that a new voter has the stops on disk when it becomes active.
+  if ("stops" in message && components.rules.learnsStopsFrom(message.kind))
+    life.holds.stops.merge(message.stops ?? [], now);
   if (message.kind === "config-notice") {
     onNotice(life, from, message.config, message.sealed, now);
     return;

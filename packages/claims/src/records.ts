@@ -6,7 +6,7 @@
  * is sent or done.
  */
 
-import type { HoldOrder, StoredLease } from "./hold/hold-messages.ts";
+import type { HoldOrder, StopOrder, StoredLease } from "./hold/hold-messages.ts";
 import type { SnapshotPage } from "./messages.ts";
 import type { DrainTerms } from "./move/move-state.ts";
 import type { StateVersion } from "./state-version.ts";
@@ -78,6 +78,8 @@ export type DurableRecord =
   /** The guests that a cordoned host counts as its own. Not part of `draining`: releases up to 0.2.0 ignore this, but would evacuate for that. */
   | { readonly kind: "cordon"; readonly value: readonly GuestId[] | null }
   | { readonly kind: "holds"; readonly value: readonly HoldOrder[] }
+  /** Releases up to 0.2.0 ignore it. */
+  | { readonly kind: "stops"; readonly value: readonly StopOrder[] }
   | { readonly kind: "voter-holds"; readonly value: readonly StoredLease[] }
   /** Written once by the command that founds the voter (`berth init`), never by the machine: see `voter.ts`. */
   | { readonly kind: "voter-disk"; readonly value: { readonly voter: VoterId } }

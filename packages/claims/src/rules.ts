@@ -255,6 +255,14 @@ export const productionRules = Object.freeze({
     hold === undefined || host === null || host === hold.owner,
   /** Berth neither starts nor stops it. */
   leavesHeldAlone: (isHeld: boolean): boolean => isHeld,
+  /** A stop overrides policy. */
+  obeysStop: (): boolean => true,
+  /** Every majority has a voter that knows of a confirmed stop, so a host that missed the stop cannot win the guest. */
+  mayClaimStopped: (isStopped: boolean, host: HostId | null): boolean => !isStopped || host === null,
+  /** Stops travel with holds, and from the old voters to the new ones with the registers. */
+  learnsStopsFrom: (_kind: string): boolean => true,
+  /** A stop or its end is reported as done only when a majority has it on disk. */
+  isStopConfirmed: isQuorum,
   /** The guests of a held host wait for it also when it has begun anew. */
   awaitsHeldHost: (isHeld: boolean): boolean => isHeld,
   /** A drained host takes back a guest that it has just handed over, if no other host can run it. */

@@ -25,6 +25,7 @@ export function guestView(parts: GuestParts, g: GuestState): GuestView {
     arrival.dropped === undefined && { arrival: { from: arrival.from, ticket: arrival.ticket } };
   const version = claimedVersion(g);
   const former = formerOwners(parts, g);
+  const stoppedBy = parts.holds.stops.stoppedBy(guest);
   const view = {
     guest,
     phase,
@@ -34,6 +35,8 @@ export function guestView(parts: GuestParts, g: GuestState): GuestView {
     ...(needsRecord(g) && { needsRecord: true as const }),
     ...(claim.is === "owned" && claim.claim.staleCopy === true && { hasStaleCopy: true as const }),
     ...expected,
+    ...(g.promise?.mode === "gossip" && { isInGossipMode: true as const }),
+    ...(stoppedBy !== undefined && { stoppedBy }),
     ...(claim.is === "owned" && g.awaits !== undefined && { startAwaits: awaitsText(g, g.awaits) }),
     ...(g.storeLoss !== undefined && isActive(g) && { storeLoss: lossText(g.storeLoss) }),
     ...(former.length > 0 && {
@@ -79,6 +82,12 @@ export function hostStanding(life: Life, now: Now): HostStanding {
         orders: holds.list(now).filter(({ subject, remainingMs }) => remainingMs > 0 && !isRestart({ subject })),
         isSettled: longLease.isSettled && (!life.here.switchingOff || isSwitchedOff(life.guests.parts)),
       },
+    }),
+    ...(!holds.stops.isEmpty && {
+      stops: holds.stops.list(now).map((order) => ({
+        ...order,
+        isConfirmed: life.guests.parts.rules.isStopConfirmed(membership.voterIds, holds.stops.votersWith(order)),
+      })),
     }),
     ...(!life.grace.mayStop(now) && { preparesRestart: true }),
     ...(life.here.draining && { drainTerms: life.here.drainTerms }),

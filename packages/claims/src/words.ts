@@ -131,6 +131,8 @@ export interface PromisedGuest {
   readonly onIsolated: OnIsolated;
   /** `running` and `suspended` need a claim; `down` keeps it stopped everywhere. */
   readonly wanted: "running" | "suspended" | "down";
+  /** Set by the protocol where `wanted` is `down` because of a stop. */
+  readonly stoppedBy?: string;
   /** Third rule of the survivor order (`guests/survivor-order.ts`). */
   readonly keep: "longest_running" | "newest_epoch";
   /** What eligibility depends on, usually the text of `environment_host`. Hosts gossip which keys they match. */

@@ -199,6 +199,24 @@ export const commandTable: readonly CommandEntry[] = [
     load: () => import("./commands/hold.ts"),
   },
   {
+    name: "reboot",
+    group: "Guest commands:",
+    summary: "reboot a guest on its host",
+    load: () => import("./commands/reboot.ts"),
+  },
+  {
+    name: "stop",
+    group: "Guest commands:",
+    summary: "shut a guest down and keep it off",
+    load: () => import("./commands/stop.ts"),
+  },
+  {
+    name: "start",
+    group: "Guest commands:",
+    summary: "start a stopped guest",
+    load: () => import("./commands/start.ts"),
+  },
+  {
     name: "retry",
     group: "Maintenance commands:",
     summary: "start a crashing guest now, without the back-off delay",

@@ -85,10 +85,12 @@ export interface Hypervisor {
   failedDisks?(name: string): Promise<readonly string[]>;
   /** Advances the clock of a guest that is behind after a pause, if it has a guest agent. Returns at once, and delays no other call. */
   correctClock?(name: string): void;
+  /** Asks a running guest to reboot, or resets it with `force`. It keeps its process, and a paused guest stays paused. */
+  reboot?(name: string, force: boolean): Promise<void>;
   capabilitiesXml(): Promise<string>;
   /**
    * Carries out exactly this step, and returns when its effect is there. A step whose effect is there already succeeds,
-   * so that a pass may be repeated after a crash. The only method that changes anything.
+   * so that a pass may be repeated after a crash. Apart from `reboot`, the only method that changes anything.
    *
    * @param mayBegin - called in the last moment before a guest is resumed or woken, after everything that may take time; what
    * it throws is thrown, and nothing was done

@@ -128,10 +128,16 @@ export interface StorePosition {
 }
 
 /** Operator commands that only the owner of a claim can execute, and that are therefore forwarded to it. */
-export type RemoteCommand = Extract<
-  OperatorCommand,
-  { readonly kind: "cordon" | "uncordon" | "drain" | "undrain" | "release" | "retry" }
->;
+export type RemoteCommand =
+  | Extract<OperatorCommand, { readonly kind: "cordon" | "uncordon" | "drain" | "undrain" | "release" | "retry" }>
+  | RebootCommand;
+
+/** `force` resets the guest instead of asking it. */
+export interface RebootCommand {
+  readonly kind: "reboot";
+  readonly guest: string;
+  readonly force: boolean;
+}
 
 /** In characters of JSON. The definition of a guest with a hundred disks takes a tenth of it. */
 export const maxNoticeLength = 512_000;

@@ -24,7 +24,7 @@ import type {
 } from "./peer-network.ts";
 import { PeerTally } from "./peer-tally.ts";
 import { type PeerTiming, peerTiming } from "./peer-timing.ts";
-import { isAllowed, isKnownTo, priorityOf, splitMessage } from "./schemas/message-rules.ts";
+import { isAllowed, isKnownTo, priorityOf, readableBy, splitMessage } from "./schemas/message-rules.ts";
 import { encodeFrame, frameBytesMax } from "./schemas/wire-codec.ts";
 import { Inbox } from "./transport/inbox.ts";
 import { createPeerNode, type PeerNode } from "./transport/libp2p-node.ts";
@@ -214,7 +214,10 @@ export class Libp2pNetwork implements PeerNetwork, NoticeChannel {
     const link = engine.links.get(host);
     if (link?.hello === undefined) return { kind: "dropped", reason: "not-connected" };
     if (!isKnownTo(link, message)) return { kind: "dropped", reason: "unsupported" };
-    return this.#sendOver((bytes, priority) => link.send(bytes, priority), this.#proofs.signed(message));
+    return this.#sendOver(
+      (bytes, priority) => link.send(bytes, priority),
+      this.#proofs.signed(readableBy(link, message)),
+    );
   }
 
   broadcast(message: Message): SendOutcome {

@@ -2,6 +2,7 @@
  * Items of the local API's answers, as JSON has them: snake case, integers in seconds and bytes, times in RFC 3339 UTC.
  * Shapes only, so that the command loads nothing for them.
  */
+import type { Stopped } from "../fleet/stops.ts";
 import type { Unreachable } from "./envelope.ts";
 import type { HoldItem } from "./holds/hold-answers.ts";
 
@@ -30,6 +31,8 @@ export interface GuestItem {
   readonly dead_uplink?: string;
   /** The end of its own hold. */
   readonly held_until?: string;
+  /** `berth stop` keeps it off. */
+  readonly stopped?: Stopped;
   /** Of a guest that runs on no host, such as `ec2:eu-central-1`: `host` is the one that manages it then, and `state` says whether it does. */
   readonly place?: string;
   /** The state that the policy of the answering host asks for; null where it does not name the guest. */
@@ -328,6 +331,8 @@ export interface StatusItem {
       /** Every host that could have it has said that it does not run there. */
       readonly is_nowhere?: boolean;
     }[];
+    /** Kept off by `berth stop`; absent if there are none. */
+    readonly stopped?: readonly (Stopped & { readonly name: string })[];
     /** They run where their class does not hold, because no other host could take them. */
     readonly misplaced?: readonly { readonly name: string; readonly host: string; readonly class: string }[];
   };

@@ -28,6 +28,7 @@ export function holdAgainst(command: OperatorCommand, host: HostId, standing: St
     case "claim":
       return guestHold(standing, command.guest) ?? hostHold(standing, host);
     case "retry":
+    case "stop":
       return guestHold(standing, command.guest);
     case "change-profile":
     case "change-voters":

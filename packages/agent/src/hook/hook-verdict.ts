@@ -8,6 +8,7 @@ import type { GuestId, GuestView, HostId } from "@berth/claims";
 import type { GuestPromise } from "@berth/model";
 import { guestWord } from "@berth/model";
 import type { HookVerdict } from "../api/running-agent.ts";
+import { startCommand } from "../fleet/stops.ts";
 
 export interface HookQuestion {
   readonly guest: GuestId;
@@ -37,6 +38,8 @@ export function hookVerdict(question: HookQuestion): HookVerdict {
 }
 
 function protectedVerdict({ guest, self, promise, isGuarded, view, leased, policyKnown }: HookQuestion): HookVerdict {
+  if (view?.stoppedBy !== undefined)
+    return refused(`${guest} is stopped by ${view.stoppedBy}: start it with \`${startCommand(guest)}\``);
   const owner = view?.claim?.owner ?? undefined;
   if (owner !== undefined && owner !== self) {
     const move = `berth move ${guestWord(guest)} --to ${self}`;

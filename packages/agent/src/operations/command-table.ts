@@ -8,9 +8,11 @@ import { drain, undrain } from "./commands/drain.ts";
 import { hold } from "./commands/hold.ts";
 import { changeMembers, changeVoters } from "./commands/membership.ts";
 import { cancelMove, move, planBalance, planMove } from "./commands/move.ts";
+import { reboot } from "./commands/reboot.ts";
 import { release } from "./commands/release.ts";
 import { resetQuorum } from "./commands/reset-quorum.ts";
 import { retry } from "./commands/retry.ts";
+import { start, stop } from "./commands/stop.ts";
 import { switchingOff } from "./commands/switching-off.ts";
 import { takeover } from "./commands/takeover.ts";
 import type { Operation } from "./operation.ts";
@@ -30,9 +32,12 @@ export const commandTable = {
   move,
   "plan-balance": planBalance,
   "plan-move": planMove,
+  reboot,
   release,
   "reset-quorum": resetQuorum,
   retry,
+  start,
+  stop,
   "switching-off": switchingOff,
   takeover,
   uncordon,

@@ -48,7 +48,7 @@ export function requireOwnedHere(guest: GuestId, to: HostId | undefined, snapsho
 }
 
 /** The checks of `berth explain` that keep a host from ever starting a guest. */
-const eligibility = ["promise", "class", "hypervisor"];
+const eligibility = ["promise", "stop", "class", "hypervisor"];
 const placement = [...eligibility, "room", "lease"];
 const everyObstacle: StartObstacle["kind"][] = ["local-data", "unchecked", "unknown", undefined];
 

@@ -1,4 +1,5 @@
 import type { GuestId, HostId, OperatorCommand } from "@berth/claims";
+import type { RebootCommand } from "@berth/p2p/agent-notice";
 import * as z from "zod";
 import type { AgentSnapshot } from "../api/agent-snapshot.ts";
 import type { MoveRequests } from "../move/source/move-requests.ts";
@@ -30,6 +31,8 @@ export interface Effect {
   readonly guests?: readonly GuestId[];
   /** `accept-data`: the next start of this guest here is exempt from the check against its state record. */
   readonly acceptsData?: { readonly guest: GuestId; readonly overlay: boolean };
+  /** `reboot`: for the hypervisor of the host that executes it. */
+  readonly reboots?: RebootCommand;
   /** `confirm-dead`: the host is back, and only its previous boot is fenced. */
   readonly previous_boot?: boolean;
   /** `hold`: the hosts that must acknowledge it, those that cannot, and whether this host reaches a quorum. `change-profile`: `left_out` are unreachable. */

@@ -1,6 +1,6 @@
 /** The one path of operator commands, from the local API and from other hosts: authorise, validate, audit, execute. */
 
-import type { HostEvent, HostId, Note, OperatorCommand } from "@berth/claims";
+import type { HostEvent, HostId, OperatorCommand } from "@berth/claims";
 import type { NoticeChannel, RemoteCommand } from "@berth/p2p/agent-notice";
 import type { FleetHome } from "@berth/p2p/member-document";
 import { reasonOf } from "@berth/runtime/agent-error";
@@ -16,14 +16,14 @@ import type { MoveRequests } from "../move/source/move-requests.ts";
 import type { StartCheck } from "../records/start-check.ts";
 import { checkRequest, type OperationRequest, type Plan } from "./check-request.ts";
 import { operationOf } from "./command-table.ts";
+import { awaitStopOrder, type GuestPowerDependencies, rebootGuest } from "./guest-power.ts";
 import { remoteFailure } from "./remote-failure.ts";
 import { stepEvent } from "./step-event.ts";
 
-export interface OperationsDependencies {
+export interface OperationsDependencies extends GuestPowerDependencies {
   readonly home: Pick<FleetHome, "self" | "stateDir">;
   readonly agent: Pick<AgentConfig, "remoteOrders">;
   readonly network: NoticeChannel;
-  readonly eventLog: { write(note: Note): void };
   readonly protocol: { handle(event: HostEvent): void };
   readonly startCheck: Pick<StartCheck, "accept">;
   readonly moves: Pick<Moves, "handleCommands"> & {
@@ -87,6 +87,8 @@ export class Operations implements Service {
     // Not awaited: a failing disk must not block recovery, and the state must not change between validation and fencing.
     this.#recordInBackground(auditEntry(request, self));
     this.#run(request, plan, self);
+    if (plan.reboots !== undefined) await rebootGuest(this.#deps, plan.reboots);
+    for (const step of plan.steps) if (step.kind === "stop") await awaitStopOrder(this.#deps, step.guest);
     return plan;
   }
 
@@ -113,10 +115,11 @@ export class Operations implements Service {
   }
 
   /** `OrderExchange` has audited the command already. @returns the reason for a refusal */
-  #receiveAudited(request: OperationRequest, from: HostId): string | undefined {
+  async #receiveAudited(request: OperationRequest, from: HostId): Promise<string | undefined> {
     let plan: Plan;
     try {
       plan = this.#check(request, from);
+      if (plan.reboots !== undefined) await rebootGuest(this.#deps, plan.reboots);
     } catch (error) {
       return reasonOf(error);
     }
@@ -154,7 +157,7 @@ export class Operations implements Service {
     for (const step of steps) this.execute(step);
   }
 
-  async #forward(request: OperationRequest, { host, steps }: Plan): Promise<void> {
+  async #forward(request: OperationRequest, { host, steps, reboots }: Plan): Promise<void> {
     const { home, moves } = this.#deps;
     const { migration } = operationOf(request.command);
     const entry = auditEntry(request, home.self);
@@ -162,7 +165,7 @@ export class Operations implements Service {
       this.#recordInBackground({ ...entry, act: `ask ${host} to ${entry.act}` });
       await moves.exchange.ask(host, migration.call, request.command as Question<typeof migration.call>);
     }
-    for (const step of steps) {
+    for (const step of reboots === undefined ? steps : [reboots]) {
       const outcome = await this.orders.ask(host, step as RemoteCommand, entry.operator);
       if (outcome.kind !== "taken") throw remoteFailure(host, outcome, this.#source.snapshot());
     }

@@ -31,6 +31,10 @@ export function stepEvent(command: OperatorCommand): Note {
       return { ...note, guest: command.guest, text: `requested a retry of ${command.guest}` };
     case "hold":
       return { ...note, text: `asked to ${command.forMs === 0 ? "end the hold of" : "hold"} ${command.subject}` };
+    case "stop": {
+      const { guest, by, forMs } = command;
+      return { ...note, guest, text: `${by} asked to ${forMs === 0 ? "start" : "stop"} ${guest}` };
+    }
     case "switching-off":
       return { ...note, text: "reported that this host is shutting down" };
     case "claim":

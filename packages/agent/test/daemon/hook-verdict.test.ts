@@ -27,6 +27,11 @@ describe("a start that libvirt asks about", () => {
     expect(verdict({ promise: undefined })).toBe("allowed");
   });
 
+  test("is refused for a stopped guest, even on its owner", () => {
+    const stopped = view({ owned: true, claim: claim("h1"), stoppedBy: "ann" });
+    expect(verdict({ view: stopped })).toMatch(/^web1 is stopped by ann: start it with `berth start .*web1`$/);
+  });
+
   test("is allowed for a guest whose promise is only to warn", () => {
     expect(verdict({ promise: { ...promise, action: { ...promise.action, policy: "warn" } } })).toBe("allowed");
   });

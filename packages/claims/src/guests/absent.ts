@@ -16,7 +16,7 @@ import { type GuestParts, memoryLeftKib, memoryUnusedKib, roomLeft } from "./par
 import { isOwnTurn, noteOccupied, noteVacant } from "./planning.ts";
 import { ownObstacle } from "./readiness.ts";
 import { crashWord } from "./runs.ts";
-import { type GuestState, ownerOf, say } from "./state.ts";
+import { type GuestState, ownerOf, say, whyDown } from "./state.ts";
 import { lostStoreHost } from "./store-word.ts";
 
 /** How often it looks whether a copy that another host runs without a claim is still heard of. */
@@ -182,7 +182,7 @@ function whyLater(parts: GuestParts, g: GuestState, now: Now): string {
 }
 
 function whyNot(parts: GuestParts, g: GuestState, promise: PromisedGuest, nowMs: number): string {
-  if (promise.wanted === "down") return "policy wants it down";
+  if (promise.wanted === "down") return whyDown(promise);
   if (promise.guarded === true) return "promised on other hosts only";
   if (!promise.classMatch) return `class ${promise.placementKey} is not defined here`;
   if (!promise.eligible) return "hypervisor or image is missing here";

@@ -125,6 +125,13 @@ export class Guests {
     this.touchAll();
   }
 
+  /** Cheap while the stops have not changed. */
+  applyStops(): void {
+    if (!this.#promises.applyStops()) return;
+    this.feedDirty = true;
+    this.hostDirty = true;
+  }
+
   /** The whole list. A guest that is not in it is off. */
   onObserved(observed: readonly GuestObservation[], now: Now): void {
     const first = !this.parts.here.observedOnce;

@@ -11,7 +11,7 @@ import { canTake, heirOf } from "./heirs.ts";
 import type { GuestParts } from "./parts.ts";
 import { obstacleOn } from "./readiness.ts";
 import { crashWord } from "./runs.ts";
-import { type GuestState, isActive } from "./state.ts";
+import { type GuestState, isActive, whyDown } from "./state.ts";
 import { type Leaving, stop } from "./stopping.ts";
 
 /** After this many failed starts another host is given the chance. */
@@ -168,7 +168,7 @@ function reasonToLeave(parts: GuestParts, g: GuestState, promise: PromisedGuest,
   const heir = () => nextHost(parts, g, now);
   if (parts.here.switchingOff) return { why: "this host is shutting down", next: undefined };
   if (isHeld(parts, g)) return undefined;
-  if (promise.wanted === "down") return { why: "policy wants it down", next: undefined };
+  if (promise.wanted === "down") return { why: whyDown(promise), next: undefined };
   if (g.release !== undefined) return { why: "its release was requested", ...g.release, next: g.release.to ?? heir() };
   if (g.promise === undefined)
     return isActive(g) ? undefined : { why: "policy no longer promises it and it is off", next: undefined };

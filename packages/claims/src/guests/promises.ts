@@ -5,13 +5,16 @@ import type { GuestId, PromisedGuest } from "../words.ts";
 import { learnFromGossip } from "./adverts.ts";
 import { rememberNames } from "./forgetting.ts";
 import { type GuestParts, stateOf } from "./parts.ts";
-import { retry } from "./runs.ts";
+import { forgetFailures, retry } from "./runs.ts";
 import { isActive } from "./state.ts";
 
 /** The promises of one host. */
 export class Promises {
   readonly #parts: GuestParts;
   readonly #ever = new Set<GuestId>();
+  /** As policy has them, without stops. */
+  #promised: readonly PromisedGuest[] = [];
+  #stopsVersion = 0;
 
   constructor(parts: GuestParts) {
     this.#parts = parts;
@@ -30,6 +33,7 @@ export class Promises {
   take(promised: readonly PromisedGuest[], now: Now): void {
     const { all, here, advertChanged } = this.#parts;
     here.policySeen = true;
+    this.#promised = promised;
     const names = new Set(promised.map((p) => p.guest));
     for (const g of all.values())
       if (g.promise !== undefined && !names.has(g.guest)) {
@@ -44,12 +48,34 @@ export class Promises {
       here.policyHeardMs = now.bootMs;
       here.newlyWanted = wanted.filter((p) => (all.get(p.guest)?.promise?.wanted ?? "down") === "down").length;
     }
-    for (const promise of promised) this.#takeOne(promise, now);
+    for (const promise of promised) this.#takeOne(this.#withStop(promise), now);
     // Before the first look it is not known what runs: a life that ends before it must leave these names new to the next one.
     if (here.observedOnce) this.#remember(names);
     const matches = new Set(promised.filter((p) => p.eligible).map((p) => p.placementKey));
     here.matches = [...matches].sort();
     here.prefers = [...new Set(promised.flatMap((p) => p.preferred ?? []))].sort();
+  }
+
+  /** Takes over stops that began or ended. False if there are none. */
+  applyStops(): boolean {
+    const { all, holds, touch } = this.#parts;
+    if (holds.stops.version === this.#stopsVersion) return false;
+    this.#stopsVersion = holds.stops.version;
+    for (const promised of this.#promised) {
+      const [g, promise] = [all.get(promised.guest), this.#withStop(promised)];
+      if (g === undefined || g.promise?.stoppedBy === promise.stoppedBy) continue;
+      g.promise = promise;
+      g.lastPromise = promise;
+      forgetFailures(g);
+      touch(g);
+    }
+    return true;
+  }
+
+  #withStop(promise: PromisedGuest): PromisedGuest {
+    const { holds, rules } = this.#parts;
+    const stoppedBy = holds.stops.stoppedBy(promise.guest);
+    return stoppedBy !== undefined && rules.obeysStop() ? { ...promise, wanted: "down", stoppedBy } : promise;
   }
 
   #takeOne(promise: PromisedGuest, now: Now): void {

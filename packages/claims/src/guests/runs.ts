@@ -112,10 +112,14 @@ function forgetCrashes({ runs }: GuestState): void {
   runs.hasTriedElsewhere = false;
 }
 
-/** An operator's word, or another definition: what went wrong so far says nothing of the next start. */
-export function retry(parts: GuestParts, g: GuestState, now: Now): void {
+export function forgetFailures(g: GuestState): void {
   forgetCrashes(g);
   g.startFailures = 0;
+}
+
+/** An operator's word, or another definition: what went wrong so far says nothing of the next start. */
+export function retry(parts: GuestParts, g: GuestState, now: Now): void {
+  forgetFailures(g);
   g.isImmovable = false;
   g.runs.diskAgainMs = Math.min(g.runs.diskAgainMs, now.bootMs);
   const isKept =

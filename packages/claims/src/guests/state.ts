@@ -188,6 +188,11 @@ export function ruling(g: GuestState): PromisedGuest | undefined {
   return g.promise ?? g.lastPromise;
 }
 
+/** Why a guest is wanted down. */
+export function whyDown({ stoppedBy }: PromisedGuest): string {
+  return stoppedBy === undefined ? "policy wants it down" : `it is stopped by ${stoppedBy}`;
+}
+
 /** Where the guest stands, in one word and one sentence. */
 export function say(g: GuestState, phase: GuestPhase, reason: string): void {
   g.phase = phase;

@@ -11,7 +11,7 @@ import { adopt } from "./adoption.ts";
 import { mayAdopt, mayClaim } from "./candidates.ts";
 import { runsElsewhere } from "./copies.ts";
 import type { GuestParts } from "./parts.ts";
-import { type GuestState, ownerOf, say } from "./state.ts";
+import { type GuestState, ownerOf, say, whyDown } from "./state.ts";
 
 /** How often the registers are asked about a copy that no host owns and this one cannot. */
 const askAgainMs = 5_000;
@@ -27,8 +27,8 @@ export function evaluateUnowned(parts: GuestParts, g: GuestState, promise: Promi
     return;
   }
   if (promise.wanted === "down") {
-    say(g, "stopping", "present without a claim, and policy wants it down");
-    if (g.observed?.state !== "running") force(parts, g, "destroy", "policy wants it down", now);
+    say(g, "stopping", `present without a claim, and ${whyDown(promise)}`);
+    if (g.observed?.state !== "running") force(parts, g, "destroy", whyDown(promise), now);
     return;
   }
   say(g, "suspended", "present without a claim; claim in progress");

@@ -31,8 +31,31 @@ export interface HoldOrder {
   readonly owner?: HostId;
 }
 
+/** The stops in force may take so many bytes, enough for about 200, and so may the lifted ones: all travel in one message with the holds. */
+const stopBytesMost = 20_000;
+
+export function fitsOneMessage(stops: readonly Pick<StopOrder, "guest" | "by">[]): boolean {
+  const bytesOf = (text: string) => JSON.stringify(text).replace(/[^ -~]/g, "...").length;
+  return stops.reduce((sum, { guest, by }) => sum + 75 + bytesOf(guest) + bytesOf(by), 0) <= stopBytesMost;
+}
+
+/** An operator's order to keep a guest off, whatever policy says. */
+export interface StopOrder {
+  readonly guest: GuestId;
+  /** Of two orders about one guest the higher one counts. */
+  readonly serial: number;
+  readonly by: string;
+  /** 0 once it is lifted; absent for a stop without an end. */
+  readonly remainingMs?: number;
+}
+
+/** The sender's stops, where it has any. They are left out for a host of a release without stops. */
+export interface WithStops {
+  readonly stops?: readonly StopOrder[];
+}
+
 /** HOLD: the orders that a host knows, and the lease that it wants for them. */
-export interface Hold {
+export interface Hold extends WithStops {
   readonly kind: "hold";
   readonly fleet: string;
   readonly cfg: number;
@@ -46,7 +69,7 @@ export interface Hold {
 }
 
 /** Answer to HOLD; with `attempt` 0 a voter's call for one. */
-export interface HoldReply {
+export interface HoldReply extends WithStops {
   readonly kind: "hold-reply";
   readonly fleet: string;
   readonly cfg: number;
@@ -68,3 +91,6 @@ export interface StoredLease {
 
 /** What is left is written down this often. After a restart the count goes on from there: later, never sooner. */
 export const notedMs = 60_000;
+
+/** Another host's count of the same order is taken when it is shorter by more than the way of a message. */
+export const skewMs = 2_000;

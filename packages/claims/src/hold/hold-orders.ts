@@ -15,10 +15,9 @@ import {
   isRestart,
   notedMs,
   restartSubject,
+  skewMs,
 } from "./hold-messages.ts";
-
-/** Another host's count of the same order is taken when it is shorter by more than the way of a message. */
-const skewMs = 2_000;
+import { StopOrders } from "./stop-orders.ts";
 
 interface Kept extends Omit<HoldOrder, "remainingMs"> {
   /** Boot-time; 0 when it is over. */
@@ -35,22 +34,28 @@ export class HoldOrders {
   readonly #outbox: Outbox;
   #kept = new Map<HoldSubject, Kept>();
   #notedMs: number;
-  /** Grows with every change. */
-  version = 0;
+  #version = 0;
+  readonly stops: StopOrders;
   /** Boot-time moment at which one ends, or what is left is written down. */
   nextMs = Number.POSITIVE_INFINITY;
 
   constructor(components: { readonly outbox: Outbox }, durable: readonly DurableRecord[], now: Now) {
     this.#outbox = components.outbox;
     this.#notedMs = now.bootMs;
+    this.stops = new StopOrders(components, durable, now);
     for (const order of durable.find((r) => r.kind === "holds")?.value ?? [])
       this.#kept.set(order.subject, kept(order, now));
     this.#schedule();
   }
 
-  /** Nothing was ever held. */
+  /** Grows with every change. */
+  get version(): number {
+    return this.#version + this.stops.version;
+  }
+
+  /** Nothing was ever held or stopped. */
   get isEmpty(): boolean {
-    return this.#kept.size === 0;
+    return this.#kept.size === 0 && this.stops.isEmpty;
   }
 
   /** Until when (boot-time) the host is held, by itself or with the fleet; 0 when it is not. */
@@ -107,6 +112,7 @@ export class HoldOrders {
   }
 
   tick(now: Now): void {
+    this.stops.tick(now);
     if (now.bootMs < this.nextMs) return;
     const over = [...this.#kept.values()].filter(({ untilMs }) => untilMs > 0 && untilMs <= now.bootMs);
     this.#change(
@@ -134,7 +140,7 @@ export class HoldOrders {
   }
 
   #tell({ subject, serial, untilMs }: Kept, before: Kept | undefined, now: Now): void {
-    this.version += 1;
+    this.#version += 1;
     if (isRestart({ subject })) return;
     const what = subject === "fleet" ? "the fleet" : subject.replace("/", " ");
     if (untilMs > 0 && serial !== before?.serial) {

@@ -105,6 +105,7 @@ export class LongLease {
       attempt,
       leaseMs,
       orders: holds.list(now),
+      ...holds.stops.field(now),
     };
     for (const { voter, host } of config.voters)
       if (!this.#isGranted || !this.#agreed.has(voter)) outbox.send(host, request);
@@ -113,6 +114,7 @@ export class LongLease {
   onReply(reply: HoldReply, now: Now): void {
     const { holds, holder, membership, rules } = this.#parts;
     holds.merge(reply.orders, now);
+    if (reply.attempt > 0) holds.stops.onReport(reply.voter, reply.stops);
     if (reply.attempt === 0 && this.#isGranted) {
       this.#agreed.delete(reply.voter);
       this.nextMs = now.bootMs;

@@ -43,6 +43,7 @@ const dependents: Readonly<Record<DurableRecord["kind"], "all" | "host" | "none"
   ...{ owned: "none", released: "none", adopting: "none", promised: "none", draining: "none", holds: "none" },
   ...{
     cordon: "none",
+    stops: "none",
     "voter-register": "none",
     "voter-holds": "none",
     "voter-next": "none",

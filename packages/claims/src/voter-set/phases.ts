@@ -161,10 +161,10 @@ export function sendPages({ membership, holder, outbox }: ChangeParts, change: C
 }
 
 /** Tells one voter to answer for the new set from now on. */
-export function sendActivate({ membership, holder, outbox }: ChangeParts, change: Change, voter: Voter): void {
+export function sendActivate({ membership, holder, outbox, holds }: ChangeParts, change: Change, voter: Voter): void {
   const { next, copy, pages, old } = change;
   const head = { fleet: membership.fleet, life: holder.identity.life, cfg: old.number };
-  outbox.send(voter.host, { kind: "activate", ...head, next, copy, pageCount: pages.length });
+  outbox.send(voter.host, { kind: "activate", ...head, next, copy, pageCount: pages.length, ...holds.stops.field() });
 }
 
 /** One answer; may move the change to its next phase. */

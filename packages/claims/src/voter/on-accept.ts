@@ -17,6 +17,8 @@ export function onAccept(parts: VoterParts, accept: Accept): AcceptReply["result
     const isSameRun = runName(state.registers.get(guest)?.value?.runId ?? "") === runName(value.runId);
     const hold = isSameRun ? undefined : state.holds.ofGuest(guest);
     if (!rules.acceptsOwner(known, value) || !rules.mayClaimHeld(hold, value.owner)) return { guest, fenced: true };
+    const isStopped = !isSameRun && state.holds.stops.stoppedBy(guest) !== undefined;
+    if (!rules.mayClaimStopped(isStopped, value.owner)) return { guest, fenced: true };
     const register = { promised: accept.ballot, acceptedBallot: accept.ballot, value };
     state.registers.set(guest, register);
     outbox.persist({ kind: "voter-register", guest, value: register });

@@ -17,7 +17,8 @@ export function onHold(
 ): boolean {
   const { holds, long, hosts, told } = state;
   holds.merge(hold.orders, now);
-  if (ordersText(hold.orders) === ordersText(holds.list(now))) told.set(from, `${hold.life}/${holds.version}`);
+  if (ordersText(hold.orders) === ordersText(holds.list(now)) && holds.stops.isKnownFrom(hold.stops))
+    told.set(from, `${hold.life}/${holds.version}`);
   const known = hosts.get(from);
   const isPresent =
     known?.inc === hold.inc && !rules.refusesRenewal(known, hold.inc) && !rules.isClone(known, hold.inc, hold.nonce);

@@ -111,13 +111,15 @@ export class Voter {
             attempt: 0,
             granted: false,
             orders: state.holds.list(now),
+            ...state.holds.stops.field(now),
           });
         const late = this.#late.list(config, now);
         return { ...head, kind: "renew-reply", inc: request.inc, attempt: request.attempt, verdict, late };
       }
       case "hold": {
         const granted = onHold(this.#parts, config, from, request, now);
-        return { ...head, kind: "hold-reply", attempt: request.attempt, granted, orders: state.holds.list(now) };
+        const orders = { orders: state.holds.list(now), ...state.holds.stops.field(now) };
+        return { ...head, kind: "hold-reply", attempt: request.attempt, granted, ...orders };
       }
       case "prepare":
         if (request.ballot.host !== from) return undefined;
@@ -142,8 +144,10 @@ export class Voter {
         const covers = next === undefined || rules.coversQuarantine(rules.quarantineMs(next), this.quarantineMs(now));
         return mayEnd && covers ? onProposeConfig(this.#parts, request) : undefined;
       }
-      case "seal":
-        return mayEnd ? onSeal(this.#parts, request) : undefined;
+      case "seal": {
+        const reply = mayEnd ? onSeal(this.#parts, request) : undefined;
+        return reply?.kind === "seal-reply" ? { ...reply, ...this.state.holds.stops.field(now) } : reply;
+      }
       case "snapshot":
         return this.#snapshots.answer(request, now);
       case "install":

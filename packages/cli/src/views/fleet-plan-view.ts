@@ -18,7 +18,9 @@ export function fleetPlanView(without: readonly string[]): ListView<PlannedGuest
 }
 
 export function fleetPlanNotes({ guests, voters }: FleetPlan, without: readonly string[]): readonly string[] {
-  const stranded = guests.filter(({ next }) => next === null).map(({ guest }) => guest);
+  const stranded = guests
+    .filter(({ next, isStopped }) => next === null && isStopped !== true)
+    .map(({ guest }) => guest);
   const { left, needed, total } = voters;
   const isStopped = left < needed;
   return [

@@ -2,6 +2,7 @@
 
 import type { ClaimItem, GuestItem, HostItem, NetworkItem, PeerItem, PromiseItem } from "@berth/agent/api/answers";
 import { failoverText } from "@berth/agent/api/views/failover-text";
+import { stoppedText } from "@berth/agent/fleet/stops";
 import type { ListView } from "../output/list-view.ts";
 import type { Column } from "../output/table.ts";
 import { formatBytes, formatDuration } from "../output/units.ts";
@@ -27,7 +28,11 @@ export const fleetGuestView: ListView<GuestItem> = {
   json: (item) => item,
 };
 
-export function guestState({ state, state_reason, duplicate, place, condition, held_until }: GuestItem): string {
+export function guestState(guest: GuestItem): string {
+  return guest.stopped === undefined ? observedState(guest) : `${observedState(guest)} (${stoppedText(guest.stopped)})`;
+}
+
+function observedState({ state, state_reason, duplicate, place, condition, held_until }: GuestItem): string {
   if (place !== undefined && condition !== "state-unknown")
     return `${state === "running" ? "managed" : "unmanaged"} at ${place}`;
   if (state_reason !== undefined) return `${state} (${state_reason})`;

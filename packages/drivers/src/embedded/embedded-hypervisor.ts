@@ -129,6 +129,13 @@ export class EmbeddedHypervisor implements Hypervisor {
     if (done !== undefined) this.#emitOwn(done);
   }
 
+  /** As in libvirt, a reboot changes neither the state nor the run. */
+  async reboot(name: string): Promise<void> {
+    const domain = this.#store.read().domains.get(name);
+    if (domain === undefined) throw new AgentError("NOT_FOUND", `there is no domain '${name}'`);
+    if (domain.active === undefined) throw new AgentError("OPERATION_INVALID", "domain is not running");
+  }
+
   async onLifecycle(listener: (event: LifecycleEvent) => void): Promise<() => void> {
     return this.#listen(listener);
   }

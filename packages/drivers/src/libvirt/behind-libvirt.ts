@@ -35,6 +35,12 @@ export abstract class BehindLibvirt implements Hypervisor {
   capabilitiesXml: Hypervisor["capabilitiesXml"] = () => this.libvirt.capabilitiesXml();
   onLifecycle: Hypervisor["onLifecycle"] = (listener) => this.libvirt.onLifecycle(listener);
 
+  async reboot(name: string, force: boolean): Promise<void> {
+    if (this.libvirt.reboot === undefined)
+      throw new AgentError("OPERATION_INVALID", `${this.uri} cannot reboot guests`);
+    await this.libvirt.reboot(name, force);
+  }
+
   close(): Promise<void> {
     return this.libvirt.close();
   }

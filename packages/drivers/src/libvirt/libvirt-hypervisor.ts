@@ -17,6 +17,7 @@ import type {
 } from "../hypervisor.ts";
 import { watchDefinitionFiles } from "./definition-files.ts";
 import { DefinitionTexts } from "./definition-texts.ts";
+import { rebootDomain } from "./domain-reboot.ts";
 import { DomainStops } from "./domain-stops.ts";
 import { failedDisks } from "./failed-disks.ts";
 import { GuestClocks } from "./guest-clocks.ts";
@@ -215,6 +216,12 @@ class LibvirtHypervisor implements Hypervisor {
 
   failedDisks(name: string): Promise<readonly string[]> {
     return failedDisks(this.uri, name);
+  }
+
+  reboot(name: string, force: boolean): Promise<void> {
+    return rebootDomain(this.uri, name, force).catch((error: unknown) => {
+      throw libvirtFailure(error);
+    });
   }
 
   correctClock(name: string): void {

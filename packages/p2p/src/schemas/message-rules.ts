@@ -14,6 +14,13 @@ export function isKnownTo(peer: { can(feature: string): boolean }, { kind }: Mes
   return (kind !== "hold" && kind !== "hold-reply") || peer.can("holds");
 }
 
+/** The message without the fields that the other side's release would reject. */
+export function readableBy(peer: { can(feature: string): boolean }, message: Message): Message {
+  if (!("stops" in message) || peer.can("guest-power")) return message;
+  const { stops: _unknown, ...rest } = message;
+  return rest;
+}
+
 /** Gossip waits for votes and renewals, of which every millisecond counts. */
 export function priorityOf(message: Message): "urgent" | "bulk" {
   switch (message.kind) {

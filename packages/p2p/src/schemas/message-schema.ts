@@ -68,6 +68,11 @@ const orders = z
   )
   .max(count);
 
+const stops = z
+  .array(z.strictObject({ guest: guestId, serial: counter, by: text, remainingMs: duration.exactOptional() }))
+  .max(count)
+  .exactOptional();
+
 const requests = [
   z.strictObject({
     kind: z.literal("hold"),
@@ -77,6 +82,7 @@ const requests = [
     attempt: counter,
     leaseMs: duration,
     orders,
+    stops,
   }),
   z.strictObject({ kind: z.literal("renew"), ...request, inc: counter, nonce: short, attempt: counter }),
   z.strictObject({ kind: z.literal("prepare"), ...request, ballot, guests: z.array(guestId).max(guests) }),
@@ -117,6 +123,7 @@ const requests = [
     next: configurationSchema,
     copy: short,
     pageCount: counter,
+    stops,
   }),
 ] as const;
 
@@ -125,7 +132,7 @@ const acceptResults: z.ZodType<AcceptReply["results"]> = z
   .max(guests);
 
 const replies = [
-  z.strictObject({ kind: z.literal("hold-reply"), ...reply, attempt: counter, granted: z.boolean(), orders }),
+  z.strictObject({ kind: z.literal("hold-reply"), ...reply, attempt: counter, granted: z.boolean(), orders, stops }),
   z.strictObject({
     kind: z.literal("renew-reply"),
     ...reply,
@@ -172,7 +179,7 @@ const replies = [
     acceptedBallot: ballot.exactOptional(),
     next: configurationSchema.exactOptional(),
   }),
-  z.strictObject({ kind: z.literal("seal-reply"), ...reply, sealed: z.boolean() }),
+  z.strictObject({ kind: z.literal("seal-reply"), ...reply, stops, sealed: z.boolean() }),
   z.strictObject({
     kind: z.literal("snapshot-reply"),
     ...reply,

@@ -27,6 +27,7 @@ const remoteCommand = z.discriminatedUnion("kind", [
   z.strictObject({ kind: z.literal("drain") }),
   z.strictObject({ kind: z.literal("undrain") }),
   z.strictObject({ kind: z.literal("retry"), guest: guestId }),
+  z.strictObject({ kind: z.literal("reboot"), guest: guestId, force: z.boolean() }),
   z.strictObject({ kind: z.literal("release"), guest: guestId, to: hostId.exactOptional() }),
 ]);
 const disk = z.strictObject({ id, commit: counter });

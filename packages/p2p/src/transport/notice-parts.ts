@@ -99,6 +99,7 @@ export function featureOfNotice(notice: AgentNotice): string {
   if (kind === "holds" || kind === "failed-promises" || kind === "readiness" || kind === "stores") return kind;
   if (kind === "order" && notice.command.kind === "retry") return "retry";
   if (kind === "order" && ["cordon", "uncordon"].includes(notice.command.kind)) return "cordon";
+  if (kind === "order" && notice.command.kind === "reboot") return "guest-power";
   if (kind === "troubles" || kind === "set-back") return "troubles";
   if (kind === "policy" || kind === "policy-standing") return "policy";
   if (kind === "move-call" || kind === "move-answer") return "moves";

@@ -36,6 +36,8 @@ export const protocolFeatures: readonly string[] = [
   "unknown-guests",
   // Does not log an empty connection as a failure.
   "port-probes",
+  // Persists and obeys `berth stop`, and accepts the remote command `reboot`.
+  "guest-power",
 ];
 
 /** Added to the features of one hello, so that the peer knows before it sends anything large. See `mtu-probes.ts`. */

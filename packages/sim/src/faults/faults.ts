@@ -92,6 +92,8 @@ export interface FaultShapes {
   readonly stay: { readonly guest: number };
   /** An operator on this host orders a hold; one for no time ends it. */
   readonly hold: OnHostLasting & { readonly subject: HoldSubject };
+  /** An operator on this host stops a guest, without an end unless `endsMs` is given; 0 starts it. */
+  readonly stop: { readonly host: number; readonly guest: number; readonly endsMs?: number };
   /** The host is shut down in order, as one that is held, and is back after `forMs`. */
   readonly reboot: OnHostLasting;
   /** SIGTERM: the agent takes a long lease of `graceMs` and exits, and the next one starts `forMs` later. */

@@ -191,6 +191,10 @@ const maintenance = {
   stay: ({ guest }, { fleet, operator }) => operator.tellOwner({ kind: "stay", guest: guestName(fleet, guest) }),
   hold: ({ host, subject, forMs }, { fleet, operator }) =>
     operator.tell(fleet.machineAt(host), { kind: "hold", subject, forMs, stamp: Math.round(fleet.queue.nowMs) }),
+  stop: ({ host, guest, endsMs }, { fleet, operator }) => {
+    const order = { guest: guestName(fleet, guest), by: "an operator", stamp: Math.round(fleet.queue.nowMs) };
+    operator.tell(fleet.machineAt(host), { kind: "stop", ...order, ...(endsMs !== undefined && { forMs: endsMs }) });
+  },
   reboot: ({ host, forMs }, { fleet, operator }) => {
     const machine = fleet.machineAt(host);
     operator.tell(machine, { kind: "switching-off" });

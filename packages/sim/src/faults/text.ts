@@ -60,6 +60,8 @@ const texts: { readonly [K in FaultKind]: (fault: FaultShapes[K], names: Names) 
   stay: (f, n) => `an operator calls off the move of ${n.guest(f.guest)}`,
   hold: (f, n) =>
     `an operator on ${n.host(f.host)} ${f.forMs === 0 ? `ends the hold of ${f.subject}` : `holds ${f.subject} for ${seconds(f.forMs)}`}`,
+  stop: (f, n) =>
+    `an operator on ${n.host(f.host)} ${f.endsMs === 0 ? "starts" : "stops"} ${n.guest(f.guest)}${f.endsMs ? ` for ${seconds(f.endsMs)}` : ""}`,
   "planned-restart": (f, n) =>
     `the agent of ${n.host(f.host)} is stopped in order; the next starts after ${seconds(f.forMs)}`,
   reboot: (f, n) => `${n.host(f.host)} is shut down in order; it is up again after ${seconds(f.forMs)}`,

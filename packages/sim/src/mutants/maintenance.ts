@@ -159,6 +159,13 @@ export const maintenanceMutants: readonly Mutant[] = [
     "hold-guest",
   ),
   inStories("held-guest-is-taken", "any host may claim a held guest", { mayClaimHeld: () => true }, "hold-guest"),
+  inStories("stop-is-ignored", "policy outranks a stop", { obeysStop: () => false }, "stop-and-start"),
+  inStories(
+    "stop-is-forgotten",
+    "stops are not persisted",
+    { isDurable: ({ kind }) => kind !== "stops" },
+    "stop-and-start",
+  ),
   planWithout("class", "plan-class"),
   planWithout("open", "plan-rack-lost"),
   planWithout("memory", "plan-gives-way"),

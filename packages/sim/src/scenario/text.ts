@@ -251,6 +251,13 @@ const readers: Readonly<Record<FaultBody["kind"], (words: Words) => FaultBody>> 
     w.expect("on");
     return { kind: "hold", subject: subject as HoldSubject, host: w.node(), forMs: w.take("ends") ? 0 : w.forMs() };
   },
+  stop: (w) =>
+    onHost(w, (guest, host) => ({
+      kind: "stop",
+      guest,
+      host,
+      ...(!w.done && { endsMs: w.take("ends") ? 0 : w.forMs() }),
+    })),
   "planned-restart": (w) => ({ kind: "planned-restart", host: w.node(), forMs: w.forMs(), graceMs: 60_000 }),
   reboot: (w) => ({ kind: "reboot", host: w.node(), forMs: w.forMs() }),
   "guest-crash": (w) => ({ kind: "guest-crash", guest: w.guest(), forMs: w.forMs() }),

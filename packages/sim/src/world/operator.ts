@@ -177,6 +177,8 @@ function commandText(command: OperatorCommand): string {
       return command.forMs === 0
         ? `end the hold of ${command.subject}`
         : `hold ${command.subject} for ${command.forMs / 1000} s`;
+    case "stop":
+      return `${command.forMs === 0 ? "start" : "stop"} ${command.guest}`;
     case "restarting":
       return "the agent is to restart";
     case "switching-off":

@@ -17,6 +17,7 @@ import * as network from "./network-findings.ts";
 import * as policy from "./policy-findings.ts";
 import { blockedPorts } from "./port-findings.ts";
 import * as replication from "./replication-findings.ts";
+import { stoppedGuests } from "./stop-findings.ts";
 import * as stores from "./store-findings.ts";
 
 /** All there are, the most pressing first. */
@@ -310,6 +311,12 @@ export const findingRules = {
     title: "Held",
     whatToDo: "No action needed: the hold expires automatically.",
     find: holds.held,
+  },
+  GUEST_STOPPED: {
+    level: "note",
+    title: "Stopped",
+    whatToDo: "No action needed: `berth start GUEST` lifts the stop.",
+    find: stoppedGuests,
   },
   LEASE_CHANNEL_BLOCKED: {
     level: "note",

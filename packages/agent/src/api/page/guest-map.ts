@@ -18,6 +18,7 @@ function shown(copy: GuestItem): readonly [kind: string, word: string] {
   if (copy.condition !== undefined && copy.state !== "unknown")
     return [copy.state === "paused" ? "paused" : "off", copy.condition];
   if (copy.held_until !== undefined && copy.state === "off") return ["paused", "off, held"];
+  if (copy.stopped !== undefined && copy.state === "off") return ["paused", "stopped"];
   if (copy.state === "running") return ["runs", ""];
   if (isStarting(copy)) return ["starts", "starts"];
   if (copy.state === "unknown") return ["unknown", "unknown"];

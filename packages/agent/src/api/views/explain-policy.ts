@@ -3,6 +3,7 @@
 import type { GuestId, HostId } from "@berth/claims";
 import { type EnvironmentPromise, formatPosition } from "@berth/model";
 import { driftTag } from "@berth/p2p/agent-notice";
+import { startCommand, stoppedOf, stoppedText } from "../../fleet/stops.ts";
 import type { PolicyInForce } from "../../host/policy-in-force.ts";
 import { promisedMemoryKib } from "../../policy/guest-means.ts";
 import { placementKey } from "../../policy/placement-key.ts";
@@ -23,6 +24,7 @@ export function explainPolicy(question: Question): ExplainStep[] {
   if (promise === undefined) return [noPromise(question)];
   return [
     promised(promise, question.snapshot),
+    ...stopSteps(question),
     classStep(promise, question),
     definitionStep(promise, question),
     hypervisorStep(question),
@@ -30,6 +32,12 @@ export function explainPolicy(question: Question): ExplainStep[] {
     roomStep(promise, question),
     ...startSteps(question),
   ];
+}
+
+function stopSteps({ snapshot, guest }: Question): ExplainStep[] {
+  const stopped = stoppedOf(snapshot, guest);
+  if (stopped === undefined) return [];
+  return [{ check: "stop", verdict: "no", text: `it is ${stoppedText(stopped)} (\`${startCommand(guest)}\`)` }];
 }
 
 /** The policy of this host does not name it: for another host that decides nothing, for it may have another policy. */

@@ -2,6 +2,7 @@
 
 import { type ClaimValue, type GuestId, type HostId, isCordoned, type StartObstacle } from "@berth/claims";
 import type { EnvironmentPromise } from "@berth/model";
+import { stoppedOf } from "../../fleet/stops.ts";
 import { placementKey } from "../../policy/placement-key.ts";
 import type { AgentSnapshot } from "../agent-snapshot.ts";
 import type { Failover } from "../answers.ts";
@@ -40,6 +41,7 @@ export function reportsReadiness(snapshot: AgentSnapshot, host: HostId): boolean
 /** Undefined for a guest that this host's policy does not want to run. */
 export function failoverOf({ guest, promise, claim }: Subject, snapshot: AgentSnapshot): Failover | undefined {
   if (promise === undefined || promise.state === "down" || promise.state === "delete") return undefined;
+  if (stoppedOf(snapshot, guest) !== undefined) return undefined;
   const [ready, unknown, obstacles]: [HostId[], HostId[], Failover["obstacles"][number][]] = [[], [], []];
   for (const { on } of hostsByClass(snapshot).get(placementKey(promise.hostClass)) ?? []) {
     const { host, heard, advert } = on;

@@ -4,6 +4,7 @@
  */
 import { type Books, type GuestId, type HostId, majority, type Plan, plan, planLoss } from "@berth/claims";
 import { guestHold, heldText, hostHold } from "../../fleet/holds.ts";
+import { stoppedText } from "../../fleet/stops.ts";
 import type { AgentSnapshot } from "../agent-snapshot.ts";
 import type { GuestItem } from "../answers.ts";
 import { copyText, guestItemsByName } from "./fleet-guests.ts";
@@ -22,6 +23,8 @@ export interface PlannedGuest {
   readonly next: HostId | null;
   /** Why no host, or what else is to be known. */
   readonly why: string;
+  /** `berth stop` keeps it off, so it needs no host. */
+  readonly isStopped?: boolean;
 }
 
 /** What becomes of the fleet. */
@@ -37,12 +40,14 @@ export interface FleetPlan {
 export function fleetPlan(snapshot: AgentSnapshot, books: Books, without: readonly HostId[] = []): FleetPlan {
   const places = without.length > 0 ? withHomeless(books, without) : eachLoss(books);
   const unknown = { host: null, why: `the policy of ${snapshot.self} does not say where it may run` };
-  const guests = [...guestItemsByName(snapshot)].flatMap(([guest, items]) => {
+  const guests = [...guestItemsByName(snapshot)].flatMap(([guest, items]): PlannedGuest[] => {
     const host = hostOf(items);
     if (!wantsToRun(items) || (without.length > 0 && host !== null && !without.includes(host))) return [];
     const { host: next, why } = places.get(guest) ?? unknown;
     const hold = guestHold(snapshot.claims, guest) ?? (host === null ? undefined : hostHold(snapshot.claims, host));
     const now = [...new Set(items.map(copyText))].join("; ");
+    const stopped = items[0]?.stopped;
+    if (stopped !== undefined) return [{ guest, now, host, next: null, why: stoppedText(stopped), isStopped: true }];
     return [{ guest, now, host, next, why: hold === undefined ? why : `${why}; but ${heldText(hold)}` }];
   });
   return { guests, voters: votersLeft(snapshot, new Set(without)) };

@@ -13,9 +13,10 @@ export const explainedMost = 20;
 /** States of a promise that ask for an executing guest. */
 const wantsRunning: ReadonlySet<string> = new Set(["create", "running"]);
 
-/** Whether a guest with these copies is promised to run, and is not seen running. One that is held may be off. */
+/** Whether a guest with these copies is promised to run, and is not seen running. One that is held or stopped may be off. */
 export function isNotRunning(items: readonly GuestItem[]): boolean {
   if (items[0]?.held_until !== undefined && items[0].state !== "unknown") return false;
+  if (items[0]?.stopped !== undefined) return false;
   const promised = items[0]?.promised ?? null;
   return promised !== null && wantsRunning.has(promised) && !items.some(({ state }) => state === "running");
 }

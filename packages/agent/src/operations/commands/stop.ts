@@ -1,0 +1,101 @@
+import { fitsOneMessage, type GuestId } from "@berth/claims";
+import { isManagedType } from "@berth/model";
+import { AgentError } from "@berth/runtime/agent-error";
+import * as z from "zod";
+import type { AgentSnapshot } from "../../api/agent-snapshot.ts";
+import { type Hearing, hearings } from "../../api/views/hearing.ts";
+import { stoppedOf, stopsInForce } from "../../fleet/stops.ts";
+import { requireGuest } from "../guest-checks.ts";
+import { hasQuorum, refusal } from "../host-checks.ts";
+import { name, operation, text } from "../operation.ts";
+
+const yearSeconds = 366 * 86_400;
+
+/** Any host gives the order. It reaches the owner through the voters. */
+export const stop = operation({
+  schema: z.strictObject({
+    kind: z.literal("stop"),
+    guest: name,
+    seconds: z.number().min(1).max(yearSeconds).optional(),
+    operator: text,
+  }),
+  describe: ({ guest, seconds }) => `stop ${guest}${seconds === undefined ? "" : ` for ${Math.round(seconds)} s`}`,
+  validate({ kind, guest, seconds, operator: by }, { snapshot }) {
+    requireStoppable(guest, snapshot);
+    requireVoters("stop", snapshot);
+    refuseOlderMembers(guest, snapshot);
+    if (stoppedOf(snapshot, guest) === undefined) requireReachableOwner(guest, snapshot);
+    const others = stopsInForce(snapshot.claims).filter((order) => order.guest !== guest);
+    if (!fitsOneMessage([...others, { guest, by }]))
+      throw refusal(
+        `${others.length} guests are stopped, which is the limit`,
+        'start one, or give it `environment_state => "down"` in policy',
+      );
+    const end = seconds === undefined ? {} : { forMs: Math.round(seconds * 1_000) };
+    return { steps: [{ kind, guest, by, ...end, stamp: snapshot.wallClockMs }] };
+  },
+});
+
+/** Needs neither the last owner nor a promise, so that every stop can be lifted. */
+export const start = operation({
+  schema: z.strictObject({ kind: z.literal("start"), guest: name, operator: text }),
+  describe: ({ guest }) => `start ${guest}`,
+  validate({ guest, operator: by }, { snapshot }) {
+    const isStopped = stoppedOf(snapshot, guest) !== undefined;
+    if (!isStopped) requireGuest(guest, snapshot);
+    requireVoters("start", snapshot);
+    if (!isStopped) return { steps: [], unchanged: true };
+    return { steps: [{ kind: "stop", guest, by, forMs: 0, stamp: snapshot.wallClockMs }] };
+  },
+});
+
+function requireStoppable(guest: GuestId, snapshot: AgentSnapshot): void {
+  const { promise, view, said } = requireGuest(guest, snapshot);
+  const inPolicy = 'set `environment_state => "down"` in policy instead';
+  const isGuarded = snapshot.policy.guarded.some(({ name }) => name === guest);
+  if (promise === undefined && !isGuarded && !said.some(({ advert }) => advert.promised))
+    throw refusal(`no policy promises ${guest}, so Berth does not manage it`, "shut it down with virsh on its host");
+  if (promise !== undefined && isManagedType(promise.type))
+    throw refusal(`${guest} is of type ${promise.type} and runs on no host of the fleet`, inPolicy);
+  if (view?.isInGossipMode === true || said.some(({ advert }) => advert.promised && advert.mode === "gossip"))
+    throw refusal(`${guest} is in gossip mode, so a host that missed the stop would start it again`, inPolicy);
+}
+
+function requireVoters(act: "stop" | "start", snapshot: AgentSnapshot): void {
+  const { self } = snapshot;
+  const own = hearings(snapshot).get(self)?.member;
+  if (own === undefined || own.role === "observer")
+    throw new AgentError("NOT_AUTHORISED", `${self} is an observer or no longer a member: it cannot ${act} guests`, {
+      remedy: "run it on a host whose role is voter or member",
+    });
+  if (!own.hypervisor && !snapshot.claims.config.voters.some(({ host }) => host === self))
+    throw refusal(`${self} is a witness without a vote, and does not learn of stops`, "run it on another host");
+  if (!hasQuorum(snapshot))
+    throw refusal(`${self} has no quorum, which has to record the ${act}`, "see `berth status`, or try another host");
+}
+
+/** A member that was never reached cannot win the guest either, because the voters refuse its claim. */
+function refuseOlderMembers(guest: GuestId, snapshot: AgentSnapshot): void {
+  const isOlder = ({ self, member, peer }: Hearing) =>
+    !self &&
+    member !== undefined &&
+    member.role !== "observer" &&
+    peer !== undefined &&
+    (peer.state === "incompatible" || (peer.features.length > 0 && !peer.features.includes("guest-power")));
+  const older = [...hearings(snapshot).values()].filter(isOlder).map(({ host }) => host);
+  if (older.length === 0) return;
+  throw refusal(
+    `the release on ${older.join(", ")} does not support stops, and could start ${guest} again`,
+    'upgrade first, or set `environment_state => "down"` in policy',
+  );
+}
+
+function requireReachableOwner(guest: GuestId, snapshot: AgentSnapshot): void {
+  const owner = hearings(snapshot).get(requireGuest(guest, snapshot).claim?.claim.owner ?? "");
+  if (owner === undefined || owner.heard) return;
+  const [other] = owner.heardBy;
+  throw new AgentError("AGENT_UNREACHABLE", `${guest} cannot be shut down on its owner: ${owner.silence}`, {
+    remedy:
+      other === undefined ? "try again once the guest has failed over or its owner is back" : `run it on ${other}`,
+  });
+}

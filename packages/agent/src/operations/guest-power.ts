@@ -1,0 +1,59 @@
+/** The parts of `reboot`, `stop` and `start` that wait for the hypervisor or the voters. */
+import { setTimeout as delay } from "node:timers/promises";
+import type { GuestId, HostStanding, Note } from "@berth/claims";
+import type { Hypervisor } from "@berth/drivers/hypervisor";
+import type { RebootCommand } from "@berth/p2p/agent-notice";
+import { AgentError, reasonOf } from "@berth/runtime/agent-error";
+import { lastStopOrder } from "../fleet/stops.ts";
+
+export interface GuestPowerDependencies {
+  readonly eventLog: { write(note: Note): void };
+  readonly ownership: { standing(): Pick<HostStanding, "stops"> };
+  readonly hypervisors: { of(guest: GuestId): Promise<Pick<Hypervisor, "reboot">> };
+}
+
+/** Within the 3 s in which a remote command must be answered. */
+const rebootAnswerMs = 2_000;
+/** Within the 5 s that a client of the local API waits. */
+const confirmMs = 4_000;
+const confirmPollMs = 20;
+
+/** Resolves when the hypervisor has accepted the request, or is still waiting for the guest. A later failure is logged. @throws AgentError */
+export async function rebootGuest(
+  { eventLog, hypervisors }: GuestPowerDependencies,
+  { guest, force }: RebootCommand,
+): Promise<void> {
+  const request = async () => {
+    try {
+      const hypervisor = await hypervisors.of(guest);
+      if (hypervisor.reboot === undefined) throw new AgentError("OPERATION_INVALID", "its hypervisor has no reboot");
+      await hypervisor.reboot(guest, force);
+    } catch (cause) {
+      const text = `${guest} was not rebooted: ${reasonOf(cause)}`;
+      eventLog.write({ level: "warning", code: "ACT_FAILED", guest, text });
+      throw new AgentError("OPERATION_FAILED", text, { cause });
+    }
+    const text = `${guest} was ${force ? "reset" : "asked to reboot"}`;
+    eventLog.write({ level: "info", code: "GUEST_REBOOTED", guest, text });
+  };
+  await Promise.race([request(), delay(rebootAnswerMs, undefined, { ref: false })]);
+}
+
+/** Resolves when a majority has persisted the order that this host has just given. @throws AgentError */
+export async function awaitStopOrder({ ownership }: GuestPowerDependencies, guest: GuestId): Promise<void> {
+  const latest = () => lastStopOrder(ownership.standing(), guest);
+  const serial = latest()?.serial;
+  for (const endMs = performance.now() + confirmMs; performance.now() < endMs; await delay(confirmPollMs)) {
+    const order = latest();
+    if (order?.serial !== serial)
+      throw new AgentError("OPERATION_FAILED", `a later command of ${order?.by} about ${guest} has replaced this one`, {
+        remedy: "check `berth get guests`, and repeat the command if it is still wanted",
+      });
+    if (order?.isConfirmed === true) return;
+  }
+  throw new AgentError(
+    "AGENT_UNREACHABLE",
+    `no quorum has confirmed the command about ${guest} within ${confirmMs / 1_000} s: it may still take effect`,
+    { remedy: "check `berth status`; repeating it is safe" },
+  );
+}

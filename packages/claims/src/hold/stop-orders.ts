@@ -1,0 +1,135 @@
+/**
+ * Guests that an operator has stopped (protocol, step 15). These orders spread as holds do, but need no lease and may have no end.
+ *
+ * A lifted stop is remembered, or a host that was off meanwhile would bring it back.
+ */
+import type { Outbox } from "../outbox.ts";
+import type { DurableRecord } from "../records.ts";
+import type { Now } from "../time.ts";
+import type { GuestId, VoterId } from "../words.ts";
+import { fitsOneMessage, notedMs, type StopOrder, skewMs } from "./hold-messages.ts";
+
+interface Kept extends Omit<StopOrder, "remainingMs"> {
+  /** Boot-time; 0 once it is lifted, infinite without an end. */
+  readonly untilMs: number;
+}
+
+/** One host's table; its voter reads the same. */
+export class StopOrders {
+  readonly #outbox: Outbox;
+  #kept = new Map<GuestId, Kept>();
+  /** The serials that each voter last reported from its disk. */
+  readonly #reported = new Map<VoterId, ReadonlyMap<GuestId, number>>();
+  /** Counting from an earlier moment only overstates the remaining times. */
+  #ticked: Now;
+  /** Grows with every change. */
+  version = 0;
+  /** Boot-time moment at which a stop ends, or the remaining times are persisted. */
+  nextMs = Number.POSITIVE_INFINITY;
+
+  constructor(components: { readonly outbox: Outbox }, durable: readonly DurableRecord[], now: Now) {
+    this.#outbox = components.outbox;
+    this.#ticked = now;
+    for (const order of durable.find((r) => r.kind === "stops")?.value ?? [])
+      this.#kept.set(order.guest, kept(order, now));
+    this.#schedule(now);
+  }
+
+  /** No guest was ever stopped. */
+  get isEmpty(): boolean {
+    return this.#kept.size === 0;
+  }
+
+  /** Who stopped the guest; undefined unless a stop is in force. */
+  stoppedBy(guest: GuestId): string | undefined {
+    const found = this.#kept.get(guest);
+    return found !== undefined && found.untilMs > 0 ? found.by : undefined;
+  }
+
+  list(now: Now): readonly StopOrder[] {
+    return [...this.#kept.values()].map(({ untilMs, ...order }) =>
+      Number.isFinite(untilMs)
+        ? { ...order, remainingMs: untilMs === 0 ? 0 : Math.max(1, untilMs - now.bootMs) }
+        : order,
+    );
+  }
+
+  /** For a message. A fleet that never stopped a guest sends no such field. */
+  field(now: Now = this.#ticked): { readonly stops?: readonly StopOrder[] } {
+    return this.isEmpty ? {} : { stops: this.list(now) };
+  }
+
+  /** Whether the sender of `orders` lacks nothing of this table. */
+  isKnownFrom(orders: readonly StopOrder[] = []): boolean {
+    const theirs = new Map(orders.map((order) => [order.guest, order]));
+    return [...this.#kept.values()].every(({ guest, serial, untilMs }) => {
+      const order = theirs.get(guest);
+      return order?.serial === serial && (order.remainingMs === 0) === (untilMs === 0);
+    });
+  }
+
+  /** A new order from this host, which outranks all that it knows of the guest. */
+  order(order: StopOrder, now: Now): void {
+    this.merge([{ ...order, serial: Math.max(order.serial, (this.#kept.get(order.guest)?.serial ?? 0) + 1) }], now);
+  }
+
+  merge(orders: readonly StopOrder[], now: Now): void {
+    const news = orders.map((order) => kept(order, now)).filter((one) => replaces(one, this.#kept.get(one.guest)));
+    if (news.length > 0) this.#change(news, now);
+  }
+
+  onReport(voter: VoterId, orders: readonly StopOrder[] = []): void {
+    this.#reported.set(voter, new Map(orders.map(({ guest, serial }) => [guest, serial])));
+  }
+
+  /** The voters that have persisted this order. */
+  votersWith({ guest, serial }: StopOrder): VoterId[] {
+    return [...this.#reported].filter(([, serials]) => serials.get(guest) === serial).map(([voter]) => voter);
+  }
+
+  tick(now: Now): void {
+    this.#ticked = now;
+    if (now.bootMs < this.nextMs) return;
+    const ended = [...this.#kept.values()].filter(({ untilMs }) => untilMs > 0 && untilMs <= now.bootMs);
+    this.#change(
+      ended.map((order) => ({ ...order, untilMs: 0 })),
+      now,
+    );
+  }
+
+  #change(news: readonly Kept[], now: Now): void {
+    const before = this.#kept;
+    const all = [...new Map([...before, ...news.map((order) => [order.guest, order] as const)]).values()];
+    all.sort((a, b) => b.serial - a.serial || (a.guest < b.guest ? -1 : 1));
+    const lifted = all.filter(({ untilMs }) => untilMs === 0);
+    while (!fitsOneMessage(lifted)) lifted.pop();
+    this.#kept = new Map([...all.filter(({ untilMs }) => untilMs > 0), ...lifted].map((order) => [order.guest, order]));
+    for (const order of news)
+      if (before.has(order.guest) || this.#kept.has(order.guest)) this.#announce(order, before.get(order.guest));
+    this.#outbox.persist({ kind: "stops", value: this.list(now) });
+    this.#schedule(now);
+  }
+
+  #announce({ guest, serial, by, untilMs }: Kept, before: Kept | undefined): void {
+    this.version += 1;
+    if (untilMs > 0 && serial !== before?.serial)
+      this.#outbox.note({ level: "info", code: "STOP_BEGINS", guest, text: `${guest} is stopped by ${by}` });
+    else if (untilMs === 0 && (before?.untilMs ?? 0) > 0)
+      this.#outbox.note({ level: "info", code: "STOP_ENDS", guest, text: `${guest} is no longer stopped` });
+  }
+
+  #schedule(now: Now): void {
+    const ends = [...this.#kept.values()].map(({ untilMs }) => untilMs).filter((ms) => ms > 0 && Number.isFinite(ms));
+    this.nextMs = ends.length === 0 ? Number.POSITIVE_INFINITY : Math.min(now.bootMs + notedMs, ...ends);
+  }
+}
+
+function kept({ remainingMs = Number.POSITIVE_INFINITY, ...order }: StopOrder, now: Now): Kept {
+  return { ...order, untilMs: remainingMs > 0 ? now.bootMs + remainingMs : 0 };
+}
+
+/** Of one order, the shorter count wins: a host that was off has not counted that time. */
+function replaces(other: Kept, own: Kept | undefined): boolean {
+  if (own === undefined || other.serial !== own.serial) return other.serial > (own?.serial ?? -1);
+  return own.untilMs > 0 && (other.untilMs === 0 || other.untilMs < own.untilMs - skewMs);
+}

@@ -1,0 +1,43 @@
+import type { GuestItem } from "@berth/agent/api/answers";
+import type { Command } from "commander";
+import { tellActs } from "../act-answer.ts";
+import { connect } from "../agent-session.ts";
+import { addConfirmOption, type ConfirmOptions, confirmAct } from "../confirm.ts";
+import { addPowerOptions, awaitGuest, type PowerOptions } from "../guest-power.ts";
+import { askerName, prepare } from "../operation.ts";
+import { parsePeriod } from "../period.ts";
+import type { Session } from "../session.ts";
+import { parseGuest } from "../thing-name.ts";
+
+interface Options extends PowerOptions, ConfirmOptions {
+  readonly force?: true;
+}
+
+export function define(command: Command, session: Session): void {
+  command.option("--force", "reset it without a shutdown");
+  addPowerOptions(addConfirmOption(command)).action((text: string, options: Options) =>
+    reboot(parseGuest(text), options, session),
+  );
+}
+
+async function reboot(guest: string, options: Options, session: Session): Promise<void> {
+  const timeoutSeconds = parsePeriod("--timeout", options.timeout);
+  const client = await connect(options, session);
+  const force = options.force === true;
+  const request = {
+    command: { kind: "reboot", guest, force },
+    operator: options.operator ?? askerName(session),
+  } as const;
+  const { plan, send, remoteOperator: operator } = await prepare(client, request);
+  const { host } = plan;
+  const what = force ? `reset on ${host}, and loses what it has not written to disk` : `rebooted on ${host}`;
+  await confirmAct([`${guest} will be ${what}.`], options, session);
+  await send();
+  const isDone = (copies: readonly GuestItem[]) => copies.some(({ state }) => state === "running");
+  if (options.wait) await awaitGuest({ guest, isDone, timeoutSeconds, what: "the reboot" }, client, session);
+  session.note(`${guest} was ${force ? "reset" : "asked to reboot"} on ${host}.`);
+  // Only the guest knows whether it follows a request.
+  const outcome = force && options.wait ? "done" : "asked";
+  const act = { act: "reboot", target: `guest/${guest}`, outcome, details: { host, force, operator } } as const;
+  await tellActs([act], options, session, plan.asSeenBy);
+}

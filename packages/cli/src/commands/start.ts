@@ -1,0 +1,52 @@
+import type { GuestItem } from "@berth/agent/api/answers";
+import type { Command } from "commander";
+import { type Act, tellActs } from "../act-answer.ts";
+import { connect } from "../agent-session.ts";
+import { addPowerOptions, awaitGuest, copiesOf, type PowerOptions } from "../guest-power.ts";
+import { askerName, prepare } from "../operation.ts";
+import { parsePeriod } from "../period.ts";
+import type { Session } from "../session.ts";
+import { parseGuest } from "../thing-name.ts";
+
+export function define(command: Command, session: Session): void {
+  addPowerOptions(command).action((text: string, options: PowerOptions) => start(parseGuest(text), options, session));
+}
+
+async function start(guest: string, options: PowerOptions, session: Session): Promise<void> {
+  const timeoutSeconds = parsePeriod("--timeout", options.timeout);
+  const client = await connect(options, session);
+  const operator = options.operator ?? askerName(session);
+  const { plan, send } = await prepare(client, { command: { kind: "start", guest, operator }, operator });
+  await send();
+  const wasStopped = plan.unchanged !== true;
+  session.note(wasStopped ? `${guest} is no longer stopped.` : `${guest} is not stopped.`);
+  let copies = await copiesOf(guest, client);
+  const keptDown = whyKeptDown(copies);
+  const waits = wasStopped && options.wait && keptDown === undefined;
+  if (waits) {
+    const isDone = (now: readonly GuestItem[]) => now.some(isUp);
+    copies = await awaitGuest({ guest, isDone, timeoutSeconds, what: "the start" }, client, session);
+  }
+  const up = copies.find(isUp);
+  if (keptDown !== undefined) session.note(`It stays off: ${keptDown}.`);
+  else if (up !== undefined) session.note(`It is ${up.state} on ${up.host}.`);
+  else if (!wasStopped) session.note("It does not run; `berth explain` shows why.");
+  const outcome = waits || keptDown !== undefined ? "done" : "asked";
+  const act: Act = {
+    act: "start",
+    target: `guest/${guest}`,
+    outcome: wasStopped ? outcome : "unchanged",
+    details: { host: up?.host ?? null, kept_down: keptDown ?? null, operator },
+  };
+  await tellActs([act], options, session, plan.asSeenBy);
+}
+
+function isUp({ state, promised }: GuestItem): boolean {
+  return state === (promised === "suspended" ? "paused" : "running");
+}
+
+function whyKeptDown(copies: readonly GuestItem[]): string | undefined {
+  const promised = copies[0]?.promised;
+  if (promised === "down" || promised === "delete") return `policy promises it "${promised}"`;
+  return copies.some((copy) => copy.protected || isUp(copy)) ? undefined : "no policy promises it";
+}

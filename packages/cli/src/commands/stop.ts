@@ -1,0 +1,60 @@
+import type { GuestItem } from "@berth/agent/api/answers";
+import { startCommand, stoppedText } from "@berth/agent/fleet/stops";
+import type { Command } from "commander";
+import { tellActs } from "../act-answer.ts";
+import { connect } from "../agent-session.ts";
+import { CliError } from "../cli-error.ts";
+import { addConfirmOption, type ConfirmOptions, confirmAct } from "../confirm.ts";
+import { addPowerOptions, awaitGuest, copiesOf, type PowerOptions } from "../guest-power.ts";
+import { askerName, prepare } from "../operation.ts";
+import { parsePeriod } from "../period.ts";
+import type { Session } from "../session.ts";
+import { parseGuest } from "../thing-name.ts";
+
+interface Options extends PowerOptions, ConfirmOptions {
+  readonly for?: string;
+}
+
+export function define(command: Command, session: Session): void {
+  command.option("--for <period>", "start it again after this time");
+  addPowerOptions(addConfirmOption(command))
+    .addHelpText("after", help)
+    .action((text: string, options: Options) => stop(parseGuest(text), options, session));
+}
+
+async function stop(guest: string, options: Options, session: Session): Promise<void> {
+  const timeoutSeconds = parsePeriod("--timeout", options.timeout);
+  const seconds = options.for === undefined ? undefined : parsePeriod("--for", options.for);
+  if (seconds !== undefined && (seconds < 1 || seconds > 366 * 86_400))
+    throw new CliError("USAGE", `--for: "${options.for}" must be between a second and a year`);
+  const client = await connect(options, session);
+  const operator = options.operator ?? askerName(session);
+  const { plan, send } = await prepare(client, { command: { kind: "stop", guest, seconds, operator }, operator });
+  const end = options.for === undefined ? `until \`${startCommand(guest)}\`` : `for ${options.for}`;
+  await confirmAct([`${guest} will be shut down, and stays off on every host ${end}.`], options, session);
+  await send();
+  const stopped = (await copiesOf(guest, client))[0]?.stopped;
+  if (stopped !== undefined) session.note(`${guest} is ${stoppedText(stopped)}; a quorum has recorded it.`);
+  if (options.wait) {
+    const copies = await awaitGuest({ guest, isDone: isOver, timeoutSeconds, what: "the shutdown" }, client, session);
+    if (!copies.every(isOff))
+      throw new CliError("NOT_DONE_YET", `the stop of ${guest} has ended before the guest was seen off`);
+    session.note(`${guest} is off.`);
+  }
+  const details = { until: stopped?.until ?? null, operator };
+  const act = { act: "stop", target: `guest/${guest}`, outcome: options.wait ? "done" : "asked", details } as const;
+  await tellActs([act], options, session, plan.asSeenBy);
+}
+
+function isOver(copies: readonly GuestItem[]): boolean {
+  return copies.every((copy) => copy.stopped === undefined || (isOff(copy) && copy.host === null));
+}
+
+/** Without an owner, a guest shows as unknown while any host is unreachable. No host may run it then. */
+function isOff({ state, host, owner }: GuestItem): boolean {
+  return state === "off" || (host === null && owner === null);
+}
+
+const help = `
+It overrides policy until \`berth start\`, also through host failures. The guest is destroyed after shutdown_timeout.
+`;
