@@ -259,6 +259,8 @@ export const productionRules = Object.freeze({
   obeysStop: (): boolean => true,
   /** Every majority has a voter that knows of a confirmed stop, so a host that missed the stop cannot win the guest. */
   mayClaimStopped: (isStopped: boolean, host: HostId | null): boolean => !isStopped || host === null,
+  /** Only a shutdown that Berth has not asked for is the guest's own wish to stay off. */
+  isOwnShutdown: (cause: string | undefined, wasAsked: boolean): boolean => cause === "shutdown" && !wasAsked,
   /** Stops travel with holds, and from the old voters to the new ones with the registers. */
   learnsStopsFrom: (_kind: string): boolean => true,
   /** A stop or its end is reported as done only when a majority has it on disk. */

@@ -131,6 +131,8 @@ export interface PromisedGuest {
   readonly onIsolated: OnIsolated;
   /** `running` and `suspended` need a claim; `down` keeps it stopped everywhere. */
   readonly wanted: "running" | "suspended" | "down";
+  /** A shutdown from inside counts as a stop. */
+  readonly staysOff?: true;
   /** Set by the protocol where `wanted` is `down` because of a stop. */
   readonly stoppedBy?: string;
   /** Third rule of the survivor order (`guests/survivor-order.ts`). */
@@ -195,7 +197,7 @@ export interface GuestObservation {
   readonly agentUp?: boolean;
   /**
    * Why it is paused or off, where the hypervisor says so and it matters. Paused: `io-error`, `crashed` (and kept), `watchdog` (the guest's own), `job` (a save,
-   * snapshot or migration is under way), `halted` (for good, by KVM). Off: `crashed`, `destroyed`, or `saved`, its memory being in a file.
+   * snapshot or migration is under way), `halted` (for good, by KVM). Off: `crashed`, `destroyed`, `shutdown` (it powered itself off), or `saved`, its memory being in a file.
    */
-  readonly cause?: "io-error" | "crashed" | "watchdog" | "job" | "halted" | "destroyed" | "saved";
+  readonly cause?: "io-error" | "crashed" | "watchdog" | "job" | "halted" | "destroyed" | "saved" | "shutdown";
 }

@@ -85,6 +85,31 @@ test("a host that was off when the stop was lifted does not bring it back", () =
   expect(fleet.view("h6")?.stops).toMatchObject([{ remainingMs: 0 }]);
 });
 
+/** Whether a guest stays off after it has ended for this cause. */
+function staysOffAfter(cause: "shutdown" | "crashed" | "destroyed", { isTagged = true, wasAsked = false } = {}) {
+  const fleet = new SmallFleet({ hosts: ["h1"], guests: [promised("g", isTagged ? { staysOff: true } : {})] });
+  fleet.passUntil(() => fleet.running("g").length === 1, 20_000);
+  fleet.pass(10_000);
+  if (wasAsked) {
+    fleet.machine("h1").hanging.add("shutdown");
+    for (const forMs of [60_000, 0])
+      fleet.give("h1", { kind: "operator", command: { kind: "stop", guest: "g", by: "ann", forMs, stamp: 1 } });
+  }
+  fleet.machine("h1").domains.delete("g");
+  fleet.give("h1", { kind: "observed", guests: [{ guest: "g", uuid: "uuid-g", state: "off", cause }] });
+  fleet.pass(70_000);
+  return { runs: fleet.running("g").length === 1, by: fleet.view("h1")?.guests[0]?.stoppedBy };
+}
+
+test("only a tagged guest's own shutdown counts as a stop", () => {
+  const restarted = { runs: true, by: undefined };
+  expect(staysOffAfter("shutdown")).toEqual({ runs: false, by: "the guest itself" });
+  expect(staysOffAfter("shutdown", { isTagged: false })).toEqual(restarted);
+  expect(staysOffAfter("shutdown", { wasAsked: true })).toEqual(restarted);
+  expect(staysOffAfter("crashed")).toEqual(restarted);
+  expect(staysOffAfter("destroyed")).toEqual(restarted);
+});
+
 test("the limit on stops is one of bytes", () => {
   const stops = (count: number, guest: string) => Array.from({ length: count }, () => ({ guest, by: "root" }));
   expect(fitsOneMessage(stops(200, "web-frontend-12"))).toBe(true);

@@ -14,9 +14,9 @@ export type DomainState =
 
 /**
  * Why a domain does not run. Paused: `io-error`, `crashed` (and kept by `on_crash=preserve`), `watchdog` (its own device's action), `job` (a save, snapshot or migration is
- * under way), `halted` (KVM cannot execute it any further). Off: `crashed`, `destroyed`, `saved` (its memory is in a file).
+ * under way), `halted` (KVM cannot execute it any further). Off: `crashed`, `destroyed`, `saved` (its memory is in a file), `shutdown` (it powered itself off).
  */
-export type DomainCause = "io-error" | "crashed" | "watchdog" | "job" | "halted" | "destroyed" | "saved";
+export type DomainCause = "io-error" | "crashed" | "watchdog" | "job" | "halted" | "destroyed" | "saved" | "shutdown";
 
 /** What one bulk call and the list flags say of a domain, promised or not. */
 export interface ObservedDomain {

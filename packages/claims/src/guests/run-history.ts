@@ -20,6 +20,8 @@ export interface Runs {
   isByHand: boolean;
   /** Why this run is about to end, where that makes it a crash: KVM gave up on it, its guest agent is silent, or its watchdog expired. */
   failure: "halted" | "silent" | "watchdog" | undefined;
+  /** Until when a shutdown of this run may be the answer to a request of Berth. */
+  askedUntilMs: number;
   /** This run is up, as its promise means that. */
   isUp: boolean;
   endedMs: number;
@@ -37,6 +39,6 @@ export function noRuns(): Runs {
     ...{ sinceMs: undefined, runningMs: undefined, pausedMs: 0, suspendedMs: Number.NEGATIVE_INFINITY },
     migrationEndedMs: Number.NEGATIVE_INFINITY,
     ...{ hasTriedElsewhere: false, isByHand: false, failure: undefined, isUp: false },
-    ...{ short: 0, endedMs: 0, ended: "", diskTries: 0, diskAgainMs: 0 },
+    ...{ short: 0, askedUntilMs: 0, endedMs: 0, ended: "", diskTries: 0, diskAgainMs: 0 },
   };
 }

@@ -4,9 +4,10 @@
  */
 
 import type { StartAwaits } from "../events.ts";
+import { fitsOneMessage } from "../hold/hold-messages.ts";
 import type { Now } from "../time.ts";
 import type { GuestObservation } from "../words.ts";
-import { force } from "./acts.ts";
+import { force, shutdownMsOf } from "./acts.ts";
 import { ownedClaim } from "./claim.ts";
 import { become } from "./claim-change.ts";
 import type { GuestParts } from "./parts.ts";
@@ -34,13 +35,16 @@ export function noteRun(parts: GuestParts, g: GuestState, seen: GuestObservation
   const isThere = seen !== undefined && seen.state !== "off";
   if (isThere && g.observed?.state !== seen.state) runs.pausedMs = now.bootMs;
   if (isThere) {
+    // The previous agent may have asked it to shut down.
+    if (!parts.here.observedOnce) runs.askedUntilMs = now.bootMs + shutdownMsOf(g);
     runs.sinceMs ??= now.bootMs;
     if (now.bootMs - runs.sinceMs >= shortMs) forgetCrashes(g);
     forgetMarks(parts, g, seen.state);
     return;
   }
-  const { sinceMs, failure } = runs;
+  const { sinceMs, failure, askedUntilMs } = runs;
   runs.failure = undefined;
+  runs.askedUntilMs = 0;
   runs.sinceMs = undefined;
   runs.runningMs = undefined;
   runs.isUp = false;
@@ -51,6 +55,7 @@ export function noteRun(parts: GuestParts, g: GuestState, seen: GuestObservation
   }
   if (failure === undefined && !endedByItself(parts, g, now)) return;
   const cause = failure ?? seen?.cause;
+  if (parts.rules.isOwnShutdown(cause, now.bootMs < askedUntilMs) && stopItself(parts, g, now)) return;
   const hasCrashed = failure !== undefined || cause === "crashed";
   const forMs = now.bootMs - sinceMs;
   runs.short = forMs < shortMs ? runs.short + 1 : 0;
@@ -75,6 +80,15 @@ export function noteReset({ outbox }: GuestParts, { guest, runs }: GuestState, n
   runs.ended = "was reset by its watchdog";
   const text = `${guest} ${runs.ended} ${seconds(forMs)} after its start`;
   outbox.note({ level: "warning", code: "GUEST_CRASHED", guest, text });
+}
+
+/** Orders a stop if the guest's promise asks for one after a shutdown from inside. False if it is to be restarted. */
+function stopItself({ holds: { stops } }: GuestParts, { guest, promise }: GuestState, now: Now): boolean {
+  if (promise?.staysOff !== true || promise.mode !== "quorum" || promise.wanted === "down") return false;
+  const order = { guest, by: "the guest itself", serial: 0 };
+  if (!fitsOneMessage([...stops.list(now).filter(({ remainingMs }) => remainingMs !== 0), order])) return false;
+  stops.order(order, now);
+  return true;
 }
 
 /** Its memory belongs to this claim: while that holds, no other host has written to the disks. */

@@ -49,6 +49,7 @@ export function stop(parts: GuestParts, g: GuestState, leaving: Leaving, now: No
 
 function shutdownOnce(parts: GuestParts, g: GuestState, leaving: Leaving, now: Now): void {
   const asked = g.stoppingSinceMs !== undefined && g.actSinceMs >= g.stoppingSinceMs && g.actSinceMs > 0;
+  g.runs.askedUntilMs = Number.POSITIVE_INFINITY;
   const againMs = Math.min(askAgainMs, shutdownMsOf(g) / 6);
   if (!asked || now.bootMs - g.actSinceMs >= againMs) begin(parts, g, { kind: "shutdown", why: leaving.why }, now);
   parts.wakeGuest(g, now.bootMs + againMs);

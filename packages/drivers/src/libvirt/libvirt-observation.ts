@@ -96,7 +96,7 @@ const causes: Readonly<Partial<Record<string, Readonly<Partial<Record<string, Do
     ...{ "io-error": "io-error", watchdog: "watchdog", crashed: "crashed" },
     ...{ migration: "job", save: "job", dump: "job", snapshot: "job", postcopy: "job" },
   },
-  shutoff: { crashed: "crashed", destroyed: "destroyed", saved: "saved" },
+  shutoff: { crashed: "crashed", destroyed: "destroyed", saved: "saved", shutdown: "shutdown" },
   crashed: { unknown: "crashed", panicked: "crashed" },
 };
 

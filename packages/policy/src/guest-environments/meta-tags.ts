@@ -31,6 +31,7 @@ export const metaTags: ReadonlyMap<string, readonly [takes: string, doc: string]
     "on_isolated",
     ["pause, hold, down, pause_then_down:SECONDS or run", "What becomes of it when its host loses the lease."],
   ],
+  ["on_shutdown", ["restart or stop", "stop: after a shutdown from inside it stays off until `berth start`."]],
   ["keep", ["longest_running or newest_epoch", "Which of two copies survives."]],
   ["data", ["persistent or disposable", "disposable: it may start from a fresh or per-host image on any host."]],
 ]);

@@ -71,6 +71,8 @@ export interface GuestRule {
   readonly keep: "longest_running" | "newest_epoch";
   /** `disposable`: it may start from a fresh or per-host image instead of the disks it last wrote. @default persistent */
   readonly data?: "persistent" | "disposable";
+  /** After a shutdown from inside; set by `meta` only. @default restart */
+  readonly onShutdown?: "restart" | "stop";
 }
 
 /** The read-only socket, named like libvirt's. */
