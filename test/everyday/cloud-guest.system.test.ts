@@ -71,7 +71,7 @@ it("creates the guest", async () => {
 
 it("logs in with the key and writes a file", async () => {
   expect(await inGuest("echo kept > note && sync && hostname && sudo -n id -un 2> /dev/null")).toMatch(/web1\s+root/);
-  expect(on(owner, "berth plan --detailed-exitcode")).not.toContain("web1");
+  expect(room.host(owner).run("berth plan --detailed-exitcode")).toMatchObject({ status: 0 });
 });
 
 it("migrates live to a host that has never had its seed", async () => {

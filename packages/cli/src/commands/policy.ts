@@ -46,10 +46,10 @@ export function define(command: Command, session: Session): void {
     .description("Shows which pushed policy each host follows, and why a host does not follow the newest.")
     .option("--detailed-exitcode", "exit 2 while a host does not follow the newest one")
     .action((options: StatusOptions) => status(options, session));
-  addFleetOptions(command.command("pull").argument("<directory>", "a directory that does not exist yet"))
+  addFleetOptions(addActOption(command.command("pull").argument("<directory>", "a directory that does not exist yet")))
     .summary("copy the newest pushed policy into a directory")
     .description("Copies the newest pushed policy into a directory.")
-    .action((directory: string, options: FleetOptions) => pull(resolve(directory), options, session));
+    .action((directory: string, options: FleetOptions & ActOptions) => pull(resolve(directory), options, session));
   addSignOptions(command.command("rollback"))
     .summary("roll back to an earlier policy")
     .description("Deploys an earlier policy to every host again, under a new number.")
@@ -94,7 +94,7 @@ async function push(path: string | undefined, options: PushOptions, session: Ses
   await sign(typed, { ...content, first: options.first }, session);
 }
 
-async function pull(directory: string, options: FleetOptions, session: Session): Promise<void> {
+async function pull(directory: string, options: FleetOptions & ActOptions, session: Session): Promise<void> {
   const { newestDocument } = await import("@berth/agent/rollout/policy-shelf");
   const { unpackPolicy } = await import("@berth/agent/rollout/policy-bundle");
   const newest = newestDocument(await stateDirOf(options, session));
@@ -111,6 +111,8 @@ async function pull(directory: string, options: FleetOptions, session: Session):
     rmSync(work, { recursive: true, force: true });
   }
   session.note(`Policy ${newest.number} is in ${join(directory, newest.entry)}.`);
+  const details = { number: newest.number, digest: newest.digest };
+  await tellActs([{ act: "policy pull", target: directory, outcome: "done", details }], options, session);
 }
 
 async function pushRest(options: PushOptions, session: Session): Promise<void> {
