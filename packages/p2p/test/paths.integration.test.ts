@@ -70,6 +70,30 @@ it("reports the loss of the idle network on both hosts without disturbing the li
   expect(hasGossip(dialler.network, listener.network.peerId)).toBe(true);
 }, 60_000);
 
+it("reports a network as lost that only the peer has dialled over so far", async () => {
+  await using fleet = new Fleet({ fenceMs: 2_000 });
+  const [one, other] = [await fleet.add(), await fleet.add()];
+  const [lower, higher] = one.network.peerId < other.network.peerId ? [one, other] : [other, one];
+  const closed = await startBlackHole(higher.network.addresses[0] ?? "");
+  await closed[Symbol.asyncDispose]();
+  const listHigherAt = (addresses: readonly string[]) => {
+    const members = fleet.membersFor(0).map((each) => (each.hostId === higher.hostId ? { ...each, addresses } : each));
+    for (const { network } of fleet.hosts) {
+      network.replaceMembers(members);
+      network.setVoters(["h0"]);
+    }
+  };
+  // A host without a listed address dials, whatever its peer id.
+  listHigherAt([]);
+  await fleet.connected();
+  const link = () => lower.network.links?.get(higher.hostId)?.connection;
+  expect(link()?.direction).toBe("inbound");
+  listHigherAt([higher.network.addresses[0] ?? "", closed.address]);
+  link()?.abort(new Error("the network failed"));
+  const states = () => lower.network.members()[0]?.paths?.map(({ state }) => state);
+  await expect.poll(states, soon).toEqual(["up", "lost"]);
+}, 60_000);
+
 it("keeps a connection when the signal of its dial fires afterwards", async () => {
   await using pair = await twoNetworks({}, []);
   const { dialler, listener } = pair;

@@ -21,6 +21,10 @@ export class AddressStates {
     return true;
   }
 
+  markWorked(address: string): void {
+    this.#worked.add(address);
+  }
+
   hasWorked(address: string): boolean {
     return this.#worked.has(address);
   }

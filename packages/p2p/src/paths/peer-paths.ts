@@ -40,6 +40,8 @@ export class PeerPaths {
   readonly #local = new AddressStates();
   readonly #breaks = new BreakHistory();
   #reported: Pick<PathReport, "blackHoles" | "smallPackets"> = { blackHoles: [], smallPackets: false };
+  /** IP addresses that the peer has dialled from. After a change of addresses the two hosts can swap roles. */
+  #sources: readonly string[] = [];
   #isReportDue = false;
   #keepsStandbys = false;
 
@@ -52,6 +54,7 @@ export class PeerPaths {
       ...common,
       hasWorked: (address) => this.#remote.hasWorked(address),
       onState: (address, isUp) => {
+        if (!isUp && this.#sources.includes(hostOf(multiaddr(address)))) this.#remote.markWorked(address);
         if (this.#remote.set(address, isUp, clock.nowMs)) this.#isReportDue = true;
       },
       onBroken: (connection) => this.broken(connection, false),
@@ -83,6 +86,7 @@ export class PeerPaths {
 
   /** Takes a standby or a probe that the peer dialled. The two look alike from here. */
   accept(stream: Stream, connection: Connection): void {
+    this.#noteSource(connection);
     this.#standbys.add(new PingChannel(connection, stream, this.#parts));
   }
 
@@ -98,6 +102,7 @@ export class PeerPaths {
 
   /** A link was opened. `former` are the other connections that are neither standbys nor probes. @returns whether it uses a standby */
   opened(link: PeerLink, former: readonly Connection[]): boolean {
+    this.#noteSource(link.connection);
     const wasStandby = this.#standbys.promote(link.connection);
     // The former link still seemed open, so the peer's reset did not get through.
     if (wasStandby && this.#record.lostMs === undefined)
@@ -171,6 +176,11 @@ export class PeerPaths {
       ...(blackHoles.length > 0 && { blackHoles }),
       ...(flapping.length > 0 && { flapping }),
     };
+  }
+
+  #noteSource({ direction, remoteAddr }: Connection): void {
+    if (direction === "inbound")
+      this.#sources = [...new Set([hostOf(remoteAddr), ...this.#sources])].slice(0, pathsMax);
   }
 
   #maintain(link: PeerLink, wantsStandbys: boolean, nowMs: number): void {
