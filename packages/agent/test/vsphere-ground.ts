@@ -16,14 +16,24 @@ export class Ground {
   readonly relay: VsphereRelay;
   readonly hypervisor: Hypervisor;
   readonly folder = mkdtempSync(join(tmpdir(), "berth-vsphere-guests-"));
-  readonly host: BerthHost;
+  host: BerthHost;
 
   private constructor(vsphere: SimulatedVsphere, relay: VsphereRelay, hypervisor: Hypervisor) {
     this.relay = relay;
     this.vsphere = vsphere;
     this.hypervisor = hypervisor;
-    const config = { ...defaultConfig, stateDir: join(this.folder, "state"), uris: { esx: hypervisor.uri } };
-    this.host = new BerthHost({ config });
+    this.host = this.#newHost();
+  }
+
+  #newHost(): BerthHost {
+    const config = { ...defaultConfig, stateDir: join(this.folder, "state"), uris: { esx: this.hypervisor.uri } };
+    return new BerthHost({ config });
+  }
+
+  /** Later runs use a new session. */
+  async reconnect(): Promise<void> {
+    await this.host.close();
+    this.host = this.#newHost();
   }
 
   static async start(kind: "host" | "vcenter", datastore: string, path = ""): Promise<Ground> {

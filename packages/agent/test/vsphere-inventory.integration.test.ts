@@ -2,11 +2,13 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { newElement, type XmlElement } from "@berth/domain-xml";
+import { openVsphere } from "@berth/drivers/esx/vsphere-hypervisor";
 import { type ManagedObject, nameOf, reference, textAt } from "@berth/drivers/esx/vsphere-objects";
 import { VsphereSession } from "@berth/drivers/esx/vsphere-session";
 import { readTarget } from "@berth/drivers/esx/vsphere-target";
 import { runTask } from "@berth/drivers/esx/vsphere-tasks";
-import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
+import { afterAll, afterEach, beforeAll, describe, expect, onTestFinished, test } from "vitest";
+import { stepOf } from "../../../test/support/drivers/contract-host.ts";
 import {
   editObjects,
   missingProperty,
@@ -49,11 +51,15 @@ async function created(line: Line): Promise<ManagedObject> {
   return objectNamed(line.name);
 }
 
-/** Names are unique per folder, so the machine moves to a new one. */
-async function rename(guest: ManagedObject, name: string): Promise<void> {
+async function moveToFolder(guest: ManagedObject): Promise<void> {
   const top = await objectNamed("vm", "Folder");
   await admin.call("CreateFolder", top, [newElement("name", {}, [guest.id])]);
   await task("MoveIntoFolder_Task", await objectNamed(guest.id, "Folder"), reference("list", guest));
+}
+
+/** Names are unique per folder, so the machine moves to a new one. */
+async function rename(guest: ManagedObject, name: string): Promise<void> {
+  await moveToFolder(guest);
   await task("Rename_Task", guest, newElement("newName", {}, [name]));
 }
 
@@ -161,6 +167,36 @@ describe("names", () => {
     expect(await untouched(sized("golden"))).toMatchObject(failure("template"));
   });
 
+  test("a guest in another folder is still the guest", async () => {
+    await moveToFolder(await created(sized("filed")));
+    expect(await untouched(sized("filed"))).toMatchObject({ outcome: "kept" });
+  });
+
+  test("a guest that appears in another folder just before its creation is not created", async () => {
+    const guest = await created(sized("late"));
+    await moveToFolder(guest);
+    // The pool is looked up once for the list of guests, and again for the creation.
+    const hide = editObjects(`>${guest.id}</obj>`, () => "");
+    const hypervisor = await openVsphere(ground.relay.uri.replace("/?", "/DC0/DC0_C0?"));
+    onTestFinished(() => hypervisor.close());
+    let lookups = 0;
+    ground.relay.rule = (call) => {
+      if (call.body.includes("<pathSet>resourcePool<")) lookups += 1;
+      return lookups < 2 ? hide(call) : undefined;
+    };
+    const step = { kind: "define-domain", domain: "late", xml: machine("late", 1, "") } as const;
+    await expect(hypervisor.perform(stepOf(step))).rejects.toThrow("has its name");
+  });
+
+  test.for<[string, (text: string) => string]>([
+    ["renamed", (text) => replaceProperty(text, "name", property("name", "retired"))],
+    ["nameless", (text) => replaceProperty(replaceProperty(text, "summary"), "name", property("name", "Unknown"))],
+  ])("a guest that is inaccessible and %s is not created again", async ([name, change]) => {
+    const guest = await created(sized(name));
+    edit(guest, (text) => change(withConnectionState(replaceProperty(text, "config"), "inaccessible")));
+    expect(await untouched(sized(name))).toMatchObject(failure("may be the same guest"));
+  });
+
   test("an escaped name is found again", async () => {
     expect((await ground.converge(sized("50%2f"))).counts).toMatchObject({ repaired: 1 });
     expectQuiet(await ground.converge(sized("50%2f")));
@@ -211,5 +247,42 @@ describe("disks", () => {
     writeFileSync(join(store === undefined ? "" : textAt(store, "summary.url"), "past/past-000001.vmdk"), "");
     expect((await ground.converge(withDisk("past", undefined, "sda", "delete"))).counts).toMatchObject({ repaired: 1 });
     expect(await untouched(withDisk("past"))).toMatchObject(failure("past-000001.vmdk"));
+  });
+});
+
+describe("a guest that was moved to another datacenter", () => {
+  /** The simulator cannot move a guest that far, so the relay removes it from the views of the datacenter. */
+  const moved = async (guest: ManagedObject) => {
+    const views: string[] = [];
+    const hide = editObjects(`>${guest.id}</obj>`, () => "");
+    ground.relay.rule = async (call) => {
+      if (views.some((view) => call.body.includes(view))) return hide(call);
+      if (call.method !== "CreateContainerView" || !call.body.includes("Datacenter")) return undefined;
+      const answer = await call.forward();
+      if (!call.body.includes(">Datacenter<")) views.push(/"ContainerView"(>[^<]+<)/.exec(answer)?.[1] ?? answer);
+      return answer;
+    };
+    await ground.reconnect();
+  };
+
+  test("is neither touched nor created again", async () => {
+    await moved(await created(sized("abroad")));
+    for (const state of ["create", "down", "delete"])
+      expect(await untouched(sized("abroad", state))).toMatchObject(failure("outside the datacenter"));
+  });
+
+  test("is not created again under its former name", async () => {
+    const guest = await created(sized("emigrant"));
+    await task("Rename_Task", guest, newElement("newName", {}, ["immigrant"]));
+    await moved(guest);
+    expect(await untouched(sized("emigrant"))).toMatchObject(failure("'immigrant'"));
+  });
+
+  test("does not hinder its namesake here", async () => {
+    await created(sized("native"));
+    const other = await created(sized("foreign"));
+    await rename(other, "native");
+    await moved(other);
+    expectQuiet(await ground.converge(sized("native")));
   });
 });

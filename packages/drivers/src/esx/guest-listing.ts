@@ -15,15 +15,19 @@ export interface ListedGuest {
   readonly object: ManagedObject;
   /** The id of its ESX host. */
   readonly host: string;
+  /** The name of its `.vmx` file without the extension, which a rename leaves as it is. Empty if unknown. */
+  readonly fileStem: string;
   readonly isTemplate: boolean;
   /** The standby of a Fault Tolerance pair, which has the name of its primary and follows it. */
   readonly isSecondary: boolean;
 }
 
-/** The cluster or host that the URI names. */
+/** The part of the inventory that the URI names. */
 export interface GuestScope {
-  readonly name: string;
-  readonly hosts: ReadonlySet<string>;
+  /** The ids of the machines in the datacenter. Absent if the server has no other. */
+  readonly datacenter?: { readonly name: string; readonly machines: ReadonlySet<string> } | undefined;
+  /** The cluster or host, if the URI names one. */
+  readonly compute?: { readonly name: string; readonly hosts: ReadonlySet<string> } | undefined;
 }
 
 export const questionPath = "runtime.question";
@@ -70,6 +74,7 @@ export function listedGuest(found: ObjectProperties): ListedGuest {
     memoryKib: Number(textAt(found, "config.hardware.memoryMB")) * 1024,
     object: found.object,
     host: textAt(found, "runtime.host"),
+    fileStem: stemOf(textAt(found, filePath)) ?? "",
     isTemplate: textAt(found, "config.template") === "true",
     isSecondary: Number(textAt(found, "config.ftInfo.role")) > 1,
   };
@@ -104,38 +109,51 @@ export function pendingQuestion({ properties }: ObjectProperties): string | unde
 function guestName(found: ObjectProperties): string {
   const name = nameOf(found);
   if (textAt(found, "config.uuid") !== "") return name;
-  const path = /^(Unknown( \d+)?)?$/.test(name) ? textAt(found, filePath) : name;
-  return /\/([^/]+)\.vmx$/.exec(path)?.[1] ?? name;
+  return stemOf(placeholderName.test(name) ? textAt(found, filePath) : name) ?? name;
+}
+
+const placeholderName = /^(Unknown( \d+)?)?$/;
+const stemOf = (path: string) => /(?:\/|\] )([^/]+)\.vmx$/.exec(path)?.[1];
+
+/** Whether a machine whose UUID cannot be read could be the guest of this name. */
+export function mayBeGuest({ uuid, name, fileStem }: ListedGuest, guest: string): boolean {
+  return uuid === "" && (fileStem === guest || (fileStem === "" && placeholderName.test(name)));
 }
 
 /** One guest per name, without templates. Names are unique only within a folder, and a guest can be moved out of the scope. */
-export function guestsByName(
-  all: readonly ListedGuest[],
-  scope: GuestScope | undefined,
-): ReadonlyMap<string, ListedGuest> {
+export function guestsByName(all: readonly ListedGuest[], scope: GuestScope): ReadonlyMap<string, ListedGuest> {
   const guests = all.filter(({ isTemplate }) => !isTemplate);
   const groups = [...Map.groupBy(guests, ({ name }) => name)];
   return new Map(groups.map(([name, namesakes]) => [name, chooseAmong(namesakes, scope)]));
 }
 
-function chooseAmong(all: readonly ListedGuest[], scope: GuestScope | undefined): ListedGuest {
+function chooseAmong(all: readonly ListedGuest[], scope: GuestScope): ListedGuest {
   const namesakes = all.filter(({ isSecondary }) => !isSecondary);
   if (namesakes.length === 0)
     return unknown(all[0] as ListedGuest, "vSphere lists only its Fault Tolerance secondary; check the primary");
-  // One without a host cannot be ruled out.
-  const inside = namesakes.filter(({ host }) => scope === undefined || host === "" || scope.hosts.has(host));
+  const inside = namesakes.filter((guest) => leftPlace(guest, scope) === undefined);
   const outside = namesakes.filter((guest) => !inside.includes(guest));
   const ids = (guests: readonly ListedGuest[]) => guests.map(({ object }) => object.id).join(", ");
   const [guest, second] = inside;
   if (guest === undefined) {
     const remedy = "move it there, rename it if it is another guest, or change the URI";
-    return unknown(outside[0] as ListedGuest, `it is outside ${scope?.name} (${ids(outside)}); ${remedy}`);
+    const first = outside[0] as ListedGuest;
+    return unknown(first, `it is outside ${leftPlace(first, scope)} (${ids(outside)}); ${remedy}`);
   }
   if (second !== undefined)
     return unknown(guest, `vSphere has ${inside.length} guests of this name (${ids(inside)}); rename all but one`);
   const copies = outside.filter(({ uuid, state }) => (uuid === guest.uuid || uuid === "") && state !== "shutoff");
-  if (copies.length === 0) return guest;
-  return unknown(guest, `a copy of it may be running outside ${scope?.name} (${ids(copies)}); remove or rename one`);
+  const [copy] = copies;
+  if (copy === undefined) return guest;
+  const where = `outside ${leftPlace(copy, scope)} (${ids(copies)})`;
+  return unknown(guest, `a copy of it may be running ${where}; remove or rename one`);
+}
+
+/** The part of the scope that a machine is not in, if any. */
+function leftPlace({ object, host }: ListedGuest, { datacenter, compute }: GuestScope): string | undefined {
+  if (datacenter?.machines.has(object.id) === false) return `the datacenter ${datacenter.name}`;
+  // One without a host cannot be ruled out.
+  return host !== "" && compute?.hosts.has(host) === false ? compute.name : undefined;
 }
 
 function unknown(guest: ListedGuest, unknownReason: string): ListedGuest {

@@ -1,6 +1,6 @@
 import { type Machine, type MachineDrive, newElement } from "@berth/domain-xml";
 import { AgentError } from "@berth/runtime/agent-error";
-import { guestsByName, type ListedGuest, listedGuest, listPaths, whyUnreliable } from "./guest-listing.ts";
+import { guestsByName, type ListedGuest, listedGuest, listPaths, mayBeGuest, whyUnreliable } from "./guest-listing.ts";
 import { type InventoryMachine, machinePaths, readInventory } from "./inventory-machine.ts";
 import { type CardBacking, driveChanges, machineChanges, refuseDiskLoss } from "./machine-changes.ts";
 import type { VsphereDisks } from "./vsphere-disks.ts";
@@ -36,10 +36,11 @@ export class VsphereGuests {
     this.#disks = disks;
   }
 
-  /** One guest for each name in the datacenter, without templates. */
+  /** One guest for each name on the server, without templates. */
   async list(): Promise<readonly ListedGuest[]> {
-    const [all, scope] = await Promise.all([this.#inventory(), this.#places.scope()]);
-    this.#known = guestsByName(all, scope);
+    // In this order, a machine that is created in between is not taken for one outside the scope.
+    const all = await this.#inventory();
+    this.#known = guestsByName(all, await this.#places.scope());
     for (const { name, state } of this.#known.values()) if (state === "shutoff") this.#waiting.delete(name);
     return [...this.#known.values()];
   }
@@ -110,8 +111,8 @@ export class VsphereGuests {
 
   async #create(wanted: Machine, backing: CardBacking, mayBegin: () => void, signal: AbortSignal | undefined) {
     const { folder, pool, host, datastore } = await this.#places.forGuest(wanted);
-    await this.#refuseCopy(wanted);
     await this.#checkDisks(wanted.drives, signal);
+    if (await this.#existsAlready(wanted)) return;
     const changes = machineChanges(wanted, undefined, backing);
     // The folder for the guest's own files is made by the server, which finds a free name.
     const files = newElement("files", {}, [newElement("vmPathName", {}, [`[${datastore}]`])]);
@@ -128,14 +129,21 @@ export class VsphereGuests {
     }
   }
 
-  /** A guest that was renamed or converted to a template is not listed under its name, but still owns its disks. */
-  async #refuseCopy({ name, uuid }: Machine): Promise<void> {
+  /**
+   * Whether the guest has appeared since it was looked for. One that was renamed or converted to a template is not listed under its name,
+   * but still owns its disks.
+   *
+   * @throws AgentError OPERATION_FAILED if another machine is, or may be, this guest
+   */
+  async #existsAlready({ name, uuid }: Machine): Promise<boolean> {
     const all = await this.#inventory();
-    const other = all.find((each) => (each.name === name ? each.isTemplate : each.uuid === uuid));
-    if (other === undefined) return;
+    const other = all.find((each) => each.name === name || each.uuid === uuid || mayBeGuest(each, name));
+    if (other === undefined) return false;
+    if (other.name === name && other.uuid === uuid && !other.isTemplate) return true;
     const what = `${other.isTemplate ? "template" : "guest"} '${other.name}' (${other.object.id})`;
-    const shared = other.name === name ? "name" : "UUID";
-    throw new AgentError("OPERATION_FAILED", `'${name}' is not created, because the ${what} has its ${shared}`, {
+    const byUuid = other.uuid === uuid ? "has its UUID" : "cannot be read, and may be the same guest";
+    const why = other.name === name ? "has its name" : byUuid;
+    throw new AgentError("OPERATION_FAILED", `'${name}' is not created, because the ${what} ${why}`, {
       remedy: "restore it in vSphere if it is this guest; otherwise use another name",
     });
   }
@@ -145,9 +153,9 @@ export class VsphereGuests {
       if (kind === "disk" && file !== undefined) await this.#disks.refuseSnapshotBase(file, signal);
   }
 
+  /** Of all datacenters: a guest that was moved to another one still exists. */
   async #inventory(): Promise<readonly ListedGuest[]> {
-    const datacenter = await this.#places.datacenter();
-    const found = await this.#session.retrieveAll("VirtualMachine", listPaths, datacenter, { partial: true });
+    const found = await this.#session.retrieveAll("VirtualMachine", listPaths, undefined, { partial: true });
     return found.map(listedGuest);
   }
 

@@ -48,8 +48,20 @@ export class VspherePlaces {
     };
   }
 
-  /** Undefined if the URI names no cluster or host. Not cached, since hosts join and leave clusters. */
-  async scope(): Promise<GuestScope | undefined> {
+  /** Not cached, since guests move, and hosts join and leave clusters. */
+  async scope(): Promise<GuestScope> {
+    const [datacenter, compute] = await Promise.all([this.#datacenterScope(), this.#computeScope()]);
+    return { datacenter, compute };
+  }
+
+  async #datacenterScope(): Promise<GuestScope["datacenter"]> {
+    const datacenter = await this.#theDatacenter();
+    if (!this.#session.isVcenter) return undefined;
+    const machines = await this.#session.retrieveAll("VirtualMachine", ["name"], datacenter.object, partial);
+    return { name: nameOf(datacenter), machines: new Set(machines.map(({ object }) => object.id)) };
+  }
+
+  async #computeScope(): Promise<GuestScope["compute"]> {
     const name = this.#session.target.compute;
     if (name === undefined) return undefined;
     const { hosts } = await this.#compute();
@@ -168,7 +180,7 @@ export class VspherePlaces {
 const groupsKeptMs = 60_000;
 
 const none: XmlElement = newElement("none");
-/** One datastore that is down must not hide the others. */
+/** One object that is down must not hide the others. */
 const partial = { partial: true };
 
 function theOnly(what: string, name: string | undefined, all: readonly ObjectProperties[]): ObjectProperties {
