@@ -1,7 +1,9 @@
 /** What a real Xen cannot be made to do on request. The texts are in the form of Xen 4.17; `npm run xen` has the real one. */
 import { describe, expect, test } from "vitest";
+import type { Hypervisor } from "../src/hypervisor.ts";
 import { openContainerFenceDriver } from "../src/lxc/container-fence-driver.ts";
 import { XenFenceDriver } from "../src/xen/xen-fence-driver.ts";
+import { XenHypervisor } from "../src/xen/xen-hypervisor.ts";
 import { guestMemory } from "../src/xen/xen-memory.ts";
 import { type RunXl, readDomainList, Xl } from "../src/xen/xl.ts";
 
@@ -48,6 +50,24 @@ test("what Linux can spare counts as free unless its share is fixed", () => {
   const memory = (words: string) => guestMemory(`free_memory   : 1\nxen_commandline   : ${words}\n`, guests, 5000);
   expect(memory("dom0_mem=1G")).toEqual({ freeKib: 1024, totalKib: 1024 + 32_768 });
   expect(memory("placeholder")).toEqual({ freeKib: 6024, totalKib: 6024 + 32_768 });
+});
+
+describe("a guest that libvirt takes for off, and whose state Xen cannot report,", () => {
+  const libvirt = { observe: async () => ({ domains: [{ name: "web1", uuid, state: "shutoff" }], networks: [] }) };
+
+  test.each([
+    ["fails", { failed: true, out: "", complaints: "cannot init xl context" }],
+    ["prints nothing", printed("")],
+    ["prints a part of the list", printed(list("web1    1    32\n"))],
+  ])("fails each poll while xl %s, and is running afterwards", async (_how, fault) => {
+    let answer = fault;
+    const run: RunXl = async ([word]) => (word === "list" ? answer : printed("free_memory   : 1\n"));
+    const hypervisor = new XenHypervisor({ libvirt: libvirt as unknown as Hypervisor, xl: new Xl({ run }) });
+    for (const options of [{}, { brief: true }, { skipMonitor: true }, { sizes: true }])
+      await expect(hypervisor.observe(options)).rejects.toMatchObject({ code: "OPERATION_FAILED" });
+    answer = printed(list(line("web1", 1, "r-----")));
+    expect((await hypervisor.observe()).domains).toMatchObject([{ name: "web1", state: "running" }]);
+  });
 });
 
 describe("the fencing driver for Xen", () => {

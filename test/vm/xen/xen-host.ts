@@ -27,9 +27,10 @@ function networkXml(name: string): string {
 }
 
 /** The `xl` of that machine. */
-export function xlOf(machine: Shells): Xl {
+export function xlOf(machine: Shells, isBroken = () => false): Xl {
   return new Xl({
     run: async (words) => {
+      if (isBroken()) return { failed: true, out: "", complaints: "cannot init xl context" };
       const { status, out } = await machine.run(`/usr/lib/xen-4.17/bin/xl ${words.join(" ")}`);
       return { failed: status !== 0, out, complaints: out };
     },
@@ -38,7 +39,9 @@ export function xlOf(machine: Shells): Xl {
 
 /** @param uri of its libvirt. The machine outlives the host: it takes long to boot. */
 export function xenHost(machine: Shells, uri: string): MatrixHost {
-  const open = async () => new XenHypervisor({ libvirt: await openLibvirtHypervisor(uri), xl: xlOf(machine) });
+  let isXlBroken = false;
+  const open = async () =>
+    new XenHypervisor({ libvirt: await openLibvirtHypervisor(uri), xl: xlOf(machine, () => isXlBroken) });
   const virsh = async (words: string, input = "") => {
     await machine.must(`virsh -c xen:///system ${words} <<'END'\n${input}\nEND`);
   };
@@ -57,6 +60,13 @@ export function xenHost(machine: Shells, uri: string): MatrixHost {
     arrangeTransientNetwork: (name) => virsh("net-create /dev/stdin", networkXml(name)),
     arrangeCrashed: async (name) => {
       await machine.must(`xl destroy ${name}; while [ -e /run/libvirt/libxl/${name}.xml ]; do sleep 0.5; done`);
+    },
+    // XenStore cannot be restarted, so its failure is imitated.
+    arrangeUnknown: async () => {
+      isXlBroken = true;
+      return async () => {
+        isXlBroken = false;
+      };
     },
     close: async () => {},
   };
