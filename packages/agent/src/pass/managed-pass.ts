@@ -8,8 +8,16 @@
 
 import type { GuestId } from "@berth/claims";
 import type { HypervisorOpener } from "@berth/drivers/driver-table";
+import { RecentLaunches, tokenDirectoryOf } from "@berth/drivers/ec2/recent-launches";
 import { HypervisorConnections } from "@berth/drivers/hypervisor-connections";
-import { type EnvironmentPromise, type GuestType, isManagedType, type Outcome, type Ownership } from "@berth/model";
+import {
+  type EnvironmentPromise,
+  type GuestType,
+  isCloudType,
+  isManagedType,
+  type Outcome,
+  type Ownership,
+} from "@berth/model";
 import { AgentError } from "@berth/runtime/agent-error";
 import { managedGuestUuid } from "@berth/runtime/config/managed-place";
 import { settledWithin } from "@berth/runtime/process/settled-within";
@@ -39,6 +47,8 @@ export class ManagedPass {
   readonly #caches: ConnectionCaches;
   readonly #end = new AbortController();
   readonly #prepared = new Set<GuestType>();
+  /** Of the claim under which each cloud guest was last managed here. */
+  readonly #epochs = new Map<GuestId, number>();
   #running: Promise<void> | undefined;
   #underWay: ReadonlySet<EnvironmentPromise> = new Set();
   #next: readonly EnvironmentPromise[] | undefined;
@@ -100,6 +110,7 @@ export class ManagedPass {
 
   async #runNow(promises: readonly EnvironmentPromise[]): Promise<void> {
     const { config } = this.#deps;
+    const unrecorded = await this.#recordTakeovers(promises);
     const pass = new Pass(
       { config, connections: this.#connections, caches: this.#caches },
       {
@@ -109,12 +120,35 @@ export class ManagedPass {
         signal: this.#end.signal,
         ownership: (all) => new Map(all.map(({ name }): [string, Ownership] => [name, { kind: "sole" }])),
         mayBegin: (step) => {
-          if ("domain" in step) this.#requireManagement(step.domain);
+          if (!("domain" in step)) return;
+          this.#requireManagement(step.domain);
+          if (step.kind === "start-domain" && unrecorded.has(step.domain)) throw unrecorded.get(step.domain);
         },
       },
     );
     const reports = await pass.run(promises);
     this.#last = new Map([...reports.values()].map((report) => [`${report.kind} ${report.name}`, report]));
+  }
+
+  /** Another host may just have launched these guests. Returns the errors of those for which that could not be recorded. */
+  async #recordTakeovers(promises: readonly EnvironmentPromise[]): Promise<ReadonlyMap<GuestId, unknown>> {
+    const { config, ownership } = this.#deps;
+    const launches = new RecentLaunches(tokenDirectoryOf(config));
+    const unrecorded = new Map<GuestId, unknown>();
+    for (const { name } of promises.filter(({ type }) => isCloudType(type))) {
+      const view = ownership.guest(name);
+      if (view?.owned !== true || view.claim === undefined) continue;
+      const { epoch } = view.claim;
+      const last = this.#epochs.get(name) ?? 0;
+      try {
+        // Each change of ownership adds one, so these epochs leave no room for another owner.
+        if (![1, last, last + 1].includes(epoch)) await launches.recordTakeover(name);
+        this.#epochs.set(name, epoch);
+      } catch (error) {
+        unrecorded.set(name, error);
+      }
+    }
+    return unrecorded;
   }
 
   /** Requires claim and lease, as for a local guest, and that no other host expects the guest in another cloud or region. */

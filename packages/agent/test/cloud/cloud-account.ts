@@ -1,6 +1,6 @@
 /**
  * An account in a cloud that has instances and nothing else: what the public API reference says of their calls, with what goes wrong around
- * them. States take time, new instances are not found for a while, and a client token stands for one instance as long as that lives.
+ * them. States take time, new instances are not found for a while, and a client token stands for one instance in each zone.
  */
 import { createHash, randomBytes } from "node:crypto";
 import { describeImages, describeOfferings, describeSubnets, describeTypes, types } from "./cloud-catalog.ts";
@@ -106,7 +106,8 @@ export class CloudAccount {
     const { ClientToken, ...rest } = request;
     const token = typeof ClientToken === "string" ? ClientToken : undefined;
     const print = createHash("sha256").update(JSON.stringify(rest)).digest("hex");
-    const earlier = this.#tokens.get(token ?? "");
+    const zonalToken = `${token} ${zoneOf(request)}`;
+    const earlier = this.#tokens.get(zonalToken);
     if (earlier !== undefined) {
       if (earlier.print !== print) {
         throw new Refusal("IdempotentParameterMismatch", "The client token was used with other parameters");
@@ -117,7 +118,7 @@ export class CloudAccount {
     const instance = this.#newInstance(request, token);
     this.instances.set(instance.id, instance);
     this.#boot(instance, "terminated");
-    if (token !== undefined) this.#tokens.set(token, { print, instance });
+    if (token !== undefined) this.#tokens.set(zonalToken, { print, instance });
     return reservation([instance]);
   }
 
@@ -251,6 +252,12 @@ function settle(instance: AccountInstance): AccountInstance {
   instance.state = instance.next.state;
   delete instance.next;
   return instance;
+}
+
+/** Empty if the request leaves the zone open. A subnet's id ends in the letter of its zone. */
+function zoneOf(request: FormNode): string {
+  const subnet = textIn(request, "SubnetId") ?? textIn(itemsIn<FormNode>(request, "NetworkInterface")[0], "SubnetId");
+  return (subnet ?? textIn(nodeIn(request, "Placement"), "AvailabilityZone") ?? "").slice(-1);
 }
 
 function isSpot({ request }: AccountInstance): boolean {

@@ -1,8 +1,12 @@
 import { profiles } from "@berth/claims";
+import { type HypervisorOpener, openHypervisor } from "@berth/drivers/driver-table";
+import { CloudHypervisor } from "@berth/drivers/ec2/cloud-hypervisor";
+import { openCloudClient } from "@berth/drivers/ec2/open-cloud";
+import { tokenDirectoryOf } from "@berth/drivers/ec2/recent-launches";
 import type { BerthConfig } from "@berth/runtime/config/berth-config";
 import { afterEach, beforeAll, beforeEach, expect, test } from "vitest";
 import { copyText, guestItems } from "../../src/api/views/fleet-guests.ts";
-import { DaemonFleet } from "../daemon/daemon-fleet.ts";
+import { DaemonFleet, type DaemonFleetInit } from "../daemon/daemon-fleet.ts";
 import { fleetPolicy, type GuestLine } from "../fleet-policy.ts";
 import { type CloudStandin, startCloud } from "./cloud-standin.ts";
 
@@ -21,14 +25,29 @@ beforeEach(async () => {
 });
 afterEach(() => cloud.close());
 
+/** On a slow machine the manager may change before the first launch, which must then not wait five minutes. */
+const openWithShortLag: HypervisorOpener = async (uri, config) => {
+  if (uri !== cloud.endpoint) return openHypervisor(uri, config);
+  const settings = config.clouds.ec2 ?? {};
+  return new CloudHypervisor(
+    { client: await openCloudClient("ec2", uri, settings) },
+    { uri, seed: config.identitySeed, settings, lagMs: 2_000, tokenDirectory: tokenDirectoryOf(config) },
+  );
+};
+
 /** Two hosts that manage, and a witness. */
-const startFleet = (clouds: (host: string) => BerthConfig["clouds"] = () => ({})) =>
+const startFleet = (
+  clouds: (host: string) => BerthConfig["clouds"] = () => ({}),
+  init: Partial<DaemonFleetInit> = {},
+) =>
   DaemonFleet.start({
     witnesses: ["h3"],
     profile: profiles.lan,
     guests: [web1("create")],
     config: (host) => ({ uris: { ec2: cloud.endpoint }, clouds: clouds(host) }),
     agent: () => ({ passPeriodSeconds: 2 }),
+    start: () => ({ openHypervisor: openWithShortLag }),
+    ...init,
   });
 /** Calls that changed something, by name. */
 const changes = () =>
@@ -82,4 +101,17 @@ test("a host that would look for the instance in another region makes no second 
   const reason = () => fleet.snapshot(second).lastPass?.promises.find(({ outcome }) => outcome === "failed")?.reason;
   await fleet.until(() => reason()?.startsWith(`${first} expects it in a different cloud or region`), true, patienceMs);
   expect(changes()).toEqual(["RunInstances"]);
+});
+
+test("a host that has just taken over launches nothing, since an instance in another zone may be unlisted", async () => {
+  await using fleet = await startFleet(undefined, { guests: [web1("delete")], start: () => ({}) });
+  await fleet.until(() => managersIn(fleet).length, 1, patienceMs);
+  const [first = ""] = managersIn(fleet);
+  const second = otherThan(first);
+  await fleet.agent(first).operate({ command: { kind: "drain" } });
+  await fleet.until(() => managersIn(fleet), [second], patienceMs);
+  fleet.writePolicy(fleetPolicy([web1("create")]));
+  const reason = () => fleet.snapshot(second).lastPass?.promises.find(({ outcome }) => outcome === "failed")?.reason;
+  await fleet.until(() => reason()?.includes("previous manager") === true || states().length > 0, true, patienceMs);
+  expect(changes()).toEqual([]);
 });

@@ -158,6 +158,76 @@ describe("a client token that was used with other values", () => {
   });
 });
 
+describe("a launch in another zone, where the client token does not count,", () => {
+  const [here, there] = [spec({ SubnetId: "data" }), spec({ SubnetId: "web" })];
+  const listings = () => cloud.calls.filter(({ action }) => action === "DescribeInstances").length;
+
+  /** Lists the newest instance only after the pass has ended, or has looked for it many times. */
+  async function whileUnlisted(resources: Record<string, string>) {
+    const newest = Object.assign(instance(), { unlisted: true });
+    const enough = listings() + 10;
+    let hasEnded = false;
+    const pass = promise("create", resources).finally(() => {
+      hasEnded = true;
+    });
+    await expect.poll(() => hasEnded || listings() > enough, { timeout: 20_000 }).toBe(true);
+    newest.unlisted = false;
+    return pass;
+  }
+
+  test.each([
+    ["subnet", there],
+    ["zone", spec({ Placement: { AvailabilityZone: "test-1b" } })],
+    ["type that only another zone offers", spec({ InstanceType: "m5.4xlarge" })],
+  ])("waits for the first instance after a change of %s", async (_what, changed) => {
+    await promise("create", here);
+    expect(await whileUnlisted(changed)).toMatchObject({ outcome: "repaired" });
+    expect(states()).toEqual(["running"]);
+  });
+
+  test("waits if the first answer was lost, whatever the retry was told", async () => {
+    cloud.fates.set("RunInstances", ["lost", new Refusal("UnauthorizedOperation", "no")]);
+    expect(await promise("create", here)).toMatchObject({ outcome: "failed" });
+    await whileUnlisted(there);
+    expect(states()).toEqual(["running"]);
+  });
+
+  test("is not repeated because the token's instance in the first zone is gone", async () => {
+    for (const state of ["create", "delete"]) await promise(state, here);
+    await promise("create", there);
+    await whileUnlisted(spec({ SubnetId: "web", InstanceType: "t3.medium" }));
+    expect(states()).toEqual(["terminated", "running"]);
+  });
+
+  test.each(["InvalidParameterValue", "InsufficientInstanceCapacity"])("begins at once after %s", async (code) => {
+    refuse("RunInstances", code);
+    expect(await promise("create", here)).toMatchObject({ outcome: "failed" });
+    expect(await promise("create", there)).toMatchObject({ outcome: "repaired" });
+  });
+
+  test("begins at once after a refusal that followed a spent token", async () => {
+    cloud.fates.set("RunInstances", [
+      new Refusal("IdempotentInstanceTerminated", "no"),
+      new Refusal("InvalidParameterValue", "no"),
+    ]);
+    expect(await promise("create", here)).toMatchObject({ outcome: "failed" });
+    expect(await promise("create", there)).toMatchObject({ outcome: "repaired" });
+  });
+
+  test("begins at once if the first instance is listed as terminated", async () => {
+    await promise("create", here);
+    instance().state = "terminated";
+    await promise("create", there);
+    expect(states()).toEqual(["terminated", "running"]);
+  });
+
+  test("is refused if it cannot be recorded", async () => {
+    writeFileSync(join(stateDir, "tokens"), "");
+    expect(await promise("create", here)).toMatchObject(failed("cannot be recorded"));
+    expect(states()).toEqual([]);
+  });
+});
+
 describe("an existing instance", () => {
   test("is resized to a type that its zone offers", async () => {
     await promise("create", sized(16, 65_536));

@@ -22,6 +22,13 @@ export function isThrottled(error: unknown): boolean {
   return /^(?:RequestLimitExceeded|RequestResourceCountExceeded|Throttling)/.test(codeOf(error));
 }
 
+/** The cloud rejected the request itself, so it did not carry it out. */
+export function isClientError(error: unknown): boolean {
+  const cause = error instanceof AgentError ? error.cause : error;
+  const status = (cause as { $metadata?: { httpStatusCode?: number } } | undefined)?.$metadata?.httpStatusCode ?? 0;
+  return status >= 400 && status < 500;
+}
+
 /** What clouds answer that do not know a call, or its parameters. */
 export function isUnknownCall(error: unknown): boolean {
   return /^(?:InvalidAction|InvalidParameter|InvalidFilter|Unknown|Unsupported|NotImplemented)/.test(codeOf(error));

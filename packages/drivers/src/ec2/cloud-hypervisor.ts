@@ -10,6 +10,7 @@ import { describeInstance } from "./instance-description.ts";
 import { InstanceList, type KnownInstance, listLagMs } from "./instance-list.ts";
 import { stateOf, whyStateUnknown } from "./instance-state.ts";
 import { InstanceSteps } from "./instance-steps.ts";
+import { RecentLaunches } from "./recent-launches.ts";
 import { RequestResolver } from "./request-resolver.ts";
 import { SpentTokens } from "./spent-tokens.ts";
 
@@ -27,7 +28,7 @@ export interface CloudHypervisorInit {
   readonly pollMs?: number;
   /** How long the lists may lag behind a change. @default 5 minutes */
   readonly lagMs?: number;
-  /** Where the client tokens of terminated instances are recorded. @default nowhere */
+  /** Where recent launches and the client tokens of terminated instances are recorded. @default nowhere */
   readonly tokenDirectory?: string;
 }
 
@@ -62,6 +63,7 @@ export class CloudHypervisor implements Hypervisor {
       drafts,
       list: this.#list,
       resolver: this.#resolver,
+      launches: new RecentLaunches(init.tokenDirectory),
       spent: new SpentTokens(init.tokenDirectory),
     };
     this.#steps = new InstanceSteps(deps, {

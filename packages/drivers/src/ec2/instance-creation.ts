@@ -37,6 +37,7 @@ export async function createInstance(
   launch: Launch,
   request: InstanceRequest,
   owner: InstanceOwner,
+  onSpentToken: () => void,
 ): Promise<KnownInstance> {
   const mark = { Key: guestTag, Value: guestMark(owner.seed, owner.name) };
   const volume = [{ Key: "Name", Value: owner.name }, mark];
@@ -44,7 +45,10 @@ export async function createInstance(
   for (let number = 0; number < numbersMost; number += 1) {
     const ClientToken = clientToken(owner, number);
     const made = await once(launch, { ...whole, MinCount: 1, MaxCount: 1, ClientToken });
-    if (made === undefined || isTerminated(made)) continue;
+    if (made === undefined || isTerminated(made)) {
+      onSpentToken();
+      continue;
+    }
     const { InstanceId } = made;
     if (InstanceId === undefined) throw new AgentError("OPERATION_FAILED", "RunInstances created no instance");
     const tags = whole.TagSpecifications?.find(({ ResourceType }) => ResourceType === "instance")?.Tags ?? [];

@@ -5,9 +5,10 @@ import { canStop, type DomainStep, type InstanceRequest, parseRequest, sizeTag, 
 import { AgentError } from "@berth/runtime/agent-error";
 import type { CloudClient, MayBegin } from "./cloud-client.ts";
 import { isUnknownCall } from "./cloud-failure.ts";
-import { createInstance } from "./instance-creation.ts";
+import { launchOnce } from "./guarded-launch.ts";
 import { type InstanceList, isTerminated, type KnownInstance, suspendedTag, tagOn } from "./instance-list.ts";
 import { type InstanceState, reasonText, stateOf, whyStateUnknown } from "./instance-state.ts";
+import type { RecentLaunches } from "./recent-launches.ts";
 import type { RequestResolver } from "./request-resolver.ts";
 import type { SpentTokens } from "./spent-tokens.ts";
 
@@ -15,6 +16,7 @@ export interface InstanceStepsComponents {
   readonly client: CloudClient;
   readonly list: InstanceList;
   readonly resolver: RequestResolver;
+  readonly launches: RecentLaunches;
   readonly spent: SpentTokens;
   /** Requests of guests that have no instance yet, from their definition to their start. */
   readonly drafts: Map<string, InstanceRequest>;
@@ -116,14 +118,13 @@ export class InstanceSteps {
   }
 
   async #create(name: string, leave: StepLeave): Promise<void> {
-    const { client, list, drafts, spent } = this.#parts;
+    const { client, list, drafts, spent, launches } = this.#parts;
     const { seed, pollMs, lagMs } = this.#init;
     const request = drafts.get(name);
     if (request === undefined) throw new AgentError("NOT_FOUND", `${name} has no instance in ${client.place}`);
+    const launch = { client, spent, launches, pollMs, lagMs, find: () => this.#find(name), ...leave };
     // After a refusal the next request is built from what policy says by then.
-    const made = await createInstance({ client, spent, pollMs, lagMs, ...leave }, request, { seed, name }).finally(() =>
-      drafts.delete(name),
-    );
+    const made = await launchOnce(launch, request, { seed, name }).finally(() => drafts.delete(name));
     list.made(made);
     await this.#untilStarted(name, made, leave);
   }
@@ -183,7 +184,7 @@ export class InstanceSteps {
 
   /** First the disks are made to stay: an instance takes with it those that it was told to. */
   async #terminate(name: string, { mayBegin }: StepLeave): Promise<void> {
-    const { client, list, drafts, spent } = this.#parts;
+    const { client, list, drafts, spent, launches } = this.#parts;
     drafts.delete(name);
     const instance = await this.#find(name);
     if (instance === undefined) return;
@@ -205,6 +206,7 @@ export class InstanceSteps {
     await client.terminate(InstanceId, mayBegin);
     list.terminated(InstanceId);
     await spent.add(instance.ClientToken);
+    await launches.forget(name);
   }
 
   async #unmark(instance: KnownInstance, { mayBegin }: StepLeave): Promise<void> {

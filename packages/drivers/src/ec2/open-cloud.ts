@@ -1,9 +1,9 @@
-import { join } from "node:path";
 import type { CloudType } from "@berth/model";
 import { AgentError } from "@berth/runtime/agent-error";
 import type { BerthConfig, CloudSettings } from "@berth/runtime/config/berth-config";
 import { CloudClient, type CloudClientComponents, type CloudSdk } from "./cloud-client.ts";
 import { CloudHypervisor } from "./cloud-hypervisor.ts";
+import { tokenDirectoryOf } from "./recent-launches.ts";
 
 /**
  * A region of a cloud as a hypervisor. Credentials are found by the SDK when the first call is made; the region has to be known before.
@@ -15,7 +15,7 @@ export async function openCloud(type: CloudType, uri: string, config: BerthConfi
   const settings = config.clouds[type] ?? {};
   return new CloudHypervisor(
     { client: await openCloudClient(type, uri, settings) },
-    { uri, seed: config.identitySeed, settings, tokenDirectory: join(config.stateDir, "spent-client-tokens") },
+    { uri, seed: config.identitySeed, settings, tokenDirectory: tokenDirectoryOf(config) },
   );
 }
 

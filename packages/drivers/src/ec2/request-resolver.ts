@@ -134,7 +134,7 @@ function needsOf(
   };
 }
 
-/** Always pins the zone: a client token counts per zone, so a repeated request that left it open could launch a second instance. */
+/** Pins the zone, which was chosen because it offers the type. */
 function networkOf(request: Request, { SubnetId, AvailabilityZone, DefaultForAz }: Location): Request {
   if (SubnetId === undefined) return {};
   const { NetworkInterfaces: interfaces, SecurityGroupIds: Groups, SecurityGroups, Placement } = request;

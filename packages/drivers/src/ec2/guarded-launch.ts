@@ -1,0 +1,77 @@
+/** Launches a guest only when no earlier launch with other values can still turn up in the lists. */
+import { createHash } from "node:crypto";
+import { setTimeout as wait } from "node:timers/promises";
+import type { InstanceRequest } from "@berth/planner";
+import { AgentError } from "@berth/runtime/agent-error";
+import { codeOf, isClientError } from "./cloud-failure.ts";
+import { createInstance, type InstanceOwner, type Launch } from "./instance-creation.ts";
+import { isTerminated, type KnownInstance } from "./instance-list.ts";
+import type { RecentLaunches } from "./recent-launches.ts";
+
+export interface GuardedLaunch extends Launch {
+  readonly launches: RecentLaunches;
+  /** The guest's instance, if one is listed. */
+  readonly find: () => Promise<KnownInstance | undefined>;
+}
+
+/** @returns the instance, new or not. @throws AgentError as the client does */
+export async function launchOnce(
+  launch: GuardedLaunch,
+  request: InstanceRequest,
+  owner: InstanceOwner,
+): Promise<KnownInstance> {
+  const { launches, lagMs } = launch;
+  const { name } = owner;
+  const digest = createHash("sha256").update(JSON.stringify(request)).digest("hex");
+  const earlier = await launches.find(name, lagMs);
+  const isRepeat = earlier?.digest === digest;
+  const found = earlier === undefined || isRepeat ? undefined : await awaitEarlier(launch, name, earlier);
+  if (found !== undefined) return found;
+  await launches.record(name, { digest, instanceId: "" });
+  // With the current client token.
+  let attempts = 0;
+  const mayBegin = () => {
+    launch.mayBegin();
+    attempts += 1;
+  };
+  // The time of the last attempt counts. If this write fails, the first record still stands.
+  const update = (instanceId: string) => launches.record(name, { digest, instanceId }).catch(() => undefined);
+  try {
+    const made = await createInstance({ ...launch, mayBegin }, request, owner, () => {
+      attempts = 0;
+    });
+    await update(made.InstanceId);
+    return made;
+  } catch (error) {
+    await (launchedNothing(error, isRepeat ? Number.POSITIVE_INFINITY : attempts) ? launches.forget(name) : update(""));
+    throw error;
+  }
+}
+
+/** A refusal says nothing about earlier attempts, except for lack of capacity: a repeated request needs none. */
+function launchedNothing(error: unknown, attempts: number): boolean {
+  return attempts === 0 || (attempts === 1 && isClientError(error)) || /^Insufficient.*Capacity$/.test(codeOf(error));
+}
+
+/** The instance of the earlier launch, or `undefined` once it is certain that there is none. */
+async function awaitEarlier(
+  { client, find, pollMs, signal }: GuardedLaunch,
+  name: string,
+  { digest, instanceId, leftMs }: NonNullable<Awaited<ReturnType<RecentLaunches["find"]>>>,
+): Promise<KnownInstance | undefined> {
+  if (digest === "") {
+    const message = `${name} is not launched yet, because its previous manager may have launched an instance that is not listed`;
+    throw new AgentError("OPERATION_FAILED", message, { remedy: `wait ${Math.ceil(leftMs / 1000)} s` });
+  }
+  const endMs = performance.now() + leftMs;
+  for (;;) {
+    const isLast = performance.now() > endMs;
+    const found = await find();
+    if (found !== undefined || isLast) return found;
+    if (instanceId !== "" && (await client.instances({ "instance-id": [instanceId] })).some(isTerminated))
+      return undefined;
+    await wait(pollMs, undefined, { signal }).catch((cause: unknown) => {
+      throw new AgentError("ABORTED", `${name} was requested with other values, and is not visible yet`, { cause });
+    });
+  }
+}
