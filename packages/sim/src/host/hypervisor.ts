@@ -1,37 +1,14 @@
+/** One host's libvirtd and the guest processes that outlive it. SIGKILL goes past libvirtd. */
 import type { HostStorage } from "../storage/host-storage.ts";
-import type { EventQueue, Scheduled } from "../time/event-queue.ts";
+import type { EventQueue } from "../time/event-queue.ts";
 import type { Prng } from "../time/prng.ts";
 import type { EndedBy, GuestProcess } from "./guest-process.ts";
+import { type Answer, type Call, LibvirtCalls, type Operation } from "./libvirt-calls.ts";
 
-/**
- * One host's libvirtd and the guest processes that outlive it.
- *
- * Calls about one guest wait for each other, as libvirt's per-domain job lock makes them: a suspend queues behind a
- * resume that hangs. SIGKILL goes past libvirtd. What a call does happens somewhere between its beginning and its
- * answer; a libvirtd that restarts fails every call it had, and whether the effect came about is a coin.
- *
- * Times are those measured on real hosts: start 400 ms, suspend and resume 3 ms, giving up a disk's lock 12 ms, destroy 205 ms, kill 5 to 20 ms.
- */
-export type Operation = "start" | "suspend" | "resume" | "destroy" | "let-go" | "save" | "restore";
+export type { Answer, Operation } from "./libvirt-calls.ts";
 
 /** What Berth can ask for: a libvirt call, a shutdown, or a signal. */
 export type Order = Operation | "shutdown" | "kill";
-
-/** What a libvirt call answers. `failed`: no such domain, already there, or libvirtd went away. `held`: another host has its disk. */
-export type Answer = "done" | "failed" | "held";
-
-interface Call {
-  readonly operation: Operation;
-  readonly guest: string;
-  readonly byHand: boolean;
-  readonly answered: (answer: Answer) => void;
-  timer: Scheduled | undefined;
-  dropped: boolean;
-  /** It was due while the host slept, and is carried out when the host wakes. */
-  overslept: boolean;
-  /** The guest is paused, and what it has under way is waited for. */
-  drains: boolean;
-}
 
 /** The world's ear on a hypervisor: the checker and the log. */
 export interface HypervisorListener {
@@ -56,9 +33,6 @@ export const measuredTimes: HypervisorTimes = {
 const worstFactor = 4;
 /** How often a SIGSTOP goes to a thread that waits in the kernel, so that the others run on. */
 const missedStopChance = 0.1;
-/** How often a call to a frozen process is looked at. */
-const frozenPollMs = 50;
-
 /** libvirtd and the guest processes of one machine. */
 export class Hypervisor {
   readonly processes = new Map<string, GuestProcess>();
@@ -68,8 +42,7 @@ export class Hypervisor {
   slowness = 1;
   /** Whether starts vary; measurements of failover fix them at 0.4 s. */
   steady = false;
-  #hanging = new Set<Operation>();
-  #calls = new Map<string, Call[]>();
+  readonly #calls: LibvirtCalls;
   #up = true;
   #powered = true;
   #frozen = false;
@@ -80,7 +53,6 @@ export class Hypervisor {
   #storage: HostStorage;
   #times: HypervisorTimes;
   #listener: HypervisorListener;
-  #finish = (call: Call): void => this.#finished(call);
   #shutDown = (process: GuestProcess): void => {
     // An operating system that cannot write does not come to its end.
     if (this.isExecuting(process) && this.#storage.lostMs === undefined) this.end(process, "shutdown");
@@ -96,6 +68,15 @@ export class Hypervisor {
     this.#storage = storage;
     this.#times = times;
     this.#listener = listener;
+    this.#calls = new LibvirtCalls(
+      { queue, random, storage },
+      {
+        processes: this.processes,
+        isAsleep: () => this.#frozen,
+        durationMs: (operation) => this.#durationMs(operation),
+        effect: (call) => this.#effect(call),
+      },
+    );
   }
 
   get libvirtdUp(): boolean {
@@ -115,26 +96,12 @@ export class Hypervisor {
 
   /** Asks libvirtd. The answer may never come: the host may lose power, or the call may hang. */
   call(operation: Operation, guest: string, byHand: boolean, answered: (answer: Answer) => void): void {
-    const call: Call = {
-      operation,
-      guest,
-      byHand,
-      answered,
-      timer: undefined,
-      dropped: false,
-      overslept: false,
-      drains: false,
-    };
     if (!this.libvirtdUp) {
       this.#queue.after(1, answered, "failed" as const);
       return;
     }
     if (!byHand) this.#listener.ordered?.(operation, guest);
-    const waiting = this.#calls.get(guest);
-    if (waiting === undefined) {
-      this.#calls.set(guest, [call]);
-      this.#begin(call);
-    } else waiting.push(call);
+    this.#calls.add(operation, guest, byHand, answered);
   }
 
   isBusyWith(guest: string): boolean {
@@ -176,36 +143,18 @@ export class Hypervisor {
 
   /** From now on calls of this kind begin but do not end, until {@link unhang}. */
   hang(operation: Operation): void {
-    this.#hanging.add(operation);
-    for (const head of this.#heads(operation)) this.#queue.cancel(head.timer);
+    this.#calls.hang(operation);
   }
 
   unhang(operation: Operation): void {
-    this.#hanging.delete(operation);
-    for (const head of this.#heads(operation)) {
-      this.#queue.cancel(head.timer);
-      this.#begin(head);
-    }
-  }
-
-  /** The calls of one kind that are under way and have not had their effect. */
-  #heads(operation: Operation): Call[] {
-    return [...this.#calls.values()].flatMap(([head]) => (head?.operation === operation && !head.drains ? [head] : []));
+    this.#calls.unhang(operation);
   }
 
   /** libvirtd stops. Guests live on; calls fail, with or without their effect. */
   stopLibvirtd(): void {
     if (!this.#up) return;
     this.#up = false;
-    for (const calls of [...this.#calls.values()]) {
-      for (const [index, call] of calls.entries()) {
-        this.#queue.cancel(call.timer);
-        call.dropped = true;
-        if (index === 0 && !this.#waitsForThaw(call) && this.#random.chance(0.5)) this.#effect(call);
-        this.#queue.after(1, call.answered, "failed" as const);
-      }
-    }
-    this.#calls.clear();
+    this.#calls.failAll();
   }
 
   startLibvirtd(): void {
@@ -214,18 +163,12 @@ export class Hypervisor {
 
   /** Everything on the host ends at once; no call gets an answer. */
   powerOff(): void {
-    for (const calls of this.#calls.values()) {
-      for (const call of calls) {
-        this.#queue.cancel(call.timer);
-        call.dropped = true;
-      }
-    }
-    this.#calls.clear();
+    this.#calls.dropAll();
     this.#storage.setPowered(false);
     for (const process of [...this.processes.values()]) this.end(process, "power");
     this.#powered = false;
     this.#frozen = false;
-    this.#hanging.clear();
+    this.#calls.forgetHangs();
   }
 
   powerOn(): void {
@@ -259,68 +202,10 @@ export class Hypervisor {
     return this.processes.has(source.guest) ? undefined : this.#create(source.guest, source.startedAtMs, false, source);
   }
 
-  #begin(call: Call): void {
-    if (this.#hanging.has(call.operation)) return;
-    call.timer = this.#queue.after(this.#durationMs(call.operation), this.#finish, call);
-  }
-
   #durationMs(operation: Operation): number {
     const typical = this.#times[operation];
     if (this.steady) return typical * this.slowness;
     return this.#random.longTail(typical, typical * worstFactor) * this.slowness;
-  }
-
-  #finished(call: Call): void {
-    if (call.dropped) return;
-    if (this.#frozen) {
-      call.overslept = true;
-      call.timer = this.#queue.after(50, this.#finish, call);
-      return;
-    }
-    if (this.#waitsForThaw(call)) {
-      call.timer = this.#queue.after(frozenPollMs, this.#finish, call);
-      return;
-    }
-    const answer = this.#effect(call);
-    const process = this.processes.get(call.guest);
-    if (call.operation === "let-go" && answer === "done" && process !== undefined) {
-      call.drains = true;
-      this.#storage.whenUnlocked(process, () =>
-        this.#answer(call, this.processes.get(call.guest) === process ? "done" : "failed"),
-      );
-      return;
-    }
-    if (call.operation !== "suspend" || answer !== "done" || process === undefined) {
-      this.#answer(call, answer);
-      return;
-    }
-    call.drains = true;
-    this.#storage.whenDrained(process, () =>
-      this.#answer(call, this.processes.get(call.guest) === process ? "done" : "failed"),
-    );
-  }
-
-  #waitsForThaw({ operation, guest }: Call): boolean {
-    const process = this.processes.get(guest);
-    return operation !== "destroy" && process?.isFrozen === true && !process.isDying;
-  }
-
-  #answer(call: Call, answer: Answer): void {
-    if (call.dropped) return;
-    if (this.#waitsForThaw(call)) {
-      this.#queue.after(
-        frozenPollMs,
-        () => this.#answer(call, this.processes.has(call.guest) ? answer : "failed"),
-        undefined,
-      );
-      return;
-    }
-    this.#queue.after(this.#random.between(0, 1), call.answered, answer);
-    const calls = this.#calls.get(call.guest);
-    calls?.shift();
-    const next = calls?.[0];
-    if (next === undefined) this.#calls.delete(call.guest);
-    else this.#begin(next);
   }
 
   #effect(call: Call): Answer {
