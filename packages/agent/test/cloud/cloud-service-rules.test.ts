@@ -99,6 +99,16 @@ describe("a launch", () => {
     expect(states()).toEqual([]);
   });
 
+  test("replaces no instance that is still shutting down", async () => {
+    await promise("create");
+    const first = Object.assign(instance(), { shownState: "shutting-down" });
+    lagMs = 50;
+    expect(await promise("create")).toMatchObject(failed(`${first.id} is still shutting down`));
+    expect(states()).toEqual(["running"]);
+    Object.assign(first, { state: "terminated", shownState: undefined });
+    expect(await promise("create")).toMatchObject({ outcome: "repaired" });
+  });
+
   test("works without the permission to list offerings", async () => {
     refuse("DescribeInstanceTypeOfferings", "UnauthorizedOperation", 100);
     expect(await promise("create")).toMatchObject({ outcome: "repaired" });

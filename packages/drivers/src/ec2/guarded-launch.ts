@@ -1,11 +1,12 @@
-/** Launches a guest only when no earlier launch with other values can still turn up in the lists. */
+/** Launches a guest only when no earlier instance of it is still running, or can still turn up in the lists. */
 import { createHash } from "node:crypto";
 import { setTimeout as wait } from "node:timers/promises";
 import type { InstanceRequest } from "@berth/planner";
 import { AgentError } from "@berth/runtime/agent-error";
+import { literalFilter } from "./cloud-client.ts";
 import { codeOf, isClientError } from "./cloud-failure.ts";
 import { createInstance, type InstanceOwner, type Launch } from "./instance-creation.ts";
-import { isTerminated, type KnownInstance } from "./instance-list.ts";
+import { guestMark, guestTag, isTerminated, type KnownInstance } from "./instance-list.ts";
 import type { RecentLaunches } from "./recent-launches.ts";
 
 export interface GuardedLaunch extends Launch {
@@ -27,6 +28,7 @@ export async function launchOnce(
   const isRepeat = earlier?.digest === digest;
   const found = earlier === undefined || isRepeat ? undefined : await awaitEarlier(launch, name, earlier);
   if (found !== undefined) return found;
+  await awaitShutdown(launch, owner);
   await launches.record(name, { digest, instanceId: "" });
   // With the current client token.
   let attempts = 0;
@@ -55,7 +57,7 @@ function launchedNothing(error: unknown, attempts: number): boolean {
 
 /** The instance of the earlier launch, or `undefined` once it is certain that there is none. */
 async function awaitEarlier(
-  { client, find, pollMs, signal }: GuardedLaunch,
+  launch: GuardedLaunch,
   name: string,
   { digest, instanceId, leftMs }: NonNullable<Awaited<ReturnType<RecentLaunches["find"]>>>,
 ): Promise<KnownInstance | undefined> {
@@ -63,6 +65,7 @@ async function awaitEarlier(
     const message = `${name} is not launched yet, because its previous manager may have launched an instance that is not listed`;
     throw new AgentError("OPERATION_FAILED", message, { remedy: `wait ${Math.ceil(leftMs / 1000)} s` });
   }
+  const { client, find } = launch;
   const endMs = performance.now() + leftMs;
   for (;;) {
     const isLast = performance.now() > endMs;
@@ -70,8 +73,26 @@ async function awaitEarlier(
     if (found !== undefined || isLast) return found;
     if (instanceId !== "" && (await client.instances({ "instance-id": [instanceId] })).some(isTerminated))
       return undefined;
-    await wait(pollMs, undefined, { signal }).catch((cause: unknown) => {
-      throw new AgentError("ABORTED", `${name} was requested with other values, and is not visible yet`, { cause });
-    });
+    await pause(launch, `${name} was requested with other values, and is not visible yet`);
   }
+}
+
+/** An instance that is being terminated executes until its operating system has shut down. */
+async function awaitShutdown(launch: Launch, { seed, name }: InstanceOwner): Promise<void> {
+  const endMs = performance.now() + launch.lagMs;
+  for (;;) {
+    const listed = await launch.client.instances({ [`tag:${guestTag}`]: [literalFilter(guestMark(seed, name))] });
+    const previous = listed.find(({ State }) => State?.Name === "shutting-down");
+    if (previous === undefined) return;
+    const message = `${name} is not launched yet, because its instance ${previous.InstanceId} is still shutting down`;
+    if (performance.now() > endMs)
+      throw new AgentError("OPERATION_FAILED", message, { remedy: "check that instance in the cloud" });
+    await pause(launch, message);
+  }
+}
+
+async function pause({ pollMs, signal }: Launch, whyAborted: string): Promise<void> {
+  await wait(pollMs, undefined, { signal }).catch((cause: unknown) => {
+    throw new AgentError("ABORTED", whyAborted, { cause });
+  });
 }
