@@ -6,17 +6,14 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { InputOptions, OutputOptions, RolldownBuild } from "rolldown";
 
-/** What they never load: the other commands. */
-const unused = /^\.\/commands\/(?!(?:check|converge)\.ts$)/;
-
 /** Writes `scripts.cjs` and what it loads beside the bundle, with the bundle's own options. */
 export async function writeCommandScripts(
   rolldown: (input: InputOptions) => Promise<RolldownBuild>,
-  input: InputOptions & { readonly external: readonly RegExp[] },
+  input: InputOptions,
   output: OutputOptions & { readonly dir: string },
 ): Promise<void> {
   const plugins = [input.plugins, { name: "lazy-builtins", renderChunk: requireLazily }];
-  const build = await rolldown({ ...input, plugins, external: [unused, ...input.external] });
+  const build = await rolldown({ ...input, plugins });
   const names = "[name]-[hash].cjs";
   const written = await build.write({
     ...output,

@@ -21,8 +21,8 @@ export async function main(
     run: (inner) => main(inner, terminal),
     wholeProgram: () => buildProgram(session, () => true),
   });
-  // What follows `check` or `converge` are files, also one that is called `plan`.
-  const words = new Set(argv[0] === "check" || argv[0] === "converge" ? [argv[0]] : argv);
+  // These have bundles without the other commands, and what follows them are paths, also one that is called `plan`.
+  const words = new Set(["check", "converge", "dead-man"].includes(argv[0] ?? "") ? argv.slice(0, 1) : argv);
   let program: Command | undefined;
   try {
     program = await buildProgram(session, ({ name, alias = name }) => words.has(name) || words.has(alias));
