@@ -17,6 +17,8 @@ export interface GuestProbes {
   wiring(name: string): Promise<GuestWiring>;
   /** Valid, routable addresses. With `agent` the call may hang until the guest stops, and holds one of libvirtd's workers so long. */
   addresses(name: string, source: "lease" | "arp" | "agent", macs: readonly string[]): Promise<readonly string[]>;
+  /** The guest agent's addresses with the time limit of `ping`, at the same price. */
+  addressesInTime(name: string, macs: readonly string[]): Promise<readonly string[]>;
   /** Never rejects. libvirt waits five seconds for the guest agent, and marks the domain as tainted. */
   ping(name: string): Promise<PingResult>;
   /** Ends with the connection. */

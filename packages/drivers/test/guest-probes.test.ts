@@ -46,3 +46,18 @@ test.each([
   } as unknown as Connection;
   expect(await new LibvirtGuestProbes(connection, async () => connection).ping("g")).toBe(result);
 });
+
+test("addresses can be read with a time limit, and a malformed answer is an error", async () => {
+  const read = (answer: string) => {
+    const connection = {
+      domains: { lookupByName: async () => ({}) },
+      guestAgent: { command: async (_domain: unknown, _line: string, seconds: number) => seconds === 5 && answer },
+      [Symbol.asyncDispose]: async () => {},
+    } as unknown as Connection;
+    return new LibvirtGuestProbes(connection, async () => connection).addressesInTime("g", ["a"]);
+  };
+  const card = (mac: string, ip: string) => ({ "hardware-address": mac, "ip-addresses": [{ "ip-address": ip }] });
+  const cards = [{ name: "sit0" }, card("b", "172.17.0.1"), card("a", "192.0.2.1")];
+  expect(await read(JSON.stringify({ return: cards }))).toEqual(["192.0.2.1"]);
+  await expect(read('{"return":[null]}')).rejects.toThrow();
+});

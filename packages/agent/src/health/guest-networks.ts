@@ -26,7 +26,9 @@ interface Tracked {
 
 const readsPerTick = 8;
 /** A guest agent that hangs holds one of libvirtd's 20 workers until it answers or its guest stops. */
-const agentCallsMax = 3;
+const unlimitedCallsMax = 3;
+/** Once all those calls are this old, one more at a time is made with a time limit. That is the last resort, because it taints the domain. */
+const hungMs = 10_000;
 /** For so long a guest without an address is taken to be booting. */
 const bootingMs = 180_000;
 const intervalMinMs = 2_000;
@@ -41,8 +43,9 @@ export class GuestNetworks implements Service {
   readonly #uplinks: Pick<Uplinks, "problem">;
   readonly #tracked = new Map<GuestId, Tracked>();
   readonly #reading = new Set<GuestId>();
-  readonly #awaitingAgent = new Map<GuestId, () => Promise<void>>();
-  readonly #askingAgent = new Set<GuestId>();
+  readonly #awaitingAgent = new Map<GuestId, (hasTimeLimit: boolean) => Promise<void>>();
+  /** Since when, in boot time. */
+  readonly #askingAgent = new Map<GuestId, number>();
   #notice: NoticeOf<"guest-networks"> | undefined;
   #hasChanged = false;
   #publishMs = 0;
@@ -84,6 +87,7 @@ export class GuestNetworks implements Service {
     for (const tracked of due.sort((a, b) => b.sinceMs - a.sinceMs))
       if (domains.isReachable && this.#reading.size < readsPerTick && !this.#reading.has(tracked.guest))
         void this.#read(tracked, nowMs);
+    this.#askAgents();
     if (this.#ticks++ % uplinkTicks === 0) this.#checkUplinks();
     if (!this.#hasChanged || nowMs < this.#publishMs) return;
     this.#hasChanged = false;
@@ -110,7 +114,7 @@ export class GuestNetworks implements Service {
         if (tracked.wiring.macs.length === 0) this.#set(tracked, source, []);
         else await this.#find(tracked, probes, source);
       if (!tracked.wiring.isAgentConnected) this.#set(tracked, "agent", []);
-      else this.#awaitingAgent.set(guest, () => this.#findByAgent(tracked, probes));
+      else this.#awaitingAgent.set(guest, (hasTimeLimit) => this.#findByAgent(tracked, probes, hasTimeLimit));
       this.#askAgents();
     } catch {
       // The poll reports a hypervisor that is unreachable, and a guest that is gone.
@@ -121,11 +125,14 @@ export class GuestNetworks implements Service {
 
   #askAgents(): void {
     for (const [guest, ask] of this.#awaitingAgent) {
-      if (this.#askingAgent.size >= agentCallsMax) return;
+      const nowMs = this.#deps.clock.now().bootMs;
+      const { size } = this.#askingAgent;
+      const allHang = size === unlimitedCallsMax && Math.max(...this.#askingAgent.values()) <= nowMs - hungMs;
+      if (size >= unlimitedCallsMax && !allHang) return;
       if (this.#askingAgent.has(guest)) continue;
       this.#awaitingAgent.delete(guest);
-      this.#askingAgent.add(guest);
-      void ask().finally(() => {
+      this.#askingAgent.set(guest, nowMs);
+      void ask(allHang).finally(() => {
         this.#askingAgent.delete(guest);
         this.#askAgents();
       });
@@ -133,14 +140,17 @@ export class GuestNetworks implements Service {
   }
 
   /** A call that hangs would keep the pings of `AgentWatch` from the guest, so a watched guest must answer one first. */
-  async #findByAgent(tracked: Tracked, probes: GuestProbes): Promise<void> {
+  async #findByAgent(tracked: Tracked, probes: GuestProbes, hasTimeLimit: boolean): Promise<void> {
     const isWatched = this.#deps.policy.promises.get(tracked.guest)?.placement?.agentTimeoutSeconds !== undefined;
-    if (!isWatched || (await probes.ping(tracked.guest)) === "answered") await this.#find(tracked, probes, "agent");
+    if (isWatched && (await probes.ping(tracked.guest)) !== "answered") return;
+    await this.#find(tracked, probes, "agent", hasTimeLimit);
   }
 
   /** A source that fails keeps its last result. */
-  async #find(tracked: Tracked, probes: GuestProbes, source: keyof Tracked["found"]): Promise<void> {
-    const found = await probes.addresses(tracked.guest, source, tracked.wiring?.macs ?? []).catch(() => undefined);
+  async #find(tracked: Tracked, probes: GuestProbes, source: keyof Tracked["found"], hasTimeLimit = false) {
+    const { guest, wiring: { macs = [] } = {} } = tracked;
+    const call = hasTimeLimit ? probes.addressesInTime(guest, macs) : probes.addresses(guest, source, macs);
+    const found = await call.catch(() => undefined);
     if (found !== undefined) this.#set(tracked, source, found);
   }
 

@@ -7,18 +7,20 @@ import { expect, test } from "vitest";
 import { GuestNetworks } from "../../src/health/guest-networks.ts";
 import { hostContext } from "./host-context.ts";
 
-/** Running guests with a DHCP lease, whose agents hang. */
-function host(count: number) {
+/** Running guests with a DHCP lease, whose agents hang unless they are in `answering`. */
+function host(count: number, answering: readonly string[] = []) {
   const context = hostContext();
   const names = Array.from({ length: count }, (_, index) => `g${index}`);
   const calls = { lease: 0, arp: 0, agent: 0 };
   const world: { lease: string; uplink?: string } = { lease: "192.0.2.7" };
   const guestProbes = {
     wiring: async () => ({ macs: ["52:54:00:00:00:01"], devices: ["br0"], isAgentConnected: true }),
-    addresses: async (_guest: string, source: keyof typeof calls) => {
+    addresses: async (guest: string, source: keyof typeof calls) => {
       calls[source] += 1;
-      return source === "agent" ? new Promise(() => {}) : [world.lease];
+      if (source !== "agent") return [world.lease];
+      return answering.includes(guest) ? ["192.0.2.99"] : new Promise(() => {});
     },
+    addressesInTime: async (guest: string) => (answering.includes(guest) ? ["192.0.2.99"] : Promise.reject()),
   };
   const hypervisors = { of: async () => ({ guestProbes }) as unknown as Hypervisor };
   const service = new GuestNetworks({ ...context, hypervisors }, { problem: () => world.uplink });
@@ -62,6 +64,13 @@ test("hung agents hold three calls and hide no lease, and idle guests are read f
   const before = { lease: h.calls.lease, sent: h.sent.length };
   await h.pass(3_600);
   expect([h.calls.agent, h.calls.lease - before.lease, h.sent.length]).toEqual([3, 400, before.sent]);
+});
+
+test("hung agents do not hide what another guest's agent reports", async () => {
+  const h = host(6, ["g5"]);
+  await h.pass(15);
+  expect(h.last()).toHaveProperty("guests.5", { guest: "g5", addresses: ["192.0.2.99", "192.0.2.7"] });
+  expect(h.calls.agent).toBe(3);
 });
 
 test("a dead uplink is published and logged when it begins and ends", async () => {

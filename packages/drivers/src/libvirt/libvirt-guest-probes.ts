@@ -3,9 +3,9 @@ import { readUtf8 } from "@berth/runtime/state/read-file";
 import { type Connection, LibvirtError } from "node-libvirt";
 import type { GuestProbes, GuestSignal, GuestWiring, PingResult } from "../guest-probes.ts";
 import { devicesOf, rootOf, stated } from "./migration/running-disks.ts";
-import { arpAddresses, usableAddresses } from "./reported-addresses.ts";
+import { agentInterfaces, arpAddresses, usableAddresses } from "./reported-addresses.ts";
 
-const pingSeconds = 5;
+const commandSeconds = 5;
 const endless = { deadlineMs: Number.POSITIVE_INFINITY };
 
 export class LibvirtGuestProbes implements GuestProbes {
@@ -49,6 +49,16 @@ export class LibvirtGuestProbes implements GuestProbes {
     return usableAddresses(await (own ?? this.#reads).domains.interfaceAddresses(domain, source, endless), macs);
   }
 
+  async addressesInTime(name: string, macs: readonly string[]) {
+    return usableAddresses(agentInterfaces(await this.#command(name, "guest-network-get-interfaces")), macs);
+  }
+
+  async #command(name: string, execute: string) {
+    await using connection = await this.#open();
+    const domain = await connection.domains.lookupByName(name);
+    return await connection.guestAgent.command(domain, JSON.stringify({ execute }), commandSeconds, undefined, endless);
+  }
+
   /** Callers share a ping: libvirt would queue a second one, which would then look like a stall of libvirtd. */
   ping(name: string): Promise<PingResult> {
     const ping = this.#pings.get(name) ?? this.#ping(name).finally(() => this.#pings.delete(name));
@@ -59,9 +69,7 @@ export class LibvirtGuestProbes implements GuestProbes {
   /** libvirt's ordinary agent calls have no time limit once the agent has answered, so they would never report that it hangs. */
   async #ping(name: string): Promise<PingResult> {
     try {
-      await using connection = await this.#open();
-      const domain = await connection.domains.lookupByName(name);
-      await connection.guestAgent.command(domain, '{"execute":"guest-ping"}', pingSeconds, undefined, endless);
+      await this.#command(name, "guest-ping");
       return "answered";
     } catch (error) {
       if (!(error instanceof LibvirtError) || error.code !== "VIR_ERR_AGENT_UNRESPONSIVE") return "unknown";

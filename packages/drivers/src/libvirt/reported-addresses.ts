@@ -26,6 +26,15 @@ export function usableAddresses(interfaces: readonly ReportedInterface[], macs: 
   return defined.length > 0 ? defined : addressesOf(interfaces);
 }
 
+/** @param answer to `guest-network-get-interfaces` @throws if it is malformed */
+export function agentInterfaces(answer: string | null | undefined): readonly ReportedInterface[] {
+  type Card = { "hardware-address"?: unknown; "ip-addresses"?: { "ip-address": unknown }[] };
+  return (JSON.parse(answer ?? "") as { return: Card[] }).return.map((card) => ({
+    mac: String(card["hardware-address"]),
+    addresses: (card["ip-addresses"] ?? []).map((entry) => ({ address: String(entry["ip-address"]) })),
+  }));
+}
+
 /** @param table the text of `/proc/net/arp`, where a failed entry keeps its MAC address but has no flags */
 export function arpAddresses(table: string, macs: readonly string[]): readonly string[] {
   const lines = table.split("\n").filter((line) => macs.some((mac) => line.includes(mac)));
