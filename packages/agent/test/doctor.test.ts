@@ -133,3 +133,11 @@ test("a missing program is named with its package, where the host needs it", asy
   expect(of("programs")).toContain("warning: missing: drbdsetup (package drbd-utils)");
   expect(of("programs").join()).not.toMatch(/curl|xen/);
 });
+
+test("a host with cloud-init seeds needs one of the two programs that build them", async () => {
+  const programs = async (files: Record<string, string>) => (await findings(files))("programs").join();
+  const seed = { "/run/libvirt/berth/seeds/a.iso": "" };
+  expect(await programs({})).not.toContain("xorriso");
+  expect(await programs(seed)).toContain("missing: xorriso");
+  expect(await programs({ ...seed, "/usr/bin/genisoimage": "" })).not.toContain("xorriso");
+});

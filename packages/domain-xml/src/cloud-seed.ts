@@ -7,7 +7,7 @@ import { guestDisks } from "./guest-disks.ts";
 import { childNamed, descend, newElement, textOf, type XmlElement } from "./xml-tree.ts";
 
 /** Each host's own, whatever storage is shared, and writable under the agent's unit. */
-const seedDirectory = "/run/libvirt/berth/seeds";
+export const seedDirectory = "/run/libvirt/berth/seeds";
 
 const userDataName = "seed:user-data";
 

@@ -1,6 +1,6 @@
 /** libvirt XML: read, check, change one by what others say, build. Nothing here acts. */
 
-export { cloudSeedOf, isSeedPath, seedDisk } from "./cloud-seed.ts";
+export { cloudSeedOf, isSeedPath, seedDirectory, seedDisk } from "./cloud-seed.ts";
 export * from "./comparison-cache.ts";
 export * from "./definition-edit.ts";
 export * from "./definition-facts.ts";

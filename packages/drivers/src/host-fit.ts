@@ -12,6 +12,8 @@ export type Requirement =
       readonly unless?: string;
     }
   | { readonly kind: "volume"; readonly what: string; readonly volume: string; readonly disk?: string }
+  /** A program that builds the cloud-init seed. */
+  | { readonly kind: "seed-tool" }
   | { readonly kind: "network"; readonly name: string }
   | { readonly kind: "network-device"; readonly name: string }
   | { readonly kind: "secret"; readonly uuid?: string; readonly usage?: string }

@@ -1,6 +1,7 @@
 /** The programs that Berth and its scripts run. `test/deploy/programs.test.ts` keeps this list and the package's relations complete. */
 import { existsSync } from "node:fs";
 import { join } from "node:path";
+import { seedDirectory } from "@berth/domain-xml";
 import { type CheckedHost, type CheckResult, type HostCheck, ok, warning } from "./host-check.ts";
 
 export interface ProgramPackage {
@@ -9,6 +10,8 @@ export interface ProgramPackage {
   readonly relation: "essential" | "Depends" | "Recommends" | "Suggests";
   /** Doctor looks for its programs on every host, on those that run guests, or where this path exists. */
   readonly neededBy?: "all" | "guests" | `/${string}`;
+  /** A program that does as well. */
+  readonly alternative?: string;
 }
 
 const essential = (programs: string): ProgramPackage => ({ programs, relation: "essential", neededBy: "all" });
@@ -35,7 +38,7 @@ export const programPackages: Readonly<Record<string, ProgramPackage>> = {
   mount: { programs: "mount umount", relation: "Recommends", neededBy: "guests" },
   "qemu-utils": { programs: "qemu-img", relation: "Recommends", neededBy: "guests" },
   systemd: { programs: "journalctl systemctl systemd-notify", relation: "Recommends", neededBy: "/run/systemd/system" },
-  xorriso: { programs: "xorriso", relation: "Recommends" },
+  xorriso: { programs: "xorriso", relation: "Recommends", neededBy: seedDirectory, alternative: "genisoimage" },
   "ceph-common": { programs: "rbd", relation: "Suggests" },
   curl: { programs: "curl", relation: "Suggests", neededBy: "/proc/drbd" },
   "drbd-utils": { programs: "drbdadm drbdsetup", relation: "Suggests", neededBy: "/proc/drbd" },
@@ -54,10 +57,12 @@ const directories = ["/usr/local/sbin", "/usr/local/bin", "/usr/sbin", "/usr/bin
 async function look({ root, config, isWitness }: CheckedHost): Promise<readonly CheckResult[]> {
   const runsGuests = isWitness !== true && !config.embedded;
   const searched = [...directories, ...(process.env.PATH?.split(":") ?? [])];
-  const results = Object.entries(programPackages).flatMap(([name, { programs, neededBy }]) => {
+  const isInstalled = (file: string) => searched.some((path) => existsSync(join(root, path, file)));
+  const results = Object.entries(programPackages).flatMap(([name, { programs, neededBy, alternative }]) => {
     if (neededBy === undefined || (neededBy === "guests" && !runsGuests)) return [];
     if (neededBy.startsWith("/") && !existsSync(join(root, neededBy))) return [];
-    const missing = programs.split(" ").filter((file) => !searched.some((path) => existsSync(join(root, path, file))));
+    if (alternative !== undefined && isInstalled(alternative)) return [];
+    const missing = programs.split(" ").filter((file) => !isInstalled(file));
     return missing.length === 0
       ? []
       : warning(`missing: ${missing.join(", ")} (package ${name})`, `\`apt install ${name}\``);

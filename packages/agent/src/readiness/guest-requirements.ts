@@ -50,14 +50,14 @@ function recordedBacking({ disks }: StateRecord): Requirement[] {
 
 function builtRequirements({ promise, volumePath, ownXml, isWaived, mayHaveRun }: StartBasis): Requirement[] {
   const { baseline } = promise.resources;
-  const network: Requirement[] = promise.interface
-    ? [{ kind: "network", name: promise.interface.network ?? "default" }]
-    : [];
+  const others: Requirement[] = [];
+  if (promise.interface) others.push({ kind: "network", name: promise.interface.network ?? "default" });
+  if (promise.login) others.push({ kind: "seed-tool" });
   // A guest that is defined here may keep its disk in an earlier volume directory.
-  if (volumePath === undefined || ownXml !== undefined) return network;
+  if (volumePath === undefined || ownXml !== undefined) return others;
   const unless = `${defaultPlannerSettings.volumeFolder}/${promise.name}.qcow2`;
   if (mayHaveRun && !isWaived)
-    return [{ kind: "path", what: "disk", path: volumePath, unless, disk: "vda" }, ...network];
-  if (!baseline?.startsWith("/")) return network;
-  return [{ kind: "path", what: "base image", path: baseline, unless: volumePath, disk: "vda" }, ...network];
+    return [{ kind: "path", what: "disk", path: volumePath, unless, disk: "vda" }, ...others];
+  if (!baseline?.startsWith("/")) return others;
+  return [{ kind: "path", what: "base image", path: baseline, unless: volumePath, disk: "vda" }, ...others];
 }

@@ -86,3 +86,9 @@ it("calls no answer unknown, and bounds the line", () => {
   });
   expect(many?.why).toMatch(/^\/disk-0 is missing; .{400,580}; and \d+ more$/);
 });
+
+it("asks for the seed tool before a guest with a login is first built", () => {
+  const promise = guestPromise("db1", { resources: { baseline: "/base" }, login: { user: "ann", keys: [] } });
+  const basis = { promise, record: undefined, ownXml: undefined, isWaived: false, mayHaveRun: false };
+  expect(guestRequirements({ ...basis, volumePath: "/a" }, libvirtHostFit(""))).toContainEqual({ kind: "seed-tool" });
+});

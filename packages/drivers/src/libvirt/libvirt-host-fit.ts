@@ -8,6 +8,7 @@ import type { FitContext, HostFit, Requirement, Shortfall } from "../host-fit.ts
 import { isAnswer, isLibvirtCode, libvirtFailure } from "./libvirt-failure.ts";
 import { rootOf, stated } from "./migration/running-disks.ts";
 import { diskRequirements, hostRequirements } from "./requirements.ts";
+import { seedToolShortfall } from "./seed-image.ts";
 
 type Of<Kind extends Requirement["kind"]> = Extract<Requirement, { readonly kind: Kind }>;
 
@@ -107,6 +108,8 @@ class HostProbe {
   check(requirement: Exclude<Requirement, Of<"path" | "volume">>): Promise<Shortfall | undefined> {
     return this.#once(JSON.stringify(requirement), async () => {
       switch (requirement.kind) {
+        case "seed-tool":
+          return seedToolShortfall();
         case "network":
           return this.#network(requirement.name);
         case "network-device":

@@ -1,11 +1,20 @@
+import { existsSync } from "node:fs";
 import { chmod, mkdir, mkdtemp, rename, rm, stat, truncate, writeFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { cloudSeedOf, type XmlElement } from "@berth/domain-xml";
 import { AgentError, reasonOf } from "@berth/runtime/agent-error";
 import { runTool, ToolError } from "@berth/storage";
+import type { Shortfall } from "../host-fit.ts";
 
 /** Live migration needs the same size on both hosts, whichever tool each has. It must never change. */
 const seedBytes = 1024 ** 2;
+
+export function seedToolShortfall(): Shortfall | undefined {
+  const directories = (process.env.PATH ?? "/usr/bin:/bin").split(":");
+  if (["xorriso", "genisoimage"].some((tool) => directories.some((path) => existsSync(join(path, tool)))))
+    return undefined;
+  return { why: "xorriso, which builds the cloud-init seed, is not installed", remedy: "install the package xorriso" };
+}
 
 /** Builds the cloud-init seed of a guest whose definition has one. @throws AgentError OPERATION_FAILED */
 export async function writeSeed(domain: XmlElement): Promise<void> {
