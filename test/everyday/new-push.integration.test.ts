@@ -34,8 +34,13 @@ afterAll(() => {
   rmSync(root, { recursive: true, force: true });
 });
 
-it("starts from the host's own files if nothing was ever pushed", () => {
-  succeeded(create("h1", "first"));
+it("starts from the host's own files if nothing was ever pushed", async () => {
+  const created = create("h1", "first");
+  succeeded(created);
+  expect(created.stderr).not.toContain("warning");
+  await expect
+    .poll(() => on("h1", "get guests first").stdout, { timeout: 120_000, interval: 500 })
+    .toContain("running");
   succeeded(on("h2", "policy pull own"));
   const own = readFileSync(join(root, "fleet/h1/policy.cf"), "utf8");
   expect(readFileSync(join(root, "own/policy.cf"), "utf8").startsWith(own)).toBe(true);

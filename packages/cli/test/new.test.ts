@@ -1,5 +1,5 @@
 import { execFileSync } from "node:child_process";
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { copyFileSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { importedPolicy } from "@berth/agent/pass/imported-policy";
@@ -101,6 +101,18 @@ describe("berth new", () => {
     file("old.qcow2", "data");
     expect(await create("db1")).toMatchObject({ exitCode: 6, stderr: expect.stringContaining("already promised") });
     expect(await create("old")).toMatchObject({ exitCode: 6, stderr: expect.stringContaining("already exists") });
+  });
+
+  it("refuses an image that another guest writes to, but not one that it only reads", async () => {
+    const { stdout } = await create("web1");
+    file("promises.cf", stdout);
+    copyFileSync(join(folder, "base.img"), join(folder, "web1.qcow2"));
+    const refused = { exitCode: 6, stderr: expect.stringContaining("is the disk of web1") };
+    expect(await create("web2", "--image", "DIR/web1.qcow2")).toMatchObject(refused);
+    expect(await create("web2")).toMatchObject({ exitCode: 0 });
+    const disk = `<devices><disk type='file'><source file='${folder}/base.img'/><target dev='vda'/></disk></devices>`;
+    file("promises.cf", imported("web1").replace("</domain>", `${disk}</domain>`));
+    expect(await create("web2")).toMatchObject(refused);
   });
 
   it("makes a damaged key in policy an error", async () => {

@@ -1,5 +1,7 @@
-import type { CloudLogin } from "@berth/model";
+import type { CloudLogin, GuestPromise } from "@berth/model";
+import { defaultPlannerSettings, volumePath } from "@berth/planner";
 import { canonify, formatPolicy } from "@berth/policy";
+import { promisedDefinition } from "../policy/promised-definition.ts";
 import { type Appending, quoted, selfStarting, shortDigest } from "./generated-policy.ts";
 
 export interface NewGuest extends CloudLogin {
@@ -46,4 +48,11 @@ body environment_interface ${label}
 `;
   const formatted = formatPolicy(text, "new.cf");
   return formatted.kind === "formatted" ? formatted.text : text;
+}
+
+/** The disks that a promised guest writes to. */
+export function writtenPaths(promise: GuestPromise, volumeFolder: string): readonly string[] {
+  const built = volumePath(promise, { ...defaultPlannerSettings, volumeFolder });
+  if (built !== undefined) return [built];
+  return promisedDefinition(promise).disks.flatMap(({ exclusive, place }) => (exclusive ? [place] : []));
 }

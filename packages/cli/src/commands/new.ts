@@ -33,12 +33,13 @@ async function create(name: string, options: NewOptions, session: Session): Prom
   const guest = readNewGuest(name, options);
   const { config } = await readDaemonConfig(options, session);
   const announce = () => checkStorage(guest, config, session);
-  const { pushGuest, refusePromised } = await import("../new-guest/push-guest.ts");
+  const { pushGuest, refuseConflicts } = await import("../new-guest/push-guest.ts");
   const { loadPolicy } = await import("@berth/agent/policy/policy-load");
   if (options.push === true) return pushGuest(guest, { config, options, announce }, session);
   if (wantsData(options)) throw new CliError("USAGE", "--output needs --push: without it, the output is policy");
   const followed = withFollowedPolicy(config);
-  if (existsSync(followed.policyPath)) refusePromised(name, await loadPolicy({ files: [], config: followed }));
+  if (existsSync(followed.policyPath))
+    refuseConflicts(guest, await loadPolicy({ files: [], config: followed }), config);
   announce();
   session.data(newGuestPolicy(guest));
 }

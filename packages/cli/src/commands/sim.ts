@@ -62,10 +62,12 @@ async function up(options: UpOptions, session: Session): Promise<void> {
   const folder = simulationFolder(options.dir);
   const policy = options.policy === undefined ? guestsPolicy(options.guests) : readPolicyFile(options.policy);
   const { hosts, profile, watchdog = false } = options;
+  // A given policy may promise a network of that name.
+  const defaultNetwork = options.policy === undefined;
   profileOf({ profile, watchdog });
   if (options.detach !== true) {
     return runSimulation(
-      { hosts: hostNames(hosts), profile, watchdog, policy, folder, startMs: guestStartMs },
+      { hosts: hostNames(hosts), profile, watchdog, policy, defaultNetwork, folder, startMs: guestStartMs },
       session,
     );
   }

@@ -1,13 +1,14 @@
 /** `berth new --push`: appends a guest to the fleet's newest policy. */
-import { existsSync } from "node:fs";
+import { existsSync, realpathSync } from "node:fs";
 import { basename, dirname } from "node:path";
-import { type NewGuest, newGuestPolicy } from "@berth/agent/pass/new-guest-policy";
+import { type NewGuest, newGuestPolicy, writtenPaths } from "@berth/agent/pass/new-guest-policy";
 import { loadPolicy } from "@berth/agent/policy/policy-load";
 import type { PolicyLoad } from "@berth/agent/policy/policy-load-types";
 import { ownFiles, type PolicyContent, withAppended } from "@berth/agent/rollout/policy-bundle";
 import { requirePusher } from "@berth/agent/rollout/policy-push";
 import { keptNumbers, newestDocument, readDocument } from "@berth/agent/rollout/policy-shelf";
 import { withUnpacked } from "@berth/agent/rollout/unpacked-check";
+import type { GuestPromise } from "@berth/model";
 import { parsePolicy } from "@berth/policy";
 import type { BerthConfig } from "@berth/runtime/config/berth-config";
 import { connect } from "../agent-session.ts";
@@ -18,8 +19,29 @@ import { parsePeriod } from "../period.ts";
 import type { Session } from "../session.ts";
 import { type Progress, waitUntil } from "../wait-until.ts";
 
-export function refusePromised(name: string, { promises, guarded }: PolicyLoad): void {
-  const other = [...promises, ...guarded].find((each) => each.kind === "guest" && each.name === name);
+export function refuseConflicts(guest: NewGuest, load: PolicyLoad, config: BerthConfig): void {
+  const guests = [...load.promises, ...load.guarded].filter((each) => each.kind === "guest");
+  refusePromised(guest.name, guests);
+  refuseWrittenImage(guest.image, guests, config);
+}
+
+/** The other guest's writes would corrupt the new disk, and the new guest's lock on the image would keep the other from starting. */
+function refuseWrittenImage(image: string, guests: readonly GuestPromise[], { volumeDir }: BerthConfig): void {
+  const paths = [image, realpathSync(image)];
+  const writer = guests.find(
+    (other) =>
+      other.state !== "down" &&
+      other.state !== "delete" &&
+      writtenPaths(other, volumeDir).some((path) => paths.includes(path)),
+  );
+  if (writer !== undefined)
+    throw new CliError("REFUSED", `${image} is the disk of ${writer.name}, but an image must never change`, {
+      remedy: `Stop ${writer.name}, copy its disk with \`qemu-img convert -O qcow2\`, and use the copy.`,
+    });
+}
+
+function refusePromised(name: string, guests: readonly GuestPromise[]): void {
+  const other = guests.find((each) => each.name === name);
   if (other === undefined) return;
   const { file, line } = other.position;
   throw new CliError("REFUSED", `${name} is already promised, at ${basename(file)}:${line}`, {
@@ -44,7 +66,7 @@ export async function pushGuest(
   const evaluate = (content: PolicyContent) =>
     withUnpacked(content, config, (policyPath) => loadPolicy({ files: [], config: { ...config, policyPath } }));
   const before = base.entry === null ? undefined : await evaluate(base);
-  if (before !== undefined) refusePromised(guest.name, before);
+  if (before !== undefined) refuseConflicts(guest, before, config);
   const { items } = await (await connect(options, session)).list("guests");
   if (items.some(({ name }) => name === guest.name))
     throw new CliError("REFUSED", `the fleet already has a guest named ${guest.name}`, {
@@ -63,9 +85,22 @@ export async function pushGuest(
     throw new CliError("REFUSED", `another host pushed a policy at the same moment, which lacks ${guest.name}`, {
       remedy: "Repeat the command.",
     });
+  await noteInactiveNetwork(guest, after, options, session);
   session.note(
     `Your own files lack ${guest.name}. Before your next push, fetch the policy: \`berth policy pull DIR\`.`,
   );
+}
+
+/** Debian installs the network `default` without starting it. */
+async function noteInactiveNetwork(guest: NewGuest, { promises }: PolicyLoad, options: SignOptions, session: Session) {
+  const { name, network } = guest;
+  if (promises.some((each) => each.kind === "network" && each.name === network)) return;
+  const { items, asSeenBy } = await (await connect(options, session)).list("networks");
+  if (!items.some((each) => each.name === network && each.state === "active"))
+    session.note(
+      `warning: network ${network} is not active on ${asSeenBy}; ${name} starts only where it is.`,
+      "yellow",
+    );
 }
 
 /** A policy made from an outdated one would drop what a peer has pushed since. */

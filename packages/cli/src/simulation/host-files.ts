@@ -2,7 +2,7 @@
 import { mkdirSync, writeFileSync } from "node:fs";
 import { makeFleet } from "@berth/agent/fleet/make-fleet";
 import { profiles } from "@berth/claims";
-import { embeddedOptionsPath } from "@berth/drivers/embedded/index";
+import { addDefaultNetwork, embeddedOptionsPath, StateStore } from "@berth/drivers/embedded/index";
 import { CliError } from "../cli-error.ts";
 import type { SimulatedNetwork } from "./simulated-network.ts";
 import { placesOf, type SimulationPlan } from "./simulation-plan.ts";
@@ -14,6 +14,7 @@ export async function writeHostFiles(plan: SimulationPlan, network: SimulatedNet
     const places = placesOf(plan, host);
     mkdirSync(places.stateDir, { recursive: true, mode: 0o700 });
     writeFileSync(embeddedOptionsPath(places.stateFile), JSON.stringify({ startMs: plan.startMs, journal: true }));
+    if (plan.defaultNetwork === true) await addDefaultNetwork(new StateStore(places.stateFile));
     writeFileSync(places.policyFile, plan.policy);
     writeFileSync(places.configFile, hostConfig(plan, host, network));
   }

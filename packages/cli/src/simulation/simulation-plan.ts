@@ -10,6 +10,8 @@ export interface SimulationPlan {
   readonly startMs: number;
   /** Whether each host has a watchdog device; the profile then is one with time for it. @default false */
   readonly watchdog?: boolean;
+  /** Whether each host has the network `default`, which `berth new` uses. @default false */
+  readonly defaultNetwork?: boolean;
 }
 
 export interface HostPlaces {

@@ -2,5 +2,5 @@
 export { embeddedOptionsPath } from "./embedded-options.ts";
 export { type ExecutionEntry, monotonicMs, readExecutions } from "./execution-journal.ts";
 export * from "./execution-overlap.ts";
-export { bootNetworks, cutPower } from "./power.ts";
+export { addDefaultNetwork, bootNetworks, cutPower } from "./power.ts";
 export { StateStore } from "./state-store.ts";

@@ -1,5 +1,6 @@
 /** What a power cut and a boot do to the guests of an embedded hypervisor: nothing runs after the one, autostart after the other. */
 import { stopDomain } from "./domain-steps.ts";
+import { applyNetworkStep } from "./network-steps.ts";
 import type { StateStore } from "./state-store.ts";
 
 /** Every guest and network is gone at once; definitions stay, as they are on a disk. */
@@ -25,5 +26,16 @@ export function bootNetworks(store: StateStore): Promise<void> {
       if (!network.autostart || network.activeXml !== undefined || network.inactiveXml === undefined) continue;
       state.networks.set(network.name, { ...network, activeXml: network.inactiveXml });
     }
+  });
+}
+
+/** The network `default`, as libvirt installs it, but already started. */
+export function addDefaultNetwork(store: StateStore): Promise<void> {
+  const step = { network: "default", reason: "simulation", tag: "live" } as const;
+  const xml = "<network><name>default</name><forward mode='nat'/><ip address='192.168.122.1' prefix='24'/></network>";
+  return store.change((state) => {
+    applyNetworkStep(state, { kind: "define-network", ...step, xml });
+    applyNetworkStep(state, { kind: "set-network-autostart", ...step, autostart: true });
+    applyNetworkStep(state, { kind: "start-network", ...step });
   });
 }
