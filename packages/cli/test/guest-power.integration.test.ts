@@ -72,6 +72,7 @@ it("keeps a stopped guest off when its owner loses power, and starts it elsewher
   await expect.poll(() => guestOn(third), patience).toMatchObject({ state: "off", stopped: { by: "ann" } });
   for (const line of ["status", "get guests", `describe guest/${name}`, `explain ${name}`, "plan --fleet"])
     expect((await berth(third, line)).stdout, line).toMatch(/stopped by ann until \d{4}-/);
+  expect((await berth(third, "plan")).stdout).not.toContain(`start ${name}`);
   expect(await itemsOf(third, "status")).toMatchObject([{ not_kept: [], guests: { not_running: [] } }]);
   expect((await berth(other, "audit")).stdout).toContain(`stop ${name} for 172800 s`);
   expect(await berth(other, `reboot ${name}`)).toMatchObject({ exitCode: 6 });

@@ -1,3 +1,4 @@
+import type { GuestItem } from "@berth/agent/api/answers";
 import type { PromiseReport } from "@berth/agent/pass/pass-report";
 import type { Command } from "commander";
 import { type AgentOptions, addSocketOption, connect, isInFleet } from "../agent-session.ts";
@@ -62,9 +63,9 @@ async function askFleet(options: Options, session: Session) {
       client.list("guests"),
       client.list("promises"),
     ]);
-    const away = new Set(
-      guests.items.filter(({ owner }) => owner !== null && owner !== hosts.asSeenBy).map(({ name }) => name),
-    );
+    const isLeftAlone = ({ owner, stopped }: GuestItem) =>
+      stopped !== undefined || (owner !== null && owner !== hosts.asSeenBy);
+    const away = new Set(guests.items.filter(isLeftAlone).map(({ name }) => name));
     const waiting = promises.items.filter(({ kind, name }) => kind === "guest" && away.has(name));
     const elsewhere = new Map(waiting.map(({ name, pending }) => [name, pending as PromiseReport["pending"]]));
     return { isWitness: hosts.items.some(({ self, hypervisor }) => self && !hypervisor), elsewhere };
