@@ -3,8 +3,10 @@ import { failoverOf } from "../../src/api/views/failover.ts";
 import { isBlocked } from "../../src/api/views/failover-text.ts";
 import { knownGuests } from "../../src/api/views/fleet-guests.ts";
 import { hostItems } from "../../src/api/views/fleet-hosts.ts";
+import { statusItem } from "../../src/api/views/status-item.ts";
 import { checkRequest } from "../../src/operations/check-request.ts";
 import type { Command } from "../../src/operations/command-table.ts";
+import { guestPromise } from "../guest-promise.ts";
 import { fleetMoment, type Moment } from "./fleet-moment.ts";
 
 const cordoned = { draining: true, matches: ["~cordoned", "any"] };
@@ -27,6 +29,23 @@ it("refuses to cordon a guest's only failover host, unless that is accepted", ()
   expect(check({ kind: "cordon" }, fleet()).guests).toEqual([]);
   expect(() => check({ kind: "cordon" })).toThrow("h3 is the only failover host of web1");
   expect(check({ kind: "cordon", allow_stranded: true }).guests).toEqual(["web1"]);
+});
+
+it("does not count a host without the memory as another failover host", () => {
+  const check = (memoryFreeKib: number) => {
+    const snapshot = fleet({ h2: { memoryFreeKib } });
+    const promises = [guestPromise("web1", { resources: { memoryKib: 2 ** 20 } })];
+    const request = { command: { kind: "cordon" }, host: "h3", strict: true } as const;
+    return checkRequest(request, { ...snapshot, policy: { ...snapshot.policy, promises } });
+  };
+  expect(check(2 ** 20).guests).toEqual([]);
+  expect(() => check(2 ** 19)).toThrow("h3 is the only failover host of web1");
+});
+
+it("notes a cordon in the status", () => {
+  expect(statusItem(fleet({ h2: cordoned }), []).findings).toMatchObject([
+    { code: "CORDONED", level: "note", headline: "h2 is cordoned" },
+  ]);
 });
 
 it("counts a guest as without failover when the other hosts are cordoned", () => {

@@ -4,6 +4,9 @@ import type { AgentSnapshot } from "../../api/agent-snapshot.ts";
 import { listed } from "../../api/findings/finding.ts";
 import { failoverOf } from "../../api/views/failover.ts";
 import { knownGuests } from "../../api/views/fleet-guests.ts";
+import { freeMemory } from "../../api/views/free-memory.ts";
+import { hearings } from "../../api/views/hearing.ts";
+import { promisedMemoryKib } from "../../policy/guest-means.ts";
 import { isForWitness, refusal } from "../host-checks.ts";
 import { operation } from "../operation.ts";
 
@@ -32,9 +35,15 @@ export const uncordon = operation({
 });
 
 function relyingOn(host: HostId, snapshot: AgentSnapshot): GuestId[] {
+  const rooms = new Map([...hearings(snapshot)].map(([name, on]) => [name, freeMemory(on)]));
   return [...knownGuests(snapshot).values()].flatMap((known) => {
+    const needsKib = (known.promise?.kind === "guest" ? promisedMemoryKib(known.promise) : undefined) ?? 0;
+    const hasRoom = (candidate: HostId) => {
+      const free = rooms.get(candidate);
+      return free?.kind !== "known" || needsKib <= free.kib;
+    };
     const { ready = [], unknown = [] } = failoverOf(known, snapshot) ?? {};
-    const [first, ...others] = [...ready, ...unknown];
+    const [first, ...others] = [...ready, ...unknown].filter(hasRoom);
     return first === host && others.length === 0 ? [known.guest] : [];
   });
 }
