@@ -98,6 +98,13 @@ async function holdBesideReleased(host: string): Promise<void> {
   expect(counters.malformed).toBe(0);
 }
 
+/** h1 is upgraded, and web1 runs on h2, which is not. */
+function guestCommandsBesideReleased(): void {
+  expect(() => berth("h1", "stop", "web1")).toThrow(/ended with 6\n.*the release on h2.* does not support stops/);
+  for (const line of ["reboot web1", "console web1", "cordon h2 --anyway"])
+    expect(() => berth("h1", ...line.split(" "))).toThrow(/ended with 1\n.* h2 is too old/);
+}
+
 it("goes from the released version to this one host by host: guests move both ways, and none runs twice", async () => {
   const addresses = hosts.map((host) => [host, `/ip4/${ownLoopback()}/tcp/7946`] as const);
   for (const [host] of addresses) {
@@ -134,6 +141,7 @@ it("goes from the released version to this one host by host: guests move both wa
       ["web1", next],
       ["web1", host],
     ] as const) {
+      if (to === "h1" && host === "h1") guestCommandsBesideReleased();
       if (places(host).get(guest) === to) continue;
       const isLive = [places(host).get(guest) ?? "", to].every((end) => releases.get(end) === thisCheckout);
       const move = (...more: string[]) => berth(host, "move", guest, "--to", to, ...more);

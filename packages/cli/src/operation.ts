@@ -15,6 +15,13 @@ export interface Prepared {
   send(command?: AgentCommand): Promise<void>;
 }
 
+const unknownToOldAgents: readonly AgentCommand["kind"][] = ["reboot", "stop", "start", "cordon", "uncordon"];
+
+export function oldAgentError(what: string): AgentError {
+  const remedy = "restart it after the upgrade: systemctl restart berth-agent";
+  return new AgentError("OPERATION_INVALID", `this host's agent is too old for ${what}`, { remedy });
+}
+
 /** @throws AgentError if the command is refused */
 export async function prepare(
   client: AgentClient,
@@ -23,8 +30,11 @@ export async function prepare(
   const request = { command, host, operator, strict: true };
   const current = await client.operate({ ...request, dry_run: true }).catch((error: unknown) => {
     // An agent up to 0.2.0, still running during an upgrade, rejects the options as unknown.
-    if (error instanceof AgentError && error.code === "OPERATION_INVALID") return undefined;
-    throw error;
+    if (!(error instanceof AgentError && error.code === "OPERATION_INVALID")) throw error;
+    if (!unknownToOldAgents.includes(command.kind)) return undefined;
+    throw /Unrecognized key|Invalid discriminator/.test(error.message)
+      ? oldAgentError(`\`berth ${command.kind}\``)
+      : error;
   });
   const plan = current ?? (await checkForOldAgent(client, request));
   return {

@@ -1,8 +1,7 @@
-import { AgentError } from "@berth/runtime/agent-error";
 import { type ActOptions, tellActs } from "./act-answer.ts";
 import { type AgentOptions, connect } from "./agent-session.ts";
 import { someOf } from "./confirm.ts";
-import { askerName } from "./operation.ts";
+import { askerName, prepare } from "./operation.ts";
 import type { Session } from "./session.ts";
 
 export interface CordonOptions extends AgentOptions, ActOptions {
@@ -20,17 +19,11 @@ export async function setCordon(
   const client = await connect(options, session);
   const { anyway, operator = askerName(session) } = options;
   const command = kind === "cordon" ? { kind, allow_stranded: anyway } : { kind };
-  const request = { command, host: named, operator, strict: true };
-  const plan = await client.operate({ ...request, dry_run: true }).catch((error: unknown) => {
-    if (!(error instanceof AgentError && error.code === "OPERATION_INVALID")) throw error;
-    throw new AgentError("OPERATION_INVALID", `this host's agent rejected the request: ${error.message}`, {
-      remedy: "It may be too old for cordons; `berth version` shows its release.",
-    });
-  });
+  const { plan, send } = await prepare(client, { command, host: named, operator });
   const { host, asSeenBy, unchanged, guests = [] } = plan;
   if (unchanged) session.note(`${host} is a witness: it runs no guests.`);
   else {
-    await client.operate(request);
+    await send();
     session.note(
       kind === "cordon"
         ? `${host} is cordoned: it keeps its guests and accepts no new ones until \`berth uncordon ${host}\`.`

@@ -14,7 +14,9 @@ async function withOldAgent(line: string) {
   const server = createServer(async (incoming, response) => {
     const { url: path, method } = incoming;
     const body = (await incoming.toArray()).join("");
-    if (path !== "/v1/operate" && path !== "/v1/orders") {
+    if (path === "/v1/consoles") {
+      response.writeHead(404).end('{"error":{"code":"NOT_FOUND","message":"this agent has nothing at /v1/consoles"}}');
+    } else if (path !== "/v1/operate" && path !== "/v1/orders") {
       request({ socketPath: agent.socketPath, path, method, agent: false }, (reply) =>
         reply.pipe(response.writeHead(reply.statusCode ?? 500)),
       ).end(body);
@@ -55,3 +57,10 @@ it.each<[string, object[]]>([
 ])("sends %s in the released form", async (line, executed) => {
   expect(await withOldAgent(line)).toEqual({ exitCode: 0, executed });
 });
+
+it.each(["reboot web1", "stop web1", "start web1", "console web1", "cordon --anyway", "uncordon"])(
+  "fails for %s, which that agent does not know",
+  async (line) => {
+    expect(await withOldAgent(line)).toEqual({ exitCode: 1, executed: [] });
+  },
+);

@@ -61,6 +61,22 @@ it("lists holds like other resources", async () => {
   expect(JSON.parse((await berth("get holds -o json")).stdout)).toMatchObject({ kind: "HoldList", items: [{}, {}] });
 });
 
+it("does not suggest running a new command on a host that is too old for it", async () => {
+  agent.answerOrders({ kind: "too-old" });
+  const stderr = expect.stringContaining("upgrade Berth on h2");
+  expect(await berth("cordon h2 --anyway")).toMatchObject({ exitCode: 1, stderr });
+});
+
+it("lists the moves of reachable hosts, and names the others", async () => {
+  expect(await berth("get moves")).toMatchObject({ exitCode: 0, stderr: expect.stringContaining("No moves") });
+  agent.answerMoves((from) => ({ items: [{ guest: `of-${from}`, from, to: "h9", phase: "waiting" }] }));
+  expect(await berth("get moves -o name")).toEqual({
+    exitCode: 0,
+    stdout: "guest/of-h1\nguest/of-h2\n",
+    stderr: expect.stringContaining("h3"),
+  });
+});
+
 describe("what is asked for in order", () => {
   it.each<[string, object[]]>([
     ["drain", [{ kind: "drain" }]],

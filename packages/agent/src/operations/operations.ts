@@ -166,8 +166,9 @@ export class Operations implements Service {
       await moves.exchange.ask(host, migration.call, request.command as Question<typeof migration.call>);
     }
     for (const step of reboots === undefined ? steps : [reboots]) {
-      const outcome = await this.orders.ask(host, step as RemoteCommand, entry.operator);
-      if (outcome.kind !== "taken") throw remoteFailure(host, outcome, this.#source.snapshot());
+      const command = step as RemoteCommand;
+      const outcome = await this.orders.ask(host, command, entry.operator);
+      if (outcome.kind !== "taken") throw remoteFailure(host, outcome, this.#source.snapshot(), command.kind);
     }
   }
 

@@ -1,13 +1,17 @@
 import type { HostId } from "@berth/claims";
+import type { RemoteCommand } from "@berth/p2p/agent-notice";
 import { AgentError } from "@berth/runtime/agent-error";
 import type { AgentSnapshot } from "../api/agent-snapshot.ts";
 import type { OrderOutcome } from "../fleet/order-exchange.ts";
+
+const lackedByOldReleases = ["reboot", "cordon", "uncordon"];
 
 /** The error for a remote command that the other host did not accept. */
 export function remoteFailure(
   host: HostId,
   outcome: Exclude<OrderOutcome, { readonly kind: "taken" }>,
   { self, members }: AgentSnapshot,
+  command?: RemoteCommand["kind"],
 ): AgentError {
   const there = `or run the command on ${host} itself`;
   switch (outcome.kind) {
@@ -34,7 +38,9 @@ export function remoteFailure(
     }
     case "too-old":
       return new AgentError("OPERATION_INVALID", `the agent of ${host} is too old for this remote command`, {
-        remedy: `upgrade it, or run it there: ssh ${host} berth ...`,
+        remedy: lackedByOldReleases.includes(command ?? "")
+          ? `upgrade Berth on ${host}`
+          : `upgrade it, or run it there: ssh ${host} berth ...`,
       });
     case "not-recorded":
       return new AgentError("OPERATION_FAILED", `nothing was sent to ${host}: ${outcome.reason}`);

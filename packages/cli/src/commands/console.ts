@@ -2,7 +2,7 @@ import { AgentError } from "@berth/runtime/agent-error";
 import type { Command } from "commander";
 import { type AgentOptions, addAgentOptions, connect } from "../agent-session.ts";
 import { CliError } from "../cli-error.ts";
-import { addOperatorOption, askerName } from "../operation.ts";
+import { addOperatorOption, askerName, oldAgentError } from "../operation.ts";
 import { parsePeriod } from "../period.ts";
 import type { Session } from "../session.ts";
 import { parseGuest } from "../thing-name.ts";
@@ -37,9 +37,10 @@ async function attach(guest: string, options: Options, session: Session): Promis
   const client = await connect(options, session);
   const request = { guest, operator, device: vnc ? "vnc" : "serial", force } as const;
   const first = await client.attach(request).catch((error: unknown) => {
-    if (!(error instanceof AgentError && error.message.startsWith("no such API route"))) throw error;
-    const remedy = "restart it after the upgrade: systemctl restart berth-agent";
-    throw new AgentError("OPERATION_INVALID", "this host's agent is too old to serve consoles", { remedy });
+    // An unknown guest has the same code, and releases word an unknown route differently.
+    const lacksRoute =
+      error instanceof AgentError && error.code === "NOT_FOUND" && error.message.includes("/v1/consoles");
+    throw lacksRoute ? oldAgentError("`berth console`") : error;
   });
   // A closed terminal must free the console at once.
   const hangUp = new AbortController();
