@@ -50,15 +50,21 @@ test("so do new voters that had missed it too", () => {
   expect(startsOnUninformedHost({ learnsStopsFrom: (kind) => kind.startsWith("hold") }, true)).toBe(true);
 });
 
-test("a stop is confirmed only once a majority has it", () => {
-  const { fleet, order } = steady();
+/** Whether a stop counts as confirmed while only one voter has it, and once all have. */
+function confirmations(rules: Partial<Rules>) {
+  const { fleet, order } = steady(rules);
   fleet.drop = (_from, to, { kind }) => kind.startsWith("hold") && to !== "h1";
   order("h1");
   fleet.pass(3_000);
-  expect(fleet.view("h1")?.stops).toMatchObject([{ guest: "g", isConfirmed: false }]);
+  const alone = fleet.view("h1")?.stops?.[0]?.isConfirmed;
   fleet.drop = () => false;
   fleet.pass(3_000);
-  expect(fleet.view("h1")?.stops).toMatchObject([{ isConfirmed: true }]);
+  return [alone, fleet.view("h1")?.stops?.[0]?.isConfirmed];
+}
+
+test("a stop is confirmed only once a majority has it", () => {
+  expect(confirmations({})).toEqual([false, true]);
+  expect(confirmations({ isStopConfirmed: () => true })).toEqual([true, true]);
 });
 
 test("a stop shuts the guest down in order, and outlasts a new policy and the restart of every agent", () => {
@@ -86,10 +92,16 @@ test("a host that was off when the stop was lifted does not bring it back", () =
 });
 
 /** Whether a guest stays off after it has ended for this cause. */
-function staysOffAfter(cause: "shutdown" | "crashed" | "destroyed", { isTagged = true, wasAsked = false } = {}) {
-  const fleet = new SmallFleet({ hosts: ["h1"], guests: [promised("g", isTagged ? { staysOff: true } : {})] });
+function staysOffAfter(
+  cause: "shutdown" | "crashed" | "destroyed",
+  { isTagged = true, wasAsked = false, otherStops = 0 } = {},
+  rules: Partial<Rules> = {},
+) {
+  const fleet = new SmallFleet({ hosts: ["h1"], rules, guests: [promised("g", isTagged ? { staysOff: true } : {})] });
   fleet.passUntil(() => fleet.running("g").length === 1, 20_000);
   fleet.pass(10_000);
+  for (let at = 0; at < otherStops; at += 1)
+    fleet.give("h1", { kind: "operator", command: { kind: "stop", guest: `${at}`.padEnd(120), by: "ann", stamp: 1 } });
   if (wasAsked) {
     fleet.machine("h1").hanging.add("shutdown");
     for (const forMs of [60_000, 0])
@@ -98,6 +110,7 @@ function staysOffAfter(cause: "shutdown" | "crashed" | "destroyed", { isTagged =
   fleet.machine("h1").domains.delete("g");
   fleet.give("h1", { kind: "observed", guests: [{ guest: "g", uuid: "uuid-g", state: "off", cause }] });
   fleet.pass(70_000);
+  expect(fleet.view("h1")?.stops?.filter(({ guest }) => guest !== "g") ?? []).toHaveLength(otherStops);
   return { runs: fleet.running("g").length === 1, by: fleet.view("h1")?.guests[0]?.stoppedBy };
 }
 
@@ -108,6 +121,17 @@ test("only a tagged guest's own shutdown counts as a stop", () => {
   expect(staysOffAfter("shutdown", { wasAsked: true })).toEqual(restarted);
   expect(staysOffAfter("crashed")).toEqual(restarted);
   expect(staysOffAfter("destroyed")).toEqual(restarted);
+});
+
+test("each half of that rule is needed", () => {
+  const ignoresRequest = { isOwnShutdown: (cause: string | undefined) => cause === "shutdown" };
+  const ignoresCause = { isOwnShutdown: (_cause: string | undefined, wasAsked: boolean) => !wasAsked };
+  expect(staysOffAfter("shutdown", { wasAsked: true }, ignoresRequest).runs).toBe(false);
+  expect(staysOffAfter("crashed", {}, ignoresCause).runs).toBe(false);
+});
+
+test("at the limit a tagged guest is restarted, and no other stop is dropped", () => {
+  expect(staysOffAfter("shutdown", { otherStops: 100 })).toEqual({ runs: true, by: undefined });
 });
 
 test("the limit on stops is one of bytes", () => {

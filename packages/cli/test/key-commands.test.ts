@@ -40,6 +40,12 @@ describe("berth fleet key", () => {
     expect(openFleetHome(join(folder, "h2")).members.members.map(({ hostId }) => hostId)).not.toContain("h1");
   });
 
+  it("is also below `berth keys`", async () => {
+    expect((await berth(`keys export ${join(folder, "copy")}`)).exitCode).toBe(0);
+    expect((await berth(`keys import ${join(folder, "copy")}`, "h2")).exitCode).toBe(0);
+    expect((await berth("fleet remove h1 --force --reason lost", "h2")).exitCode).toBe(0);
+  });
+
   it("takes a plain copy of fleet.key too", async () => {
     copyFileSync(join(folder, "h1", "fleet.key"), join(folder, "plain"));
     expect((await berth(`fleet key import ${join(folder, "plain")}`, "h2")).exitCode).toBe(0);

@@ -47,3 +47,12 @@ it.each(["web3", "removed"])("lifts the stop of %s without its owner or a promis
   const { steps } = checkRequest({ command: { kind: "start", guest, operator } }, snapshot);
   expect(steps).toMatchObject([{ kind: "stop", guest, forMs: 0 }]);
 });
+
+it("refuses only a further stop at the limit", () => {
+  const guests = ["web3", ...Array.from({ length: 232 }, (_, at) => `idle${1_000 + at}`)];
+  const full = withClaims({ stops: guests.map((guest) => ({ guest, serial: 1, by: "bob", isConfirmed: true })) });
+  const check = (command: Command) => checkRequest({ command, strict: true }, full).steps;
+  const message = "233 guests are stopped, which is the limit";
+  expect(() => check(stop("web1"))).toThrow(expect.objectContaining({ code: "REFUSED", message }));
+  expect(check({ kind: "start", guest: "web3", operator })).toMatchObject([{ forMs: 0 }]);
+});
