@@ -107,7 +107,7 @@ function bundleToRun(name: string | undefined, called: Value, context: Evaluatio
   const isBare = (called.kind === "name" || called.kind === "string") && called.text === name;
   if (bundle === undefined || !isBare || bundle.parameters.length === 0 || called === context.promise?.promiser)
     return bundle;
-  reportArgumentCount(bundle, "this promise gives none", called.position, false, state);
+  reportArgumentCount(bundle, "this promise passes none", called.position, false, state);
   return undefined;
 }
 

@@ -172,7 +172,7 @@ export const functionDocs: Readonly<Record<FunctionName, string>> = {
   read_module_protocol: "Whether the file was read; it may define classes and variables.",
   hostsseen: "Hosts that this one has seen.",
   hostswithclass: "Hosts on which a class is set.",
-  hubknowledge: "A value that the hub knows.",
+  hubknowledge: "A value from the policy hub.",
   ldaparray: "Whether a record was found; the array gets its fields.",
   ldaplist: "A field of all records that are found.",
   ldapvalue: "A field of the first record.",
@@ -181,13 +181,13 @@ export const functionDocs: Readonly<Record<FunctionName, string>> = {
   packagesmatching: "The packages that are installed and match.",
   packageupdatesmatching: "The packages that could be updated and match.",
   readtcp: "The reply from a TCP port.",
-  registryvalue: "A value of the registry.",
-  remoteclassesmatching: "Whether another host has given classes that match.",
+  registryvalue: "A Windows registry value.",
+  remoteclassesmatching: "Whether matching classes were fetched from another host.",
   remotescalar: "A variable of another host.",
   selectservers: "How many hosts reply.",
   url_get: "The response from a URL.",
-  callstack_callers: "The promises that led here.",
-  callstack_promisers: "The promisers that led here.",
+  callstack_callers: "The call stack of bundles and promises.",
+  callstack_promisers: "The promisers on the call stack.",
 };
 
 /** The sentence for a word that may be no function. */

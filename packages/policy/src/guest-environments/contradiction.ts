@@ -16,7 +16,7 @@ export function contradictionOf(earlier: EnvironmentPromise, later: EnvironmentP
   return {
     severity: "error",
     code: "GUEST_CONTRADICTION",
-    message: `${later.name} is promised twice and the two differ in ${difference}; they would undo each other for ever`,
+    message: `${later.name} is promised twice and the two differ in ${difference}; each would keep undoing the other`,
     position: later.position,
     related: [{ position: earlier.position, message: "the other promise" }],
   };

@@ -9,7 +9,7 @@ export const metaTags: ReadonlyMap<string, readonly [takes: string, doc: string]
     "priority",
     [
       "a whole number from 0 to 99",
-      "The higher guest is placed and started first; 0 gives way when memory is short. Default 50.",
+      "Guests with a higher priority are placed and started first; 0 may be shut down when memory is short. Default 50.",
     ],
   ],
   ["apart", ["the name of one group", "Guests of this group go to different hosts."]],
@@ -17,7 +17,10 @@ export const metaTags: ReadonlyMap<string, readonly [takes: string, doc: string]
   ["prefer", ["a class expression", "The guest goes to a host of this class if one can take it."]],
   [
     "up",
-    ["agent, or whole seconds", "When it counts as up for guests that depend on it. Default: as soon as it runs."],
+    [
+      "agent, or whole seconds",
+      "When the guest counts as up for guests that depend on it. Default: as soon as it runs.",
+    ],
   ],
   [
     "agent_timeout",
@@ -26,10 +29,16 @@ export const metaTags: ReadonlyMap<string, readonly [takes: string, doc: string]
       "Restart the guest when its guest agent stops answering for this long. Default: never.",
     ],
   ],
-  ["mode", ["quorum or gossip", "quorum: never two copies. gossip: always one where a host lives."]],
+  [
+    "mode",
+    [
+      "quorum or gossip",
+      "quorum: never runs on two hosts. gossip: runs without quorum, and may run on both sides of a partition.",
+    ],
+  ],
   [
     "on_isolated",
-    ["pause, hold, down, pause_then_down:SECONDS or run", "What becomes of it when its host loses the lease."],
+    ["pause, hold, down, pause_then_down:SECONDS or run", "What happens to the guest when its host loses the lease."],
   ],
   ["on_shutdown", ["restart or stop", "stop: after a shutdown from inside it stays off until `berth start`."]],
   ["keep", ["longest_running or newest_epoch", "Which of two copies survives."]],
