@@ -58,7 +58,7 @@ describe("the status page", () => {
     await expect.poll(() => text(".silent th"), { timeout: 60_000 }).toBe(victim);
     await fleet.allRun();
     // The page was never loaded anew: its script keeps it up to date.
-    await expect.poll(() => text("#map .key"), { timeout: 60_000 }).toMatch(/^4 run$/);
+    await expect.poll(() => text("#map .key"), { timeout: 60_000 }).toMatch(/^4 running$/);
     await expect.poll(() => text("#story"), { timeout: 60_000 }).toMatch(new RegExp(`${victim} became unreachable`));
     const other = three.find((host) => host !== "h1" && host !== victim);
     await expect.poll(() => text("#story"), { timeout: 60_000 }).toMatch(new RegExp(`run?s? on (h1|${other})`));

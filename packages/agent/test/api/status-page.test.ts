@@ -44,7 +44,7 @@ describe("journals of several hosts", () => {
     const start = [entry("h1", -9, "LIFE_BEGINS"), entry("h1", -5, "CLAIMED", { guest: "web1" })];
     expect(outages([...start, ...takeover]).map(({ main, moved }) => `${main} ${moved}`)).toEqual([
       "h3 became unreachable 2",
-      "The agent of h1 started 1",
+      "The agent of h1 started 0",
     ]);
   });
 

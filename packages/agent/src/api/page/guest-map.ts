@@ -14,13 +14,13 @@ export const explainedMost = 20;
 
 /** Word and class of one copy. One that runs needs no word: it is the rule. */
 function shown(copy: GuestItem): readonly [kind: string, word: string] {
-  if (copy.duplicate) return ["twice", "twice"];
+  if (copy.duplicate) return ["twice", "split brain"];
   if (copy.condition !== undefined && copy.state !== "unknown")
     return [copy.state === "paused" ? "paused" : "off", copy.condition];
   if (copy.held_until !== undefined && copy.state === "off") return ["paused", "off, held"];
   if (copy.stopped !== undefined && copy.state === "off") return ["paused", "stopped"];
   if (copy.state === "running") return ["runs", ""];
-  if (isStarting(copy)) return ["starts", "starts"];
+  if (isStarting(copy)) return ["starts", "starting"];
   if (copy.state === "unknown") return ["unknown", "unknown"];
   return [copy.state === "paused" ? "paused" : "off", copy.state];
 }
@@ -63,11 +63,13 @@ function boat(copy: GuestItem, { names }: PageFacts, areMarks: boolean): Markup 
   return html`<li${kind !== "runs" && html` class="${kind}"`}><a href="${target}">${text}</a>`;
 }
 
+const legend: Readonly<Record<string, string>> = { runs: "running", starts: "starting", twice: "in split brain" };
+
 function key(copies: readonly GuestItem[]): Markup {
   const kinds = Map.groupBy(copies, (copy) => shown(copy)[0]);
   return html`<ul class="key">${[...kinds].map(([kind, group]) => {
     const count = new Set(group.map(({ name }) => name)).size;
-    return html`<li class="${kind}"><b>${count.toLocaleString("en")}</b> ${kind === "runs" && count > 1 ? "run" : kind}`;
+    return html`<li class="${kind}"><b>${count.toLocaleString("en")}</b> ${legend[kind] ?? kind}`;
   })}</ul>`;
 }
 

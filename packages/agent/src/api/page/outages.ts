@@ -57,7 +57,7 @@ const tellings: Readonly<Record<string, (told: Told) => string>> = {
   PEER_DOWN: ({ about }) => `${listed(about)} became unreachable`,
   LEASE_LOST: ({ who }) => `${listed(who)} lost the lease`,
   GUEST_SUSPENDED: ({ names, who }) => `${listed(who)} paused ${guestsText(names)}`,
-  HOST_FENCED: () => "The voters fenced the unreachable side: its guests are guaranteed to be paused",
+  HOST_FENCED: () => "The voters fenced the unreachable side: no guest can still run there",
   CLAIMED: ({ names, who }) => `${listed(who)} took over ${guestsText(names)}`,
   GUEST_RESUMED: ({ names, who }) => `${guestsText(names)} ${verb(names, "runs", "run")} on ${listed(who)}`,
   PEER_UP: ({ about }) => `${listed(about)} ${verb(about, "is", "are")} reachable again`,
@@ -105,12 +105,14 @@ function outage(entries: readonly StoryEntry[]): Outage {
   });
   const main = beats.find(({ level }) => level !== "info") ?? beats[0];
   const startMs = entries[0]?.ms ?? 0;
+  // Claims after an ordinary start place guests, which is not a move.
+  const isStart = main?.level === "info" && groups[0]?.code === "LIFE_BEGINS";
   return {
     startMs,
     endMs: entries.at(-1)?.ms ?? startMs,
     beats,
     main: main?.text ?? "",
-    moved: new Set(groups.flatMap(({ code, names }) => (code === "CLAIMED" ? [...names] : []))).size,
+    moved: isStart ? 0 : new Set(groups.flatMap(({ code, names }) => (code === "CLAIMED" ? [...names] : []))).size,
   };
 }
 

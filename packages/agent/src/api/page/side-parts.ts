@@ -59,7 +59,7 @@ function grid(peers: readonly PeerItem[]): Markup | false {
 }
 
 const words = {
-  yes: ["●", "hears"],
+  yes: ["●", "can reach"],
   no: ["✕", "cannot reach"],
   lately: ["○", "reached it recently"],
   dunno: ["?", "unknown"],

@@ -31,7 +31,7 @@ export function verdict(facts: PageFacts): Markup {
   const level = first?.level ?? "well";
   const areAll = running.size === names.size;
   const count = areAll ? "All" : `${running.size.toLocaleString("en")} of`;
-  const runs = `${count} ${counted(names.size, "guest")} run`;
+  const runs = `${count} ${counted(names.size, "guest")} running`;
   const title = first === undefined ? `${runs}${areAll ? ", each on one host" : ""}` : first.headline;
   const beside =
     first === undefined
@@ -44,7 +44,7 @@ export function verdict(facts: PageFacts): Markup {
 
 function votersText({ status: { hosts, lease } }: PageFacts): string {
   const up = hosts.filter(({ state }) => state === "up").length;
-  const answer = lease.voters_heard === 1 ? "answers" : "answer";
+  const answer = lease.voters_heard === 1 ? "responds" : "respond";
   const voters = `${lease.voters_heard} of ${counted(lease.voters_total, "voter")} ${answer}, ${lease.voters_needed} needed.`;
   return `${counted(up, "host")} up.${lease.held ? ` ${voters}` : ""}`;
 }
