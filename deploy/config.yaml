@@ -1,17 +1,17 @@
 # Berth on this host. Every key is optional; an unknown one is an error. Files in conf.d/*.yaml are read after this one.
-# What each key means: docs/configuration.md.
+# See docs/configuration.md for all keys.
 
 # policy: /etc/berth/policy/promises.cf
 # state_dir: /var/lib/berth
 
-# Classes that policy sees on this host beside the ones it finds itself (`berth classes`).
+# Classes to define on this host, in addition to the detected ones (`berth classes`).
 # classes: [rack_a]
 
-# Members of this group may ask the agent everything and order everything without being root: status, and takeover as well.
+# Members of this group have full access to the agent without being root, including commands such as takeover.
 socket_group: berth
-# Members of this one may only look.
+# Members of this group have read-only access.
 # observer_group: adm
 
-# Takes the host down when a guest cannot be stopped any other way. Without it status says so. Its time-out must fit the fleet's
-# profile: docs/installation.md, "Watchdog device".
+# Resets the host when a guest cannot be stopped any other way; without one, `berth status` reports weakened protection.
+# Its timeout must fit the fleet's profile: see docs/installation.md, "Watchdog device".
 # watchdog: /dev/watchdog

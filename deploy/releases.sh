@@ -106,7 +106,7 @@ warn_of_downgrade() {
     sed -n "s|^state_dir: *[\"']\{0,1\}\(/[^\"'#[:space:]]*\).*|\1|p" | tail -n 1)
   pushed=$(sed -n 's/.*"path": *"\([^"]*\)".*/\1/p' "$root${BERTH_STATE_DIR:-${state:-/var/lib/berth}}/pushed-policy/followed.json" 2> /dev/null || true)
   [ -n "$pushed" ] || return 0
-  say "warning: release $1 ignores the pushed policy that this host follows: the host's own old policy counts again, and may shut guests down." >&2
+  say "warning: release $1 ignores the pushed policy that this host follows: the host's own old policy applies again, and may shut guests down." >&2
   say "  Copy the files in $(dirname "$pushed") to /etc/berth/policy first." >&2
   return 1
 }

@@ -144,7 +144,7 @@ groups:
         for: 1h
         labels: { severity: warning }
         annotations:
-          summary: "DRBD resources that Berth does not drive (fleet {{ $labels.fleet }})"
+          summary: "DRBD resources not managed by Berth (fleet {{ $labels.fleet }})"
           description: "Correct what each line names on both hosts, and run `drbdadm adjust RESOURCE`. `berth status` has the details."
           runbook: "docs/troubleshooting.md#replica_unmanaged"
       - alert: BerthNoFailover

@@ -72,7 +72,7 @@ it("shows the guest agent's address, and restarts the guest when that agent hang
   await expect.poll(() => addressesOf("linux"), within).toEqual(["192.0.2.41"]);
   const run = await h1.libvirtd.virsh("domid", "linux");
   await inLinux("sleep 1; kill -STOP $PPID");
-  await expect.poll(() => said("events guest/linux"), within).toContain("its guest agent fell silent");
+  await expect.poll(() => said("events guest/linux"), within).toContain("its guest agent stopped responding");
   await expect.poll(() => h1.libvirtd.virsh("domstate", "linux"), within).toBe("running");
   expect(await h1.libvirtd.virsh("domid", "linux")).not.toBe(run);
   await expect.poll(() => addressesOf("linux"), within).toEqual([]);

@@ -152,7 +152,7 @@ test("a guest whose agent is silent restarts like one that crashed: at once the 
   fleet.pass(8_000);
   expect(fleet.running("g")).toEqual([]);
   fleet.passUntil(() => fleet.running("g").length === 1, 5_000);
-  const silent = { text: expect.stringContaining("its guest agent fell silent") };
+  const silent = { text: expect.stringContaining("its guest agent stopped responding") };
   expect(notes("GUEST_CRASHED")).toMatchObject([silent, silent]);
 });
 

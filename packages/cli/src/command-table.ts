@@ -14,7 +14,7 @@ export const commandGroups = [
   "Maintenance commands:",
   "Membership commands:",
   "Recovery commands:",
-  "Trial commands:",
+  "Demo commands:",
   "Service and integration commands:",
 ] as const;
 
@@ -290,13 +290,13 @@ export const commandTable: readonly CommandEntry[] = [
   },
   {
     name: "demo",
-    group: "Trial commands:",
+    group: "Demo commands:",
     summary: "demonstrate Berth with real agents and simulated host failures",
     load: () => import("./commands/demo.ts"),
   },
   {
     name: "sim",
-    group: "Trial commands:",
+    group: "Demo commands:",
     summary: "run a simulated fleet on this machine and inject failures",
     load: () => import("./commands/sim.ts"),
   },

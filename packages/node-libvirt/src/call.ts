@@ -168,8 +168,8 @@ function toldOf(error: LibvirtError, procedure: string, sent: boolean): LibvirtE
 
 function givenUp(code: "ABORTED" | "DEADLINE", call: PendingCall, signal?: AbortSignal): LibvirtError {
   const { procedure, sent } = call;
-  const where = sent ? "libvirt had not answered yet" : "the call still waited behind others";
-  const who = code === "DEADLINE" ? "the deadline passed" : "the caller gave up";
+  const where = sent ? "libvirt had not answered yet" : "the call was still queued";
+  const who = code === "DEADLINE" ? "the deadline passed" : "the caller aborted";
   return clientError(code, `${procedure.name}: ${who}; ${where}`, {
     cause: signal?.reason,
     procedure: procedure.name,

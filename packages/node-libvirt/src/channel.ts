@@ -144,10 +144,7 @@ export class Channel implements Caller {
       // An event that cannot be read ends the connection: its listener would otherwise miss it and never know.
       this.#events.get(procedure)?.(reader);
     } else {
-      throw clientError(
-        "PROTOCOL",
-        `libvirt sent a frame of type ${type} and status ${status}, which was not asked for`,
-      );
+      throw clientError("PROTOCOL", `libvirt sent an unexpected frame of type ${type} and status ${status}`);
     }
   }
 
@@ -169,7 +166,7 @@ export class Channel implements Caller {
 export function dial(socketPath: string, patience: Patience): Promise<Socket> {
   const { signal } = patience;
   const givenUp = (code: "ABORTED" | "DEADLINE") =>
-    clientError(code, `gave up connecting to ${socketPath}`, { cause: signal?.reason });
+    clientError(code, `the connection attempt to ${socketPath} was aborted`, { cause: signal?.reason });
   return new Promise((resolve, reject) => {
     if (signal?.aborted) throw givenUp("ABORTED");
     const socket = connect(socketPath);

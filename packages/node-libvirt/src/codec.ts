@@ -134,10 +134,7 @@ export function array<T>(item: Codec<T>, itemsMaximum: number): Codec<readonly T
     bytesMinimum: 4,
     encode: (writer, values) => {
       if (values.length > itemsMaximum) {
-        throw clientError(
-          "ENCODE",
-          `a list of ${values.length} items is longer than the ${itemsMaximum} libvirt takes`,
-        );
+        throw clientError("ENCODE", `a list of ${values.length} items exceeds libvirt's limit of ${itemsMaximum}`);
       }
       writer.uint32(values.length);
       for (const value of values) item.encode(writer, value);
@@ -188,7 +185,7 @@ export function flags<Name extends string>(bits: Readonly<Record<Name, number>>)
   const toWire = (chosen: Flags<Name> | undefined) => {
     let wire = 0;
     for (const name of Object.keys(chosen ?? {})) {
-      if (!Object.hasOwn(bits, name)) throw new TypeError(`there is no flag ${name}; known are ${names.join(", ")}`);
+      if (!Object.hasOwn(bits, name)) throw new TypeError(`unknown flag ${name}; valid flags are ${names.join(", ")}`);
     }
     for (const name of names) if (chosen?.[name] === true) wire |= bits[name];
     return wire >>> 0;
@@ -207,7 +204,7 @@ export function bit(index: number): number {
 export function enumeration<Name extends string>(names: readonly Name[], unknown: NoInfer<Name>): Codec<Name> {
   const toWire = (name: Name) => {
     const number = names.indexOf(name);
-    if (number < 0) throw new TypeError(`${JSON.stringify(name)} is none of ${names.join(", ")}`);
+    if (number < 0) throw new TypeError(`${JSON.stringify(name)} is not one of ${names.join(", ")}`);
     return number;
   };
   return mapped(int32, toWire, (number) => names[number] ?? unknown);

@@ -136,7 +136,7 @@ async function authenticate(channel: Channel, socketPath: string, options: CallO
   if (names.includes("none")) return;
   throw clientError(
     "AUTH_UNSUPPORTED",
-    `the daemon at ${socketPath} wants authentication by ${names.join(" or ") || "nothing it names"}, which is not ` +
+    `the daemon at ${socketPath} requires authentication by ${names.join(" or ") || "an unspecified method"}, which is not ` +
       `supported: run as root, or set auth_unix_rw = "none" in the daemon's configuration and give the socket a group`,
   );
 }

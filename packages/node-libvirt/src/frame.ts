@@ -51,7 +51,7 @@ export function encodeFrame(header: FrameHeader, payload: (writer: XdrWriter) =>
   writer.int32(header.status);
   payload(writer);
   if (writer.length > frameBytesMaximum) {
-    throw clientError("ENCODE", `a message of ${writer.length} bytes is longer than the 32 MiB that libvirt takes`);
+    throw clientError("ENCODE", `a message of ${writer.length} bytes exceeds libvirt's limit of 32 MiB`);
   }
   writer.patchUint32(0, writer.length);
   return writer.bytes();

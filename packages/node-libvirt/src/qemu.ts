@@ -58,7 +58,7 @@ function resultOf(command: string, answer: string): unknown {
   try {
     reply = JSON.parse(answer);
   } catch (cause) {
-    throw clientError("DECODE", `${command}: QEMU's answer is no JSON`, { ...about, cause });
+    throw clientError("DECODE", `${command}: QEMU's response is not JSON`, { ...about, cause });
   }
   if (reply?.error !== undefined) throw clientError("QEMU_REFUSED", `${command}: ${String(reply.error.desc)}`, about);
   return reply?.return;

@@ -43,10 +43,10 @@ export function parseUri(uri: string, readOnly: boolean, surroundings: SocketSur
   if (parts === undefined) throw invalid(uri, "it is not of the form driver:///path");
   const { driver = "", transport, authority = "", path = "", query = "" } = parts;
   if (transport !== undefined && transport.toLowerCase() !== "unix") {
-    throw invalid(uri, `its transport is ${transport}, and only unix sockets of this machine are spoken to`);
+    throw invalid(uri, `its transport is ${transport}, and only local Unix sockets are supported`);
   }
   if (authority !== "" && !hostedDrivers.has(driver.toLowerCase())) {
-    throw invalid(uri, `it names the host ${authority}, and only unix sockets of this machine are spoken to`);
+    throw invalid(uri, `it names the host ${authority}, and only local Unix sockets are supported`);
   }
   const parameters = query.split("&").filter((pair) => pair !== "");
   const own = ownValues(uri, parameters);
@@ -119,7 +119,8 @@ function systemSocket(
 }
 
 function sessionSocket(uri: string, prefix: string, { runtimeDirectory }: SocketSurroundings): string {
-  if (runtimeDirectory === undefined) throw invalid(uri, "XDG_RUNTIME_DIR is not set, where the session's socket is");
+  if (runtimeDirectory === undefined)
+    throw invalid(uri, "XDG_RUNTIME_DIR is not set, so the session's socket cannot be located");
   return `${runtimeDirectory}/libvirt/${prefix}-sock`;
 }
 

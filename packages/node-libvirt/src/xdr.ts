@@ -114,27 +114,26 @@ export class XdrWriter {
   #length = 0;
 
   uint32(value: number): void {
-    if (!Number.isInteger(value) || value < 0 || value >= twoTo32) throw new TypeError(`${value} is no uint32`);
+    if (!Number.isInteger(value) || value < 0 || value >= twoTo32) throw new TypeError(`${value} is not a uint32`);
     const at = this.#grow(unit);
     this.#bytes.writeUInt32BE(value, at);
   }
 
   int32(value: number): void {
-    if (value !== (value | 0)) throw new TypeError(`${value} is no int32`);
+    if (value !== (value | 0)) throw new TypeError(`${value} is not an int32`);
     const at = this.#grow(unit);
     this.#bytes.writeInt32BE(value, at);
   }
 
   uint64(value: number): void {
-    if (!Number.isSafeInteger(value) || value < 0)
-      throw new TypeError(`${value} is no whole number from 0 to 2^53 - 1`);
+    if (!Number.isSafeInteger(value) || value < 0) throw new TypeError(`${value} is not an integer from 0 to 2^53 - 1`);
     const at = this.#grow(2 * unit);
     this.#bytes.writeUInt32BE(Math.floor(value / twoTo32), at);
     this.#bytes.writeUInt32BE(value % twoTo32, at + unit);
   }
 
   int64(value: number): void {
-    if (!Number.isSafeInteger(value)) throw new TypeError(`${value} is no whole number that a double holds exactly`);
+    if (!Number.isSafeInteger(value)) throw new TypeError(`${value} is not a safe integer`);
     const at = this.#grow(2 * unit);
     this.#bytes.writeBigInt64BE(BigInt(value), at);
   }
@@ -151,10 +150,10 @@ export class XdrWriter {
   /** @throws LibvirtError `ENCODE` when the text is longer than the protocol allows */
   string(value: string, maximumBytes: number): void {
     // libvirt reads C strings: it would cut at the zero and act on half of what was meant.
-    if (value.includes("\0")) throw new TypeError("a text for libvirt cannot hold a zero character");
+    if (value.includes("\0")) throw new TypeError("a string for libvirt cannot contain a NUL character");
     const length = Buffer.byteLength(value);
     if (length > maximumBytes) {
-      throw clientError("ENCODE", `a text of ${length} bytes is longer than the ${maximumBytes} that libvirt takes`);
+      throw clientError("ENCODE", `a string of ${length} bytes exceeds libvirt's limit of ${maximumBytes}`);
     }
     this.uint32(length);
     const at = this.#grow(padded(length));

@@ -9,7 +9,7 @@ describe("connecting", () => {
     [[2], "polkit"],
     [[1, 2], "sasl or polkit"],
     [[77], "type 77"],
-    [[], "nothing it names"],
+    [[], "an unspecified method"],
   ])("is refused when the daemon offers only %j, and says what to do", async (authTypes, named) => {
     await using server = await ScriptedServer.start(() => {}, { authTypes });
     await expect(connect(server.uri)).rejects.toMatchObject({
@@ -63,7 +63,9 @@ describe("misuse", () => {
     await using server = await ScriptedServer.start(() => {});
     await using connection = await connect(server.uri);
     // @ts-expect-error there is no such flag
-    await expect(connection.domains.create(domain, { pause: true })).rejects.toThrow(/no flag pause; known are paused/);
+    await expect(connection.domains.create(domain, { pause: true })).rejects.toThrow(
+      /unknown flag pause; valid flags are paused/,
+    );
     await expect(connection.domains.setVcpus(domain, -1)).rejects.toThrow(TypeError);
     await expect(connection.domains.lookupByName("web\0evil")).rejects.toThrow(TypeError);
     await expect(connection.domains.lookupByUuid("nonsense")).rejects.toThrow(TypeError);

@@ -300,7 +300,7 @@ export class Libp2pNetwork implements PeerNetwork, NoticeChannel {
     }
     const halves = splitMessage(message);
     if (halves === undefined) {
-      this.#tally.warn("oversize", `a ${message.kind} is too big to be sent`);
+      this.#tally.warn("oversize", `a ${message.kind} message exceeds the size limit and was not sent`);
       return { kind: "dropped", reason: "oversize" };
     }
     const outcomes = halves.map((half) => this.#sendOver(offer, half));
@@ -316,7 +316,7 @@ export class Libp2pNetwork implements PeerNetwork, NoticeChannel {
 
   #isNoticeSmall(notice: AgentNotice, text: string): boolean {
     if (text.length <= maxNoticeLength) return true;
-    const message = `${nameOfNotice(notice)} has ${text.length} characters, ${maxNoticeLength} can be sent: it stays here`;
+    const message = `${nameOfNotice(notice)} was not sent: it has ${text.length} characters, and the limit is ${maxNoticeLength}`;
     this.#tally.warn("oversize", message);
     return false;
   }

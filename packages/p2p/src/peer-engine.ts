@@ -321,7 +321,7 @@ export class PeerEngine {
     const wasStandby = this.#paths(member).opened(link, former);
     // Otherwise this host dialled beside an open connection to find a clone, and the hello decides which one stays.
     const replaces = wasStandby || connection.direction === "inbound";
-    if (replaces && this.#parts.internals.guards.endOlder) cut(former, "a newer link takes its place");
+    if (replaces && this.#parts.internals.guards.endOlder) cut(former, "replaced by a newer connection");
     // Starts gossip on this connection. If it fails, the stream guard steps in.
     this.node.services.identify.identify(connection).catch(() => {});
   }
@@ -342,7 +342,7 @@ export class PeerEngine {
     const member = this.#parts.members().peer(connection.remotePeer.toString());
     if (member !== undefined && this.#sharesPaths(this.#record(member).features)) return;
     const older = this.node.getConnections(connection.remotePeer).filter(({ id }) => id !== connection.id);
-    cut(older, "a newer connection takes its place");
+    cut(older, "replaced by a newer connection");
   }
 
   #onPulled(member: Member, bytes: Uint8Array): void {
@@ -369,7 +369,7 @@ export class PeerEngine {
   #lackOf(member: Member): string | undefined {
     const link = this.links.get(member.hostId);
     if (link?.isWhole !== true) return "a stream for messages and heartbeats";
-    if (this.#record(member).sequence.pullsWithoutGossip >= deafPulls) return "gossip that arrives";
+    if (this.#record(member).sequence.pullsWithoutGossip >= deafPulls) return "working gossip delivery";
     return this.topic.lackOf(this.#peerId(member), this.#connections(member), link.major);
   }
 

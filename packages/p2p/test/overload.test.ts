@@ -137,7 +137,7 @@ describe("a connected peer without all its streams", () => {
       tally: new PeerTally(() => {}),
       negotiationMs: 2_000,
       connections: () => [connection],
-      lackOf: () => (isWhole ? undefined : "a gossip stream from it"),
+      lackOf: () => (isWhole ? undefined : "an inbound gossip stream"),
       reopen: () => false,
       diagnose: async () => undefined,
     });
@@ -165,7 +165,7 @@ describe("a connected peer without all its streams", () => {
       tally: new PeerTally(() => {}),
       negotiationMs: 2_000,
       connections: () => [{ abort: () => done.push("cut") } as unknown as Connection],
-      lackOf: () => "a gossip stream to it",
+      lackOf: () => "an outbound gossip stream",
       reopen: () => done.push("asked again") > 0,
       diagnose: async () => undefined,
     });

@@ -83,7 +83,7 @@ export function notTold(name: string, reason: string): PlanFailure {
 }
 
 function vanished(name: string): GuestComparison {
-  const message = `The definition of ${name} could not be fetched: it changed during the read. The next pass tries again.`;
+  const message = `The definition of ${name} could not be fetched: it changed during the read. The next convergence run tries again.`;
   return { ok: false, failure: { code: "XML_NOT_FETCHED", message } };
 }
 

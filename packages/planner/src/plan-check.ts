@@ -154,7 +154,7 @@ class PlanCheck {
       case "start-domain":
         this.#requireOwnership(promise, "started");
         if (!step.paused && this.#ownership.get(name)?.kind !== "sole") {
-          this.add("STARTS_UNPAUSED", name, "it starts running before its claim is looked at again");
+          this.add("STARTS_UNPAUSED", name, "it starts running before its claim is confirmed");
         }
         guest.active = true;
         guest.running = !step.paused;

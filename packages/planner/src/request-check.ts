@@ -69,17 +69,18 @@ function valueMistake(key: string, value: unknown): Mistake | undefined {
         ? "true or false"
         : key === "Ipv6AddressCount"
           ? "a number"
-          : "a text";
+          : "a string";
   if (kindOf(value) !== wanted) return { code: "SPEC_VALUE_INVALID", message: `${key} must be ${wanted}.` };
   if (key !== "InstanceInitiatedShutdownBehavior" || value !== "terminate") return undefined;
-  const message = "An instance that is terminated when it powers off is recreated by the next pass, with a new disk.";
+  const message =
+    "An instance that is terminated when it powers off is recreated by the next convergence run, with a new disk.";
   return { severity: "warning", code: "SPEC_TERMINATES", message, hint: "stop" };
 }
 
 function kindOf(value: unknown): string {
   if (Array.isArray(value)) return "a list";
   if (typeof value === "boolean") return "true or false";
-  if (typeof value === "string") return "a text";
+  if (typeof value === "string") return "a string";
   return typeof value === "number" ? "a number" : value === null ? "null" : "an object";
 }
 

@@ -30,7 +30,7 @@ describe("one text, however it was saved", () => {
     expect(decodeText(Buffer.from(xml("ISO-8859-1", "läden")))).toMatchObject({ text: xml("ISO-8859-1", "läden") });
     expect(decodeText(Buffer.from(xml("CP437", "l\x84den"), "latin1"))).toEqual({
       ok: false,
-      error: "it is said to be CP437, which is not read here; save it as UTF-8",
+      error: "its declared encoding is CP437, which is not supported; save it as UTF-8",
     });
   });
 });

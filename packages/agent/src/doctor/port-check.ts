@@ -55,7 +55,7 @@ export function portResults({ checked_by: peers, faults }: PortCheck, self: stri
   if (peers.length > 0) return ok(`reachable from ${listed(peers)}`);
   return warning(
     "not checked: no peer could probe this host",
-    "it takes a reachable peer of this release or a later one",
+    "this check needs a reachable peer that runs this release or a later one",
   );
 }
 

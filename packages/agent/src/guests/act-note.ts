@@ -7,7 +7,7 @@ const actCodes: Readonly<Record<Act["kind"], readonly [code: string, done: strin
   suspend: ["GUEST_SUSPENDED", "suspended"],
   shutdown: ["GUEST_STOPPED", "shut down"],
   destroy: ["GUEST_DESTROYED", "destroyed"],
-  "fence-disk": ["DISK_FENCED", "safe from its old host's writes"],
+  "fence-disk": ["DISK_FENCED", "protected from late writes by its previous host"],
   move: ["GUEST_MOVED", "migrated live to another host"],
   "cancel-move": ["MOVE_CANCELLED", "to stay here"],
   "clear-autostart": ["AUTOSTART_CLEARED", "no longer autostarted by libvirt"],

@@ -172,7 +172,7 @@ export class GuestNetworks implements Service {
       this.#hasChanged = true;
       this.#deps.eventLog.write(
         text === ""
-          ? { level: "info", code: "UPLINK_BACK", guest, text: `${guest} has no dead uplink any more` }
+          ? { level: "info", code: "UPLINK_BACK", guest, text: `${guest} no longer has a failed uplink` }
           : { level: "warning", code: "UPLINK_LOST", guest, text: `${guest}: ${text}` },
       );
     }

@@ -155,7 +155,7 @@ async function changesOf(host: BerthHost, policy: string, environmentHost: strin
       ...faults.map(({ message }) => `The policy has an error: ${message}`),
       ...report.promises.flatMap(({ name, outcome, reason, steps, pending }) => [
         ...(outcome === "failed" ? [`${name}: ${reason}`] : []),
-        ...steps.map(({ step }) => `${name}: a pass would ${describeStep(step)}`),
+        ...steps.map(({ step }) => `${name}: converging would ${describeStep(step)}`),
         ...pending.map(({ what, why }) => `${name}: ${what}; ${why}`),
       ]),
     ];

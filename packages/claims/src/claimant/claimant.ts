@@ -270,7 +270,7 @@ export class Claimant implements Claiming {
   #giveUpRejected(attempt: Attempt, now: Now): void {
     for (const t of [...attempt.tries.values()])
       if (t.rejections.length > 0 && t.phase !== "fencing")
-        this.fail(attempt, t, "outbid, and the other voters are unreachable", now);
+        this.fail(attempt, t, "a competing claim has a higher ballot, and the other voters are unreachable", now);
   }
 
   /** Another voter set: everything under way starts again there. */

@@ -283,12 +283,17 @@ export class DeadMan {
     frozen.surrendered = true;
     frozen.isConfirmed = true;
     this.#sever(guest);
-    this.#note("warning", "FROZEN", `${guest}: its storage is lost: frozen for good, and its connections cut`, guest);
+    this.#note(
+      "warning",
+      "FROZEN",
+      `${guest}: its storage is lost: frozen permanently, and its storage connections cut`,
+      guest,
+    );
   }
 
   #thaw({ guest, process }: Frozen): void {
     this.#acts.push({ kind: "thaw", guest, process });
-    this.#note("info", "THAWED", `${guest}: lease and claim are this host's: thawed`, guest);
+    this.#note("info", "THAWED", `${guest}: thawed, because this host has the claim and a lease`, guest);
   }
 
   #killFrozen({ guest, process, wasKilled }: Frozen, why: string): void {

@@ -45,7 +45,7 @@ export function frozenStep(frozen: Frozen, state: FrozenState, rules: Rules, at:
   const isRequested = at.leased && at.listed?.surrender === true;
   if (rules.mayThaw(at.leased, owned) && !waits && !isSurrendered && !isRequested) return { kind: "thaw" };
   if (state.kind === "executing") {
-    if (isSurrendered) return { kind: "kill", why: "given up, and no longer frozen" };
+    if (isSurrendered) return { kind: "kill", why: "surrendered for failover, and no longer frozen" };
     // Under a lease nothing forces a kill, which could let its writes land late.
     if (isRequested) return { kind: "freeze-again" };
     if (frozen.isConfirmed) return { kind: "forget" };

@@ -191,7 +191,7 @@ export function noteSurrendered(parts: GuestParts, guests: readonly GuestId[]): 
 export function evaluateSurrendered(parts: GuestParts, g: GuestState, now: Now): void {
   if (g.claim.is === "owned") release(parts, g, now);
   else tell(parts, g, now);
-  say(g, "stopping", "given up for its lost storage: its frozen copy is killed when the storage responds");
+  say(g, "stopping", "failing over because its storage is lost: its frozen copy is killed when the storage responds");
 }
 
 function release(parts: GuestParts, g: GuestState, now: Now): void {

@@ -22,7 +22,7 @@ export const crashWord = "crashing";
 const endings: Readonly<Record<string, string>> = {
   crashed: "crashed",
   halted: "was halted by a KVM error",
-  silent: "was stopped because its guest agent fell silent",
+  silent: "was stopped because its guest agent stopped responding",
   watchdog: "was powered off by its watchdog",
   destroyed: "was destroyed manually",
 };

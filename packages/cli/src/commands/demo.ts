@@ -92,11 +92,11 @@ function demoSteps(policy: string, here: readonly string[]): readonly DemoStep[]
   return [
     { title: `The policy is in ${policy}. Is it valid?`, argv: ["check", policy] },
     { title: "What would change on this host?", argv: ["plan", policy, ...here] },
-    { title: "Do it.", argv: ["converge", policy, ...here] },
-    { title: "Which guests are there now?", argv: ["get", "guests", "-f", policy, ...here] },
+    { title: "Apply the policy.", argv: ["converge", policy, ...here] },
+    { title: "Which guests exist now?", argv: ["get", "guests", "-f", policy, ...here] },
     { title: "And which networks?", argv: ["get", "networks", "-f", policy, ...here] },
     {
-      title: "Once more: every promise is kept, so nothing is changed or printed.",
+      title: "Apply it again: every promise is kept, so nothing is changed or printed.",
       argv: ["converge", policy, ...here],
       afterwards: "(exit code 0)",
     },

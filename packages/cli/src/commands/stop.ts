@@ -38,7 +38,7 @@ async function stop(guest: string, options: Options, session: Session): Promise<
   if (options.wait) {
     const copies = await awaitGuest({ guest, isDone: isOver, timeoutSeconds, what: "the shutdown" }, client, session);
     if (!copies.every(isOff))
-      throw new CliError("NOT_DONE_YET", `the stop of ${guest} has ended before the guest was seen off`);
+      throw new CliError("NOT_DONE_YET", `the stop of ${guest} ended before the guest had shut down`);
     session.note(`${guest} is off.`);
   }
   const details = { until: stopped?.until ?? null, operator };

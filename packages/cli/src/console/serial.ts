@@ -56,7 +56,7 @@ export async function followSerial(run: ConsoleRun, { lingerMs, timeoutMs }: Ser
 
 export function explain({ reason, by }: Outcome, guest: string, host: string): string {
   if (reason === "lost") return `The connection to ${guest} was lost (${by})`;
-  if (reason === "expired") return `${host} closed the session, because it was not read or the agent restarted`;
+  if (reason === "expired") return `${host} closed the session, because its output was not read or the agent restarted`;
   return `${guest} has stopped or left ${host}`;
 }
 

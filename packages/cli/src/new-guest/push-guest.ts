@@ -59,7 +59,7 @@ export async function pushGuest(
   await catchUp(config, options, session);
   const newest = newestDocument(config.stateDir);
   if (newest?.first !== undefined)
-    throw new CliError("REFUSED", `policy ${newest.number} is on trial on ${newest.first}`, {
+    throw new CliError("REFUSED", `policy ${newest.number} is still a canary on ${newest.first}`, {
       remedy: "Run `berth policy push --rest` or `berth policy rollback` first.",
     });
   const base = newest !== undefined && newest.entry !== null ? newest : await ownPolicy(config, options, session);
@@ -151,6 +151,6 @@ function requirePromised(names: readonly string[], { promises }: PolicyLoad): vo
   const lost = names.find((name) => !promised.has(name));
   if (lost !== undefined)
     throw new CliError("REFUSED", `with the new text appended, the fleet's policy would not promise ${lost}`, {
-      remedy: "Run this without --push, and add the promise to the policy by hand.",
+      remedy: "Run this without --push, and add the promise to the policy manually.",
     });
 }

@@ -28,13 +28,13 @@ export function renderIncidents(story: readonly StoryLine[], overlap: OverlapSta
     cause: row.cause === all[index - 1]?.cause ? "" : row.cause,
   }));
   const columns: readonly Column<IncidentRow>[] = [
-    { title: "WHAT WAS DONE", cell: ({ cause }) => cause },
+    { title: "EVENT", cell: ({ cause }) => cause },
     { title: "HOST", cell: ({ host }) => host },
-    { title: "WHAT FOLLOWED", cell: ({ effect }) => effect },
+    { title: "RESULT", cell: ({ effect }) => effect },
     { title: "AFTER", cell: ({ afterMs }) => `${(afterMs / 1000).toFixed(2)} s` },
   ];
   const table = renderTable(columns, rows, { wide: false, headers: true, paint });
   const worst = overlap.worst === undefined ? "" : ` (${overlap.worst.guest} on ${overlap.worst.hosts.join(" and ")})`;
-  const verdict = `Executing on two hosts at once: ${Math.ceil(overlap.totalMs)} ms${worst}, over ${overlap.intervals} runs of guests.`;
+  const verdict = `Time on two hosts at once: ${Math.ceil(overlap.totalMs)} ms${worst}, over ${overlap.intervals} guest runs.`;
   return `${table}${paint(overlap.totalMs === 0 ? "green" : "red", verdict)}\n`;
 }

@@ -155,7 +155,7 @@ function guestCell(state: GuestState, powered: boolean): Cell {
 }
 
 function cutsText({ cuts }: SimulationStatus, paint: Painter): string {
-  if (cuts.length === 0) return paint("dim", "no links cut; * votes");
+  if (cuts.length === 0) return paint("dim", "no links cut; * marks a voter");
   const ways = new Set(cuts.map(({ from, to }) => `${from}>${to}`));
   const shown = cuts.flatMap(({ from, to }) => {
     if (!ways.has(`${to}>${from}`)) return [`${from} -x> ${to}`];

@@ -88,11 +88,11 @@ function policyText({ generation, digest, since, promises }: StatusItem["policy"
 }
 
 function promisesText({ promises, pass_age_seconds: age }: StatusItem): string {
-  if (promises === null) return "no pass yet";
+  if (promises === null) return "no convergence run yet";
   const counts = Object.entries(promises).filter(
     ([outcome, count]) => count > 0 || ["kept", "repaired", "failed"].includes(outcome),
   );
-  return `${counts.map(([outcome, count]) => `${count} ${outcome}`).join(", ")} in the last pass${ageText(age)}`;
+  return `${counts.map(([outcome, count]) => `${count} ${outcome}`).join(", ")} in the last convergence run${ageText(age)}`;
 }
 
 function guestsText({ guests }: StatusItem): string {

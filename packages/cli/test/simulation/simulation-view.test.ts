@@ -107,10 +107,10 @@ describe("the incident report", () => {
       { cause: "power cut on h2", host: "h3", effect: "web2 runs here now", afterMs: 3_400 },
     ]);
     expect(renderIncidents(story, status.overlap, paint)).toBe(
-      `WHAT WAS DONE    HOST  WHAT FOLLOWED                  AFTER
+      `EVENT            HOST  RESULT                         AFTER
 power cut on h2  h2    web2 stopped by the power cut  0.07 s
                  h3    web2 runs here now             3.40 s
-Executing on two hosts at once: 0 ms, over 3 runs of guests.
+Time on two hosts at once: 0 ms, over 3 guest runs.
 `,
     );
   });

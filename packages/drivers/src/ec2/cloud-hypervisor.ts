@@ -111,7 +111,7 @@ export class CloudHypervisor implements Hypervisor {
 
   async perform(step: Step, signal?: AbortSignal, mayBegin: () => void = () => {}): Promise<void> {
     if (!("domain" in step) || step.kind === "create-volume" || step.kind === "grow-volume") {
-      throw new AgentError("OPERATION_FAILED", `${this.#client.place} has no networks and volumes of Berth's`);
+      throw new AgentError("OPERATION_FAILED", `${this.#client.place} does not support network or volume promises`);
     }
     await this.#steps.perform(step, { signal, mayBegin });
     const change = changes[step.kind];

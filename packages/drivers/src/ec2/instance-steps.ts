@@ -272,7 +272,7 @@ export class InstanceSteps {
   async #require(name: string, what: string): Promise<KnownInstance> {
     const instance = await this.#find(name);
     if (instance !== undefined) return instance;
-    if (this.#parts.drafts.has(name)) throw unfit(name, "not made yet", what);
+    if (this.#parts.drafts.has(name)) throw unfit(name, "not created yet", what);
     throw new AgentError("NOT_FOUND", `${name} has no instance in ${this.#parts.client.place}`);
   }
 

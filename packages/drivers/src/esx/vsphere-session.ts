@@ -228,7 +228,7 @@ export class VsphereSession {
     const body = parse.ok ? elementsOf(parse.root).find(({ name }) => localName(name) === "Body") : undefined;
     const [content] = body === undefined ? [] : elementsOf(body);
     if (content === undefined) {
-      const why = parse.ok ? "no answer in it" : parse.problem.message;
+      const why = parse.ok ? "the response is empty" : parse.problem.message;
       throw new AgentError(
         "HYPERVISOR_LOST",
         `${this.target.host} does not speak vSphere's API (HTTP ${answer.status}): ${why}`,

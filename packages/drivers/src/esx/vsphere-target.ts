@@ -66,7 +66,7 @@ function trustOf(uri: string, wanted: URLSearchParams): VsphereTrust {
   try {
     return { kind: "authority", authorities: decodeSecret(readBytes(ca, "secret")) };
   } catch (cause) {
-    throw refused(uri, `its CA file cannot be read: ${reasonOf(cause)}`, "name a file with certificates (PEM)");
+    throw refused(uri, `its CA file cannot be read: ${reasonOf(cause)}`, "specify a file of PEM certificates");
   }
 }
 

@@ -91,7 +91,11 @@ export class GapPulls {
         for (const bytes of found.filter(({ length }) => length <= frameBytesMax))
           await frames.write(bytes, { signal });
       } else {
-        tally.warn(asked.kind, "a pull does not fit", members().peer(connection.remotePeer.toString())?.hostId);
+        tally.warn(
+          asked.kind,
+          "invalid request for missed gossip",
+          members().peer(connection.remotePeer.toString())?.hostId,
+        );
       }
       await stream.close({ signal });
     } catch (error) {

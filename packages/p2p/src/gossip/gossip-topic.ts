@@ -35,7 +35,7 @@ export interface GossipTopicEvents {
 }
 
 /** What a peer lacks to which gossipsub has no stream. */
-export const lacksOwnStream = "a gossip stream to it";
+export const lacksOwnStream = "an outbound gossip stream";
 
 export class GossipTopic {
   readonly history: GossipHistory;
@@ -97,7 +97,7 @@ export class GossipTopic {
       .filter(({ protocol }) => protocols.includes(protocol));
     if (!streams.some((s) => s.direction === "outbound" && s.writeStatus === "writable")) return lacksOwnStream;
     if (!streams.some((s) => s.direction === "inbound" && s.remoteWriteStatus === "writable")) {
-      return "a gossip stream from it";
+      return "an inbound gossip stream";
     }
     const subscribers = node.services.gossip.getSubscribers(names.topic(major));
     return subscribers.some((subscriber) => subscriber.equals(peerId)) ? undefined : "its subscription";
@@ -107,19 +107,23 @@ export class GossipTopic {
     const { tally } = this.#parts;
     const decoded = decodeFrame(bytes, batchSchema);
     if (decoded.kind !== "ok") {
-      const why = decoded.kind === "malformed" ? decoded.reason : "above the limit";
+      const why = decoded.kind === "malformed" ? decoded.reason : "it exceeds the size limit";
       tally.warn(decoded.kind, `a gossip batch from ${member.hostId} is invalid: ${why}`, member.hostId);
       return undefined;
     }
     if (decoded.value.origin === member.hostId) return decoded.value;
-    tally.warn("malformed", `${member.hostId} publishes in the name of ${decoded.value.origin}`, member.hostId);
+    tally.warn(
+      "malformed",
+      `${member.hostId} published gossip that claims to be from ${decoded.value.origin}`,
+      member.hostId,
+    );
     return undefined;
   }
 
   #publishHalves(message: Message): SendOutcome {
     const halves = splitMessage(message);
     if (halves === undefined) {
-      this.#parts.tally.warn("oversize", `a ${message.kind} is too big to be published`);
+      this.#parts.tally.warn("oversize", `a ${message.kind} message exceeds the size limit and was not published`);
       return { kind: "dropped", reason: "oversize" };
     }
     const outcomes = halves.map((half) => this.publish(half));
@@ -132,7 +136,7 @@ export class GossipTopic {
     const { tally, members } = this.#parts;
     const member = members().peer(message.from.toString());
     if (member === undefined) {
-      tally.warn("unknown-peer", `gossip of ${message.from}, who is not on the member list`);
+      tally.warn("unknown-peer", `rejected gossip from ${message.from}, which is not on the member list`);
       return TopicValidatorResult.Reject;
     }
     if (!this.#events.isAllowed(member, message.data.length)) {
@@ -149,7 +153,7 @@ export class GossipTopic {
       case "duplicate":
         return TopicValidatorResult.Accept;
       case "replayed":
-        tally.warn("replayed", `batch ${batch.seq} of ${member.hostId} came before`, member.hostId);
+        tally.warn("replayed", `ignored duplicate gossip batch ${batch.seq} from ${member.hostId}`, member.hostId);
         return TopicValidatorResult.Ignore;
     }
   }

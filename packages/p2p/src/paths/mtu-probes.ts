@@ -105,7 +105,7 @@ export class MtuProbes {
     } catch {
       return limit.signal.aborted ? "unknown" : "unreachable";
     } finally {
-      running.channel?.close("the probe is over");
+      running.channel?.close("the probe has finished");
       this.#running = undefined;
     }
   }

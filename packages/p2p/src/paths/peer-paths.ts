@@ -152,7 +152,7 @@ export class PeerPaths {
   /** Ends a link that {@link tick} found silent. The host that dials then opens the next one over a standby. */
   abandon(link: PeerLink): void {
     this.broken(link.connection, true);
-    cut([link.connection], "silent while a standby connection answers");
+    cut([link.connection], "unresponsive while a standby connection works");
     link.end();
   }
 

@@ -39,5 +39,8 @@ export function decodeFrame<T>(bytes: Uint8Array, schema: ZodType<T>): Decoded<T
   const parsed = schema.safeParse(value);
   if (parsed.success) return { kind: "ok", value: parsed.data };
   const issue = parsed.error.issues[0];
-  return { kind: "malformed", reason: `${issue?.path.join(".") ?? ""}: ${issue?.message ?? "does not fit"}` };
+  return {
+    kind: "malformed",
+    reason: `${issue?.path.join(".") ?? ""}: ${issue?.message ?? "does not match the schema"}`,
+  };
 }

@@ -107,8 +107,8 @@ export class FrameChannel {
   /** What was handed over goes out as the peer reads; a peer that reads nothing for so long loses the stream. */
   #waitForReader(): void {
     this.#patience = setTimeout(() => {
-      this.#init.tally.warn("slow-reader", "a peer does not read its stream");
-      this.end(new AgentError("ABORTED", "the peer does not read"));
+      this.#init.tally.warn("slow-reader", "a peer stopped reading its stream, which was closed");
+      this.end(new AgentError("ABORTED", "the peer stopped reading"));
     }, this.#init.frameMs);
   }
 
@@ -145,7 +145,7 @@ export class FrameChannel {
       }
     } catch (error) {
       if (error instanceof FrameTooLongError) {
-        this.#init.tally.warn("oversize", "a peer announced a frame above the limit");
+        this.#init.tally.warn("oversize", "a peer announced a message that exceeds the size limit");
       }
       this.end(asError(error));
     }

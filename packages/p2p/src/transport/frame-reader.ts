@@ -49,7 +49,7 @@ export class FrameReader {
     const bits = this.#bits ?? 0;
     this.#length += (byte & 0x7f) * 2 ** bits;
     if (this.#length > this.#bytesMax || bits > 28)
-      throw new FrameTooLongError(`a frame above ${this.#bytesMax} bytes`);
+      throw new FrameTooLongError(`a message exceeds ${this.#bytesMax} bytes`);
     this.#bits = byte >= 0x80 ? bits + 7 : undefined;
   }
 

@@ -42,7 +42,7 @@ export class HandshakeSlots {
     for (const connection of this.#taken.keys()) {
       if (bytesRead(connection) !== 0) continue;
       this.leave(connection);
-      connection.abort(new AgentError("ABORTED", "said nothing, and another one came"));
+      connection.abort(new AgentError("ABORTED", "idle handshake dropped for a new connection"));
       return true;
     }
     return false;

@@ -67,7 +67,10 @@ function parseNotice(text: string): Decoded<AgentNotice> {
   const parsed = noticeSchema.safeParse(value);
   if (parsed.success) return { kind: "ok", value: parsed.data };
   const issue = parsed.error.issues[0];
-  return { kind: "malformed", reason: `${issue?.path.join(".") ?? ""}: ${issue?.message ?? "does not fit"}` };
+  return {
+    kind: "malformed",
+    reason: `${issue?.path.join(".") ?? ""}: ${issue?.message ?? "does not match the schema"}`,
+  };
 }
 
 /** Not for observers, neither way: definitions and policy hold secrets of guests, orders stop them, `set-back` ends an agent. */

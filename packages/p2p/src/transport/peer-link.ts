@@ -116,7 +116,7 @@ export class PeerLink {
 
   attachHeartbeats(stream: Stream): void {
     if (this.#ended || this.#beats !== undefined) {
-      stream.abort(new AgentError("ABORTED", "there is a heartbeat stream already"));
+      stream.abort(new AgentError("ABORTED", "a heartbeat stream is already open"));
       return;
     }
     this.#beats = this.#channel(stream, (bytes) => this.#onBeatFrame(bytes));
@@ -212,7 +212,7 @@ export class PeerLink {
     const arrival = this.#notices.take(frame);
     if (arrival.kind === "waiting") return;
     if (arrival.kind === "replayed") {
-      this.#parts.tally.warn("replayed", `${this.member.hostId} repeats notice ${frame.id}`, this.member.hostId);
+      this.#parts.tally.warn("replayed", `${this.member.hostId} sent duplicate notice ${frame.id}`, this.member.hostId);
       return;
     }
     const notice = this.#valid(arrival);
@@ -248,7 +248,7 @@ export class PeerLink {
     if (beat === undefined) return;
     const { hostId } = this.member;
     if (beat.n <= this.#heardBeat.n) {
-      this.#parts.tally.warn("replayed", `${hostId} repeats heartbeat ${beat.n}`, hostId);
+      this.#parts.tally.warn("replayed", `${hostId} sent duplicate heartbeat ${beat.n}`, hostId);
       return;
     }
     const now = performance.now();
@@ -265,11 +265,11 @@ export class PeerLink {
       case "ok":
         return decoded.value;
       case "oversize":
-        this.#parts.tally.warn("oversize", "a frame above the limit", this.member.hostId);
+        this.#parts.tally.warn("oversize", "a message from a peer exceeds the size limit", this.member.hostId);
         this.end();
         return undefined;
       case "malformed":
-        this.#parts.tally.warn("malformed", `a frame does not fit: ${decoded.reason}`, this.member.hostId);
+        this.#parts.tally.warn("malformed", `invalid message from a peer: ${decoded.reason}`, this.member.hostId);
         this.#malformed += 1;
         if (this.#malformed >= malformedMax) this.end();
         return undefined;

@@ -80,7 +80,7 @@ export class PeerLinks {
     const inTurns = pauseMs > this.#parts.timing.beatMs;
     for (const [slot, link] of this.all().entries()) {
       if (link.hello === undefined && nowMs - link.openedMs > this.#parts.greetMs) {
-        link.end(new AgentError("ABORTED", `${link.member.hostId} did not send a greeting`));
+        link.end(new AgentError("ABORTED", `${link.member.hostId} did not complete the handshake`));
       }
       link.beat({ pauseMs, phase: inTurns ? slot / this.#links.size : 0 });
     }
@@ -89,7 +89,7 @@ export class PeerLinks {
   #take(link: PeerLink): PeerLink {
     const older = this.#links.get(link.member.hostId);
     this.#links.set(link.member.hostId, link);
-    older?.end(new AgentError("ABORTED", "a newer link takes its place"));
+    older?.end(new AgentError("ABORTED", "replaced by a newer connection"));
     this.#events.onOpened(link);
     return link;
   }

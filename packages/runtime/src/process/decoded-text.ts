@@ -81,8 +81,9 @@ function decodedAs(bytes: Uint8Array, encoding: string): DecodedText {
   try {
     return { ok: true, text: new TextDecoder(encoding, { fatal: true }).decode(bytes), encoding };
   } catch (error) {
-    const why = error instanceof RangeError ? "which is not read here" : "and does not hold such text throughout";
-    return { ok: false, error: `it is said to be ${encoding}, ${why}; save it as UTF-8` };
+    const why =
+      error instanceof RangeError ? "which is not supported" : "but contains bytes that are invalid in that encoding";
+    return { ok: false, error: `its declared encoding is ${encoding}, ${why}; save it as UTF-8` };
   }
 }
 

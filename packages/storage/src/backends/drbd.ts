@@ -123,7 +123,7 @@ async function drivenReplica(
   if (typeof resource === "string") return `Berth does not promote /dev/drbd${minorOf(location)}: ${resource}`;
   const refusal = `Berth does not promote DRBD resource ${resource.name}, so the guest cannot fail over`;
   if (isStacked(location))
-    return `${refusal}: LVM or another layer lies on it. Give the guest a DRBD device of its own`;
+    return `${refusal}: LVM or another layer is stacked on it. Give the guest a DRBD device of its own`;
   const replica = new DrbdReplica(resource, host.run);
   let verdict = verdicts.get(resource);
   const maxAgeMs = isFresh ? 0 : verdictMaxAgeMs[verdict?.reasons.length === 0 ? "safe" : "unsafe"];

@@ -28,7 +28,7 @@ function poolName({ network }: DiskLocation): string | undefined {
  */
 async function probePool(location: DiskLocation, host: StorageHost): Promise<StoreState> {
   const disk = location.network;
-  if (disk === undefined) return { is: "unknown", why: "it is no network disk" };
+  if (disk === undefined) return { is: "unknown", why: "it is not a network disk" };
   const { auth } = disk;
   // A private secret cannot be read, but QEMU gets it.
   const secret = auth && host.secret(auth);

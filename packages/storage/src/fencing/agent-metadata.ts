@@ -22,7 +22,7 @@ export interface AgentMetadata {
 export async function readAgentMetadata(device: FenceDevice, timeoutMs: number): Promise<AgentMetadata> {
   const parse = parseXml(await runFenceAgent(device, "", "metadata", timeoutMs));
   if (!parse.ok || parse.root.name !== "resource-agent")
-    throw new AgentError("OPERATION_FAILED", `${device.name}: ${device.agent} prints no fence agent's metadata`);
+    throw new AgentError("OPERATION_FAILED", `${device.name}: ${device.agent} prints no valid fence agent metadata`);
   const listed = (list: string, item: string) => childrenNamed(descend(parse.root, list) ?? parse.root, item);
   return {
     parameters: listed("parameters", "parameter").map(specOf),

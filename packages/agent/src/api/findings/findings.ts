@@ -156,7 +156,7 @@ export const findingRules = {
   REPLICA_UNMANAGED: {
     level: "today",
     alert: { of: "fleet", after: "1h" },
-    title: "DRBD resources that Berth does not drive",
+    title: "DRBD resources not managed by Berth",
     whatToDo: "Correct what each line names on both hosts, and run `drbdadm adjust RESOURCE`.",
     find: replication.unmanaged,
   },

@@ -16,7 +16,7 @@ export function unmanaged({ status: { replication = [] } }: FleetLook): Found | 
   return found(
     items,
     (item) => item.unmanaged ?? "",
-    (names) => `${verb(names, "is", "are")} on DRBD that Berth does not drive`,
+    (names) => `${verb(names, "is", "are")} on DRBD that Berth does not manage`,
   );
 }
 
