@@ -72,7 +72,8 @@ class ManyConnections implements LibvirtPower {
   readonly #retired = new WeakSet<Connection>();
   /** How each QEMU gives up disks. */
   readonly #ways = new Map<string, Promise<ReleaseWay>>();
-  #answered = true;
+  /** Failed the last look. Its replacement counts as up, because the next look may come only when a lease expires. */
+  #failed: Connection | undefined;
 
   constructor(components: { readonly looks: ConnectionKeeper; readonly calls: readonly Lane[] }) {
     this.#looks = components.looks;
@@ -80,7 +81,8 @@ class ManyConnections implements LibvirtPower {
   }
 
   get up(): boolean {
-    return this.#answered && this.#usable(this.#looks) !== undefined && this.#freeLane() !== undefined;
+    const looks = this.#usable(this.#looks);
+    return looks !== undefined && looks !== this.#failed && this.#freeLane() !== undefined;
   }
 
   async activeDomains(): Promise<readonly DomainReading[] | undefined> {
@@ -92,7 +94,7 @@ class ManyConnections implements LibvirtPower {
         { active: true, noWait: true },
         { deadlineMs: lookDeadlineMs },
       );
-      this.#answered = true;
+      this.#failed = undefined;
       this.#handles.clear();
       return stats.map(({ domain, state }) => {
         this.#handles.set(domain.name, domain);
@@ -100,7 +102,7 @@ class ManyConnections implements LibvirtPower {
         return { name: domain.name, uuid: domain.uuid, state: state?.state === "paused" ? paused : "running" };
       });
     } catch (error) {
-      this.#answered = false;
+      this.#failed = connection;
       this.#retire(connection, error);
       return undefined;
     }
