@@ -127,6 +127,20 @@ describe("health", () => {
     expect(first).toMatchObject({ code: "NO_LEASE", level: "now", headline: "h1 has no lease; its guests are paused" });
   });
 
+  it("leads to the recovery procedure without quorum, and promises no failover", () => {
+    const silent = { h2: 3, h3: 3 };
+    expect(findings({ silent })[0]?.what_to_do).toContain("docs/failures.md#quorum-is-lost");
+    expect(told({ silent })).toContain("GUEST_UNSEEN now");
+  });
+
+  it("asks for patience while this host's vote is in quarantine, as after a reset of the quorum", () => {
+    const alone = { voters: ["h1"], silent: { h2: 300, h3: 300 } };
+    const voter = { active: true, liveHosts: 0, quarantineMs: 6_200, sealed: false };
+    const claims = { ...fleetMoment({ ...three, ...alone }).claims, leaseRemainingMs: 0, voter };
+    const [first] = findings({ ...alone, change: { claims } });
+    expect(first).toMatchObject({ code: "NO_LEASE", what_to_do: expect.stringMatching(/^Wait 7 s/) });
+  });
+
   it("says that the fleet key is on one disk only, and on which", () => {
     const isHere = {
       members: { members: fleetMoment(three).members.members, fleetKey: "k" },

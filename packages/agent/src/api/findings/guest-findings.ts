@@ -122,6 +122,7 @@ const moving = ({ status: { lease } }: FleetLook): number => (lease.free_after_s
 
 /** Whether a host fell silent so lately that nothing has to be done about its guests yet. */
 function isTakeoverDue(look: FleetLook): boolean {
+  if (look.status.lease.voters_heard < look.status.lease.voters_needed) return false;
   const silent = look.status.hosts.filter(({ state, hypervisor }) => state !== "up" && hypervisor);
   return silent.some(({ age_seconds: age }) => age !== null && age < moving(look));
 }

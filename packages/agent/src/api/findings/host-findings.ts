@@ -8,12 +8,22 @@ import { deadManText, leaseText } from "./standing-words.ts";
 const aloneSeconds = 15;
 /** Hosts pass on every ten seconds whom they hear: a younger silence does not prove that a link is cut. */
 const hearsaySeconds = 15;
+/** Names the procedure instead of its command, which is unsafe while the lost voters may be running. */
+const lostQuorumRemedy = "If the other voters are permanently lost, follow docs/failures.md#quorum-is-lost.";
 
 /** This host may run nothing, and what it had is paused. */
 export function noLease({ status }: FleetLook): Found | undefined {
   if (status.lease.held || !status.hypervisor_host) return undefined;
   const { host, lease } = status;
-  if (status.holds !== undefined && lease.voters_heard >= lease.voters_needed)
+  const hasQuorum = lease.voters_heard >= lease.voters_needed;
+  const quarantine = lease.voter?.quarantine_seconds ?? 0;
+  if (hasQuorum && quarantine > 0)
+    return {
+      headline: `${host} has no lease yet`,
+      lines: [leaseText(status)],
+      what_to_do: `Wait ${quarantine} s: a voter that has just started or was reset grants no lease until older ones have expired.`,
+    };
+  if (hasQuorum && status.holds !== undefined)
     return {
       headline: `${host} has no lease, although the voters are reachable`,
       lines: [leaseText(status)],
@@ -22,7 +32,7 @@ export function noLease({ status }: FleetLook): Found | undefined {
   return {
     headline: `${host} has no lease; its guests are paused`,
     lines: [leaseText(status), "protected guests on this host stay paused until quorum returns"],
-    what_to_do: `${host} reaches ${lease.voters_heard} of ${plural(lease.voters_total, "voter")}: check the network between them. These guests may already have failed over.`,
+    what_to_do: `${host} reaches ${lease.voters_heard} of ${plural(lease.voters_total, "voter")}: check the network between them. These guests may already have failed over.${hasQuorum ? "" : ` ${lostQuorumRemedy}`}`,
   };
 }
 
@@ -42,7 +52,12 @@ export function noSpareVoter({ status }: FleetLook): Found | undefined {
   if (heard < needed)
     return status.hypervisor_host
       ? undefined
-      : { headline: "No quorum: guests are paused", lines: [count], level: "now" };
+      : {
+          headline: "No quorum: guests are paused",
+          lines: [count],
+          level: "now",
+          what_to_do: `Bring a voter back. ${lostQuorumRemedy}`,
+        };
   return { headline: "One more voter failure would lose quorum", lines: [count] };
 }
 
