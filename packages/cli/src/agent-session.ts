@@ -36,7 +36,8 @@ export async function connect(options: AgentOptions, session: Session): Promise<
   if (known) return agentClient({ socketPath: [socketPath, observerSocket(socketPath)].find(mayUse) ?? socketPath });
   throw new CliError("NO_FLEET", `no agent is running on this host (${socketPath}), and it is not in a fleet`, {
     exitCode: exitCodes.agentUnreachable,
-    remedy: "`berth fleet init` creates a fleet; `berth sim up` simulates one on this machine.",
+    remedy:
+      "`berth fleet init` creates a fleet, `berth fleet join` joins one, and `berth sim up` simulates one on this machine.",
   });
 }
 

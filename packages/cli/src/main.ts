@@ -59,10 +59,24 @@ async function explain(error: unknown, session: Session, invoked: Command | unde
     return error.exitCode;
   }
   if (isExpectedFailure(error)) {
-    tell(session, `${command}: ${error.message} (${error.code})`, error.remedy);
+    tell(
+      session,
+      `${command}: ${error.message} (${error.code})`,
+      error.remedy ?? (isDenied(error.cause) ? deniedRemedy : undefined),
+    );
     return exitCodeOfFailure[error.code] ?? exitCodes.error;
   }
+  if (isDenied(error)) {
+    tell(session, `${command}: permission denied for ${error.path}`, deniedRemedy);
+    return exitCodes.error;
+  }
   throw error;
+}
+
+const deniedRemedy = "Run it as root, or check the permissions of that path.";
+
+function isDenied(error: unknown): error is Error & { path: string } {
+  return error instanceof Error && "path" in error && "code" in error && error.code === "EACCES";
 }
 
 async function suggestion(unknown: UnknownWord | undefined): Promise<string | undefined> {

@@ -1,7 +1,8 @@
 /** `berth fleet`, `token` and `keys` on the files of a fleet, beside an agent that shows one moment. */
-import { existsSync, readdirSync, readFileSync } from "node:fs";
+import { chmodSync, copyFileSync, existsSync, mkdirSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { openFleetHome } from "@berth/agent/fleet/fleet-home";
+import { openRecordStore } from "@berth/agent/store/open-record-store";
 import { describe, expect, it } from "vitest";
 import { useFleetFiles } from "./support/fleet-files.ts";
 import type { ShownAgent } from "./support/shown-agent.ts";
@@ -243,5 +244,37 @@ describe("berth fleet init, join and leave", () => {
     expect(() => openFleetHome(join(folder, "h3"))).toThrow(expect.objectContaining({ code: "FLEET_ABSENT" }));
     const [left] = readdirSync(join(folder, "h3")).filter((name) => name.startsWith("left-shop-"));
     expect(readdirSync(join(folder, "h3", left ?? "")).sort()).toEqual(["fleet.json", "members.json", "store"]);
+  });
+
+  it("leave does not ask a removed host to drain, which it cannot do", async () => {
+    await berth("fleet remove h3 --force --reason fire");
+    copyFileSync(join(folder, "h1", "members.json"), join(folder, "h3", "members.json"));
+    const store = await openRecordStore(join(folder, "h3", "store"), { waitMs: 0 });
+    await store.put([{ kind: "owned", guest: "web3", value: { inc: 1, epoch: 1, runId: "h3/1/1", by: "quorum" } }]);
+    await store.close();
+    expect(await berth("fleet leave", "h3")).toMatchObject({
+      exitCode: 6,
+      stderr: expect.stringMatching(/h3 owned web3 when it was removed.*\n.*--force/),
+    });
+  });
+
+  it("tell a user without access to the state directory to run them as root", async () => {
+    const token = (await berth("token create")).stdout.trim();
+    const lines = ["fleet members", "fleet init", `fleet join ${token}`];
+    // Loads the commands' modules, which the other user may be unable to read.
+    for (const line of lines) await berth(line);
+    mkdirSync(join(folder, "closed"), 0);
+    const isRoot = process.geteuid?.() === 0;
+    if (isRoot) process.seteuid?.(65534);
+    try {
+      for (const line of lines)
+        expect(await berth(line, "closed")).toMatchObject({
+          exitCode: 1,
+          stderr: expect.stringMatching(/permission denied.*\n {2}Run it as root/),
+        });
+    } finally {
+      if (isRoot) process.seteuid?.(0);
+      chmodSync(join(folder, "closed"), 0o700);
+    }
   });
 });

@@ -80,7 +80,7 @@ export class HealthMonitor implements Service {
     const { fleet, number } = this.#deps.membership.members;
     return (
       `${this.#deps.home.self} was removed from fleet ${fleet} (member list ${number}): its guests pause when its lease expires, and then fail over; ` +
-      "to rejoin, run `berth fleet leave` here, then `berth fleet join TOKEN`"
+      "to rejoin, stop the agent and run `berth fleet leave` here, then `berth fleet join TOKEN`"
     );
   }
 }

@@ -49,7 +49,8 @@ async function isLocal(options: Options, session: Session): Promise<boolean> {
 function needsAgent(kind: Kind, { local }: Options): CliError {
   if (local === true) return new CliError("USAGE", `${kind} are known only to the agent; omit --local`);
   return new CliError("NO_FLEET", `${kind} are known only to an agent, and this host is not in a fleet`, {
-    remedy: "`berth fleet init` creates a fleet; `berth sim up` simulates one on this machine.",
+    remedy:
+      "`berth fleet init` creates a fleet, `berth fleet join` joins one, and `berth sim up` simulates one on this machine.",
   });
 }
 

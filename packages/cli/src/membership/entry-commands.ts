@@ -176,7 +176,7 @@ function addressesText(addresses: readonly string[]): string {
 }
 
 const nextSteps =
-  "Next, run `berth fleet join` on the other hosts, with one token each.\nTwo hosts need a third vote: run `berth witness` on the storage server or any other machine.";
+  "Next, run `berth fleet join` on the other hosts, with one token each (`berth token create`).\nTwo hosts need a third vote: run `berth witness` on the storage server or any other machine.";
 
 const initHelp = `
 A fleet of two hosts with a witness:

@@ -69,6 +69,10 @@ async function leaveByFiles(leaver: Leaver, options: LeaveOptions, session: Sess
       session,
     );
     await recordInsistence(`leave ${fleet}`, options, options, session);
+  } else if (owned.length > 0 && !isListed) {
+    throw new CliError("REFUSED", `${self} owned ${owned.join(", ")} when it was removed from fleet ${fleet}`, {
+      remedy: "Check with `virsh list` that none of them is active here, then add --force --reason TEXT.",
+    });
   } else if (owned.length > 0) {
     throw new CliError("REFUSED", `${self} owns ${owned.join(", ")}`, {
       remedy: isLast

@@ -74,8 +74,10 @@ function othersText({ up, total }: StatusItem["peers"]): string {
   return total === 0 ? "no other hosts" : `${up} of ${formatCount(total, "other host")} reachable`;
 }
 
-function voterText({ lease: { voter } }: StatusItem): string {
+function voterText({ host, lease: { voter, voters } }: StatusItem): string {
   if (voter === null) return "this host is not a voter";
+  if (!voter.active && voters?.includes(host) === false)
+    return "this host may vote, but is not one of the current voters";
   if (!voter.active) return "this host's vote is not active yet";
   if (voter.sealed) return "active, sealed for a voter change";
   if (voter.quarantine_seconds > 0) return `active, in quarantine for ${voter.quarantine_seconds} s after its start`;
