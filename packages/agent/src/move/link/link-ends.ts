@@ -9,6 +9,7 @@ import { type AddressInfo, connect, createServer, type Server, type Socket } fro
 import tls from "node:tls";
 import { AgentError, reasonOf } from "@berth/runtime/agent-error";
 import { holdsKey, hostCertificate } from "./host-certificate.ts";
+import { pump } from "./pump.ts";
 
 /** One move at one end. */
 export interface Passage {
@@ -154,14 +155,8 @@ export class LinkEnds {
 }
 
 function join(near: Socket, far: Socket): void {
-  near.on("error", () => far.destroy()).pipe(far);
-  // TLS hands over 16 KiB at a time: what comes in one turn leaves by one system call.
-  far.on("data", () => {
-    if (near.writableCorked > 0) return;
-    near.cork();
-    setImmediate(() => near.uncork());
-  });
-  far.on("error", () => near.destroy()).pipe(near);
+  pump(near, far);
+  pump(far, near);
 }
 
 /** QEMU's socket belongs to QEMU's user, and the agent's unit may change owners but not pass over them. */
