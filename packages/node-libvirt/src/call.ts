@@ -146,7 +146,7 @@ function encodeCall(procedure: AnyProcedure, args: readonly unknown[]): Buffer {
     status: messageStatus.ok,
   };
   return encodeFrame(header, (writer) => {
-    for (const [index, codec] of procedure.args.entries()) codec.encode(writer, args[index]);
+    procedure.args.forEach((codec, index) => void codec.encode(writer, args[index]));
   });
 }
 

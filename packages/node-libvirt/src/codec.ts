@@ -153,15 +153,15 @@ export function struct<Fields extends Readonly<Record<string, Codec<unknown>>>>(
 ): Codec<{ readonly [Name in keyof Fields]: Value<Fields[Name]> }> {
   type Struct = { readonly [Name in keyof Fields]: Value<Fields[Name]> };
   // The mapped type above says for each name what this list cannot: which value belongs to which codec.
-  const entries = Object.entries(fields) as [string, Codec<unknown>][];
+  const entries = Object.entries<Codec<unknown>>(fields).map(([name, codec]) => ({ name, codec }));
   return {
-    bytesMinimum: entries.reduce((sum, [, codec]) => sum + codec.bytesMinimum, 0),
+    bytesMinimum: entries.reduce((sum, { codec }) => sum + codec.bytesMinimum, 0),
     encode: (writer, value: Struct) => {
-      for (const [name, codec] of entries) codec.encode(writer, value[name]);
+      for (const { name, codec } of entries) codec.encode(writer, value[name]);
     },
     decode: (reader) => {
       const value: Record<string, unknown> = {};
-      for (const [name, codec] of entries) value[name] = codec.decode(reader);
+      for (const { name, codec } of entries) value[name] = codec.decode(reader);
       return value as Struct;
     },
   };
@@ -184,10 +184,10 @@ export function flags<Name extends string>(bits: Readonly<Record<Name, number>>)
   const names = Object.keys(bits) as Name[];
   const toWire = (chosen: Flags<Name> | undefined) => {
     let wire = 0;
-    for (const name of Object.keys(chosen ?? {})) {
+    for (const name of Object.keys(chosen ?? {}) as Name[]) {
       if (!Object.hasOwn(bits, name)) throw new TypeError(`unknown flag ${name}; valid flags are ${names.join(", ")}`);
+      if (chosen?.[name] === true) wire |= bits[name];
     }
-    for (const name of names) if (chosen?.[name] === true) wire |= bits[name];
     return wire >>> 0;
   };
   const fromWire = (wire: number) =>

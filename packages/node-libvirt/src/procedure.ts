@@ -64,8 +64,9 @@ export function bind<Table extends Readonly<Record<string, AnyProcedure>>>(
   const methods = Object.entries(table).map(([name, entry]) => {
     const count = entry.args.length;
     const method = (...given: unknown[]) => {
-      const args = Array.from({ length: count }, (_, index) => given[index]);
-      return caller.call(entry, args, given[count] as CallOptions | undefined);
+      const options = given[count] as CallOptions | undefined;
+      given.length = count;
+      return caller.call(entry, given, options);
     };
     return [name, method];
   });

@@ -9,7 +9,7 @@ import { clientError, type LibvirtError } from "./errors.ts";
 
 const unit = 4;
 const twoTo32 = 0x1_0000_0000;
-const initialCapacity = 512;
+const initialCapacity = 128;
 
 function padded(length: number): number {
   return (length + unit - 1) & ~(unit - 1);
@@ -115,14 +115,12 @@ export class XdrWriter {
 
   uint32(value: number): void {
     if (!Number.isInteger(value) || value < 0 || value >= twoTo32) throw new TypeError(`${value} is not a uint32`);
-    const at = this.#grow(unit);
-    this.#bytes.writeUInt32BE(value, at);
+    this.#put(this.#grow(unit), value);
   }
 
   int32(value: number): void {
     if (value !== (value | 0)) throw new TypeError(`${value} is not an int32`);
-    const at = this.#grow(unit);
-    this.#bytes.writeInt32BE(value, at);
+    this.#put(this.#grow(unit), value);
   }
 
   uint64(value: number): void {
@@ -157,24 +155,22 @@ export class XdrWriter {
     }
     this.uint32(length);
     const at = this.#grow(padded(length));
-    this.#bytes.fill(0, at + length, at + padded(length));
+    this.#clearPadding(length);
     this.#bytes.write(value, at, length, "utf8");
   }
 
   /** Bytes of a length both sides know, given as hexadecimal. */
   fixedHex(value: string, length: number): void {
-    const bytes = Buffer.from(value, "hex");
-    if (value.length !== 2 * length || bytes.length !== length) {
+    const at = this.#grow(padded(length));
+    this.#clearPadding(length);
+    if (value.length !== 2 * length || this.#bytes.write(value, at, length, "hex") !== length) {
       throw new TypeError(`${JSON.stringify(value)} is not ${length} bytes in hexadecimal`);
     }
-    const at = this.#grow(padded(length));
-    this.#bytes.fill(0, at + length, at + padded(length));
-    bytes.copy(this.#bytes, at);
   }
 
   /** Overwrites a number written before: a frame's length is known last. */
   patchUint32(offset: number, value: number): void {
-    this.#bytes.writeUInt32BE(value, offset);
+    this.#put(offset, value);
   }
 
   get length(): number {
@@ -184,6 +180,20 @@ export class XdrWriter {
   /** What was written, without a copy: use it before writing on. */
   bytes(): Buffer {
     return this.#bytes.subarray(0, this.#length);
+  }
+
+  /** A checked value, signed or not. Buffer's methods would check it again, which costs more than the rest of a short call. */
+  #put(at: number, value: number): void {
+    const bytes = this.#bytes;
+    bytes[at] = value >>> 24;
+    bytes[at + 1] = value >>> 16;
+    bytes[at + 2] = value >>> 8;
+    bytes[at + 3] = value;
+  }
+
+  /** Before the last field, of this length, is written. */
+  #clearPadding(length: number): void {
+    if (length % unit !== 0) this.#put(this.#length - unit, 0);
   }
 
   /** Makes room and returns where it begins. It may replace the buffer: call it before `#bytes` is looked at. */
