@@ -12,7 +12,8 @@ export class CompiledScripts {
   #folder;
   #cache;
   #modules = new Map();
-  #unsaved = new Map();
+  #scripts = new Map();
+  #isComplete = true;
 
   constructor(folder, cache) {
     this.#folder = folder;
@@ -31,10 +32,11 @@ export class CompiledScripts {
     return this.#modules.get(name).exports;
   };
 
-  /** Keeps the code of the files that had none. */
+  /** Keeps the code of all files if one had none: a run that needs a new file also uses new functions of the others. */
   save() {
+    if (this.#isComplete) return;
     try {
-      for (const [path, script] of this.#unsaved) {
+      for (const [path, script] of this.#scripts) {
         mkdirSync(this.#cache, { recursive: true, mode: 0o700 });
         // Whole or not at all, also after a power cut: V8 trusts what it is given.
         writeFileSync(`${path}.${process.pid}`, script.createCachedData(), { flush: true });
@@ -52,7 +54,8 @@ export class CompiledScripts {
     if (name === "./scripts.cjs") return new Script(code, { filename });
     const path = `${this.#cache}/${name}.v8`;
     const script = new Script(code, { filename, cachedData: readIfThere(path) });
-    if (script.cachedDataRejected !== false) this.#unsaved.set(path, script);
+    this.#scripts.set(path, script);
+    this.#isComplete &&= script.cachedDataRejected === false;
     return script;
   }
 }
