@@ -9,6 +9,8 @@ export interface AppliedDefinition {
   readonly stated: string;
   /** The definition for the next start, read back right after. */
   readonly applied: string;
+  /** The two texts were compared, and not even a disk's image differs. Absent where that is not known. */
+  readonly inSync?: true;
   /** Absent where the definition was not changed since the guest was started. */
   readonly running?: RunningDefinition;
 }

@@ -68,6 +68,8 @@ export function compareGuest(
   const { inactive, active = "", redacted, applied, reading } = texts;
   if (inactive === undefined) return vanished(promise.name);
   const stated = promise.resources.spec?.problem ?? statedText(promise);
+  const isUnchanged = applied?.stated === stated && applied.applied === inactive && reading === undefined;
+  if (isUnchanged && applied.inSync === true && volume === undefined && !redacted) return noDifference;
   const known = [applied?.stated, applied?.applied, reading?.now, reading?.before, reading?.refused].map(
     (text) => text ?? "",
   );
@@ -75,6 +77,17 @@ export function compareGuest(
   return cache.remember(`domain ${promise.name}`, parts, () =>
     compare(promise, domain, { ...texts, inactive }, volume),
   );
+}
+
+const noDifference: GuestComparison = { ok: true, differences: [], mergedXml: "", usesVolume: false, drift: [] };
+
+/** The record, marked if comparing its texts finds nothing, so that later runs need not parse them while both are unchanged. */
+export function withSync(promise: EnvironmentPromise, uuid: string, record: AppliedDefinition): AppliedDefinition {
+  const { inSync: _earlier, ...applied } = record;
+  if (promise.kind !== "guest" || promise.resources.spec?.xml !== applied.stated) return applied;
+  const texts = { inactive: applied.applied, active: undefined, redacted: false, applied, reading: undefined };
+  const found = compare(promise, { uuid }, texts, undefined);
+  return found.ok && found.differences.length + found.drift.length === 0 ? { ...applied, inSync: true } : applied;
 }
 
 /** It is there, and the hypervisor would not say what it is. */
@@ -97,7 +110,7 @@ export function statedText(promise: EnvironmentPromise): string {
 
 function compare(
   promise: GuestPromise,
-  domain: ObservedDomain,
+  domain: Pick<ObservedDomain, "uuid">,
   { inactive, active, redacted, applied, reading }: GuestTexts & { readonly inactive: string },
   volume: string | undefined,
 ): GuestComparison {

@@ -2,7 +2,7 @@
 export * from "./applied-definition.ts";
 export * from "./definition-memory.ts";
 export * from "./explain.ts";
-export { specRoot, statedText } from "./guest-comparison.ts";
+export { specRoot, statedText, withSync } from "./guest-comparison.ts";
 export { canBeBuilt, volumePath } from "./guest-intent.ts";
 export * from "./instance-request.ts";
 export * from "./plan.ts";

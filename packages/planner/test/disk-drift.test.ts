@@ -220,3 +220,14 @@ describe("a guest built from resources", () => {
     expect(definitionOf(model)).toContain(inDefault);
   });
 });
+
+test("a record says that its texts are in sync only while no disk has drifted", () => {
+  const model = new LibvirtModel();
+  const isInSync = (stated: string) => {
+    converge(model, policy(stated));
+    return model.applied.get("guest g")?.inSync === true;
+  };
+  expect(isInSync(original)).toBe(true);
+  pivot(model, overlay);
+  expect([isInSync(original), isInSync(overlay)]).toEqual([false, true]);
+});

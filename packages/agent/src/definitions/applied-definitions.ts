@@ -7,10 +7,10 @@ import { AgentError, reasonOf } from "@berth/runtime/agent-error";
 import { checksummedLine, readChecksummedLine } from "@berth/runtime/state/checksummed-line";
 import { readBytesAsync, readUtf8 } from "@berth/runtime/state/read-file";
 
-/** What one guest or network was when it was last looked at: texts that are kept elsewhere too, so they cost nothing here. */
 interface QuietDefinition {
-  readonly stated: string;
-  readonly inactive: string;
+  readonly record: AppliedDefinition;
+  /** Its texts are the very strings that policy and the hypervisor's cache hold, so they cost nothing here. */
+  readonly isShared: boolean;
 }
 
 /**
@@ -26,19 +26,29 @@ export class AppliedDefinitions {
     this.#folder = join(components.stateDir, "applied");
   }
 
-  /** Whether these texts were seen to belong together, so that nothing has to be read. */
-  isQuiet(uuid: string, stated: string, inactive: string): boolean {
+  /** The record, if it has exactly these texts and nothing waits for the next start: then nothing else has to be read. */
+  quiet(uuid: string, stated: string, inactive: string): AppliedDefinition | undefined {
+    this.readAhead(uuid, stated);
     const known = this.#quiet.get(uuid);
-    if (known !== undefined) return known.stated === stated && known.inactive === inactive;
-    const found = this.get(uuid);
-    if (found?.stated !== stated || found.applied !== inactive || found.running !== undefined) return false;
-    this.#quiet.set(uuid, { stated, inactive });
+    const isSame = known?.record.stated === stated && known.record.applied === inactive;
+    if (known?.isShared === false) {
+      if (isSame) this.#quiet.set(uuid, { record: { ...known.record, stated, applied: inactive }, isShared: true });
+      else this.#quiet.delete(uuid);
+    }
+    return isSame ? this.#quiet.get(uuid)?.record : undefined;
+  }
+
+  /** Reads what {@link quiet} will need. @returns whether that took a file */
+  readAhead(uuid: string, stated: string): boolean {
+    if (this.#quiet.has(uuid)) return false;
+    const record = this.get(uuid);
+    if (record?.stated === stated && record.running === undefined) this.#quiet.set(uuid, { record, isShared: false });
     return true;
   }
 
   /** Whether policy is in force in that definition, so that nothing is to be written; what runs may wait for its next start. */
   isInForce(uuid: string, stated: string, inactive: string): boolean {
-    if (this.isQuiet(uuid, stated, inactive)) return true;
+    if (this.quiet(uuid, stated, inactive) !== undefined) return true;
     const found = this.get(uuid);
     return found?.stated === stated && found.applied === inactive;
   }
@@ -92,6 +102,6 @@ export class AppliedDefinitions {
   }
 
   #fileOf(uuid: string): string {
-    return join(this.#folder, `${encodeURIComponent(uuid)}.definition`);
+    return `${this.#folder}/${encodeURIComponent(uuid)}.definition`;
   }
 }

@@ -29,15 +29,34 @@ export async function readDefinitions(
 ): Promise<CurrentDefinitions> {
   const read: Hypervisor["domainXml"] = (...request) =>
     kind === "guest" ? hypervisor.domainXml(...request) : hypervisor.networkXml(...request);
-  const kept = await read(names, "inactive");
   const seen = kind === "guest" ? observation.domains : observation.networks;
   const uuids = new Map(seen.map(({ name, uuid }) => [name, uuid]));
+  const asked = new Set(names);
+  const compared = promises.filter((promise) => promise.kind === kind && asked.has(promise.name));
+  const [kept] = await Promise.all([read(names, "inactive"), readAhead(applied, compared, uuids)]);
   const changing = new Set(
-    promises.flatMap((promise) => {
+    compared.flatMap((promise) => {
       const [uuid, text] = [uuids.get(promise.name), kept.texts.get(promise.name)];
-      if (promise.kind !== kind || uuid === undefined || text === undefined) return [];
+      if (uuid === undefined || text === undefined) return [];
       return applied.isInForce(uuid, statedText(promise), text) ? [] : [promise.name];
     }),
   );
   return { ...(changing.size === 0 ? kept : await read(names, "inactive", { fresh: changing })), changing };
+}
+
+/** Few enough that the hypervisor never runs out of requests. */
+const filesPerTurn = 4;
+
+/** Uses the time in which the hypervisor writes its answers. */
+async function readAhead(
+  applied: AppliedDefinitions,
+  promises: readonly EnvironmentPromise[],
+  uuids: ReadonlyMap<string, string>,
+): Promise<void> {
+  let files = 0;
+  for (const promise of promises) {
+    const uuid = uuids.get(promise.name);
+    if (uuid === undefined || !applied.readAhead(uuid, statedText(promise))) continue;
+    if (++files % filesPerTurn === 0) await new Promise(setImmediate);
+  }
 }

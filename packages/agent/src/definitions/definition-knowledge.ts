@@ -48,8 +48,9 @@ export async function findKnowledge(request: KnowledgeRequest): Promise<FoundKno
     const [uuid, inactive] = [uuids[kind].get(name), request.inactive[kind].get(name)];
     if (uuid === undefined || inactive === undefined) continue;
     const stated = statedText(promise);
-    if (request.applied.isQuiet(uuid, stated, inactive)) {
-      found[kind].applied.set(name, { stated, applied: inactive });
+    const unchanged = request.applied.quiet(uuid, stated, inactive);
+    if (unchanged !== undefined) {
+      found[kind].applied.set(name, unchanged);
       if (kind === "guest") quiet.add(name);
       continue;
     }

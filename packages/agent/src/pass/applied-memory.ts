@@ -2,7 +2,13 @@
 
 import type { Hypervisor } from "@berth/drivers/hypervisor";
 import { isActive, type Observation, type ObservedDomain, type ObservedNetwork } from "@berth/model";
-import { type AppliedDefinition, appliedAfter, type DefinitionKnowledge, type PromisePlan } from "@berth/planner";
+import {
+  type AppliedDefinition,
+  appliedAfter,
+  type DefinitionKnowledge,
+  type PromisePlan,
+  withSync,
+} from "@berth/planner";
 import type { AppliedDefinitions } from "../definitions/applied-definitions.ts";
 import type { ItemResult } from "./plan-execution.ts";
 
@@ -63,7 +69,7 @@ async function rememberSome(
     const run = runs ? (domain?.run ?? -1) : undefined;
     const known = knownOf(request, item);
     const next = appliedAfter({ item, done, known, before, now, run, asked: result?.asked ?? {} });
-    if (next !== undefined) request.applied.put(uuid, next);
+    if (next !== undefined) request.applied.put(uuid, withSync(item.promise, uuid, next));
   }
 }
 

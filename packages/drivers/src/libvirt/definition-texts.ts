@@ -23,7 +23,9 @@ export interface DefinitionTextsDeps {
 }
 
 interface XmlSource<Handle> {
-  readonly find: (name: string) => Handle | Promise<Handle>;
+  /** As of the last poll. */
+  readonly handles: ReadonlyMap<string, Handle>;
+  readonly lookUp: (name: string) => Promise<Handle>;
   readonly fingerprint: (name: string) => string;
   readonly read: (handle: Handle) => Promise<string>;
   /** Whether secrets were left out when it was last read. */
@@ -35,6 +37,9 @@ interface ReadTexts {
   readonly refused: Map<string, string>;
   readonly redacted: Set<string>;
 }
+
+/** Enough to keep the connection busy. A thousand waiting calls would cost more in garbage collection than in reading, and delay polls. */
+const readsAtOnce = 8;
 
 /** The definitions of one hypervisor's domains and networks, kept while nothing changes them. Throws libvirt's own errors. */
 export class DefinitionTexts {
@@ -51,7 +56,8 @@ export class DefinitionTexts {
     const { last, reads } = this.#parts;
     const { domains, domainHandles } = last();
     return this.#collect(names, view, options, {
-      find: (name) => domainHandles.get(name) ?? reads.domains.lookupByName(name),
+      handles: domainHandles,
+      lookUp: (name) => reads.domains.lookupByName(name),
       fingerprint: (name) => fingerprintOf(domains.get(name)),
       read: (domain) => this.#readDomain(domain, view),
       isRedacted: ({ uuid }) => this.#redacted.has(`${uuid} ${view}`),
@@ -62,7 +68,8 @@ export class DefinitionTexts {
     const { last, reads } = this.#parts;
     const { networkHandles } = last();
     return this.#collect(names, view, options, {
-      find: (name) => networkHandles.get(name) ?? reads.networks.lookupByName(name),
+      handles: networkHandles,
+      lookUp: (name) => reads.networks.lookupByName(name),
       // What runs counts the interfaces on it, and no event tells when one comes or goes: never the same twice.
       fingerprint: () => (view === "active" ? String(++this.#activeReads) : ""),
       read: (network) => this.#readNetwork(network, view),
@@ -110,19 +117,21 @@ export class DefinitionTexts {
     { fresh }: XmlOptions,
     source: XmlSource<Handle>,
   ): Promise<XmlAnswers> {
-    const [texts, refused, redacted] = [new Map<string, string>(), new Map<string, string>(), new Set<string>()];
-    const reading: Promise<void>[] = [];
+    const read: ReadTexts = { texts: new Map(), refused: new Map(), redacted: new Set() };
+    const missing: string[] = [];
     for (const name of names) {
-      const handle = source.find(name);
-      const fingerprint = source.fingerprint(name);
+      const uuid = source.handles.get(name)?.uuid;
       const isFresh = fresh?.has(name) === true;
-      const known = "uuid" in handle ? this.#parts.cache.get(handle.uuid, view, fingerprint, isFresh) : undefined;
-      const found = { ...source, find: () => handle, fingerprint: () => fingerprint };
-      if (known !== undefined) texts.set(name, known);
-      else reading.push(this.#readInto({ texts, refused, redacted }, name, view, found));
+      const known = uuid && this.#parts.cache.get(uuid, view, source.fingerprint(name), isFresh);
+      if (known === undefined) missing.push(name);
+      else read.texts.set(name, known);
     }
-    await Promise.all(reading);
-    return { texts, refused, redacted };
+    const queue = missing.values();
+    const lane = async () => {
+      for (const name of queue) await this.#readInto(read, name, view, source);
+    };
+    await Promise.all(missing.slice(0, readsAtOnce).map(lane)).finally(() => missing.splice(0));
+    return read;
   }
 
   async #readInto<Handle extends { readonly uuid: string }>(
@@ -133,7 +142,7 @@ export class DefinitionTexts {
   ): Promise<void> {
     const { cache, receivesEvents } = this.#parts;
     try {
-      const handle = await source.find(name);
+      const handle = source.handles.get(name) ?? (await source.lookUp(name));
       const read = () => source.read(handle);
       const xml = receivesEvents() ? await cache.read(handle.uuid, view, source.fingerprint(name), read) : await read();
       texts.set(name, xml);

@@ -9,6 +9,7 @@ import {
   type Plan,
   type PlannerSettings,
   plan,
+  withSync,
 } from "@berth/planner";
 import { capabilitiesXml } from "./capabilities.ts";
 import type { LibvirtModel } from "./libvirt-model.ts";
@@ -63,6 +64,7 @@ export function performPlan(model: LibvirtModel, made: Plan): void {
     }
     const now = things.get(name)?.inactive;
     if (now === undefined) continue;
+    const uuid = /<uuid>([^<]+)/.exec(writeXml(now))?.[1] ?? "";
     const next = appliedAfter({
       item,
       done: new Set(item.steps.map((step) => step.kind)),
@@ -72,6 +74,6 @@ export function performPlan(model: LibvirtModel, made: Plan): void {
       run: runs ? -1 : undefined,
       asked,
     });
-    if (next !== undefined) model.applied.set(`${kind} ${name}`, next);
+    if (next !== undefined) model.applied.set(`${kind} ${name}`, withSync(item.promise, uuid, next));
   }
 }
