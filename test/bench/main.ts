@@ -39,7 +39,7 @@ const { values } = parseArgs({
     storage: { type: "string", multiple: true, default: [] },
     // Of the case mass-failover.
     guests: { type: "string", default: "50" },
-    // Of the cases mass-failover, move and move-speed.
+    // Of `--only host` and the cases definitions, mass-failover, move and move-speed.
     rounds: { type: "string" },
     minutes: { type: "string", default: "25" },
   },
@@ -48,7 +48,11 @@ if (!/^(host|checks|kvm|installed|views|readiness|fleet|host installed views rea
   throw new Error(`--only is host, checks, kvm, installed, views, readiness or fleet, not ${values.only}`);
 }
 // These have tables of their own, and run alone.
-if (["first-write", "mass-failover", "move", "move-speed", "record-window", "soak"].includes(values.case.join()))
+if (
+  ["definitions", "first-write", "mass-failover", "move", "move-speed", "record-window", "soak"].includes(
+    values.case.join(),
+  )
+)
   values.only = values.case.join();
 const [guests, rounds] = [countOf("guests"), countOf("rounds")];
 const folder = mkdtempSync(join(tmpdir(), "berth-bench-"));
@@ -78,6 +82,7 @@ try {
     await (values.only === "kvm" ? benchKvmOnly() : benchPolicyChecks());
     process.stdout.write(`${renderFigures(figures, targets)}\n${machine}\n`);
   }
+  if (values.only === "definitions") await benchDefinitions();
   if (values.only === "record-window") await benchRecordWindow(3 * runs);
   if (values.only === "soak" && !(await benchSoak(values.quick))) process.exitCode = 1;
   if (values.only === "first-write" && !(await benchFirstWrite(values.storage, values.quick ? 1 : 3)))
@@ -137,6 +142,13 @@ async function benchHost(): Promise<void> {
   process.stdout.write(`${renderFigures(figures, targets)}\n${notes}\n`);
 }
 
+/** Of `--only host`, only the pass with XML compared beside the one without. */
+async function benchDefinitions(): Promise<void> {
+  requireTools();
+  for (const condition of ["down", "running"] as const) await compareOnFleet(1000, condition, true);
+  process.stdout.write(`${renderFigures(figures, targets)}\n${machine}\n`);
+}
+
 async function benchKvmOnly(): Promise<void> {
   requireTools();
   const measured = await measureKvmOnly(folder, runs * 2);
@@ -151,22 +163,23 @@ async function benchPolicyChecks(): Promise<void> {
 }
 
 /** All programs on one fleet that is as its policy promises. */
-async function compareOnFleet(count: number, condition: Condition): Promise<void> {
+async function compareOnFleet(count: number, condition: Condition, onlyPasses = false): Promise<void> {
   await using fleet = await startFleet(count, condition);
   const policy = writePolicy(folder, count, { state: condition, withSpec: false });
   const withSpec = writePolicy(folder, count, { state: condition, withSpec: true });
   const name = `${count} ${condition}`;
   progress(name);
-  const programs: readonly [name: string, build: (place: RunPlace) => Program][] = [
+  const all: readonly [name: string, build: (place: RunPlace) => Program][] = [
     ["berth converge", (place) => berthConverge(policy, place)],
     ["berth converge, XML compared", (place) => berthConverge(withSpec, place)],
     ["cf-agent -K", (place) => cfAgent(policy, place)],
     ["virsh list --all", virshList],
     ["virsh domstate for each", (place) => virshStates(fleet, place)],
   ];
+  const programs = onlyPasses ? all.slice(0, 2) : all;
   const isSlow = (program: string) => program === "cf-agent -K" && condition === "running" && count > 100;
   const contenders = programs.map(([program, build]) => {
-    return { program: build({ folder, uri: fleet.uri }), runs: isSlow(program) ? 1 : runs };
+    return { program: build({ folder, uri: fleet.uri }), runs: isSlow(program) ? 1 : (rounds ?? runs) };
   });
   const samples = await measureInTurns(contenders);
   for (const [index, [program, build]] of programs.entries()) {
@@ -181,7 +194,7 @@ async function compareOnFleet(count: number, condition: Condition): Promise<void
     const what = `pass with XML compared, ${name}, beside one without`;
     targets.push({ what, limit: 2, seen: compared.wallSeconds / plain.wallSeconds, unit: "x" });
   }
-  await compareWarm(fleet, policy, name);
+  if (!onlyPasses) await compareWarm(fleet, policy, name);
 }
 
 async function countCalls(fleet: Fleet, program: Program): Promise<number> {
