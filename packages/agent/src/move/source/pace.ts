@@ -3,7 +3,7 @@ import type { MigrationProgress } from "@berth/drivers/guest-mover";
 import type { MoveItem } from "../move-calls.ts";
 
 /** A link that carries nothing for this long is cut, whatever TCP thinks. */
-const stalledMs = 60_000;
+export const stalledMs = 60_000;
 /** Auto-converge has reached its 99 % after some twenty rounds. */
 const roundsMost = 30;
 /** Speed is the mean of so long. */

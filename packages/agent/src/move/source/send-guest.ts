@@ -8,7 +8,7 @@ import { channelCount } from "../link/transport.ts";
 import type { Question } from "../move-calls.ts";
 import { readCheckpoints } from "./carry-checkpoints.ts";
 import { type Departure, MustBoot, watchMs } from "./departure.ts";
-import { Pace } from "./pace.ts";
+import { Pace, stalledMs } from "./pace.ts";
 import { type LiveWay, survey } from "./survey.ts";
 
 /** The end of the process here waits this long: while the guest stands still, the hand-over has the machine. */
@@ -60,11 +60,8 @@ export async function sendGuest(
   await parts.links.dial(id, to, door, await mover.sockets());
   signal.throwIfAborted();
   const watch = new AbortController();
-  void steer(
-    departure,
-    { mover, sending, postCopyAfter: terms.postCopy ? tuning.postCopyAfter : undefined },
-    watch.signal,
-  );
+  const postCopyAfter = terms.postCopy ? tuning.postCopyAfter : undefined;
+  void steer(departure, { mover, sending, postCopyAfter, maxPauseMs: terms.maxPauseMs }, watch.signal);
   const sent = await sending.send(cookie, direct).finally(() => watch.abort());
   try {
     const last = await parts.exchange.ask(to, "finish", { id, ...sent }, signal);
@@ -105,22 +102,40 @@ interface Course {
   readonly mover: GuestMover;
   readonly sending: OutgoingMigration;
   readonly postCopyAfter: number | undefined;
+  readonly maxPauseMs: number;
 }
 
-/** A look that fails changes nothing: `send` tells of whatever matters. */
-async function steer(
+/**
+ * Never waits for the hypervisor's figures. QEMU answers nothing while it sends the last of a paused guest's memory, so a stream that
+ * stalls then would keep the guest paused until TCP gives up.
+ */
+async function steer(departure: Departure, course: Course, until: AbortSignal): Promise<void> {
+  const abort = () => course.mover.abort().catch(() => {});
+  departure.signal.addEventListener("abort", abort, { signal: until });
+  let answeredMs = performance.now();
+  void followProgress(departure, course, until, () => {
+    answeredMs = performance.now();
+  });
+  for (await delay(watchMs); !until.aborted; await delay(watchMs)) {
+    if (!departure.parts.links.isUp(departure.to)) departure.cancel(`${departure.to} became unreachable`);
+    if (performance.now() - answeredMs >= stalledMs + course.maxPauseMs)
+      departure.cancel(`the hypervisor reported no progress for more than ${stalledMs / 1000} s`);
+    if (departure.signal.aborted) await Promise.all([departure.parts.links.cut(departure.id), abort()]);
+  }
+}
+
+/** A reading that fails changes nothing: `send` reports whatever matters. */
+async function followProgress(
   departure: Departure,
   { mover, sending, postCopyAfter }: Course,
   until: AbortSignal,
+  onAnswer: () => void,
 ): Promise<void> {
   const pace = new Pace();
-  const abort = () => mover.abort().catch(() => {});
-  departure.signal.addEventListener("abort", abort, { signal: until });
-  for (await delay(watchMs); !until.aborted; await delay(watchMs)) {
-    if (!departure.parts.links.isUp(departure.to)) departure.cancel(`${departure.to} became unreachable`);
-    if (departure.signal.aborted) await Promise.all([departure.parts.links.cut(departure.id), abort()]);
+  for (await delay(watchMs); !until.aborted && !departure.signal.aborted; await delay(watchMs)) {
     const progress = await mover.progress().catch(() => undefined);
     if (progress === undefined || until.aborted || departure.signal.aborted) continue;
+    onAnswer();
     const { item, memorySeconds, hopeless } = pace.read(progress, performance.now());
     departure.show(item);
     if (hopeless !== undefined) departure.cancel(hopeless);
