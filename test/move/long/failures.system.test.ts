@@ -5,6 +5,7 @@ import { Incident } from "../../e2e/incident.ts";
 import { readDisk } from "../../support/fleet/disk-record.ts";
 import type { Fleet } from "../../support/fleet/fleet.ts";
 import type { FleetHost } from "../../support/fleet/fleet-host.ts";
+import { fleetConfig } from "../../support/fleet/fleet-policy.ts";
 import { executingOn } from "../../support/fleet/run-record.ts";
 import { agentOf, berth, localFiles, moveOf, route, startMovingFleet, virshMigrate } from "../moving-fleet.ts";
 import { localFolder, withBallast, withLocalDisk } from "../moving-guests.ts";
@@ -43,12 +44,18 @@ function diskOn(host: FleetHost, guest: string) {
   return guest === "local" ? readDisk(host.disk(`${localFolder}/local.img`)) : fleet.diskOf(guest);
 }
 
-/** Does this to what comes to the port of moves, until it is disposed of. */
-async function firewall({ libvirtd }: FleetHost, verdict: string): Promise<AsyncDisposable> {
-  await libvirtd.run(
-    "nft",
-    `add table inet wall; add chain inet wall in { type filter hook input priority 0; }; add rule inet wall in tcp dport 7949 ${verdict}`,
-  );
+const directPorts = "7950-7965";
+
+/** Does this to what comes to the ports of moves, until it is disposed of. */
+function firewall(host: FleetHost, verdict: string): Promise<AsyncDisposable> {
+  return filter(host, `in tcp dport { 7949, ${directPorts} } ${verdict}`);
+}
+
+/** Each rule begins with its chain, `in` or `out`. */
+async function filter({ libvirtd }: FleetHost, ...rules: readonly string[]): Promise<AsyncDisposable> {
+  const chains = ["in", "out"].map((way) => `add chain inet wall ${way} { type filter hook ${way}put priority 0; }`);
+  const added = rules.map((rule) => `add rule inet wall ${rule}`);
+  await libvirtd.run("nft", ["add table inet wall", ...chains, ...added].join("; "));
   return { [Symbol.asyncDispose]: async () => void (await libvirtd.run("nft", "delete table inet wall")) };
 }
 
@@ -108,6 +115,80 @@ function commonCases(guest: string): void {
   });
 }
 
+/** With so long a pause allowed, QEMU pauses the guest at once and sends its memory in the last phase. */
+async function stallWhilePaused(transport: string): Promise<void> {
+  await using _slow = await slowLink(await fleet.ownerOf("shared"));
+  const [from, to] = await route(fleet, "shared");
+  const incident = await Incident.begin(fleet, "shared moves, stream stalls while it is paused");
+  const boots = fleet.diskOf("shared").boots.length;
+  expect(await berth(from, `move shared --to ${to.name} --max-pause 15000 --no-wait`)).toMatchObject({ code: 0 });
+  await fleet.until("it is paused", (record) => executingOn(record, "shared").length === 0, { withinMs: 60_000 });
+  await using _wall = await firewall(to, "drop");
+  await expect
+    .poll(() => moveOf(from, "shared"), { timeout: 150_000 })
+    .toMatchObject({ phase: "failed", transport, reason: expect.stringMatching(/ 60 s/) });
+  await incident.finish({ on: [from.name], mayEnd: [`shared on ${to.name}`], withinMs: 60_000 });
+  expect(fleet.diskOf("shared")).toMatchObject({ faults: [], boots: { length: boots } });
+}
+
+describe("a guest that moves by the direct transport", () => {
+  beforeAll(async () => {
+    fleet = await startMovingFleet({
+      guests: [{ name: "shared", disk: "unlocked", edit: withBallast }],
+      prepare: (hosts) => {
+        for (const host of hosts) host.writeConfig(fleetConfig([`moves: { direct: true, address: ${host.address} }`]));
+      },
+    });
+  });
+  afterAll(() => fleet?.stop());
+
+  const streams = async ({ libvirtd }: FleetHost) =>
+    (await libvirtd.run("ss", "-Htn", "state", "established", "dport >= :7950 and dport <= :7965")).stdout;
+
+  async function directlyUnderWay(title: string) {
+    const move = await underWay("shared", title);
+    expect(await moveOf(move.from, "shared")).toMatchObject({ transport: "direct" });
+    expect(await streams(move.from)).toContain(move.to.address);
+    return move;
+  }
+
+  it("runs on when its stream stalls, and no connection is left", async () => {
+    const { from, to, endsOn } = await directlyUnderWay("direct stream stalls");
+    await using _wall = await firewall(to, "drop");
+    await expect
+      .poll(() => moveOf(from, "shared"), { timeout: 150_000 })
+      .toMatchObject({ phase: "failed", reason: expect.stringContaining("no data was transferred") });
+    expect(await streams(from)).toBe("");
+    expect(await endsOn(from)).toBe(0);
+  });
+
+  it("continues at its owner when the stream stalls while it is paused", () => stallWhilePaused("direct"));
+
+  it("boots elsewhere, and only there, when its owner's lease expires while the stream's ports stay open", async () => {
+    const { from, to, third, endsOn } = await directlyUnderWay("lease expires beside a direct stream");
+    {
+      await using _wall = await filter(
+        from,
+        `in tcp sport ${directPorts} accept`,
+        `out tcp dport ${directPorts} accept`,
+        `in ip saddr { ${to.address}, ${third.address} } drop`,
+        `out ip daddr { ${to.address}, ${third.address} } drop`,
+      );
+      await fleet.until(
+        "it runs elsewhere",
+        (record) => executingOn(record, "shared").some((host) => host !== from.name),
+        {
+          withinMs: 90_000,
+        },
+      );
+      expect(await streams(from)).toBe("");
+    }
+    expect(await endsOn(to, third)).toBe(1);
+  });
+
+  commonCases("shared");
+});
+
 describe("a moving guest with a shared disk", () => {
   beforeAll(async () => {
     fleet = await startMovingFleet({ guests: [{ name: "shared", disk: "unlocked", edit: withBallast }] });
@@ -115,6 +196,8 @@ describe("a moving guest with a shared disk", () => {
   afterAll(() => fleet?.stop());
 
   commonCases("shared");
+
+  it("continues at its owner when the stream stalls while it is paused", () => stallWhilePaused("relay"));
 
   it("boots elsewhere when its owner loses its power", async () => {
     const { from, to, third, endsOn } = await underWay("shared", "owner dies");
