@@ -145,11 +145,34 @@ describe("a failover on Ceph", { timeout: 120_000 }, () => {
     expect(await ceph.run("ceph osd blocklist ls")).toBe(blocklist);
   });
 
+  it("names a secret that has no value or a malformed one, and quotes no key", async () => {
+    const uuid = "ce9b0000-0000-4000-8000-000000000003";
+    const disk = { ...diskOf("manual"), auth: { user: "libvirt", type: "ceph", uuid } };
+    const { backend, location } = classifyDisk(disk, diskHost());
+    const probe = () => backend.probe?.(location, host);
+    writeFileSync(join(directory, "unset.xml"), `<secret><uuid>${uuid}</uuid></secret>`);
+    await libvirtd.virsh(`secret-define ${directory}/unset.xml`);
+    expect(await probe()).toEqual({ is: "lacks", why: expect.stringContaining("has no value") });
+
+    await libvirtd.virsh(`secret-set-value ${uuid} --plain --file ${directory}/libvirt.key`);
+    expect(await probe()).toEqual({ is: "lacks", why: expect.stringContaining("is not a Ceph key") });
+    const [advice] = (await advise(disk)) ?? [];
+    expect(advice).toContain("failed to decode key");
+    expect(advice).not.toMatch(/[\w+/]{30}|ceph\.conf/);
+  });
+
   it("uses Ceph's keyring for a secret that libvirt does not reveal, and says so if there is none", async () => {
     await ceph.defineSecrets([{ libvirtd }], { isPrivate: true });
     expect(await failOver(diskOf("dead"))).toEqual([
       expect.stringMatching(/does not reveal the private secret .*no keyring for client\.libvirt/),
     ]);
     expect(await advise({ ...diskOf("dead"), configFile: join(directory, "ceph.conf") })).toEqual([]);
+
+    // A host that has the keyring, but no ceph.conf.
+    const install = `mount -t tmpfs tmpfs /etc/ceph; cp ${directory}/keyring /etc/ceph/ceph.client.libvirt.keyring; exec "$@"`;
+    const run: StorageHost["run"] = (command, options) =>
+      host.run(["unshare", "--mount", "sh", "-ec", install, "sh", ...command], options);
+    const { backend, location } = classifyDisk(diskOf("dead"), diskHost());
+    expect(await backend.advise?.(location, { ...host, run })).toEqual([]);
   });
 });

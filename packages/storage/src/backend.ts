@@ -26,7 +26,7 @@ export interface StorageProbe {
 export interface StorageHost {
   readonly self: HostId;
   readonly run: RunTool;
-  /** The value of a libvirt secret; undefined if this host lacks it. @throws if it is private, or libvirt does not respond */
+  /** The value of a libvirt secret; empty if none is set, undefined if this host lacks the secret. @throws if it is private, or libvirt does not respond */
   readonly secret: (auth: DiskAuth) => Promise<Uint8Array | undefined>;
 }
 

@@ -20,7 +20,7 @@ test("doctor names a missing tool for the disks that guests may write on this ho
   expect(await storageAdvice(guests, fakeHost(), host)).toMatchObject([
     {
       health: "warning",
-      text: expect.stringMatching(/^db: .*vms\/db: rbd cannot be run .*install the package ceph-common$/),
+      text: expect.stringMatching(/^db: .*vms\/db, .*: rbd cannot be run .*install the package ceph-common$/),
     },
   ]);
 });

@@ -1,10 +1,10 @@
 import { normalUuid } from "@berth/domain-xml";
 import { AgentError } from "@berth/runtime/agent-error";
 import type { DiskAuth } from "@berth/storage";
-import { connect, type Secret } from "node-libvirt";
+import { connect, LibvirtError, type Secret } from "node-libvirt";
 import { libvirtFailure, unreachable } from "./libvirt-failure.ts";
 
-/** Undefined if libvirt has no such secret. @throws AgentError, also for a private secret */
+/** Undefined if libvirt has no such secret, and empty if it has no value. @throws AgentError, also for a private secret */
 export async function readSecretValue(uri: string, auth: DiskAuth): Promise<Uint8Array | undefined> {
   const connection = await connect(uri, { deadlineMs: 5_000 }).catch((error: unknown) => {
     throw unreachable(uri, error);
@@ -16,6 +16,7 @@ export async function readSecretValue(uri: string, auth: DiskAuth): Promise<Uint
     if (secret !== undefined) return await connection.secrets.value(secret);
     if (!(await connection.secrets.list({ private: true })).some(isNamed)) return undefined;
   } catch (error) {
+    if (error instanceof LibvirtError && error.code === "VIR_ERR_NO_SECRET") return new Uint8Array();
     throw libvirtFailure(error);
   } finally {
     await connection.close();

@@ -1,5 +1,5 @@
 import { AgentError, reasonOf } from "@berth/runtime/agent-error";
-import type { DiskSource, StorageHost } from "../backend.ts";
+import type { DiskAuth, DiskSource, StorageHost } from "../backend.ts";
 import { ToolError, type ToolOptions } from "../run-tool.ts";
 
 type Command = readonly [string, ...string[]];
@@ -32,14 +32,25 @@ export async function runCephTool(
       package: "ceph-common",
     });
   } catch (error) {
-    if (
-      problem === undefined ||
-      !(error instanceof ToolError) ||
-      !/no keyring|unable to find a keyring/.test(error.output)
-    )
-      throw error;
-    throw new AgentError("OPERATION_FAILED", `${problem}, and /etc/ceph has no keyring for ${clientName(disk)}`);
+    if (!(error instanceof ToolError)) throw error;
+    if (problem !== undefined && /no keyring|unable to find a keyring/.test(error.output))
+      throw new AgentError("OPERATION_FAILED", `${problem}, and /etc/ceph has no keyring for ${clientName(disk)}`);
+    throw new ToolError(error.summary, error.exit, reportable(error.output, disk));
   }
+}
+
+/** Ceph quotes a key that it cannot decode, and complains of a missing ceph.conf even where the disk needs none. */
+function reportable(output: string, { servers, configFile }: DiskSource): string {
+  const lines = output.replaceAll(/(?<=failed to decode key) '[^']*'/g, "").split("\n");
+  const needsFile = servers.length === 0 || configFile !== undefined;
+  const aboutFile = /did not load config file|Errors while parsing config file|can't open ceph\.conf/;
+  return lines.filter((line) => needsFile || !aboutFile.test(line)).join("\n");
+}
+
+/** Why QEMU can do nothing with this answer of `host.secret`. */
+export function secretProblem({ uuid, usage }: DiskAuth, value: Uint8Array | undefined): string | undefined {
+  if (value === undefined) return `libvirt has no secret ${uuid ?? usage}`;
+  return value.length === 0 ? `libvirt's secret ${uuid ?? usage} has no value (\`virsh secret-set-value\`)` : undefined;
 }
 
 export function clientName({ auth }: DiskSource): string {
@@ -50,8 +61,8 @@ async function keyOf({ auth }: DiskSource, host: StorageHost): Promise<{ key?: s
   if (auth === undefined) return {};
   try {
     const value = await host.secret(auth);
-    if (value === undefined) return { problem: `libvirt has no secret ${auth.uuid ?? auth.usage}` };
-    return { key: Buffer.from(value).toString("base64") };
+    const problem = secretProblem(auth, value);
+    return problem === undefined ? { key: Buffer.from(value ?? []).toString("base64") } : { problem };
   } catch (error) {
     return { problem: reasonOf(error) };
   }

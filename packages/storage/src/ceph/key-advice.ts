@@ -7,6 +7,7 @@ import { clientName, runCephTool } from "./ceph-tool.ts";
 /**
  * A key cannot read its own capabilities. But a monitor checks them before it parses an address, so an attempt to blocklist a malformed one
  * tells without changing anything. The `ceph` command would reject that address itself, hence the Python binding that it is built on.
+ * It finds the default keyring only after it has read a configuration file, even an empty one.
  */
 const blocklistAttempt = `
 import json, rados, sys
@@ -15,7 +16,7 @@ settings = {"mon_host": options["-m"]} if "-m" in options else {}
 if "--keyfile" in options: settings.update(key=sys.stdin.read(), keyring="/dev/null")
 cluster = rados.Rados(rados_id=options.get("--id"))
 try: cluster.conf_read_file(options.get("--conf"))
-except rados.ObjectNotFound: pass
+except rados.ObjectNotFound: cluster.conf_read_file("/dev/null")
 for name, value in settings.items(): cluster.conf_set(name, value)
 cluster.connect()
 print(-cluster.mon_command(json.dumps({"prefix": "osd blocklist", "blocklistop": "add", "addr": "none/0"}), b"")[0])
@@ -40,6 +41,6 @@ export async function adviseOnImage(disk: DiskSource, host: StorageHost): Promis
     const answer = await runCephTool(disk, host, ["/usr/bin/python3", "-c", blocklistAttempt], { programWords: 3 });
     return Number(answer) === constants.errno.EACCES ? [lacksProfile(disk)] : [];
   } catch (error) {
-    return [`a failover to this host would wait for Ceph to time out the lock on ${disk.place}: ${reasonOf(error)}`];
+    return [`this host cannot inspect ${disk.place}, or break its lock after a failover: ${reasonOf(error)}`];
   }
 }

@@ -3,7 +3,7 @@ import { reasonOf } from "@berth/runtime/agent-error";
 import type { DiskLocation, DiskSource, StorageBackend, StorageHost, StoreState } from "../backend.ts";
 import { ToolError } from "../run-tool.ts";
 import { awaitProbe } from "../store-command.ts";
-import { clientName, runCephTool } from "./ceph-tool.ts";
+import { clientName, runCephTool, secretProblem } from "./ceph-tool.ts";
 
 export const poolStore: Required<Pick<StorageBackend, "store" | "probe">> = { store: poolName, probe: probePool };
 
@@ -32,12 +32,12 @@ async function probePool(location: DiskLocation, host: StorageHost): Promise<Sto
   const { auth } = disk;
   // A private secret cannot be read, but QEMU gets it.
   const secret = auth && host.secret(auth);
-  const hasKey = await secret?.then(
-    (value) => value !== undefined,
+  const read = await secret?.then(
+    (value) => ({ problem: auth && secretProblem(auth, value) }),
     () => undefined,
   );
-  if (hasKey === false) return { is: "lacks", why: `libvirt has no secret ${auth?.uuid ?? auth?.usage}` };
-  const ask = () => askOsd(disk, { ...host, secret: async () => secret }, hasKey === true);
+  if (read?.problem !== undefined) return { is: "lacks", why: read.problem };
+  const ask = () => askOsd(disk, { ...host, secret: async () => secret }, read !== undefined);
   return (await awaitProbe(`${poolName(location)}`, ask)) ?? hangs;
 }
 
@@ -60,5 +60,7 @@ function stateOf({ exit, output, message }: ToolError, disk: DiskSource, hasKey:
   if (/error opening pool/.test(output) && exit === ENOENT) return { is: "lacks", why: "the cluster has no such pool" };
   if (hasKey && /couldn't connect to the cluster/.test(output) && (exit === EACCES || exit === EPERM))
     return { is: "lacks", why: `Ceph refuses the key in libvirt's secret for ${clientName(disk)}` };
+  if (hasKey && /failed to decode key/.test(output))
+    return { is: "lacks", why: `libvirt's secret for ${clientName(disk)} is not a Ceph key (set it without --plain)` };
   return { is: "unknown", why: message };
 }
