@@ -74,9 +74,9 @@ export class MachineRoom {
     this.#hosts.delete(name);
   }
 
-  /** As root types it, in bash and in root's folder. */
+  /** As root types it, in bash and in root's folder. With a socket as input, bash would read this machine's `.bashrc`. */
   run(name: string, command: string): Said {
-    return this.host(name).run(`cd; USER=root exec bash -c '${command.replaceAll("'", "'\\''")}'`);
+    return this.host(name).run(`cd; USER=root exec bash --norc -c '${command.replaceAll("'", "'\\''")}'`);
   }
 
   /** A guest from before Berth: defined and started by virsh, with its disk on the shared storage. */
