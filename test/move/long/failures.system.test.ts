@@ -224,22 +224,6 @@ describe("a moving guest with a shared disk", () => {
     await from.boot();
   });
 
-  it("runs at the destination before its memory is there, with post-copy", async () => {
-    await using _slow = await slowLink(await fleet.ownerOf("shared"));
-    const { from, to, endsOn } = await underWay("shared", "post-copy", "post-copy", " --post-copy-after 1s");
-    await expect.poll(() => to.libvirtd.virsh("domstate", "shared", "--reason")).toBe("running (post-copy)");
-    expect(await endsOn(to)).toBe(0);
-    expect(await moveOf(from, "shared")).toMatchObject({ phase: "arrived" });
-  });
-
-  it("boots anew when the link is cut in post-copy", async () => {
-    await using _slow = await slowLink(await fleet.ownerOf("shared"));
-    const { from, to, endsOn } = await underWay("shared", "post-copy cut", "post-copy", " --post-copy-after 1s");
-    await using _wall = await firewall(to, "reject with tcp reset");
-    await expect.poll(() => moveOf(from, "shared"), patient).toMatchObject({ phase: "failed" });
-    expect(await endsOn(...fleet.hosts)).toBe(1);
-  });
-
   it("boots elsewhere after a drain's --boot-after, also when the drained host's agent was restarted", async () => {
     const [from] = await route(fleet, "shared");
     await using _slow = await slowLink(from);
@@ -260,6 +244,33 @@ describe("a moving guest with a shared disk", () => {
     expect(await move("")).toMatchObject({ code: 6 });
     expect(await move(" --boot")).toMatchObject({ code: 0 });
     expect(await fleet.ownerOf("shared")).toBe(to);
+  });
+});
+
+describe("a guest that moves with post-copy", () => {
+  beforeAll(async () => {
+    fleet = await startMovingFleet({
+      guests: [{ name: "shared", disk: "unlocked", edit: withBallast }],
+      // By default the kernel allows userfaultfd only to root.
+      qemuSettings: ['user = "root"'],
+    });
+  });
+  afterAll(() => fleet?.stop());
+
+  it("runs at the destination before its memory is there, with post-copy", async () => {
+    await using _slow = await slowLink(await fleet.ownerOf("shared"));
+    const { from, to, endsOn } = await underWay("shared", "post-copy", "post-copy", " --post-copy-after 1s");
+    await expect.poll(() => to.libvirtd.virsh("domstate", "shared", "--reason")).toBe("running (post-copy)");
+    expect(await endsOn(to)).toBe(0);
+    expect(await moveOf(from, "shared")).toMatchObject({ phase: "arrived" });
+  });
+
+  it("boots anew when the link is cut in post-copy", async () => {
+    await using _slow = await slowLink(await fleet.ownerOf("shared"));
+    const { from, to, endsOn } = await underWay("shared", "post-copy cut", "post-copy", " --post-copy-after 1s");
+    await using _wall = await firewall(to, "reject with tcp reset");
+    await expect.poll(() => moveOf(from, "shared"), patient).toMatchObject({ phase: "failed" });
+    expect(await endsOn(...fleet.hosts)).toBe(1);
   });
 });
 
