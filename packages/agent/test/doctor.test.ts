@@ -109,7 +109,7 @@ test("each guest is named with what protects it", async () => {
   ]);
   const of = await findings({ "/promises.cf": policy }, { isMember: true, watchdog: "/dev/watchdog" });
   expect(of("protection")).toEqual([
-    "ok: db1: on one host, by a majority's lease, the dead-man, the watchdog device",
+    "ok: db1: protected against split brain by a quorum lease, the dead-man, the watchdog device",
     "ok: dns1: mode=gossip, so it can run on both sides of a partition",
   ]);
 });

@@ -63,7 +63,7 @@ export class Membership {
     this.#outbox.note({
       level: config.reset === undefined ? "info" : "alarm",
       code: config.reset === undefined ? "CONFIG_ADOPTED" : "CONFIG_RESET",
-      text: `voter configuration ${config.number} with ${config.voters.length} voters is in force`,
+      text: `voter configuration ${config.number} with ${config.voters.length} ${config.voters.length === 1 ? "voter" : "voters"} is in force`,
     });
     return true;
   }

@@ -20,15 +20,15 @@ export function protectionOf(
     const disks = fencedDisks(guest, undefined, host);
     const stoppers = (disks.length > 0 ? disks : [undefined]).map((disk) => lateWriteStoppers(disk, agent, coverage));
     const forAll = stoppers.reduce((all, some) => all.filter((each) => some.includes(each)));
-    return ["a majority's lease", "the dead-man", ...forAll];
+    return ["a quorum lease", "the dead-man", ...forAll];
   };
   const alike = Map.groupBy(guests, (guest) => {
-    if (isManagedType(guest.type)) return "on no host; one host at a time manages it";
+    if (isManagedType(guest.type)) return "runs outside the fleet; one host at a time manages it";
     const { mode, onIsolated } = guestRule(guest, agent).rule;
     if (mode === "gossip") return "mode=gossip, so it can run on both sides of a partition";
     return onIsolated.kind === "run"
       ? "on_isolated=run, so it keeps running when its host is partitioned"
-      : `on one host, by ${meansOf(guest).join(", ")}`;
+      : `protected against split brain by ${meansOf(guest).join(", ")}`;
   });
   return [...alike].flatMap(([how, group]) => ok(`${namesOf(group)}: ${isMember ? "" : "in a fleet "}${how}`));
 }
