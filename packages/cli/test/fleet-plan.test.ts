@@ -60,6 +60,7 @@ describe("the fleet's plan", () => {
     const { stdout, stderr } = await plan("--without h2,w -o json");
     expect(JSON.parse(stdout).voters).toEqual({ left: 1, needed: 2, total: 3 });
     expect(stderr).toContain("every guest would be paused");
+    expect((await plan("--without h2,w")).stdout).toMatch(/^web2 +running on h2 +h1 \(needs quorum\)/m);
   });
 
   it("shows each guest with who takes it when its own host is lost", async () => {

@@ -13,7 +13,7 @@ import { type CheckedHost, type CheckResult, type HostCheck, ok, warning } from 
 import { protectionOf, storageOf } from "./protection.ts";
 import { storageAdvice } from "./storage-advice.ts";
 
-async function hypervisors({ config }: CheckedHost): Promise<readonly CheckResult[]> {
+async function hypervisors({ config, isMember }: CheckedHost): Promise<readonly CheckResult[]> {
   await using host = new BerthHost({ config });
   const answers = await host.observations(typesToAsk(config));
   return answers.map((answer): CheckResult => {
@@ -23,7 +23,8 @@ async function hypervisors({ config }: CheckedHost): Promise<readonly CheckResul
       return { health: "ok", text: `${type}: ${uri} responds, guests: ${domains.length}` };
     }
     const remedy = answer.error.remedy ?? `check the connection with \`virsh -c ${shellWord(uri)} list\``;
-    return { health: "error", text: `${type}: ${answer.error.message}`, remedy };
+    const text = `${type}: ${answer.error.message}`;
+    return { health: "error", text, remedy: isMember ? remedy : `${remedy}; on a future witness, ignore this` };
   });
 }
 

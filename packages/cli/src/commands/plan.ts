@@ -88,7 +88,7 @@ async function showFleet(options: Options, session: Session, before = ""): Promi
   if (found.guests.length > 0 || options.output !== "table") {
     session.data(before);
     const extra = { without, voters: found.voters };
-    await session.list(fleetPlanView(without), found.guests, outputChoice(options), { asSeenBy, extra });
+    await session.list(fleetPlanView(found, without), found.guests, outputChoice(options), { asSeenBy, extra });
   }
   for (const note of fleetPlanNotes(found, without)) session.note(note);
 }

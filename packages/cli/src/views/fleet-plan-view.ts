@@ -3,13 +3,17 @@ import type { ListView } from "../output/list-view.ts";
 import { formatCount } from "../output/units.ts";
 
 /** @param without hosts that are lost; none: each guest's own */
-export function fleetPlanView(without: readonly string[]): ListView<PlannedGuest> {
+export function fleetPlanView({ voters }: FleetPlan, without: readonly string[]): ListView<PlannedGuest> {
+  const hostText = (next: string) => (voters.left < voters.needed ? `${next} (needs quorum)` : next);
   return {
     kind: "FleetPlanList",
     columns: [
       { title: "GUEST", cell: ({ guest }) => guest },
       { title: "NOW", cell: ({ now }) => now },
-      { title: without.length > 0 ? "THEN ON" : "IF THAT IS LOST", cell: ({ next }) => next ?? "nowhere" },
+      {
+        title: without.length > 0 ? "THEN ON" : "IF THAT IS LOST",
+        cell: ({ next }) => (next === null ? "nowhere" : hostText(next)),
+      },
       { title: "WHY", cell: ({ why }) => why },
     ],
     name: ({ guest }) => `guest/${guest}`,

@@ -97,7 +97,8 @@ function readPrivateFile(path: string, { noun }: KeyFileKind): string | undefine
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code === "ENOENT") return undefined;
     if (error instanceof AgentError && !(error instanceof FileRefused)) throw error;
-    throw new AgentError("STATE_FILE_CORRUPT", `${path} cannot be read: ${readFailure(error)}`, { cause: error });
+    const code = (error as NodeJS.ErrnoException).code === "EACCES" ? "STATE_FILE_UNAVAILABLE" : "STATE_FILE_CORRUPT";
+    throw new AgentError(code, `${path} cannot be read: ${readFailure(error)}`, { cause: error });
   }
 }
 
