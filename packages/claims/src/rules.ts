@@ -189,6 +189,8 @@ export const productionRules = Object.freeze({
   drainLimit: (allowed: DrainLimit): DrainLimit => allowed,
   /** Having just started, a host takes no silence for absence: in gossip mode it listens for `freshMs` to members that it has not heard. */
   listensAtStartMs: (freshMs: number): number => freshMs,
+  /** In gossip mode, no host claims a guest that an outage may merely have paused on its owner. */
+  sparesPausedCopy: (mayBePaused: boolean): boolean => mayBePaused,
 
   replicas: replicaRules,
 

@@ -15,7 +15,7 @@ import { free, ownedClaim } from "./claim.ts";
 import { become } from "./claim-change.ts";
 import { freshMs, isFresh } from "./copies.ts";
 import { isCordonedOff, isDrainedOf } from "./drain-terms.ts";
-import { evaluateOwned } from "./owned.ts";
+import { evaluateOwned, isEntitled } from "./owned.ts";
 import { deadManAlive, type GuestParts, memoryLeftKib } from "./parts.ts";
 import { isOwnTurn, noteOccupied, noteVacant } from "./planning.ts";
 import { ownObstacle } from "./readiness.ts";
@@ -93,6 +93,10 @@ function evaluateAbsence(
     return;
   }
   if (!here.hypervisorUp || !deadManAlive(here, now) || avoidsUntilMs(g) > now.bootMs) return;
+  if (parts.rules.sparesPausedCopy(mayBePausedElsewhere(parts, g, promise, now))) {
+    say(g, "idle", "its last owner may still have it, paused");
+    return;
+  }
   const next = g.known?.owner === null ? g.known.next : undefined;
   const listenedMs = parts.gathering.allHeardMs(parts.rules.listensAtStartMs(freshMs(parts))) + lookMs;
   const dueMs = Math.max(g.knownSinceMs, listenedMs) + (next === undefined ? 0 : 5_000);
@@ -106,6 +110,16 @@ function evaluateAbsence(
   g.nextTryMs = now.bootMs + bidMs;
   say(g, "claiming", "no reachable host runs it; claimed by gossip");
   parts.wakeGuest(g, g.nextTryMs);
+}
+
+/**
+ * Without a lease this host could not start the guest, and the owner may have lost its lease in the same outage. A claim would make it
+ * destroy its paused copy, so none is made until it has had time to report.
+ */
+function mayBePausedElsewhere(parts: GuestParts, g: GuestState, promise: PromisedGuest, now: Now): boolean {
+  const owner = g.known?.owner;
+  if (typeof owner !== "string" || owner === parts.self || promise.onIsolated.kind === "run") return false;
+  return !isEntitled(parts, promise, now) || now.bootMs < parts.gathering.lastLeaseMs + updateMs;
 }
 
 /** A host that returns is heard before its reports are up to date: the copy that it last reported may be long gone. */

@@ -44,6 +44,7 @@ export class Gathering {
   readonly #heardMs = new Map<HostId, number>();
   readonly #turnedUpMs = new Map<HostId, number>();
   #firstLeaseMs = Number.POSITIVE_INFINITY;
+  #lastLeaseMs = 0;
 
   constructor(parts: GatheringParts, init: { readonly self: HostId; readonly powerUpMs: number }, now: Now) {
     this.#parts = parts;
@@ -72,9 +73,14 @@ export class Gathering {
     return this.#heardMs.get(host) ?? Number.POSITIVE_INFINITY;
   }
 
-  /** This host holds a lease; the first time counts. */
+  /** This host has gained or regained its lease. */
   onLease(now: Now): void {
     this.#firstLeaseMs = Math.min(this.#firstLeaseMs, now.bootMs);
+    this.#lastLeaseMs = now.bootMs;
+  }
+
+  get lastLeaseMs(): number {
+    return this.#lastLeaseMs;
   }
 
   /** Hosts with a hypervisor besides this one; none while no list was given. */

@@ -37,6 +37,12 @@ export const maintenanceMutants: readonly Mutant[] = [
     "gossip-mode-agent-restarts",
   ),
   inStories(
+    "claims-without-a-lease",
+    "during an outage a host claims a guest in gossip mode, and its owner then destroys the paused copy",
+    { sparesPausedCopy: () => false },
+    "gossip-mode-outage",
+  ),
+  inStories(
     "failed-move-is-vouched-for",
     "the owner gives its word however the move ended",
     { vouchesForCopy: () => true },
