@@ -3,7 +3,7 @@
  * hypervisor; the fleet is founded by the released version.
  */
 import { type ChildProcess, spawn, spawnSync } from "node:child_process";
-import { mkdirSync, mkdtempSync, openSync, rmSync, writeFileSync } from "node:fs";
+import { mkdirSync, mkdtempSync, openSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
@@ -130,6 +130,11 @@ it("goes from the released version to this one host by host: guests move both wa
     start(other[0], old);
   }
   await allRun();
+  // Until then h1 is the only voter, and nobody could claim a guest just after its restart.
+  for (const host of hosts) {
+    const events = () => readFileSync(join(stateDir(host), "events.jsonl"), "utf8");
+    await expect.poll(events, patient).toMatch(/with 3 voters[\s\S]*VOTER_ACTIVATED/);
+  }
 
   for (const host of hosts) {
     await stop(host);
