@@ -2,11 +2,11 @@
 import { spawnSync } from "node:child_process";
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { canBePromised, importedPolicy } from "@berth/agent/pass/imported-policy";
+import { canBePromised, importedPolicy } from "@berth/agent/converge/imported-policy";
 import { guestWord, operands } from "@berth/model";
 import { expect, it } from "vitest";
 import { writeGuestNames } from "../packages/agent/src/store/guest-names-file.ts";
-import { parseGuest } from "../packages/cli/src/thing-name.ts";
+import { parseGuest } from "../packages/cli/src/resource-name.ts";
 import { showFleet } from "../packages/cli/test/support/shown-agent.ts";
 import { run } from "../packages/cli/test/terminal-double.ts";
 

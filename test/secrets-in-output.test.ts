@@ -6,7 +6,7 @@ import { agentClient } from "@berth/agent/api/client";
 import { createAgentLog } from "@berth/runtime/process/agent-log";
 import { expect, it } from "vitest";
 import { html } from "../packages/agent/src/api/page/markup.ts";
-import { EventLog } from "../packages/agent/src/events/event-log.ts";
+import { EventLog } from "../packages/agent/src/core/events/event-log.ts";
 import { showFleet } from "../packages/cli/test/support/shown-agent.ts";
 import { run } from "../packages/cli/test/terminal-double.ts";
 

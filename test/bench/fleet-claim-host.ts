@@ -11,12 +11,12 @@ import { EventEmitter } from "node:events";
 import { renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { openDeadManLink } from "@berth/agent/dead-man/file-link";
-import { openFleetHome } from "@berth/agent/fleet/fleet-home";
-import { peersOf } from "@berth/agent/fleet/member-readings";
-import type { HostEvents } from "@berth/agent/host/host-context";
-import { ProtocolLoop } from "@berth/agent/host/protocol-loop";
+import { openFleetHome } from "@berth/agent/membership/fleet-home";
+import { peersOf } from "@berth/agent/membership/member-readings";
+import type { HostEvents } from "@berth/agent/core/host-context";
+import { ProtocolLoop } from "@berth/agent/core/protocol-loop";
 import { openRecordStore } from "@berth/agent/store/open-record-store";
-import { type Act, createHost, type DurableRecord, type GuestObservation, type PromisedGuest } from "@berth/claims";
+import { type Action, createHost, type DurableRecord, type GuestObservation, type PromisedGuest } from "@berth/claims";
 import { loadHostKey } from "@berth/p2p/identity/host-key";
 import { createPeerNetwork } from "@berth/p2p/libp2p-network";
 import { openHostClock, readBootId } from "@berth/runtime/clock/host-clock";
@@ -75,7 +75,7 @@ events.on("fatal", (error) => {
   process.exit(1);
 });
 
-function carryOut(act: Act): void {
+function carryOut(act: Action): void {
   const { guest } = act;
   const state = act.kind === "resume" ? "running" : act.kind === "destroy" ? "off" : "paused";
   observed.set(guest, { guest, uuid: uuidOf(guest), state, process: { pid: 1, startTicks: 1 } });

@@ -7,7 +7,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { parseArgs } from "node:util";
-import { makeFleet } from "@berth/agent/fleet/make-fleet";
+import { makeFleet } from "@berth/agent/membership/make-fleet";
 import { profiles } from "@berth/claims";
 import { PeerRack, until } from "./fleet-peer-hosts.ts";
 

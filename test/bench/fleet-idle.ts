@@ -4,7 +4,7 @@
 import { mkdirSync, mkdtempSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
-import { makeFleet } from "@berth/agent/fleet/make-fleet";
+import { makeFleet } from "@berth/agent/membership/make-fleet";
 import { profiles } from "@berth/claims";
 import { fleetPolicy } from "../../packages/agent/test/fleet-policy.ts";
 import type { Target } from "./figures.ts";

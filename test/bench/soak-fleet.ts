@@ -17,11 +17,11 @@ import { fileURLToPath } from "node:url";
 import { profiles } from "@berth/claims";
 import { embeddedOptionsPath, StateStore } from "@berth/drivers/embedded/index";
 import { textRequest } from "../../packages/agent/src/api/socket-request.ts";
-import { recordAct } from "../../packages/agent/src/fleet/audit-trail.ts";
-import { makeFleet } from "../../packages/agent/src/fleet/make-fleet.ts";
-import { readFollowed } from "../../packages/agent/src/rollout/followed-policy.ts";
-import { packPolicy } from "../../packages/agent/src/rollout/policy-bundle.ts";
-import { pushPolicy } from "../../packages/agent/src/rollout/policy-push.ts";
+import { appendAudit } from "../../packages/agent/src/membership/audit-trail.ts";
+import { makeFleet } from "../../packages/agent/src/membership/make-fleet.ts";
+import { readFollowed } from "../../packages/agent/src/policy/rollout/followed-policy.ts";
+import { packPolicy } from "../../packages/agent/src/policy/rollout/policy-bundle.ts";
+import { pushPolicy } from "../../packages/agent/src/policy/rollout/policy-push.ts";
 import { ownLoopback } from "../support/loopback.ts";
 
 const launcher = fileURLToPath(new URL("../../packages/cli/bin/berth.js", import.meta.url));
@@ -156,7 +156,7 @@ export class SoakFleet {
     writeFileSync(this.#policyFile, policy);
     const pusher = { by: "soak", nowMs: Date.now() };
     const { at, number, digest } = await pushPolicy(stateDir, pusher, () => packPolicy(this.#policyFile, []));
-    recordAct(stateDir, {
+    appendAudit(stateDir, {
       at,
       operator: "soak",
       act: `policy push ${number}`,

@@ -4,16 +4,16 @@
  */
 import { join } from "node:path";
 import { startApi } from "../../packages/agent/src/api/start-api.ts";
-import { EventLog } from "../../packages/agent/src/events/event-log.ts";
-import { fleetMoment, guestWord } from "../../packages/agent/test/api/fleet-moment.ts";
-import { shownAgent } from "../../packages/agent/test/api/shown-agent.ts";
+import { EventLog } from "../../packages/agent/src/core/events/event-log.ts";
+import { buildSnapshot, guestWord } from "../../packages/agent/test/api/snapshot-builder.ts";
+import { fakeAgent } from "../../packages/agent/test/api/fake-agent.ts";
 
 const [folder = "", condition] = process.argv.slice(2);
 const hosts = Array.from({ length: 50 }, (_, index) => `h${index + 1}`);
 const names = Array.from({ length: 2_000 }, (_, index) => `web${index + 1}`);
 const hostOf = (index: number) => hosts[index % hosts.length] ?? "";
 const silent = Object.fromEntries(hosts.slice(condition === "half silent" ? 25 : 50).map((host) => [host, 300]));
-const moment = fleetMoment({
+const moment = buildSnapshot({
   ...{ hosts, silent },
   guests: Object.fromEntries(names.map((name, index) => [name, condition === "none runs" ? null : hostOf(index)])),
   gossip: condition === "all twice" ? names.map((name, index) => guestWord(hostOf(index + 1), name)) : [],
@@ -38,7 +38,7 @@ const what = {
 };
 const facts = new Map(hosts.map((host) => [host, { what, ageMs: 100 }]));
 // A new one for each request, as an agent makes it: nothing that was worked out before counts.
-const shown = shownAgent(() => ({ ...moment, facts, journals, wallClockMs: Date.now() }));
+const shown = fakeAgent(() => ({ ...moment, facts, journals, wallClockMs: Date.now() }));
 const agent = { ...shown, events: (id = 0, sinceMs?: number) => journal.since(id, sinceMs) };
 const config = { socketPath: join(folder, "agent.sock"), socketGroup: "", httpListen: "", httpNames: [] };
 await startApi({ agent, config, log });

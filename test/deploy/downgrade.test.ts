@@ -5,8 +5,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { afterEach, beforeEach, expect, it } from "vitest";
-import { pushedPolicyPath } from "../../packages/agent/src/fleet/pushed-policy-path.ts";
-import { follow } from "../../packages/agent/src/rollout/followed-policy.ts";
+import { pushedPolicyPath } from "../../packages/agent/src/membership/pushed-policy-path.ts";
+import { follow } from "../../packages/agent/src/policy/rollout/followed-policy.ts";
 
 const deploy = fileURLToPath(new URL("../../deploy", import.meta.url));
 const warning = /^warning: release 0\.1\.0\S* ignores the pushed policy.*\n {2}Copy the files in \/pushed /;

@@ -2,9 +2,9 @@
 import { fileURLToPath } from "node:url";
 import { agentClient } from "@berth/agent/api/client";
 import { type RunningApi, startApi } from "@berth/agent/api/start-api";
-import { consoleLimits } from "@berth/agent/console/console-calls";
+import { consoleLimits } from "@berth/agent/guests/console/console-calls";
 import { afterAll, beforeAll, beforeEach, expect, it, onTestFinished, vi } from "vitest";
-import { readActs } from "../../packages/agent/src/fleet/audit-trail.ts";
+import { readAudit } from "../../packages/agent/src/membership/audit-trail.ts";
 import { DaemonFleet } from "../../packages/agent/test/daemon/daemon-fleet.ts";
 import { builtGuest } from "../../packages/agent/test/daemon/daemon-guests.ts";
 import { run } from "../../packages/cli/test/terminal-double.ts";
@@ -24,7 +24,7 @@ const words = (host: string, line: string) => [...line.split(" "), "--socket", s
 const berth = (host: string, line: string) => run(words(host, line));
 const attach = (host: string, line: string) => startClient(process.execPath, launcher, "console", ...words(host, line));
 const audit = (host: string) =>
-  readActs(fleet.host(host).home.stateDir).map(({ operator, act, reason }) => `${operator}: ${act}, ${reason}`);
+  readAudit(fleet.host(host).home.stateDir).map(({ operator, act, reason }) => `${operator}: ${act}, ${reason}`);
 const failure = (exitCode: number, text: string) => ({ exitCode, stdout: "", stderr: expect.stringContaining(text) });
 
 beforeAll(async () => {

@@ -5,7 +5,7 @@ import { createInterface } from "node:readline";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { agentClient } from "@berth/agent/api/client";
-import type { MoveItem } from "@berth/agent/move/move-calls";
+import type { MoveItem } from "@berth/agent/migration/calls";
 import { makeDisk } from "../support/fleet/disk-record.ts";
 import { Fleet, type FleetInit } from "../support/fleet/fleet.ts";
 import { type FleetHost, launcher } from "../support/fleet/fleet-host.ts";

@@ -1,7 +1,7 @@
 /** No caller can fence a reachable host: real agents, through the CLI, the socket, HTTP and other hosts. */
 import { request } from "node:http";
 import { startApi } from "@berth/agent/api/start-api";
-import { readActs } from "@berth/agent/fleet/audit-trail";
+import { readAudit } from "@berth/agent/membership/audit-trail";
 import { expect, it, onTestFinished } from "vitest";
 import type { DaemonFleet } from "../../packages/agent/test/daemon/daemon-fleet.ts";
 import { builtGuest } from "../../packages/agent/test/daemon/daemon-guests.ts";
@@ -34,7 +34,7 @@ async function fleetWithGuestOnH2() {
     await berth("h1", "release web --to h2 --wait");
     await calm();
   }
-  const audited = () => readActs(fleet.host("h1").config.stateDir).map(({ act }) => act);
+  const audited = () => readAudit(fleet.host("h1").config.stateDir).map(({ act }) => act);
   return { ...typing, ...(await apiOf(fleet, "h1")), audited };
 }
 

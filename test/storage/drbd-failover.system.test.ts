@@ -1,4 +1,4 @@
-import type { StatusItem } from "@berth/agent/api/answers";
+import type { StatusItem } from "@berth/agent/status/items/status-items";
 import { agentClient } from "@berth/agent/api/client";
 import { expect } from "vitest";
 import { drbd, machineOf } from "./scenarios/drbd-storage.ts";

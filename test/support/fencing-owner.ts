@@ -1,4 +1,4 @@
-import { DiskFencing } from "@berth/agent/fencing/disk-fencing";
+import { DiskFencing } from "@berth/agent/storage/fencing/disk-fencing";
 import { resolveAgentConfig } from "@berth/runtime/config/agent-config-sources";
 import { parseConfigFile } from "@berth/runtime/config/config-file";
 

@@ -1,4 +1,4 @@
-import type { AgentSnapshot } from "@berth/agent/api/agent-snapshot";
+import type { AgentSnapshot } from "@berth/agent/status/agent-snapshot";
 import type { OperationRequest } from "@berth/agent/operations/check-request";
 import { Operations } from "@berth/agent/operations/operations";
 import type { OperatorCommand } from "@berth/claims";

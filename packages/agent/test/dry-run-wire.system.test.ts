@@ -7,7 +7,7 @@ import { afterAll, beforeAll, expect, test } from "vitest";
 import { type PrivateLibvirtd, startLibvirtd } from "../../../test/support/libvirtd.ts";
 import { type RecordingProxy, startRecordingProxy } from "../../../test/support/recording-proxy.ts";
 import { tinyGuestXml } from "../../../test/support/tiny-guest.ts";
-import { BerthHost } from "../src/pass/converge.ts";
+import { BerthHost } from "../src/converge/converge.ts";
 import { fleetPolicy } from "./fleet-policy.ts";
 
 /** Procedures that leave everything as it is. Source: libvirt's `src/remote/remote_protocol.x`, numbers and `@acl`. */

@@ -2,8 +2,8 @@ import { spawn } from "node:child_process";
 import { text } from "node:stream/consumers";
 import type { BerthConfig } from "@berth/runtime/config/berth-config";
 import type { PrivateLibvirtd } from "../../../test/support/libvirtd.ts";
-import type { ConvergeOptions } from "../src/pass/converge.ts";
-import type { PassReport } from "../src/pass/pass-report.ts";
+import type { ConvergeOptions } from "../src/converge/converge.ts";
+import type { PassReport } from "../src/converge/pass-report.ts";
 
 const script = new URL("./converge-process.ts", import.meta.url).pathname;
 

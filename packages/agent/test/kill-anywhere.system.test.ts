@@ -13,8 +13,8 @@ import { type BerthConfig, defaultConfig } from "@berth/runtime/config/berth-con
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { type PrivateLibvirtd, startLibvirtd, startTestDriverLibvirtd } from "../../../test/support/libvirtd.ts";
 import { tinyGuestXml } from "../../../test/support/tiny-guest.ts";
-import { BerthHost } from "../src/pass/converge.ts";
-import type { PassReport } from "../src/pass/pass-report.ts";
+import { BerthHost } from "../src/converge/converge.ts";
+import type { PassReport } from "../src/converge/pass-report.ts";
 import { fleetPolicy, type GuestLine } from "./fleet-policy.ts";
 
 const seed = Number(process.env.BERTH_KILL_SEED ?? Date.now() % 1_000_000);

@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { channelCount } from "../src/move/link/transport.ts";
+import { channelCount } from "../src/migration/link/transport.ts";
 
 const host = { version: 7_002_022, cpus: 16 };
 const unlimited = { postCopy: false, bandwidth: 0 };

@@ -4,7 +4,7 @@ import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "n
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, test } from "vitest";
-import { PromiseLocks } from "../src/pass/promise-locks.ts";
+import { PromiseLocks } from "../src/converge/promise-locks.ts";
 import { guestPromise } from "./guest-promise.ts";
 
 let folder: string;

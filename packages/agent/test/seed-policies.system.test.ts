@@ -6,7 +6,7 @@ import { defaultConfig } from "@berth/runtime/config/berth-config";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { type PrivateLibvirtd, startLibvirtd } from "../../../test/support/libvirtd.ts";
 import { tinyGuestXml } from "../../../test/support/tiny-guest.ts";
-import type { PassReport } from "../src/pass/pass-report.ts";
+import type { PassReport } from "../src/converge/pass-report.ts";
 import { passInside } from "./inside-pass.ts";
 import { expectQuiet } from "./state-matrix.ts";
 

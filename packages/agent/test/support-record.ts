@@ -5,7 +5,7 @@
 import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect } from "vitest";
-import type { PassReport } from "../src/pass/pass-report.ts";
+import type { PassReport } from "../src/converge/pass-report.ts";
 
 const folder = join(import.meta.dirname, "support");
 

@@ -6,8 +6,8 @@ import type { Hypervisor } from "@berth/drivers/hypervisor";
 import { defaultConfig } from "@berth/runtime/config/berth-config";
 import { startRelay, type VsphereRelay } from "../../../test/support/vsphere/relay.ts";
 import { type SimulatedVsphere, startVsphere } from "../../../test/support/vsphere/start.ts";
-import { BerthHost } from "../src/pass/converge.ts";
-import type { PassReport } from "../src/pass/pass-report.ts";
+import { BerthHost } from "../src/converge/converge.ts";
+import type { PassReport } from "../src/converge/pass-report.ts";
 import { fleetPolicy, type GuestLine } from "./fleet-policy.ts";
 
 /** A policy's way to one simulated server. */

@@ -1,5 +1,5 @@
 /** Ballots are compared by number, then host, then life: any total order does, as long as no two proposals share one. */
-import type { Ballot, HostId } from "./words.ts";
+import type { Ballot, HostId } from "./types.ts";
 
 /** Below every ballot that is ever used. */
 export const noBallot: Ballot = { n: 0, host: "", life: 0 };

@@ -4,10 +4,10 @@
  */
 
 import type { HoldSubject } from "./hold/hold-messages.ts";
-import type { KeeperReport } from "./lease-keeper/boundary.ts";
+import type { ExtenderReport } from "./lease-extender/types.ts";
 import type { Message } from "./messages.ts";
 import type { ArrivalEvent, DrainTerms } from "./move/move-state.ts";
-import type { Act, DeadManFeed } from "./ready.ts";
+import type { Action, DeadManFeed } from "./ready.ts";
 import type { DurableRecord } from "./records.ts";
 import type { StateVersion } from "./state-version.ts";
 import type { StoreReport, StoreUser } from "./store-report.ts";
@@ -20,7 +20,7 @@ import type {
   Profile,
   PromisedGuest,
   Voter,
-} from "./words.ts";
+} from "./types.ts";
 
 /** First event of a life, exactly once. */
 export interface StartEvent {
@@ -95,13 +95,13 @@ export type OperatorCommand =
  * How an act ended. `too-late`: a resume whose `notAfter` passed before it was begun; nothing was asked of the hypervisor, and nothing
  * will be.
  */
-export type ActOutcome = "done" | "failed" | "too-late";
+export type ActionOutcome = "done" | "failed" | "too-late";
 
 /** `disk`: another host still has its lock. `memory`: an operator saved it to a file of his own, and only he can restore it. */
 export type StartAwaits = "disk" | "memory";
 
 /** A peer whose process answers over its own link to this host. */
-export interface PeerHeard {
+export interface ReachablePeer {
   readonly host: HostId;
   /** Milliseconds since anything came from it directly. */
   readonly ageMs: number;
@@ -129,8 +129,8 @@ export type HostEvent =
   /** An act ended. Its effect is believed only from the next observation, except that `failed` allows a retry. */
   | {
       readonly kind: "act-done";
-      readonly act: Act;
-      readonly outcome: ActOutcome;
+      readonly act: Action;
+      readonly outcome: ActionOutcome;
       readonly reason?: string;
       /** Of a start that failed: what it waits for. Another host would wait as well, so it is tried again soon, and here. */
       readonly awaits?: StartAwaits;
@@ -195,11 +195,11 @@ export type HostEvent =
       readonly surrendered?: readonly GuestId[];
     }
   /** What the lease keeper has done since the last event. */
-  | { readonly kind: "leases-extended"; readonly reports: readonly KeeperReport[] }
+  | { readonly kind: "leases-extended"; readonly reports: readonly ExtenderReport[] }
   /** A connection to a peer came up: a full gossip exchange follows. */
   | { readonly kind: "peer-connected"; readonly host: HostId }
   /** The whole list of peers to which a link stands, every two seconds or so: replaces the one before. */
-  | { readonly kind: "peers-heard"; readonly peers: readonly PeerHeard[] }
+  | { readonly kind: "peers-heard"; readonly peers: readonly ReachablePeer[] }
   | { readonly kind: "operator"; readonly command: OperatorCommand };
 
 /** Why a host cannot start a guest. */

@@ -4,7 +4,7 @@
  */
 
 import type { HostEvent, OperatorCommand, StartEvent } from "./events.ts";
-import { booksOf } from "./guests/bookkeeping.ts";
+import { buildPlacementSnapshot } from "./guests/placement-input.ts";
 import { beginDrain, endDrain, offerTerms, setCordon } from "./guests/drain-terms.ts";
 import { onGuestFault } from "./guests/faults.ts";
 import { buildFeed } from "./guests/feed.ts";
@@ -13,19 +13,19 @@ import { noteSurrendered, onStores } from "./guests/lost-store.ts";
 import { onReadiness } from "./guests/readiness.ts";
 import { onRecorded } from "./guests/state-record.ts";
 import { hasCopyOrClaim, isSwitchedOff } from "./hold/held-guests.ts";
-import type { GuestView, HeardEntry, Host, HostInit, HostStanding, HostView } from "./host.ts";
-import type { Life } from "./life.ts";
+import type { GuestView, ReceivedEntry, Host, HostInit, HostSummary, HostView } from "./host.ts";
+import type { AgentRun } from "./agent-run.ts";
 import { onArrival, refusesArrival } from "./move/arrival.ts";
 import { onConfigChange, onLeasesExtended, onMessage } from "./on-message.ts";
 import { Outbox } from "./outbox.ts";
-import type { Books } from "./placement/books.ts";
+import type { PlacementSnapshot } from "./placement/snapshot.ts";
 import { Random } from "./random.ts";
 import type { Ready } from "./ready.ts";
 import type { Rules } from "./rules.ts";
-import { type LifeComponents, startLife } from "./start-life.ts";
+import { type LifeComponents, startAgentRun } from "./start-agent-run.ts";
 import type { Now } from "./time.ts";
 import { guestView, hostStanding, hostView } from "./view.ts";
-import type { GuestId, HostId } from "./words.ts";
+import type { GuestId, HostId } from "./types.ts";
 
 /** Far more than ten thousand guests need in portions. An agent that crashes is started again; one that spins is not. */
 const roundsMost = 10_000;
@@ -37,7 +37,7 @@ export class HostMachine implements Host {
   readonly #init: HostInit;
   readonly #outbox: Outbox;
   readonly #components: LifeComponents;
-  #life: Life | undefined;
+  #life: AgentRun | undefined;
   #wasLeased = false;
   #fedUntilMs = Number.NaN;
   #nextWakeMs: number | undefined;
@@ -50,7 +50,7 @@ export class HostMachine implements Host {
   }
 
   step(event: HostEvent, now: Now): void {
-    if (event.kind === "start") this.#life = startLife(this.#components, this.#init, event, now);
+    if (event.kind === "start") this.#life = startAgentRun(this.#components, this.#init, event, now);
     const life = this.#started;
     if (event.kind !== "start") this.#dispatch(life, event, now);
     this.#finish(life, now, event.kind === "wake" ? (event.aheadMs ?? 0) : 0);
@@ -64,7 +64,7 @@ export class HostMachine implements Host {
     return hostView(this.#started, now);
   }
 
-  standing(now: Now): HostStanding {
+  standing(now: Now): HostSummary {
     return hostStanding(this.#started, now);
   }
 
@@ -73,24 +73,24 @@ export class HostMachine implements Host {
     return found === undefined ? undefined : guestView(this.#started.guests.parts, found);
   }
 
-  heard(now: Now): readonly HeardEntry[] {
+  gossipEntries(now: Now): readonly ReceivedEntry[] {
     return this.#life?.gossip.heard(now) ?? [];
   }
 
-  books(now: Now): Books {
-    return booksOf(this.#started.guests.parts, now);
+  placementSnapshot(now: Now): PlacementSnapshot {
+    return buildPlacementSnapshot(this.#started.guests.parts, now);
   }
 
   refusesArrival(guest: GuestId, from: HostId, now: Now): string | undefined {
     return refusesArrival(this.#started.guests.parts, guest, from, now);
   }
 
-  get #started(): Life {
+  get #started(): AgentRun {
     if (this.#life === undefined) throw new TypeError("the first event of a host must be `start`");
     return this.#life;
   }
 
-  #dispatch(life: Life, event: Exclude<HostEvent, StartEvent>, now: Now): void {
+  #dispatch(life: AgentRun, event: Exclude<HostEvent, StartEvent>, now: Now): void {
     const { guests, here, gossip, gathering } = life;
     switch (event.kind) {
       case "wake":
@@ -159,7 +159,7 @@ export class HostMachine implements Host {
     }
   }
 
-  #onCapacity({ guests, here }: Life, event: Extract<HostEvent, { kind: "capacity" }>): void {
+  #onCapacity({ guests, here }: AgentRun, event: Extract<HostEvent, { kind: "capacity" }>): void {
     if (here.hypervisorUp !== event.hypervisorUp) guests.touchAll();
     here.weight = event.weight;
     here.memoryFreeKib = event.memoryFreeKib;
@@ -168,7 +168,7 @@ export class HostMachine implements Host {
     guests.hostDirty = true;
   }
 
-  #onOperator(life: Life, command: OperatorCommand, now: Now): void {
+  #onOperator(life: AgentRun, command: OperatorCommand, now: Now): void {
     const { guests, here, change } = life;
     switch (command.kind) {
       case "release":
@@ -228,14 +228,14 @@ export class HostMachine implements Host {
     }
   }
 
-  #confirmDead({ guests, claimant }: Life, { host, operator }: ConfirmDead, now: Now): void {
+  #confirmDead({ guests, claimant }: AgentRun, { host, operator }: ConfirmDead, now: Now): void {
     const inc = guests.newestIncarnation(host);
     guests.onConfirmedOff(host, inc);
     claimant.confirmDead(host, inc, now, operator);
   }
 
   /** Everything that is due, until nothing more comes of it. */
-  #finish(life: Life, now: Now, aheadMs: number): void {
+  #finish(life: AgentRun, now: Now, aheadMs: number): void {
     const { holder, claimant, gossip, gathering, guests, change, here } = life;
     const clearing = this.#reincarnate(life, now);
     here.clearing = clearing !== "none";
@@ -274,7 +274,7 @@ export class HostMachine implements Host {
   }
 
   /** Step 9 of the protocol, also after a reboot: the old incarnation's guests go, then the next one begins. */
-  #reincarnate(life: Life, now: Now): "none" | "fenced" | "reboot" {
+  #reincarnate(life: AgentRun, now: Now): "none" | "fenced" | "reboot" {
     const { holder, guests } = life;
     if (!life.rebootPending && !holder.isFenced) return "none";
     const reason = life.rebootPending ? "reboot" : "fenced";
@@ -287,7 +287,7 @@ export class HostMachine implements Host {
     return "none";
   }
 
-  #feed(life: Life): void {
+  #feed(life: AgentRun): void {
     const until = life.holder.validUntil?.bootMs ?? 0;
     if (!life.guests.feedDirty && until === this.#fedUntilMs) return;
     life.guests.feedDirty = false;
@@ -296,7 +296,7 @@ export class HostMachine implements Host {
     if (feed !== undefined) this.#outbox.feed(feed);
   }
 
-  #earliestWake(life: Life, now: Now): number {
+  #earliestWake(life: AgentRun, now: Now): number {
     const { holder, claimant, gossip, guests, change } = life;
     const lease = holder.isLeased(now) ? (holder.validUntil?.bootMs ?? 0) : Number.POSITIVE_INFINITY;
     const clearing = life.rebootPending || holder.isFenced ? now.bootMs + 500 : Number.POSITIVE_INFINITY;

@@ -9,11 +9,11 @@ import type { HostEvent } from "./events.ts";
 import type { HoldOrder, StopOrder } from "./hold/hold-messages.ts";
 import type { GossipEntry } from "./messages.ts";
 import type { DrainTerms } from "./move/move-state.ts";
-import type { Books } from "./placement/books.ts";
+import type { PlacementSnapshot } from "./placement/snapshot.ts";
 import type { Ready } from "./ready.ts";
 import type { StateVersion } from "./state-version.ts";
 import type { Now } from "./time.ts";
-import type { ClaimValue, Configuration, GuestId, HostId } from "./words.ts";
+import type { ClaimValue, Configuration, GuestId, HostId } from "./types.ts";
 
 /** What never changes during a life. */
 export interface HostInit {
@@ -41,22 +41,22 @@ export interface Host {
   /** What `berth status` and the planner ask; a snapshot, cheap, without effect. */
   view(now: Now): HostView;
   /** The view without its guests: what may be asked many times a second on a host with a thousand of them. */
-  standing(now: Now): HostStanding;
+  standing(now: Now): HostSummary;
   /** One guest of the view; undefined for one that nothing is known of. */
   guest(guest: GuestId): GuestView | undefined;
   /** Hosts and guests as the plan sees them now; without effect. */
-  books(now: Now): Books;
+  placementSnapshot(now: Now): PlacementSnapshot;
   /** Why this host would not take the guest live from its owner now; undefined when it would. */
   refusesArrival(guest: GuestId, from: HostId, now: Now): string | undefined;
   /** The newest word of every host about itself and its guests, this one's included; a copy for status, without effect. */
-  heard(now: Now): readonly HeardEntry[];
+  gossipEntries(now: Now): readonly ReceivedEntry[];
 }
 
 /** A {@link HostView} without its guests. */
-export type HostStanding = Omit<HostView, "guests">;
+export type HostSummary = Omit<HostView, "guests">;
 
 /** One piece of gossip, and how long ago this host learnt it. */
-export interface HeardEntry {
+export interface ReceivedEntry {
   readonly entry: GossipEntry;
   /** Milliseconds of this host's boot-time clock; 0 for its own word. */
   readonly ageMs: number;

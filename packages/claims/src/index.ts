@@ -17,15 +17,15 @@ export {
   type StopOrder,
 } from "./hold/hold-messages.ts";
 export type * from "./host.ts";
-export * from "./lease-keeper/boundary.ts";
+export * from "./lease-extender/types.ts";
 export { commonWake } from "./loop/common-wake.ts";
 export { DeadManLoop, type DeadManPorts, type FreezerPort } from "./loop/dead-man-loop.ts";
-export { GossipHold, type HoldTimer } from "./loop/gossip-hold.ts";
+export { GossipBatcher, type HoldTimer } from "./loop/gossip-batcher.ts";
 export { HostLoop, type LoopPorts, stuckMs } from "./loop/host-loop.ts";
-export { LookOrder } from "./loop/look-order.ts";
+export { ObservationOrder } from "./loop/observation-order.ts";
 export * from "./messages.ts";
 export * from "./placement/balance.ts";
-export * from "./placement/books.ts";
+export * from "./placement/snapshot.ts";
 export { hostMarks, isCordoned, isDraining } from "./placement/host-marks.ts";
 export * from "./placement/plan.ts";
 export * from "./profile.ts";
@@ -36,4 +36,4 @@ export * from "./replicas.ts";
 export * from "./state-version.ts";
 export * from "./store-report.ts";
 export * from "./time.ts";
-export type * from "./words.ts";
+export type * from "./types.ts";

@@ -6,7 +6,7 @@
 import type { ConfigNotice } from "./messages.ts";
 import type { Outbox } from "./outbox.ts";
 import { majority } from "./quorum.ts";
-import type { Configuration, HostId, VoterId } from "./words.ts";
+import type { Configuration, HostId, VoterId } from "./types.ts";
 
 /** The configuration in force and the fleet it belongs to. */
 export class Membership {

@@ -8,7 +8,7 @@
  */
 import type { Collect, CollectReply } from "./collection/collect-messages.ts";
 import type { Hold, HoldReply, WithStops } from "./hold/hold-messages.ts";
-import type { Ballot, ClaimValue, Configuration, GuestId, HostId, KnownHost, Register, VoterId } from "./words.ts";
+import type { Ballot, ClaimValue, Configuration, GuestId, HostId, KnownHost, Register, VoterId } from "./types.ts";
 
 /** Guests per message: 96 answers of at most 530 bytes, owners included, stay below the 64 KiB that a peer may send. */
 export const guestsPerMessage = 96;

@@ -1,13 +1,13 @@
 /** A message comes in: it goes to the small machine that asked for it or that it is for, or nowhere. */
-import type { KeeperReport } from "./lease-keeper/boundary.ts";
-import type { Life } from "./life.ts";
+import type { ExtenderReport } from "./lease-extender/types.ts";
+import type { AgentRun } from "./agent-run.ts";
 import type { GossipMessage, Message, VoterReply, VoterRequest } from "./messages.ts";
 import type { Outbox } from "./outbox.ts";
 import { claimLeaseMs } from "./profile.ts";
 import type { Rules } from "./rules.ts";
 import type { Now } from "./time.ts";
 import { extendLease } from "./voter/lease-view.ts";
-import type { Configuration, HostId } from "./words.ts";
+import type { Configuration, HostId } from "./types.ts";
 
 /** What the handling of messages needs besides the life. */
 export interface MessageComponents {
@@ -16,7 +16,7 @@ export interface MessageComponents {
 }
 
 /** One message whose sender the transport has authenticated. Another fleet's, and answers to an earlier life, are dropped. */
-export function onMessage(components: MessageComponents, life: Life, from: HostId, message: Message, now: Now): void {
+export function onMessage(components: MessageComponents, life: AgentRun, from: HostId, message: Message, now: Now): void {
   if (message.fleet !== life.membership.fleet) return;
   // Before the message itself, so that a new voter has the stops on disk when it becomes active.
   if ("stops" in message && components.rules.learnsStopsFrom(message.kind))
@@ -50,7 +50,7 @@ export function onMessage(components: MessageComponents, life: Life, from: HostI
 }
 
 /** The keeper's extensions count like this machine's own renewals and grants. */
-export function onLeasesExtended(life: Life, reports: readonly KeeperReport[], now: Now): void {
+export function onLeasesExtended(life: AgentRun, reports: readonly ExtenderReport[], now: Now): void {
   const { holder, voter, guests, membership } = life;
   const wasShort = holder.remainingMs(now) < claimLeaseMs(membership.config.profile);
   for (const report of reports) {
@@ -61,7 +61,7 @@ export function onLeasesExtended(life: Life, reports: readonly KeeperReport[], n
 }
 
 /** Another voter set holds: what was under way with the old one begins anew. */
-export function onConfigChange(life: Life, now: Now): void {
+export function onConfigChange(life: AgentRun, now: Now): void {
   life.holder.onConfigChange();
   life.change.watch(now);
   life.claimant.onConfigChange(now);
@@ -69,7 +69,7 @@ export function onConfigChange(life: Life, now: Now): void {
   life.guests.onConfigChange(now);
 }
 
-function onReply(life: Life, from: HostId, reply: VoterReply, now: Now): void {
+function onReply(life: AgentRun, from: HostId, reply: VoterReply, now: Now): void {
   const { membership, holder, claimant, guests, change } = life;
   const changeReply = change.onReply(from, reply, now);
   if (changeReply === "completed") onConfigChange(life, now);
@@ -88,14 +88,14 @@ function onReply(life: Life, from: HostId, reply: VoterReply, now: Now): void {
   }
 }
 
-function onNotice(life: Life, from: HostId, config: Configuration, sealed: boolean, now: Now): void {
+function onNotice(life: AgentRun, from: HostId, config: Configuration, sealed: boolean, now: Now): void {
   const { membership } = life;
   if (sealed) life.change.onSealedNotice(now);
   if (sealed ? membership.noteSealed(from, config) : membership.adopt(config)) onConfigChange(life, now);
 }
 
 /** A member that gossips under an older configuration is told of the present one. */
-function onGossip(outbox: Outbox, life: Life, from: HostId, message: GossipMessage, now: Now): void {
+function onGossip(outbox: Outbox, life: AgentRun, from: HostId, message: GossipMessage, now: Now): void {
   const { membership, gossip, guests } = life;
   if (message.kind === "gossip-digest" && message.cfg < membership.config.number)
     outbox.send(from, membership.notice(membership.config, false));

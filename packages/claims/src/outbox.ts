@@ -2,24 +2,24 @@
  * Where the small machines of one host put what is to be done. It keeps the order of `ready.ts`: every record of a batch
  * becomes durable before anything is sent, every send precedes every act.
  */
-import type { KeeperOrder } from "./lease-keeper/boundary.ts";
+import type { ExtenderCommand } from "./lease-extender/types.ts";
 import type { Message } from "./messages.ts";
-import type { Act, DeadManFeed, Note, Ready, Send } from "./ready.ts";
+import type { Action, DeadManFeed, LogEvent, Ready, Send } from "./ready.ts";
 import type { DurableRecord } from "./records.ts";
 import type { Rules } from "./rules.ts";
-import type { HostId } from "./words.ts";
+import type { HostId } from "./types.ts";
 
-type ActRequest = Act extends infer A ? (A extends Act ? Omit<A, "id"> : never) : never;
+type ActRequest = Action extends infer A ? (A extends Action ? Omit<A, "id"> : never) : never;
 
 /** What has become ready during a step. */
 export class Outbox {
   readonly #rules: Rules;
   #persist: DurableRecord[] = [];
   #send: Send[] = [];
-  #act: Act[] = [];
-  #notes: Note[] = [];
+  #act: Action[] = [];
+  #notes: LogEvent[] = [];
   #feed: DeadManFeed | undefined;
-  #keeper: KeeperOrder[] | undefined;
+  #keeper: ExtenderCommand[] | undefined;
   #nextAct = 1;
 
   constructor(components: { readonly rules: Rules }) {
@@ -35,13 +35,13 @@ export class Outbox {
   }
 
   /** Numbers the act and returns it, so that its end can be recognised. */
-  act(request: ActRequest): Act {
-    const act = { ...request, id: this.#nextAct++ } as Act;
+  act(request: ActRequest): Action {
+    const act = { ...request, id: this.#nextAct++ } as Action;
     this.#act.push(act);
     return act;
   }
 
-  note(note: Note): void {
+  note(note: LogEvent): void {
     this.#notes.push(note);
   }
 
@@ -49,7 +49,7 @@ export class Outbox {
     this.#feed = feed;
   }
 
-  order(order: KeeperOrder): void {
+  order(order: ExtenderCommand): void {
     this.#keeper ??= [];
     this.#keeper.push(order);
   }

@@ -7,7 +7,7 @@
  *
  *     D_A >= (T_fence + K + W) * (1 + rho) / (1 - rho) + clock resolution + dead-man poll
  */
-import type { Profile } from "./words.ts";
+import type { Profile } from "./types.ts";
 
 /** Relative clock rate error assumed of each machine: 1 in 1000, twenty times what a quartz shows. */
 const rho = 0.001;

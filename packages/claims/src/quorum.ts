@@ -4,7 +4,7 @@
  * Any two majorities of one voter set share a voter; the whole safety argument hangs on that voter's memory. So answers
  * are counted by voter id, answers of strangers are not counted, and the same voter twice is one voter.
  */
-import type { VoterId } from "./words.ts";
+import type { VoterId } from "./types.ts";
 
 /** How many voters make a majority of `size`. For 0 voters it is 1, which cannot be reached: an empty set never decides. */
 export function majority(size: number): number {

@@ -8,12 +8,12 @@
  * unrelated writes (`loop/host-loop.ts`).
  */
 
-import type { KeeperOrder } from "./lease-keeper/boundary.ts";
+import type { ExtenderCommand } from "./lease-extender/types.ts";
 import type { Message } from "./messages.ts";
 import type { DurableRecord } from "./records.ts";
 import type { StateVersion } from "./state-version.ts";
 import type { Deadline } from "./time.ts";
-import type { GuestId, HostId, OnIsolated, ProcessIdentity } from "./words.ts";
+import type { GuestId, HostId, OnIsolated, ProcessIdentity } from "./types.ts";
 
 /** `to: "*"` goes to every peer (published once), never back to the sender. `to` oneself is delivered locally. */
 export interface Send {
@@ -22,7 +22,7 @@ export interface Send {
 }
 
 /** Something to do with a guest. `id` grows by one within a life; one act per guest is under way, force apart. */
-export type Act = {
+export type Action = {
   readonly id: number;
   readonly guest: GuestId;
   readonly why: string;
@@ -83,7 +83,7 @@ export interface DeadManFeed {
 export type DeadManTimes = Pick<DeadManFeed, "killMs" | "stopMs" | "pollMs">;
 
 /** For the log, `berth events` and alarms. `code` is stable, `text` is free to change. */
-export interface Note {
+export interface LogEvent {
   readonly level: "info" | "warning" | "alarm";
   readonly code: string;
   readonly text: string;
@@ -97,9 +97,9 @@ export interface Ready {
   /** Present when the dead-man's file must be replaced. */
   readonly feed?: DeadManFeed | undefined;
   readonly send: readonly Send[];
-  readonly act: readonly Act[];
-  readonly keeper?: readonly KeeperOrder[] | undefined;
-  readonly notes: readonly Note[];
+  readonly act: readonly Action[];
+  readonly keeper?: readonly ExtenderCommand[] | undefined;
+  readonly notes: readonly LogEvent[];
   /** Boot-time moment of the next `wake` at the latest; absent before `start`. */
   readonly nextWakeMs?: number | undefined;
 }

@@ -10,7 +10,7 @@ import type { HoldOrder, StopOrder, StoredLease } from "./hold/hold-messages.ts"
 import type { SnapshotPage } from "./messages.ts";
 import type { DrainTerms } from "./move/move-state.ts";
 import type { StateVersion } from "./state-version.ts";
-import type { Ballot, Configuration, GuestId, HostId, KnownHost, Mode, Register, VoterId } from "./words.ts";
+import type { Ballot, Configuration, GuestId, HostId, KnownHost, Mode, Register, VoterId } from "./types.ts";
 
 /** Who this host is to the voters. */
 export interface Identity {

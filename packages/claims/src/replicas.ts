@@ -5,7 +5,7 @@
 import type { GuestView } from "./host.ts";
 import { productionRules, type Rules } from "./rules.ts";
 import { compareStateVersions, isRecordCurrent, type StateVersion, versionHost } from "./state-version.ts";
-import type { Configuration, HostId } from "./words.ts";
+import type { Configuration, HostId } from "./types.ts";
 
 /** One pair of replicas in a state record. Without `only` and `stale`, both are current. */
 export interface RecordedReplicas {

@@ -9,7 +9,7 @@
 import { ballotFloor, compareBallots } from "./ballot.ts";
 import { runName } from "./claimant/unfenced.ts";
 import type { DeadManObservation, FrozenState } from "./dead-man/boundary.ts";
-import type { ActOutcome } from "./events.ts";
+import type { ActionOutcome } from "./events.ts";
 import type { Hold, HoldOrder } from "./hold/hold-messages.ts";
 import type { DrainLimit } from "./move/move-state.ts";
 import { placementRules } from "./placement/placement-rules.ts";
@@ -31,7 +31,7 @@ import type {
   PromisedGuest,
   Register,
   VoterId,
-} from "./words.ts";
+} from "./types.ts";
 
 /** The voter's view of a lease when a claimant wants it ended. */
 export interface LeaseView {
@@ -230,7 +230,7 @@ export const productionRules = Object.freeze({
   // Moves: protocol, step 14.
 
   /** The owner's word is given for a move that the hypervisor calls complete: after any other end the guest may have run on here. */
-  vouchesForCopy: (outcome: ActOutcome): boolean => outcome === "done",
+  vouchesForCopy: (outcome: ActionOutcome): boolean => outcome === "done",
   /** A copy that has arrived is resumed only by a claim that follows directly on that word. */
   resumesArrived: (ticket: string, before: ClaimValue | undefined): boolean => runName(before?.runId ?? "") === ticket,
   /** Without the word it is dropped after a while. */

@@ -2,7 +2,7 @@
  * The version of a guest's state record: its definition, the disks it writes and its firmware state. The record itself travels between
  * agents. Its version is part of the guest's register, so whoever wins a claim learns from a majority which record a start requires.
  */
-import type { HostId } from "./words.ts";
+import type { HostId } from "./types.ts";
 
 /** Ordered by `epoch`, then `serial`. */
 export interface StateVersion {

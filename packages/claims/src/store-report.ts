@@ -1,5 +1,5 @@
 /** What a host has found out about one store: a mount, a cluster or a device that disks are lost together with. */
-import type { GuestId } from "./words.ts";
+import type { GuestId } from "./types.ts";
 
 export interface ProbeResult {
   /** `hangs`: I/O to it blocks or fails. `lacks`: it is not set up here, which need not disturb a guest that has it open. `unknown`: it cannot be probed. */

@@ -1,23 +1,23 @@
 /** What status and the planner see of a host's machine: a copy, made on demand. */
 
-import { shutdownMsOf } from "./guests/acts.ts";
+import { shutdownMsOf } from "./guests/actions.ts";
 import { formerOwners } from "./guests/disk-fence.ts";
 import { lossText } from "./guests/lost-store.ts";
-import type { GuestParts } from "./guests/parts.ts";
+import type { ControllerContext } from "./guests/context.ts";
 import { awaitsText } from "./guests/runs.ts";
 import { type GuestState, isActive } from "./guests/state.ts";
 import { claimedVersion, needsRecord } from "./guests/state-record.ts";
 import { troubleOf } from "./guests/trouble.ts";
 import { isSwitchedOff } from "./hold/held-guests.ts";
 import { isRestart } from "./hold/hold-messages.ts";
-import type { GuestView, HostStanding, HostView } from "./host.ts";
-import type { Life } from "./life.ts";
+import type { GuestView, HostSummary, HostView } from "./host.ts";
+import type { AgentRun } from "./agent-run.ts";
 import { majority } from "./quorum.ts";
 import type { Now } from "./time.ts";
 import { bothPassed } from "./time.ts";
 
 /** What is shown of one guest. */
-export function guestView(parts: GuestParts, g: GuestState): GuestView {
+export function guestView(parts: ControllerContext, g: GuestState): GuestView {
   const { guest, phase, known, claim, startProblem, arrival } = g;
   const failed = startProblem !== undefined && !isActive(g);
   const reason = failed ? `${g.reason}; its last start here failed: ${startProblem}` : g.reason;
@@ -50,7 +50,7 @@ export function guestView(parts: GuestParts, g: GuestState): GuestView {
 }
 
 /** A snapshot of one life. */
-export function hostView(life: Life, now: Now): HostView {
+export function hostView(life: AgentRun, now: Now): HostView {
   const guests = [...life.guests.parts.all.values()].map((g) => {
     const trouble = troubleOf(g);
     const view = { ...guestView(life.guests.parts, g), ...(trouble !== undefined && { trouble }) };
@@ -69,10 +69,10 @@ function secondsToDestroy(g: GuestState, now: Now): number | undefined {
 }
 
 /** The same without its guests. */
-export function hostStanding(life: Life, now: Now): HostStanding {
+export function hostStanding(life: AgentRun, now: Now): HostSummary {
   const { holder, membership, voter, holds, longLease } = life;
   const { config } = membership;
-  const view: HostStanding = {
+  const view: HostSummary = {
     config,
     inc: holder.identity.inc,
     life: holder.identity.life,

@@ -4,7 +4,7 @@ import { Holder } from "../src/holder/holder.ts";
 import { Membership } from "../src/membership.ts";
 import type { Fence, FenceReply, Prepare, PrepareReply } from "../src/messages.ts";
 import { Outbox } from "../src/outbox.ts";
-import { Gathering } from "../src/placement/gathering.ts";
+import { StartupBarrier } from "../src/placement/startup-barrier.ts";
 import { Random } from "../src/random.ts";
 import { productionRules as rules } from "../src/rules.ts";
 import type { Now } from "../src/time.ts";
@@ -19,7 +19,7 @@ function newClaimant() {
   const membership = new Membership({ outbox }, { fleet: "f", config: configuration(["v1", "v2", "v3"]) });
   const identity = { inc: 1, nonce: "n", bootId: "b", life: 3 };
   const holder = new Holder({ rules, outbox, membership }, { host: "h1", identity, validUntil: undefined });
-  const gathering = new Gathering({ late: holder.late, membership }, { self: "h1", powerUpMs: 0 }, at(0));
+  const gathering = new StartupBarrier({ late: holder.late, membership }, { self: "h1", powerUpMs: 0 }, at(0));
   const random = new Random(1);
   const claimant = new Claimant({
     rules,

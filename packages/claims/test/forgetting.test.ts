@@ -22,7 +22,7 @@ function cameAndWent() {
 }
 
 const saidOf = (fleet: SmallFleet, host: string, guest: string) =>
-  (fleet.machine(host).agent?.heard(fleet.now()) ?? []).filter(({ entry }) => {
+  (fleet.machine(host).agent?.gossipEntries(fleet.now()) ?? []).filter(({ entry }) => {
     return entry.body?.kind === "guest" && entry.body.guest === guest;
   });
 

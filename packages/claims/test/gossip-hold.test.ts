@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, describe, expect, it, vi } from "vitest";
-import { GossipHold, gossipHoldMostMs, gossipHoldMs, type HoldTimer } from "../src/loop/gossip-hold.ts";
+import { GossipBatcher, gossipHoldMostMs, gossipHoldMs, type HoldTimer } from "../src/loop/gossip-batcher.ts";
 import { entriesPerMessage, type GossipEntry, type GossipPush } from "../src/messages.ts";
 
 const entry = (key: string, seq: number): GossipEntry => ({ origin: "h1", life: 1, seq, key, body: null });
@@ -19,7 +19,7 @@ const timer = (nowMs: () => number = () => performance.now()): HoldTimer => ({
 /** What a hold has published: configuration, and each entry as `key number`. */
 function holdWithLog() {
   const published: { readonly cfg: number; readonly entries: readonly string[] }[] = [];
-  const hold = new GossipHold(({ cfg, entries }) => {
+  const hold = new GossipBatcher(({ cfg, entries }) => {
     published.push({ cfg, entries: entries.map(({ key, seq }) => `${key} ${seq}`) });
   }, timer());
   return { hold, published };
@@ -76,7 +76,7 @@ describe("gossip that waits a moment", () => {
   it("waits longer on a host whose timers come late, and as long as before once they no longer do", () => {
     let nowMs = 0;
     const publish = vi.fn();
-    const hold = new GossipHold(
+    const hold = new GossipBatcher(
       publish,
       timer(() => nowMs),
     );
@@ -107,7 +107,7 @@ describe("gossip that waits a moment", () => {
   it("leaves with what a calm host says anyway, and waits on one that is short of time", () => {
     let nowMs = 0;
     const publish = vi.fn();
-    const hold = new GossipHold(
+    const hold = new GossipBatcher(
       publish,
       timer(() => nowMs),
     );
@@ -127,7 +127,7 @@ describe("gossip that waits a moment", () => {
   it("waits three times as long on a late host of a fleet of thirty", () => {
     let nowMs = 0;
     const publish = vi.fn();
-    const hold = new GossipHold(
+    const hold = new GossipBatcher(
       publish,
       timer(() => nowMs),
       () => 30,
@@ -151,7 +151,7 @@ describe("gossip that waits a moment", () => {
       fire = work;
       return () => {};
     };
-    const hold = new GossipHold(vi.fn(), { nowMs: () => nowMs, after }, () => 30);
+    const hold = new GossipBatcher(vi.fn(), { nowMs: () => nowMs, after }, () => 30);
     for (const quietMs of [0, 0, 0, 0, 0, 31_000]) {
       nowMs += quietMs;
       hold.take(push([entry("host", 1)]));

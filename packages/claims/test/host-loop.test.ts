@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import type { KeeperReport } from "../src/lease-keeper/boundary.ts";
+import type { ExtenderReport } from "../src/lease-extender/types.ts";
 import { HostLoop, stuckMs } from "../src/loop/host-loop.ts";
 import type { Ready } from "../src/ready.ts";
 
@@ -11,7 +11,7 @@ function busyVoter() {
   const done: string[] = [];
   const writes: (() => void)[] = [];
   const calls: string[] = [];
-  const reports: KeeperReport[] = [];
+  const reports: ExtenderReport[] = [];
   let ready = {};
   const now = { bootMs: 0, monoMs: 0 };
   const loop = new HostLoop({

@@ -2,11 +2,11 @@ import { describe, expect, test } from "vitest";
 import {
   type ExtendedLease,
   type Extension,
-  type KeeperOrder,
-  type KeeperReport,
+  type ExtenderCommand,
+  type ExtenderReport,
   withExtension,
-} from "../src/lease-keeper/boundary.ts";
-import { LeaseKeeper } from "../src/lease-keeper/lease-keeper.ts";
+} from "../src/lease-extender/types.ts";
+import { LeaseExtender } from "../src/lease-extender/lease-extender.ts";
 import { profiles } from "../src/profile.ts";
 import { productionRules } from "../src/rules.ts";
 
@@ -14,18 +14,18 @@ const at = (ms: number) => ({ bootMs: ms, monoMs: ms });
 const name = { cfg: 1, inc: 3, nonce: "n" };
 const request = (attempt: number, change = {}): Extension => ({ kind: "extend", ...name, life: 7, attempt, ...change });
 
-function keeperWith(order: KeeperOrder, rules = productionRules) {
+function keeperWith(order: ExtenderCommand, rules = productionRules) {
   const host = {
     nowMs: 0,
     /** How long the thread is descheduled before a report is visible. */
     reportTakesMs: 0,
     wakeMs: 0,
     orders: [order],
-    reports: [] as KeeperReport[],
+    reports: [] as ExtenderReport[],
     published: [] as ExtendedLease[],
     sent: [] as Extension[],
   };
-  const keeper = new LeaseKeeper(
+  const keeper = new LeaseExtender(
     {
       now: () => at(host.nowMs),
       wakeAt: (bootMs) => {
@@ -45,7 +45,7 @@ function keeperWith(order: KeeperOrder, rules = productionRules) {
 }
 
 describe("at a voter", () => {
-  const grant: KeeperOrder = { kind: "grant", grant: { ...name, host: "h1", expires: at(5_000), grantMs: 5_000 } };
+  const grant: ExtenderCommand = { kind: "grant", grant: { ...name, host: "h1", expires: at(5_000), grantMs: 5_000 } };
 
   test("a running lease is extended from now, again and again, and the voter is told", () => {
     const voter = keeperWith(grant);

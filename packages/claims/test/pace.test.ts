@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import type { Act } from "../src/index.ts";
+import type { Action } from "../src/index.ts";
 import { SmallFleet } from "./small-fleet.ts";
 import { promised } from "./small-machine.ts";
 
@@ -29,7 +29,7 @@ test("three hundred guests are claimed at once, and started 96 at a time at most
 test("guests whose start fails do not keep the others from being claimed", () => {
   const guests = names(150).map((g) => promised(g));
   const fleet = new SmallFleet({ hosts: ["h1"], voters: ["h1"], guests });
-  fleet.machine("h1").failing.add("start-paused" satisfies Act["kind"]);
+  fleet.machine("h1").failing.add("start-paused" satisfies Action["kind"]);
   fleet.pass(10_000);
   fleet.machine("h1").failing.clear();
   fleet.passUntil(() => names(150).every((g) => fleet.running(g).length === 1), 40_000);

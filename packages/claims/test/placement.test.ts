@@ -1,9 +1,9 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import {
-  type BookedGuest,
-  type BookedHost,
-  type Books,
+  type PlacementGuest,
+  type PlacementHost,
+  type PlacementSnapshot,
   balance,
   plan,
   planLeaving,
@@ -17,17 +17,17 @@ function guest(
   name: string,
   sizeGib: number,
   host: string | null = null,
-  wishes: BookedGuest["wishes"] = {},
-): BookedGuest {
+  wishes: PlacementGuest["wishes"] = {},
+): PlacementGuest {
   return { guest: name, placementKey: "any", memoryKib: sizeGib * gib, wishes, host };
 }
 
 /** Hosts h1, h2 and so on, of these sizes. */
 function books(
   sizesGib: readonly number[],
-  guests: readonly BookedGuest[],
-  changes: Record<string, Partial<BookedHost>> = {},
-): Books {
+  guests: readonly PlacementGuest[],
+  changes: Record<string, Partial<PlacementHost>> = {},
+): PlacementSnapshot {
   const hosts = sizesGib.map((size, at) => ({
     ...{ host: `h${at + 1}`, weight: 1, capacityKib: size * gib, freeKib: Number.MAX_SAFE_INTEGER },
     ...{ matches: new Set(["any"]), prefers: new Set<string>(), closed: undefined, isHeld: false },
@@ -38,12 +38,12 @@ function books(
 
 const many = (count: number, sizeGib: number, host: string | null = null) =>
   Array.from({ length: count }, (_, at) => guest(`${host}-${at}`, sizeGib, host));
-const planned = (fleet: Books) =>
+const planned = (fleet: PlacementSnapshot) =>
   plan(
     fleet,
     fleet.guests.filter(({ host }) => host === null),
   );
-const counts = ({ hosts }: Books, places: Iterable<{ host: string | null }>) => {
+const counts = ({ hosts }: PlacementSnapshot, places: Iterable<{ host: string | null }>) => {
   const all = [...places];
   return hosts.map(({ host }) => all.filter((place) => place.host === host).length);
 };
@@ -65,12 +65,12 @@ const fleets = fc
       guests.map(([size, wishes], at) => guest(`g${at}`, size, null, wishes)),
     ),
   );
-const forAll = (holds: (fleet: Books) => void) => fc.assert(fc.property(fleets, holds), { seed: 16, numRuns: 200 });
-const settled = (fleet: Books, places = planned(fleet)): Books => ({
+const forAll = (holds: (fleet: PlacementSnapshot) => void) => fc.assert(fc.property(fleets, holds), { seed: 16, numRuns: 200 });
+const settled = (fleet: PlacementSnapshot, places = planned(fleet)): PlacementSnapshot => ({
   ...fleet,
   guests: fleet.guests.map((g) => ({ ...g, host: places.get(g.guest)?.host ?? null })),
 });
-const fullness = ({ hosts, guests }: Books) =>
+const fullness = ({ hosts, guests }: PlacementSnapshot) =>
   hosts.map(
     ({ host, capacityKib }) => guests.reduce((sum, g) => sum + (g.host === host ? g.memoryKib : 0), 0) / capacityKib,
   );

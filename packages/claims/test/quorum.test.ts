@@ -2,7 +2,7 @@ import fc from "fast-check";
 import { expect, test } from "vitest";
 import { compareBallots } from "../src/ballot.ts";
 import { isQuorum, isVoterCountAllowed, majority, reachedByMajority, recommendedVoters } from "../src/quorum.ts";
-import type { Ballot } from "../src/words.ts";
+import type { Ballot } from "../src/types.ts";
 
 /** The dumb second implementation: strike voters off a list, one by one, and look which side is larger. */
 function isQuorumDumb(voters: readonly string[], answers: readonly string[]): boolean {

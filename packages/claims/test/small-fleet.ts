@@ -5,7 +5,7 @@
  */
 
 import {
-  type Act,
+  type Action,
   applyRecord,
   type Configuration,
   DeadManLoop,
@@ -51,7 +51,7 @@ export class SmallFleet {
   drop: (from: HostId, to: HostId, message: Message) => boolean = () => false;
   messages: { readonly from: HostId; readonly to: HostId; readonly message: Message; readonly atMs: number }[] = [];
   readonly #queue: { readonly atMs: number; readonly run: () => void }[] = [];
-  readonly #lastActs = new Map<HostId, Act>();
+  readonly #lastActs = new Map<HostId, Action>();
   readonly #settings: { readonly retentionMs?: number };
   #boots = 0;
   #started = 0;
@@ -248,11 +248,11 @@ export class SmallFleet {
   }
 
   /** The act that was last ordered on a host. */
-  lastAct(name: HostId): Act | undefined {
+  lastAct(name: HostId): Action | undefined {
     return this.#lastActs.get(name);
   }
 
-  #carryOut(m: Machine, agent: Host, act: Act): void {
+  #carryOut(m: Machine, agent: Host, act: Action): void {
     this.#lastActs.set(m.name, act);
     m.acts.push(`${act.kind} ${act.guest}${act.kind === "fence-disk" ? ` from ${act.host}` : ""}`);
     if (m.hanging.has(act.kind)) return;

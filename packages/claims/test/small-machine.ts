@@ -1,6 +1,6 @@
 /** One machine of the small fleet: its disk, its guests, and what an agent on it ordered. */
 import {
-  type Act,
+  type Action,
   type Configuration,
   type DeadMan,
   type DeadManFeed,
@@ -9,7 +9,7 @@ import {
   type GuestObservation,
   type Host,
   type HostId,
-  type Note,
+  type LogEvent,
   type Profile,
   type PromisedGuest,
   profiles,
@@ -52,7 +52,7 @@ export interface Machine {
   policy: readonly PromisedGuest[] | undefined;
   /** Every act that was ordered, in order. */
   acts: string[];
-  notes: Note[];
+  notes: LogEvent[];
   /** The order in which a batch was carried out. */
   trace: string[];
   powered: boolean;
@@ -60,9 +60,9 @@ export interface Machine {
   watchdogFed: boolean;
   wakeAtMs: number;
   /** Acts of these kinds never end and do nothing. */
-  hanging: Set<Act["kind"] | "let-go" | "sever" | "kill">;
+  hanging: Set<Action["kind"] | "let-go" | "sever" | "kill">;
   /** Acts of these kinds fail. */
-  failing: Set<Act["kind"]>;
+  failing: Set<Action["kind"]>;
   /** What starts wait for; they fail until it is undefined. */
   awaits: StartAwaits | undefined;
   /** When the dead-man last found the deadline passed. */

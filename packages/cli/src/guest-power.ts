@@ -1,14 +1,14 @@
 /** What `reboot`, `stop` and `start` share. */
-import type { GuestItem } from "@berth/agent/api/answers";
+import type { GuestItem } from "@berth/agent/status/items/status-items";
 import type { AgentClient } from "@berth/agent/api/client";
 import type { Command } from "commander";
-import { type ActOptions, addActOption } from "./act-answer.ts";
+import { type OutcomeOptions, addOutcomeOption } from "./output/outcomes.ts";
 import { type AgentOptions, addAgentOptions } from "./agent-session.ts";
 import { addOperatorOption } from "./operation.ts";
 import type { Session } from "./session.ts";
 import { type Progress, type Wait, waitUntil } from "./wait-until.ts";
 
-export interface PowerOptions extends AgentOptions, ActOptions {
+export interface PowerOptions extends AgentOptions, OutcomeOptions {
   readonly wait: boolean;
   readonly timeout: string;
   readonly operator?: string;
@@ -19,7 +19,7 @@ export function addPowerOptions(command: Command): Command {
     .argument("<guest>", "guest/NAME or NAME")
     .option("--no-wait", "return once the command is accepted")
     .option("--timeout <period>", "how long to wait", "5m");
-  return addAgentOptions(addActOption(addOperatorOption(command)));
+  return addAgentOptions(addOutcomeOption(addOperatorOption(command)));
 }
 
 export async function copiesOf(guest: string, client: AgentClient): Promise<readonly GuestItem[]> {

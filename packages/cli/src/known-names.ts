@@ -1,7 +1,7 @@
 /** What the fleet has, when an operator names what it has not: for "did you mean". */
 import type { AgentClient } from "@berth/agent/api/client";
 import { CliError } from "./cli-error.ts";
-import type { ThingKind } from "./thing-name.ts";
+import type { ThingKind } from "./resource-name.ts";
 
 /** Names of one kind, as far as this host hears. */
 export async function knownNames(client: AgentClient, kind: ThingKind): Promise<readonly string[]> {

@@ -69,7 +69,7 @@ function loginName({ terminal }: Session): string | undefined {
 }
 
 /** For commands that assert nothing: a uid will do if the environment has no name. */
-export function askerName(session: Session): string {
+export function requesterName(session: Session): string {
   return loginName(session) ?? `uid ${process.getuid?.() ?? "unknown"}`;
 }
 

@@ -1,7 +1,7 @@
-import type { PushEffect } from "@berth/agent/api/views/push-effects";
-import type { PolicyContent } from "@berth/agent/rollout/policy-bundle";
+import type { PushEffect } from "@berth/agent/status/views/push-effects";
+import type { PolicyContent } from "@berth/agent/policy/rollout/policy-bundle";
 import { reasonOf } from "@berth/runtime/agent-error";
-import type { ActOptions } from "./act-answer.ts";
+import type { OutcomeOptions } from "./output/outcomes.ts";
 import { connect } from "./agent-session.ts";
 import { type ConfirmOptions, confirmAct } from "./confirm.ts";
 import { readDaemonConfig } from "./host-config.ts";
@@ -9,7 +9,7 @@ import type { FleetOptions } from "./membership/fleet-options.ts";
 import type { ListView } from "./output/list-view.ts";
 import type { Session } from "./session.ts";
 
-export interface PreviewOptions extends FleetOptions, ActOptions, ConfirmOptions {}
+export interface PreviewOptions extends FleetOptions, OutcomeOptions, ConfirmOptions {}
 
 interface Candidate extends PolicyContent {
   readonly first?: string | undefined;
@@ -57,8 +57,8 @@ export async function confirmPush(candidate: Candidate, options: PreviewOptions,
 
 async function preview(candidate: Candidate, options: PreviewOptions, session: Session) {
   const [{ evaluateForFleet }, { pushEffects }, { config }, client] = await Promise.all([
-    import("@berth/agent/api/views/fleet-evaluation"),
-    import("@berth/agent/api/views/push-effects"),
+    import("@berth/agent/status/views/fleet-evaluation"),
+    import("@berth/agent/status/views/push-effects"),
     readDaemonConfig(options, session),
     connect(options, session),
   ]);

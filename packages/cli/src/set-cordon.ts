@@ -1,10 +1,10 @@
-import { type ActOptions, tellActs } from "./act-answer.ts";
+import { type OutcomeOptions, printOutcomes } from "./output/outcomes.ts";
 import { type AgentOptions, connect } from "./agent-session.ts";
 import { someOf } from "./confirm.ts";
-import { askerName, prepare } from "./operation.ts";
+import { requesterName, prepare } from "./operation.ts";
 import type { Session } from "./session.ts";
 
-export interface CordonOptions extends AgentOptions, ActOptions {
+export interface CordonOptions extends AgentOptions, OutcomeOptions {
   readonly anyway?: true;
   readonly operator?: string;
 }
@@ -17,7 +17,7 @@ export async function setCordon(
   session: Session,
 ): Promise<void> {
   const client = await connect(options, session);
-  const { anyway, operator = askerName(session) } = options;
+  const { anyway, operator = requesterName(session) } = options;
   const command = kind === "cordon" ? { kind, allow_stranded: anyway } : { kind };
   const { plan, send } = await prepare(client, { command, host: named, operator });
   const { host, asSeenBy, unchanged, guests = [] } = plan;
@@ -33,5 +33,5 @@ export async function setCordon(
   }
   const details = { operator: unchanged || host === asSeenBy ? null : operator };
   const outcome = unchanged ? "unchanged" : "done";
-  await tellActs([{ act: kind, target: `host/${host}`, outcome, details }], options, session, asSeenBy);
+  await printOutcomes([{ act: kind, target: `host/${host}`, outcome, details }], options, session, asSeenBy);
 }

@@ -1,8 +1,8 @@
 /** `berth fleet backup|restore`: a host whose disk was lost comes back as itself, and remembers nothing that was true only then. */
 import { chmodSync, existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { openFleetHome } from "@berth/agent/fleet/fleet-home";
-import { loadFleetKey } from "@berth/agent/fleet/fleet-key";
+import { openFleetHome } from "@berth/agent/membership/fleet-home";
+import { loadFleetKey } from "@berth/agent/membership/fleet-key";
 import { openRecordStore } from "@berth/agent/store/open-record-store";
 import { loadHostKey } from "@berth/p2p/identity/host-key";
 import { describe, expect, it } from "vitest";

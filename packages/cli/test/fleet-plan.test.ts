@@ -1,6 +1,6 @@
 /** `berth plan` in a fleet: who takes which guest, and which guests no host could. */
 
-import type { AgentSnapshot } from "@berth/agent/api/agent-snapshot";
+import type { AgentSnapshot } from "@berth/agent/status/agent-snapshot";
 import { beforeEach, describe, expect, it } from "vitest";
 import { fleetSnapshot } from "./support/fleet-fixture.ts";
 import { type ShownAgent, showFleet } from "./support/shown-agent.ts";

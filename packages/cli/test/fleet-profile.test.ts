@@ -1,4 +1,4 @@
-import type { AgentSnapshot } from "@berth/agent/api/agent-snapshot";
+import type { AgentSnapshot } from "@berth/agent/status/agent-snapshot";
 import { type Profile, profiles } from "@berth/claims";
 import { beforeEach, expect, it } from "vitest";
 import { fleetEvents, fleetSnapshot } from "./support/fleet-fixture.ts";

@@ -4,7 +4,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import type { GuestItem } from "@berth/agent/api/answers";
+import type { GuestItem } from "@berth/agent/status/items/status-items";
 import { afterAll, beforeAll, expect, it } from "vitest";
 import { type Run, run } from "./terminal-double.ts";
 

@@ -1,8 +1,8 @@
 /** `berth fleet key`: the fleet outlives the disk that it was founded on. */
 import { chmodSync, copyFileSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { openFleetHome } from "@berth/agent/fleet/fleet-home";
-import { fleetKeyTrouble, readKeyCopies } from "@berth/agent/fleet/key-copies";
+import { openFleetHome } from "@berth/agent/membership/fleet-home";
+import { fleetKeyTrouble, readKeyCopies } from "@berth/agent/membership/key-copies";
 import { describe, expect, it } from "vitest";
 import { useFleetFiles } from "./support/fleet-files.ts";
 import type { ShownAgent } from "./support/shown-agent.ts";

@@ -1,7 +1,7 @@
 /** `berth fleet`, `token` and `keys` on the files of a fleet, beside an agent that shows one moment. */
 import { chmodSync, copyFileSync, existsSync, mkdirSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
-import { openFleetHome } from "@berth/agent/fleet/fleet-home";
+import { openFleetHome } from "@berth/agent/membership/fleet-home";
 import { openRecordStore } from "@berth/agent/store/open-record-store";
 import { describe, expect, it } from "vitest";
 import { useFleetFiles } from "./support/fleet-files.ts";

@@ -1,10 +1,10 @@
 /** What a restore, a revocation or a rotation leaves behind, and who is on record for each change. */
 import { copyFileSync } from "node:fs";
 import { join } from "node:path";
-import { readActs } from "@berth/agent/fleet/audit-trail";
-import { openFleetHome, saveMembers } from "@berth/agent/fleet/fleet-home";
-import { KeyCopyWatch } from "@berth/agent/fleet/key-copies";
-import { createToken, judgeSecret, readTokens } from "@berth/agent/fleet/token-book";
+import { readAudit } from "@berth/agent/membership/audit-trail";
+import { openFleetHome, saveMembers } from "@berth/agent/membership/fleet-home";
+import { KeyCopyWatch } from "@berth/agent/membership/key-copies";
+import { createToken, judgeSecret, readTokens } from "@berth/agent/membership/token-store";
 import { expect, it } from "vitest";
 import { useFleetFiles } from "./support/fleet-files.ts";
 import { fleetSnapshot } from "./support/fleet-fixture.ts";
@@ -64,5 +64,5 @@ it.each([
 ])("the audit trail says who ran %s", async (line, host, act) => {
   await berth("token create");
   expect(await berth(line, host)).toMatchObject({ exitCode: 0 });
-  expect(readActs(join(folder, host)).at(-1)).toMatchObject({ operator: "ada", act: expect.stringMatching(act) });
+  expect(readAudit(join(folder, host)).at(-1)).toMatchObject({ operator: "ada", act: expect.stringMatching(act) });
 });

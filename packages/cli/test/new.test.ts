@@ -2,7 +2,7 @@ import { execFileSync } from "node:child_process";
 import { copyFileSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { importedPolicy } from "@berth/agent/pass/imported-policy";
+import { importedPolicy } from "@berth/agent/converge/imported-policy";
 import { beforeEach, describe, expect, it, onTestFinished } from "vitest";
 import { run } from "./terminal-double.ts";
 

@@ -1,9 +1,9 @@
 /** `berth policy push` and `rollback` on a real state directory, beside an agent that shows the fleet of the fixture. */
 import { copyFileSync, mkdirSync, readdirSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
-import { makeFleet } from "@berth/agent/fleet/make-fleet";
-import { keptNumbers, newestDocument, newestForAll } from "@berth/agent/rollout/policy-shelf";
-import type { Books } from "@berth/claims";
+import { makeFleet } from "@berth/agent/membership/make-fleet";
+import { keptNumbers, newestDocument, newestForAll } from "@berth/agent/policy/rollout/policy-history";
+import type { PlacementSnapshot } from "@berth/claims";
 import { beforeEach, describe, expect, it } from "vitest";
 import { fleetSnapshot } from "./support/fleet-fixture.ts";
 import { type ShownAgent, showFleet } from "./support/shown-agent.ts";
@@ -12,7 +12,7 @@ import { run } from "./terminal-double.ts";
 let agent: ShownAgent;
 let folder = "";
 
-const books: Books = {
+const books: PlacementSnapshot = {
   hosts: Object.entries({ h1: ["any"], h2: ["any", "batch_host"], h3: ["any"] }).map(([host, matches]) => ({
     ...{ host, weight: 1, capacityKib: 1, freeKib: 1, closed: undefined, isHeld: false },
     ...{ matches: new Set(matches), prefers: new Set<string>() },

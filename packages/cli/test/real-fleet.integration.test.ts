@@ -4,7 +4,7 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import type { GuestItem, StatusItem } from "@berth/agent/api/answers";
+import type { GuestItem, StatusItem } from "@berth/agent/status/items/status-items";
 import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFailed, vi } from "vitest";
 import { type Run, run } from "./terminal-double.ts";
 

@@ -15,7 +15,7 @@ export * from "./guest-identity.ts";
 export * from "./guest-state.ts";
 export * from "./host-capabilities.ts";
 export * from "./memory-size.ts";
-export * from "./patient-disks.ts";
+export * from "./disk-error-policy.ts";
 export * from "./portable-network.ts";
 export { mayHaveSecrets, withoutSecretParts } from "./secrets.ts";
 export * from "./spec-check.ts";

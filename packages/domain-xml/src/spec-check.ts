@@ -11,9 +11,9 @@ import {
   isCloudType,
   isDoctorDomain,
 } from "@berth/model";
-import { driverLacks } from "./driver-lacks.ts";
+import { unsupportedFeatures } from "./unsupported-features.ts";
 import { bytesPerUnit, sizeKib } from "./memory-size.ts";
-import { mistakeAt as error, type SpecMistake } from "./spec-mistake.ts";
+import { mistakeAt as error, type SpecError } from "./spec-error.ts";
 import { placeInSpec, type SourceLookup } from "./spec-place.ts";
 import { normalUuid, uuidElement } from "./uuid.ts";
 import { readMachine } from "./vmware/machine-reading.ts";
@@ -74,7 +74,7 @@ function promiserMistakes({ name, type, position }: EnvironmentPromise): Diagnos
   return [{ severity: "error", code: "PROMISER_NAME_UNUSABLE", message, position }];
 }
 
-function finding(spec: EnvironmentSpec, mistake: SpecMistake, source: SourceLookup | undefined): Diagnostic {
+function finding(spec: EnvironmentSpec, mistake: SpecError, source: SourceLookup | undefined): Diagnostic {
   const { severity, code, message, offset, hint, length } = mistake;
   return {
     severity,
@@ -86,7 +86,7 @@ function finding(spec: EnvironmentSpec, mistake: SpecMistake, source: SourceLook
   };
 }
 
-function rootMistakes(promise: EnvironmentPromise, root: XmlElement): readonly SpecMistake[] {
+function rootMistakes(promise: EnvironmentPromise, root: XmlElement): readonly SpecError[] {
   const wanted = promise.kind === "guest" ? "domain" : "network";
   if (root.name !== wanted) {
     const message = `A promise of type ${promise.type} needs <${wanted}>, but the XML's root is <${root.name}>.`;
@@ -98,10 +98,10 @@ function rootMistakes(promise: EnvironmentPromise, root: XmlElement): readonly S
   const general = [...common, ...typeMistakes(promise.type, root), ...memoryMistakes(root), ...vcpuMistakes(root)];
   return promise.type === "esx" && general.length === 0
     ? readMachine(root).mistakes
-    : [...general, ...driverLacks(promise.type, root)];
+    : [...general, ...unsupportedFeatures(promise.type, root)];
 }
 
-function nameMistakes(promiser: string, root: XmlElement): SpecMistake[] {
+function nameMistakes(promiser: string, root: XmlElement): SpecError[] {
   const element = childNamed(root, "name");
   if (element === undefined) {
     const message = `The XML has no <name>; the promise is about "${promiser}".`;
@@ -116,13 +116,13 @@ function nameMistakes(promiser: string, root: XmlElement): SpecMistake[] {
   return [error("SPEC_NAME_DIFFERS", message, element, `<name>${promiser}</name>`)];
 }
 
-function uuidMistakes(root: XmlElement): SpecMistake[] {
+function uuidMistakes(root: XmlElement): SpecError[] {
   const element = uuidElement(root);
   if (element === undefined || normalUuid(textOf(element)) !== undefined) return [];
   return [error("SPEC_UUID_INVALID", `"${textOf(element)}" is not a UUID.`, element)];
 }
 
-function typeMistakes(type: GuestType, root: XmlElement): SpecMistake[] {
+function typeMistakes(type: GuestType, root: XmlElement): SpecError[] {
   if (isCloudType(type)) return [];
   const stated = attributeOf(root, "type");
   const accepted = domainTypesOf[type];
@@ -133,7 +133,7 @@ function typeMistakes(type: GuestType, root: XmlElement): SpecMistake[] {
   return [error("SPEC_TYPE_DIFFERS", message, root, hint)];
 }
 
-function memoryMistakes(root: XmlElement): SpecMistake[] {
+function memoryMistakes(root: XmlElement): SpecError[] {
   const memory = childNamed(root, "memory");
   if (memory === undefined && !hasMemoryInCells(root)) {
     return [error("SPEC_MEMORY_MISSING", "The XML has no <memory>.", root, "<memory unit='MiB'>512</memory>")];
@@ -149,7 +149,7 @@ function hasMemoryInCells(root: XmlElement): boolean {
   return numa !== undefined && childrenNamed(numa, "cell").some((cell) => attributeOf(cell, "memory") !== undefined);
 }
 
-function sizeMistakes(element: XmlElement): SpecMistake[] {
+function sizeMistakes(element: XmlElement): SpecError[] {
   const unit = attributeOf(element, "unit");
   if (unit !== undefined && bytesPerUnit(unit) === undefined) {
     const message = `"${unit}" is not a unit of memory.`;
@@ -166,7 +166,7 @@ function sizeMistakes(element: XmlElement): SpecMistake[] {
   return [{ ...error("SPEC_MEMORY_LOW", message, element), severity: "warning" }];
 }
 
-function vcpuMistakes(root: XmlElement): SpecMistake[] {
+function vcpuMistakes(root: XmlElement): SpecError[] {
   const element = childNamed(root, "vcpu");
   if (element === undefined) return [];
   const maximum = textOf(element);

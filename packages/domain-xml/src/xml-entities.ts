@@ -5,7 +5,7 @@
  *
  * Source: https://www.w3.org/TR/xml/ (sections 2.2 characters, 3.3.3 attribute values, 4.6 entities).
  */
-import { XmlMistake } from "./xml-problem.ts";
+import { XmlError } from "./xml-problem.ts";
 
 // biome-ignore lint/suspicious/noControlCharactersInRegex: these are the characters that XML forbids
 const forbiddenCharacter = /[\u0000-\u0008\u000b\u000c\u000e-\u001f\ufffe\uffff]/;
@@ -21,7 +21,7 @@ export function forbiddenCharacterAt(text: string): number {
  */
 export function decodeText(raw: string): string {
   const end = raw.indexOf("]]>");
-  if (end >= 0) throw new XmlMistake("XML_MALFORMED", '"]]>" must be written "]]&gt;" in text.', end);
+  if (end >= 0) throw new XmlError("XML_MALFORMED", '"]]>" must be written "]]&gt;" in text.', end);
   const lines = raw.includes("\r") ? raw.replace(/\r\n?/g, "\n") : raw;
   return lines.includes("&") ? decodeEntities(lines) : lines;
 }
@@ -32,7 +32,7 @@ export function decodeText(raw: string): string {
  */
 export function decodeAttribute(raw: string): string {
   const tag = raw.indexOf("<");
-  if (tag >= 0) throw new XmlMistake("XML_MALFORMED", '"<" must be written "&lt;" in a value.', tag);
+  if (tag >= 0) throw new XmlError("XML_MALFORMED", '"<" must be written "&lt;" in a value.', tag);
   const spaced = /[\t\r\n]/.test(raw) ? raw.replace(/\r\n|[\t\r\n]/g, " ") : raw;
   return spaced.includes("&") ? decodeEntities(spaced) : spaced;
 }
@@ -45,7 +45,7 @@ function decodeEntities(raw: string): string {
     const decoded = Object.hasOwn(namedEntities, name) ? namedEntities[name] : decodeCharacter(name);
     if (decoded !== undefined) return decoded;
     const written = body === undefined ? '"&" must be written "&amp;".' : `The entity ${whole} is not known.`;
-    throw new XmlMistake("XML_BAD_ENTITY", written, index);
+    throw new XmlError("XML_BAD_ENTITY", written, index);
   });
 }
 

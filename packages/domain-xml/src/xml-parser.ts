@@ -7,7 +7,7 @@
  */
 import { XMLParser, XMLValidator } from "fast-xml-parser";
 import { decodeAttribute, decodeText, forbiddenCharacterAt } from "./xml-entities.ts";
-import { offsetOf, XmlMistake } from "./xml-problem.ts";
+import { offsetOf, XmlError } from "./xml-problem.ts";
 import { type XmlElement, type XmlNode, xmlDepthMax } from "./xml-tree.ts";
 
 /** A node as the library hands it over: one key is the element's name, or tells what else it is. */
@@ -38,7 +38,7 @@ const parser = new XMLParser({
   // It counts the elements around one.
   maxNestedTags: xmlDepthMax - 1,
   onDangerousProperty: (name: string): string => {
-    throw new XmlMistake("XML_MALFORMED", `The name ${name} is not accepted.`, 0);
+    throw new XmlError("XML_MALFORMED", `The name ${name} is not accepted.`, 0);
   },
 });
 
@@ -53,10 +53,10 @@ export function parseDocument(text: string, onAside: AsideVisitor = () => {}): X
   const nodes = parseNodes(text);
   const roots = nodes.filter((node) => kindOf(node) === "element");
   const [root, second] = roots;
-  if (root === undefined) throw new XmlMistake("XML_EMPTY", "No XML element was found.", 0);
+  if (root === undefined) throw new XmlError("XML_EMPTY", "No XML element was found.", 0);
   if (second !== undefined) {
     const message = `A second element follows <${nameOf(root)}>; a document has only one root element.`;
-    throw new XmlMistake("XML_SECOND_ROOT", message, startOf(second));
+    throw new XmlError("XML_SECOND_ROOT", message, startOf(second));
   }
   for (const node of nodes) if (node !== root) visitAside(node, onAside);
   checkBehind(text, root);
@@ -67,38 +67,38 @@ function guard(text: string): void {
   const forbidden = forbiddenCharacterAt(text);
   if (forbidden >= 0) {
     const code = text.charCodeAt(forbidden).toString(16).toUpperCase().padStart(4, "0");
-    throw new XmlMistake("XML_MALFORMED", `The character U+${code} is not allowed in XML.`, forbidden);
+    throw new XmlError("XML_MALFORMED", `The character U+${code} is not allowed in XML.`, forbidden);
   }
   const declaration = text.search(/<!(?:DOCTYPE|ENTITY|ELEMENT|ATTLIST|NOTATION)/i);
   if (declaration >= 0) {
     const message = "A DOCTYPE is not allowed in libvirt XML; remove it.";
-    throw new XmlMistake("XML_DOCUMENT_TYPE", message, declaration);
+    throw new XmlError("XML_DOCUMENT_TYPE", message, declaration);
   }
-  if (/^[\s\ufeff]*$/.test(text)) throw new XmlMistake("XML_EMPTY", "No XML element was found.", 0);
+  if (/^[\s\ufeff]*$/.test(text)) throw new XmlError("XML_EMPTY", "No XML element was found.", 0);
 }
 
 function parseNodes(text: string): readonly RawNode[] {
   try {
     return parser.parse(text);
   } catch (cause) {
-    if (cause instanceof XmlMistake) throw cause;
+    if (cause instanceof XmlError) throw cause;
     const message = cause instanceof Error ? cause.message : String(cause);
     if (message.includes("nested tags")) {
-      throw new XmlMistake("XML_TOO_DEEP", `Elements nest more than ${xmlDepthMax} deep.`, 0);
+      throw new XmlError("XML_TOO_DEEP", `Elements nest more than ${xmlDepthMax} deep.`, 0);
     }
     const at = message.startsWith("Comment") ? text.lastIndexOf("<!--") : 0;
-    throw new XmlMistake("XML_MALFORMED", message, Math.max(at, 0));
+    throw new XmlError("XML_MALFORMED", message, Math.max(at, 0));
   }
 }
 
 /** The validator's finding, with the place of an element that is never closed, which it does not tell. */
-function asMistake(text: string, error: { msg: string; line: number; col?: number }): XmlMistake {
+function asMistake(text: string, error: { msg: string; line: number; col?: number }): XmlError {
   const open = error.msg.includes("found") ? lastOpen(parseNodes(text)) : undefined;
-  if (open !== undefined) return new XmlMistake("XML_MALFORMED", `<${nameOf(open)}> is never closed.`, startOf(open));
-  if (error.msg === "Start tag expected.") return new XmlMistake("XML_EMPTY", "No XML element was found.", 0);
+  if (open !== undefined) return new XmlError("XML_MALFORMED", `<${nameOf(open)}> is never closed.`, startOf(open));
+  if (error.msg === "Start tag expected.") return new XmlError("XML_EMPTY", "No XML element was found.", 0);
   const offset = offsetOf(text, error.line, error.col ?? 1);
-  if (!error.msg.includes("'&'")) return new XmlMistake("XML_MALFORMED", error.msg, offset);
-  return new XmlMistake("XML_BAD_ENTITY", '"&" must be written "&amp;".', text.indexOf("&", offset - 2));
+  if (!error.msg.includes("'&'")) return new XmlError("XML_MALFORMED", error.msg, offset);
+  return new XmlError("XML_BAD_ENTITY", '"&" must be written "&amp;".', text.indexOf("&", offset - 2));
 }
 
 /** The innermost element without an end. */
@@ -112,7 +112,7 @@ function checkBehind(text: string, root: RawNode): void {
   const end = placeIn(root).endIndex ?? text.length;
   const rest = text.slice(end).replace(/<!--[\s\S]*?-->|<\?[\s\S]*?\?>/g, (aside) => " ".repeat(aside.length));
   const at = rest.search(/\S/);
-  if (at >= 0) throw new XmlMistake("XML_MALFORMED", `Unexpected text after </${nameOf(root)}>.`, end + at);
+  if (at >= 0) throw new XmlError("XML_MALFORMED", `Unexpected text after </${nameOf(root)}>.`, end + at);
 }
 
 /** What stands before an attribute's value, and before a text; the same, or its mirror image, stands behind. */
@@ -158,10 +158,10 @@ class TreeWalk {
     try {
       return decode(raw);
     } catch (mistake) {
-      if (!(mistake instanceof XmlMistake)) throw mistake;
+      if (!(mistake instanceof XmlError)) throw mistake;
       const starts = marks.map((mark) => this.#text.indexOf(mark + raw + mark.replace(">", "<"), from) + 1);
       const start = starts.find((at) => at > 0) ?? from;
-      throw new XmlMistake(mistake.code, mistake.message, start + mistake.offset);
+      throw new XmlError(mistake.code, mistake.message, start + mistake.offset);
     }
   }
 }

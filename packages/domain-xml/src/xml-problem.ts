@@ -27,7 +27,7 @@ export type XmlProblemCode =
   | "XML_SECOND_ROOT";
 
 /** Ends the reading of a text at its first mistake. It never leaves the reader. */
-export class XmlMistake {
+export class XmlError {
   readonly code: XmlProblemCode;
   readonly message: string;
   readonly offset: number;

@@ -12,7 +12,7 @@
  */
 import { forbiddenCharacterAt } from "./xml-entities.ts";
 import { parseDocument } from "./xml-parser.ts";
-import { placeOf, XmlMistake, type XmlProblem } from "./xml-problem.ts";
+import { placeOf, XmlError, type XmlProblem } from "./xml-problem.ts";
 import { type XmlElement, type XmlNode, xmlLengthMax } from "./xml-tree.ts";
 
 /** A document's root, or the first mistake in its text. */
@@ -34,11 +34,11 @@ export function parseXmlWithPlaces(text: string): XmlParse {
   try {
     if (text.length > xmlLengthMax) {
       const message = `The XML has ${text.length} characters; the limit is ${xmlLengthMax}.`;
-      throw new XmlMistake("XML_TOO_LARGE", message, 0);
+      throw new XmlError("XML_TOO_LARGE", message, 0);
     }
     return { ok: true, root: parseDocument(text) };
   } catch (mistake) {
-    if (!(mistake instanceof XmlMistake)) throw mistake;
+    if (!(mistake instanceof XmlError)) throw mistake;
     const { code, message, offset } = mistake;
     return { ok: false, problem: { code, message, offset, ...placeOf(text, offset) } };
   }
@@ -96,7 +96,7 @@ function parseShape(shapeText: string, count: number): Shape {
     const shape = shapeOf(root, back);
     return back.every((times) => times === 1) ? shape : undefined;
   } catch (mistake) {
-    if (!(mistake instanceof XmlMistake)) throw mistake;
+    if (!(mistake instanceof XmlError)) throw mistake;
     return undefined;
   }
 }

@@ -11,7 +11,7 @@ import {
   normalUuid,
   parseCapabilities,
   withGuestIdentity,
-  withPatientDisks,
+  withStopOnError,
   writeXml,
 } from "@berth/domain-xml";
 import { describe, expect, test } from "vitest";
@@ -61,7 +61,7 @@ describe("a disk on the network", () => {
   const served = (driver: string, more = "type='network'") =>
     `<disk ${more}>${driver}<source protocol='rbd' name='pool/g'/><target dev='vda' bus='virtio'/></disk>`;
   const patient = (disk: string, of = "kvm") =>
-    writeXml(withPatientDisks(root(`<domain type='${of}'><devices>${disk}</devices></domain>`)));
+    writeXml(withStopOnError(root(`<domain type='${of}'><devices>${disk}</devices></domain>`)));
 
   test("pauses its guest where its server does not answer, and keeps the request", () => {
     const policy = "error_policy='stop' rerror_policy='stop'";

@@ -11,7 +11,7 @@ import { type BerthConfig, uriOf } from "@berth/runtime/config/berth-config";
 import type { DiskAuth } from "@berth/storage";
 import type { FenceDriver } from "./fence-driver.ts";
 import type { ConsoleOpener, ConsoleRequest } from "./guest-console.ts";
-import type { GuestMover } from "./guest-mover.ts";
+import type { MigrationDriver } from "./migration-driver.ts";
 import type { HostFit } from "./host-fit.ts";
 import type { Hypervisor } from "./hypervisor.ts";
 import type { ProcessPaths } from "./libvirt/guest-process.ts";
@@ -41,7 +41,7 @@ export interface HypervisorDriver {
   /** Whether `fence` covers the guests behind a URI. @default true */
   readonly fences?: (uri: string) => boolean;
   /** Live migration. @throws AgentError HYPERVISOR_UNREACHABLE */
-  readonly migrate?: (hypervisor: Hypervisor, guest: string, runDir: string) => Promise<GuestMover>;
+  readonly migrate?: (hypervisor: Hypervisor, guest: string, runDir: string) => Promise<MigrationDriver>;
   /** Serial consoles and VNC displays. */
   readonly console?: ConsoleOpener;
   /** Failover readiness, behind the URIs to which it applies. Without it a host counts as ready for every guest. */
@@ -141,7 +141,7 @@ export async function openGuestMover(
   guest: string,
   runDir: string,
   config: BerthConfig,
-): Promise<GuestMover> {
+): Promise<MigrationDriver> {
   const { migrate } = driverAt(hypervisor.uri, config);
   if (migrate === undefined)
     throw new AgentError("OPERATION_INVALID", `${hypervisor.uri} does not support live migration`);

@@ -1,5 +1,5 @@
 import type { DiskHost } from "@berth/storage";
-import type { Obstacle } from "./guest-mover.ts";
+import type { Obstacle } from "./migration-driver.ts";
 
 /** Something that a host must have to start a guest. Plain data: equal requirements are checked once. */
 export type Requirement =

@@ -11,7 +11,7 @@ export interface XmlOptions {
 }
 
 /** XML texts by name. A name that vanished meanwhile is in neither map. */
-export interface XmlAnswers {
+export interface XmlResults {
   readonly texts: ReadonlyMap<string, string>;
   /** The hypervisor's error for each name that it refused. */
   readonly refused: ReadonlyMap<string, string>;
@@ -72,8 +72,8 @@ export interface Hypervisor {
    * The XML of the named domains. A transient domain has one definition for both views. What is refused for one name
    * does not concern the others.
    */
-  domainXml(names: readonly string[], view: XmlView, options?: XmlOptions): Promise<XmlAnswers>;
-  networkXml(names: readonly string[], view: XmlView, options?: XmlOptions): Promise<XmlAnswers>;
+  domainXml(names: readonly string[], view: XmlView, options?: XmlOptions): Promise<XmlResults>;
+  networkXml(names: readonly string[], view: XmlView, options?: XmlOptions): Promise<XmlResults>;
   /** The XML that the hypervisor would return for this domain or network if it were defined. Some drivers define it briefly to find out. */
   readDefinition(xml: string): Promise<ReadDefinition>;
   existingVolumes(paths: readonly string[]): Promise<ReadonlySet<string>>;

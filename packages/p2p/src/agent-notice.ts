@@ -191,7 +191,7 @@ export type AgentNotice =
   | { readonly kind: "order"; readonly id: string; readonly command: RemoteCommand; readonly operator: string }
   /** Without `refusal` the command was accepted, though it may not have finished. */
   | { readonly kind: "order-answer"; readonly id: string; readonly refusal?: string }
-  /** A live migration request. The agent's `move/move-calls.ts` has the schemas of the bodies. */
+  /** A live migration request. The agent's `migration/calls.ts` has the schemas of the bodies. */
   | { readonly kind: "move-call"; readonly id: string; readonly call: string; readonly body: unknown }
   | { readonly kind: "move-answer"; readonly id: string; readonly body: unknown; readonly refusal?: string }
   /** The agent's `console/console-calls.ts` has the schemas of the bodies. */

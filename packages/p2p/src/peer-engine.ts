@@ -9,7 +9,7 @@ import { NameLookup } from "./discovery/name-lookup.ts";
 import type { AwakeClock } from "./failure-detection/awake-clock.ts";
 import { CloneGuard } from "./failure-detection/clone-guard.ts";
 import { PeerRecord } from "./failure-detection/peer-record.ts";
-import { SilenceWatch } from "./failure-detection/silence-watch.ts";
+import { FailureDetector } from "./failure-detection/failure-detector.ts";
 import { cut } from "./failure-detection/silent-links.ts";
 import { Suspicions } from "./failure-detection/suspicions.ts";
 import { GapPulls } from "./gossip/gap-pulls.ts";
@@ -69,7 +69,7 @@ export class PeerEngine {
   readonly #dialler: Dialler;
   readonly #guard: StreamGuard;
   readonly #suspicions: Suspicions;
-  readonly #silence: SilenceWatch;
+  readonly #silence: FailureDetector;
   readonly #clones: CloneGuard;
   readonly #names: NameLookup;
   #guardedMs = 0;
@@ -88,7 +88,7 @@ export class PeerEngine {
       connections: (member) => this.#allConnections(member),
     });
     this.#suspicions = new Suspicions({ ...parts, links: this.links, record: (host) => this.#records.get(host) });
-    this.#silence = new SilenceWatch({
+    this.#silence = new FailureDetector({
       ...{ clock, timing: parts.timing, links: this.links, suspicions: this.#suspicions, onDown: events.onDown },
       records: () => this.#records.values(),
       connections: (member) => this.#connections(member),

@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { inTurns } from "../src/process/in-turns.ts";
+import { runInSlices } from "../src/process/time-slices.ts";
 
 /** Work of so many steps, each of which takes so long. */
 function* work(steps: number, stepMs: number, onStep: (step: number) => void): Generator<undefined, string> {
@@ -16,7 +16,7 @@ describe("work in turns", () => {
   it("lets other work have a turn long before it is through", async () => {
     let step = 0;
     let seenAt: number | undefined;
-    const result = inTurns(work(40, 4, (now) => (step = now)));
+    const result = runInSlices(work(40, 4, (now) => (step = now)));
     setImmediate(() => {
       seenAt = step;
     });
@@ -28,6 +28,6 @@ describe("work in turns", () => {
     const failing = work(3, 0, (step) => {
       if (step === 1) throw new Error("no more");
     });
-    await expect(inTurns(failing)).rejects.toThrow("no more");
+    await expect(runInSlices(failing)).rejects.toThrow("no more");
   });
 });

@@ -2,7 +2,7 @@
 
 export type { Fault, FaultKind } from "./faults/faults.ts";
 export type { Violation, ViolationCode } from "./oracle/violation.ts";
-export { type DrawOptions, drawFleet } from "./seeds/draw-fleet.ts";
+export { type GeneratorOptions, generateFleet } from "./seeds/generate-fleet.ts";
 export { type FleetResult, runFleet } from "./seeds/run-fleet.ts";
 export { Journal, type JournalLine, renderLine } from "./time/journal.ts";
 export type { FleetSpec, GuestSpec } from "./world/fleet-spec.ts";

@@ -3,7 +3,7 @@ import { measure, measurementNames } from "./measure/measure.ts";
 import { mutantNamed, mutants, runMutant } from "./mutants/all.ts";
 import { scenarioFolder, scenarioNames } from "./scenario/folders.ts";
 import { checkScenario } from "./scenario/scenario.ts";
-import { type DrawOptions, drawFleet } from "./seeds/draw-fleet.ts";
+import { type GeneratorOptions, generateFleet } from "./seeds/generate-fleet.ts";
 import { type ManySeeds, runManySeeds } from "./seeds/many-seeds.ts";
 import { runFleet } from "./seeds/run-fleet.ts";
 import { describeFailure, fleetText, runSeed, shorten } from "./seeds/seed-run.ts";
@@ -90,7 +90,7 @@ function readArguments() {
   }
 }
 
-function drawOptions(): DrawOptions {
+function drawOptions(): GeneratorOptions {
   return {
     ...(values.hosts === undefined ? {} : { hosts: toNumber("hosts", values.hosts) }),
     ...(values.profile === undefined ? {} : { profile: values.profile as ProfileName }),
@@ -129,7 +129,7 @@ function sameDraw(): string {
 }
 
 function oneSeed(seed: number): number {
-  const spec = drawFleet(seed, drawOptions());
+  const spec = generateFleet(seed, drawOptions());
   const journal = new Journal();
   const result = runFleet(spec, { journal });
   say(`${fleetText(spec)}\n${journal.render()}`, 0);

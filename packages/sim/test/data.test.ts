@@ -1,10 +1,10 @@
 import { expect, test } from "vitest";
 import { type Fault, type FaultBody, forEverMs } from "../src/faults/faults.ts";
-import { anyHost, story } from "../src/mutants/story-fleet.ts";
+import { anyHost, directedFleet } from "../src/mutants/directed-fleet.ts";
 import { runFleet } from "../src/seeds/run-fleet.ts";
 
 function run(faults: readonly Fault[]) {
-  const fleet = story(faults);
+  const fleet = directedFleet(faults);
   const data = { storage: "shared", firmware: true } as const;
   const guests = fleet.guests.map((guest) => ({ ...guest, data, promise: { movable: true } }));
   return runFleet({ ...fleet, guests, tailMs: 30_000 });

@@ -1,13 +1,13 @@
 import { expect, test } from "vitest";
-import { drawFleet } from "../src/seeds/draw-fleet.ts";
+import { generateFleet } from "../src/seeds/generate-fleet.ts";
 import { runFleet } from "../src/seeds/run-fleet.ts";
 import { Journal } from "../src/time/journal.ts";
 
 test("the same seed gives the same trace, with or without a journal, and another seed gives another", () => {
   const hashes = new Set<string>();
   for (let seed = 1; seed <= 12; seed++) {
-    const first = runFleet(drawFleet(seed));
-    const second = runFleet(drawFleet(seed), { journal: new Journal() });
+    const first = runFleet(generateFleet(seed));
+    const second = runFleet(generateFleet(seed), { journal: new Journal() });
     expect(second.traceHash, `seed ${seed}`).toBe(first.traceHash);
     expect(second.events).toBe(first.events);
     hashes.add(first.traceHash);
@@ -18,7 +18,7 @@ test("the same seed gives the same trace, with or without a journal, and another
 test("seeds draw all sizes, all voter counts, all profiles and both timings", () => {
   const seen = new Set<string>();
   for (let seed = 1; seed <= 300; seed++) {
-    const { hosts, witnesses, voters, profile, timing } = drawFleet(seed);
+    const { hosts, witnesses, voters, profile, timing } = generateFleet(seed);
     for (const fact of [`hosts ${hosts}+${witnesses}`, `voters ${voters.length}`, profile, timing]) seen.add(fact);
   }
   for (const fact of [
@@ -33,7 +33,7 @@ test("seeds draw all sizes, all voter counts, all profiles and both timings", ()
 
 test("seeds draw every kind of fault that is within the assumptions", () => {
   const kinds = new Set<string>();
-  for (let seed = 1; seed <= 500; seed++) for (const { kind } of drawFleet(seed).faults) kinds.add(kind);
+  for (let seed = 1; seed <= 500; seed++) for (const { kind } of generateFleet(seed).faults) kinds.add(kind);
   for (const kind of [
     "partition",
     "one-way",

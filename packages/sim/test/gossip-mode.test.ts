@@ -1,11 +1,11 @@
 import { expect, test } from "vitest";
-import { story } from "../src/mutants/story-fleet.ts";
+import { directedFleet } from "../src/mutants/directed-fleet.ts";
 import { runFleet } from "../src/seeds/run-fleet.ts";
 
 test.each([1, 9, 10])(
   "a host that returns does not end the only copy with the report of one that it gave up (%i)",
   (seed) => {
-    const fleet = story([
+    const fleet = directedFleet([
       { atMs: 10_000, kind: "class", guest: 0, hosts: [0, 1] },
       { atMs: 20_000, kind: "mute", host: 0, forMs: 45_000 + seed * 83 },
     ]);

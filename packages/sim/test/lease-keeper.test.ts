@@ -1,14 +1,14 @@
 import { stuckMs } from "@berth/claims";
 import { expect, test } from "vitest";
 import type { Fault } from "../src/faults/faults.ts";
-import { anyHost, story } from "../src/mutants/story-fleet.ts";
+import { anyHost, directedFleet } from "../src/mutants/directed-fleet.ts";
 import { World } from "../src/world/world.ts";
 
 const atMs = 20_000;
 
 /** Every start and stop of the guest's execution after the first fault. It begins on h1; h2 to h4 vote. */
 function interruptions(faults: readonly Fault[], blocksDatagrams = false) {
-  const world = new World({ ...story([anyHost, ...faults]), blocksDatagrams });
+  const world = new World({ ...directedFleet([anyHost, ...faults]), blocksDatagrams });
   world.runUntil(atMs - 1);
   const seen: { what: string; afterMs: number }[] = [];
   world.oracle.onExecution = (_, node, executing) =>

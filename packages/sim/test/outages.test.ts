@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
 import { outageMutants } from "../src/mutants/outages.ts";
-import { story } from "../src/mutants/story-fleet.ts";
-import { whatIsMissing } from "../src/oracle/wholeness.ts";
-import { endOfRun } from "../src/seeds/draw-fleet.ts";
+import { directedFleet } from "../src/mutants/directed-fleet.ts";
+import { livenessViolation } from "../src/oracle/liveness.ts";
+import { endOfRun } from "../src/seeds/generate-fleet.ts";
 import { World } from "../src/world/world.ts";
 
 test.each(outageMutants)("only the third guarantee's oracle catches $name", ({ directed, world: options }) => {
@@ -12,7 +12,7 @@ test.each(outageMutants)("only the third guarantee's oracle catches $name", ({ d
     const codes = world.oracle.violations.map(({ code }) => code);
     expect(codes.length).toBeGreaterThan(0);
     expect(codes.filter((code) => !code.endsWith("_WITHOUT_CAUSE"))).toEqual([]);
-    expect(whatIsMissing(world)).toEqual([]);
+    expect(livenessViolation(world)).toEqual([]);
   }
 });
 
@@ -20,7 +20,7 @@ test.each([
   ["source", [0], 10_000],
   ["voters", [1, 2, 3], 3_000],
 ])("a migration keeps the guest's memory although the disks of the %s are slow", (_, hosts, slowMs) => {
-  const spec = story([
+  const spec = directedFleet([
     { atMs: 10_000, kind: "class", guest: 0, hosts: [0, 1, 2] },
     { atMs: 20_000, kind: "move", guest: 0, to: 1 },
     ...hosts.map((host) => ({ atMs: 21_000, kind: "slow-disk" as const, host, slowMs, forMs: 25_000 })),

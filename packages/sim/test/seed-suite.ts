@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import type { DrawOptions } from "../src/seeds/draw-fleet.ts";
+import type { GeneratorOptions } from "../src/seeds/generate-fleet.ts";
 import { describeFailure, runSeed, shorten } from "../src/seeds/seed-run.ts";
 
 const blockSize = 100;
@@ -13,7 +13,7 @@ const circumstances = {
 };
 
 /** One test per hundred seeds; a failure prints the seed, the shortest trace and the command that replays it. */
-export function testSeeds(first: number, count: number, draw: DrawOptions = {}): void {
+export function testSeeds(first: number, count: number, draw: GeneratorOptions = {}): void {
   const chosen = (["lasting", "people", "maintenance", "data", "former", "replicas"] as const).filter(
     (name) => draw[name] === true,
   );

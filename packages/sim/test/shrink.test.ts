@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import type { Fault } from "../src/faults/faults.ts";
-import { drawFleet } from "../src/seeds/draw-fleet.ts";
+import { generateFleet } from "../src/seeds/generate-fleet.ts";
 import { shrink } from "../src/seeds/shrink.ts";
 import type { FleetSpec } from "../src/world/fleet-spec.ts";
 
@@ -8,7 +8,7 @@ const restart = (atMs: number, host: number): Fault => ({ kind: "agent-restart",
 
 test("shrinking leaves exactly the faults that the failure needs", () => {
   const faults = [1, 2, 3, 4, 5, 6, 7, 8].map((second) => restart(second * 1000, 0));
-  const spec: FleetSpec = { ...drawFleet(1, { hosts: 3 }), faults };
+  const spec: FleetSpec = { ...generateFleet(1, { hosts: 3 }), faults };
   const needed = new Set([2000, 7000]);
   const fails = (candidate: FleetSpec): boolean => {
     const times = new Set(candidate.faults.map(({ atMs }) => atMs));
@@ -18,7 +18,7 @@ test("shrinking leaves exactly the faults that the failure needs", () => {
 });
 
 test("shrinking takes out guests that no fault names, and never the last one", () => {
-  const drawn = drawFleet(1, { hosts: 3 });
+  const drawn = generateFleet(1, { hosts: 3 });
   const [guest] = drawn.guests;
   if (guest === undefined) throw new Error("a fleet has guests");
   const guests = ["web1", "web2", "web3"].map((name) => ({ ...guest, name }));

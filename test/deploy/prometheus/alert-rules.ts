@@ -1,7 +1,7 @@
 /** The alert rules in `deploy/prometheus`, from the table in which health is judged. */
 
-import type { FindingRule } from "@berth/agent/api/findings/finding";
-import { type FindingCode, findingRules, manualSection } from "@berth/agent/api/findings/findings";
+import type { FindingRule } from "@berth/agent/status/findings/finding";
+import { type FindingCode, findingRules, manualSection } from "@berth/agent/status/findings/findings";
 
 const head = `# Alerts for a fleet of Berth, one for each finding that an operator should hear of. They are made from the table that \`berth status\` reads.
 # Prometheus takes them by "rule_files". A fleet-wide finding is one alert, however many hosts tell it.

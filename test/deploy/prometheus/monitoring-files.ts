@@ -1,15 +1,15 @@
 import { readFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { createAgentMetrics } from "@berth/agent/api/agent-metrics";
-import { fleetMoment } from "../../../packages/agent/test/api/fleet-moment.ts";
-import { shownAgent } from "../../../packages/agent/test/api/shown-agent.ts";
+import { buildSnapshot } from "../../../packages/agent/test/api/snapshot-builder.ts";
+import { fakeAgent } from "../../../packages/agent/test/api/fake-agent.ts";
 
 export const rulesFile = fileURLToPath(new URL("../../../deploy/prometheus/berth-alerts.yaml", import.meta.url));
 const dashboardFile = fileURLToPath(new URL("../../../deploy/grafana/berth.json", import.meta.url));
 
 export async function metricsText(): Promise<string> {
   const moment = { hosts: ["h1", "h2", "h3"], guests: { web1: "h1", db1: null }, silent: { h3: 300 } };
-  return await createAgentMetrics(shownAgent(() => fleetMoment(moment))).text();
+  return await createAgentMetrics(fakeAgent(() => buildSnapshot(moment))).text();
 }
 
 interface Panel {

@@ -3,7 +3,7 @@ import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
 import { closeSync, mkdirSync, openSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { makeFleet } from "@berth/agent/fleet/make-fleet";
+import { makeFleet } from "@berth/agent/membership/make-fleet";
 import type { Profile } from "@berth/claims";
 import { fleetConfig } from "../../support/fleet/fleet-policy.ts";
 import { Installation, startLibvirt, startService } from "./hypervisor.ts";

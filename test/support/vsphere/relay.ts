@@ -5,7 +5,7 @@ import type { IncomingMessage } from "node:http";
 import { Agent, createServer, request } from "node:https";
 import type { AddressInfo } from "node:net";
 import { text } from "node:stream/consumers";
-import { hostCertificate } from "../../../packages/agent/src/move/link/host-certificate.ts";
+import { hostCertificate } from "../../../packages/agent/src/migration/link/host-certificate.ts";
 import type { SimulatedVsphere } from "./start.ts";
 
 export interface SoapCall {

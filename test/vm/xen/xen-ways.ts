@@ -3,7 +3,7 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { BerthHost } from "../../../packages/agent/src/pass/converge.ts";
+import { BerthHost } from "../../../packages/agent/src/converge/converge.ts";
 import { fleetPolicy, type GuestLine } from "../../../packages/agent/test/fleet-policy.ts";
 import { expectQuiet } from "../../../packages/agent/test/state-matrix.ts";
 import { openContainerFenceDriver } from "../../../packages/drivers/src/lxc/container-fence-driver.ts";

@@ -1,6 +1,6 @@
 import { shellWord } from "@berth/model";
 import { AgentError } from "@berth/runtime/agent-error";
-import { consoleCalls } from "../console/console-calls.ts";
+import { consoleCalls } from "../guests/console/console-calls.ts";
 import { ownerOf, requireGuest } from "../operations/guest-checks.ts";
 import { type Route, route } from "./route.ts";
 import type { RunningAgent } from "./running-agent.ts";

@@ -1,7 +1,7 @@
 import * as z from "zod";
-import type { AgentEvent } from "../events/event-file.ts";
-import type { AgentSnapshot } from "./agent-snapshot.ts";
-import type { EventItem } from "./answers.ts";
+import type { AgentEvent } from "../core/events/event-file.ts";
+import type { AgentSnapshot } from "../status/agent-snapshot.ts";
+import type { EventItem } from "../status/items/status-items.ts";
 
 export const eventsQuery = z
   .strictObject({

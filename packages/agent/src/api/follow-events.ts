@@ -1,6 +1,6 @@
 import type { ServerResponse } from "node:http";
 import { redactJson } from "@berth/model";
-import type { AgentEvent } from "../events/event-file.ts";
+import type { AgentEvent } from "../core/events/event-file.ts";
 import { type EventsQuery, isAskedFor } from "./event-query.ts";
 import type { RunningAgent } from "./running-agent.ts";
 

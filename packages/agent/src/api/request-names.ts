@@ -1,12 +1,12 @@
 /** Puts the fleet's own spelling into a request before any route sees it. A new route gets this by naming its field `guest`. */
-import type { AgentSnapshot } from "./agent-snapshot.ts";
+import type { AgentSnapshot } from "../status/agent-snapshot.ts";
 import { hasOtherForms, nameFinder } from "./typed-name.ts";
-import { knownGuests } from "./views/fleet-guests.ts";
-import { hearings } from "./views/hearing.ts";
+import { knownGuests } from "../status/views/fleet-guests.ts";
+import { reachabilityByHost } from "../status/views/reachability.ts";
 
 const knownNames = {
   guest: (snapshot: AgentSnapshot) => knownGuests(snapshot).keys(),
-  host: (snapshot: AgentSnapshot) => hearings(snapshot).keys(),
+  host: (snapshot: AgentSnapshot) => reachabilityByHost(snapshot).keys(),
 };
 type Kind = keyof typeof knownNames;
 

@@ -4,32 +4,32 @@
  */
 import { redact } from "@berth/model";
 import * as z from "zod";
-import { operatorCalls } from "../move/move-calls.ts";
+import { operatorCalls } from "../migration/calls.ts";
 import { authoriseCallTo, type OperationRequest, type Plan } from "../operations/check-request.ts";
 import { commandTable } from "../operations/command-table.ts";
 import { name, text } from "../operations/operation.ts";
 import { operateBody, ordersBody } from "../operations/request-schema.ts";
-import type { AgentSnapshot } from "./agent-snapshot.ts";
+import type { AgentSnapshot } from "../status/agent-snapshot.ts";
 import { agentStatus } from "./agent-status.ts";
 import { RefusedRequest } from "./api-failure.ts";
 import { consoleRoutes } from "./console-routes.ts";
-import { envelope } from "./envelope.ts";
+import { envelope } from "../status/items/envelope.ts";
 import { eventsQuery, isAskedFor, withPeerEvents } from "./event-query.ts";
 import { followEvents } from "./follow-events.ts";
-import { holdItems, holdList } from "./holds/hold-items.ts";
+import { holdItems, holdList } from "../status/views/holds.ts";
 import { send } from "./http-connection.ts";
 import { assetNames, sendPage } from "./page/serve-page.ts";
 import { type Route, type RouteContext, route } from "./route.ts";
 import { encodeBooks, encodeSnapshot } from "./snapshot-wire.ts";
 import { knownName } from "./typed-name.ts";
-import { type DescribedKind, describeThing } from "./views/describe-thing.ts";
-import { explainGuest } from "./views/explain-guest.ts";
-import { guestItems, knownGuests } from "./views/fleet-guests.ts";
-import { claimItems, hostItems, peerItems } from "./views/fleet-hosts.ts";
-import { hearings, unheard } from "./views/hearing.ts";
-import { networkItems, networksElsewhere } from "./views/host-things.ts";
-import { promiseItems } from "./views/promise-items.ts";
-import { policyItem } from "./views/status-item.ts";
+import { type DescribedKind, describeResource } from "../status/views/describe.ts";
+import { explainGuest } from "../status/views/explain-guest.ts";
+import { guestItems, knownGuests } from "../status/views/fleet-guests.ts";
+import { claimItems, hostItems, peerItems } from "../status/views/fleet-hosts.ts";
+import { reachabilityByHost, unheard } from "../status/views/reachability.ts";
+import { networkItems, networksElsewhere } from "../status/views/host-things.ts";
+import { promiseItems } from "../status/views/promise-items.ts";
+import { policyItem } from "../status/views/status-item.ts";
 
 /** Characters of the domain XML that the hook sends; a real one has a few thousand. */
 const hookXmlMax = 500_000;
@@ -174,7 +174,7 @@ export const routes: readonly Route[] = [
     ({ agent }) => agent.checkPorts?.() ?? { checked_by: [], faults: [] },
   ),
   post("/v1/checks/migration-socket", "For doctor: connects to its test domain", z.strictObject({}), async () => {
-    const { checkMigrationSocket } = await import("../move/link/socket-check.ts");
+    const { checkMigrationSocket } = await import("../migration/link/socket-check.ts");
     return { problem: (await checkMigrationSocket()) ?? null };
   }),
   post(
@@ -196,12 +196,12 @@ function post<Input>(path: string, summary: string, schema: z.ZodType<Input>, ha
 }
 
 function list(kind: string, snapshot: AgentSnapshot, items: readonly object[]): object {
-  return envelope(kind, snapshot.self, items, unheard(hearings(snapshot)));
+  return envelope(kind, snapshot.self, items, unheard(reachabilityByHost(snapshot)));
 }
 
 function describe(kind: DescribedKind, listKind: string): View {
   return (snapshot, { agent, name }) => {
-    const item = describeThing(kind, nameOf(kind, name, snapshot), snapshot, agent.events());
+    const item = describeResource(kind, nameOf(kind, name, snapshot), snapshot, agent.events());
     if (item === undefined)
       throw new RefusedRequest(404, "NOT_FOUND", `${snapshot.self} has no ${kind} named "${name}"`);
     return list(listKind, snapshot, [item]);
@@ -215,7 +215,7 @@ function nameOf(kind: DescribedKind, typed: string, snapshot: AgentSnapshot): st
       typed,
       networkItems(snapshot).map(({ name }) => name),
     );
-  const known = kind === "host" ? hearings(snapshot).keys() : knownGuests(snapshot).keys();
+  const known = kind === "host" ? reachabilityByHost(snapshot).keys() : knownGuests(snapshot).keys();
   return knownName(typed, known, kind === "guest");
 }
 

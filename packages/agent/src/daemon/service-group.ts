@@ -2,7 +2,7 @@ import type { HostId } from "@berth/claims";
 import type { AgentNotice } from "@berth/p2p/agent-notice";
 import { WallTicks } from "@berth/runtime/clock/wall-ticks";
 import { settledWithin } from "@berth/runtime/process/settled-within";
-import type { Service } from "../host/service.ts";
+import type { Service } from "../core/service.ts";
 
 /** Drives the lifecycle of all services, in the order given. */
 export class ServiceGroup {

@@ -7,53 +7,53 @@ import { EventEmitter } from "node:events";
 import type { Host } from "@berth/claims";
 import type { HypervisorOpener } from "@berth/drivers/driver-table";
 import type { HostKey } from "@berth/p2p/identity/host-key";
-import { Consoles } from "../console/consoles.ts";
+import { Consoles } from "../guests/console/consoles.ts";
 import type { DeadManLink } from "../dead-man/dead-man-link.ts";
 import { deadManPaths } from "../dead-man/file-link.ts";
-import type { EventLog } from "../events/event-log.ts";
-import type { Logger } from "../events/logger.ts";
-import { DiskFencing } from "../fencing/disk-fencing.ts";
-import { FleetKeeper } from "../fleet/fleet-keeper.ts";
+import type { EventLog } from "../core/events/event-log.ts";
+import type { Logger } from "../core/events/logger.ts";
+import { DiskFencing } from "../storage/fencing/disk-fencing.ts";
+import { MembershipManager } from "../membership/membership-manager.ts";
 import { HostGuests } from "../guests/host-guests.ts";
 import { HostHypervisors } from "../guests/host-hypervisors.ts";
 import { mendKnownTypes } from "../guests/known-types.ts";
 import { OwnStarts } from "../guests/own-starts.ts";
-import { AgentWatch } from "../health/agent-watch.ts";
-import { DeadManMonitor } from "../health/dead-man-monitor.ts";
-import { DiskSpaceMonitor } from "../health/disk-space-monitor.ts";
-import { GuestHealth } from "../health/guest-health.ts";
-import { GuestNetworks } from "../health/guest-networks.ts";
-import { HealthMonitor } from "../health/health-monitor.ts";
-import { LagMonitor } from "../health/lag-monitor.ts";
-import { LeaseChannelMonitor } from "../health/lease-channel-monitor.ts";
-import { PortMonitor } from "../health/port-monitor.ts";
-import { PolicyState } from "../host/current-policy.ts";
-import type { HostContext, HostEvents } from "../host/host-context.ts";
-import { DomainState } from "../host/observed-domains.ts";
-import { Ownership } from "../host/ownership.ts";
-import { ProtocolLoop } from "../host/protocol-loop.ts";
-import { KeeperThread } from "../lease/keeper-thread.ts";
-import { Moves } from "../move/moves.ts";
+import { AgentWatch } from "../status/health/agent-watch.ts";
+import { DeadManMonitor } from "../status/health/dead-man-monitor.ts";
+import { DiskSpaceMonitor } from "../status/health/disk-space-monitor.ts";
+import { GuestHealth } from "../status/health/guest-health.ts";
+import { GuestNetworks } from "../status/health/guest-networks.ts";
+import { HealthMonitor } from "../status/health/health-monitor.ts";
+import { LagMonitor } from "../status/health/lag-monitor.ts";
+import { LeaseChannelMonitor } from "../status/health/lease-channel-monitor.ts";
+import { PortMonitor } from "../status/health/port-monitor.ts";
+import { PolicyState } from "../core/current-policy.ts";
+import type { HostContext, HostEvents } from "../core/host-context.ts";
+import { DomainState } from "../core/observed-domains.ts";
+import { Ownership } from "../core/ownership.ts";
+import { ProtocolLoop } from "../core/protocol-loop.ts";
+import { LeaseWorker } from "../core/lease/lease-worker.ts";
+import { MigrationService } from "../migration/migration-service.ts";
 import { Operations, type SnapshotSource } from "../operations/operations.ts";
-import { FleetPass } from "../pass/fleet-pass.ts";
-import { ManagedPass } from "../pass/managed-pass.ts";
-import { OwnStatus } from "../peer-status/own-status.ts";
-import { PeerStatus } from "../peer-status/peer-status.ts";
-import { RollbackDetector } from "../peer-status/rollback-detector.ts";
-import { recordsAcquiredDisk } from "../policy/guest-means.ts";
+import { FleetPass } from "../converge/fleet-pass.ts";
+import { ManagedPass } from "../converge/managed-pass.ts";
+import { OwnStatus } from "../status/peer-status/own-status.ts";
+import { PeerStatus } from "../status/peer-status/peer-status.ts";
+import { RollbackDetector } from "../status/peer-status/rollback-detector.ts";
+import { recordsAcquiredDisk } from "../policy/start-resources.ts";
 import { Readiness } from "../readiness/readiness.ts";
 import { ReadinessCheck } from "../readiness/readiness-check.ts";
-import { PolicyService } from "../reconcile/policy-service.ts";
-import { Reconciler } from "../reconcile/reconciler.ts";
-import { StartPreparer } from "../reconcile/start-preparer.ts";
-import { FormerGuests } from "../records/former-guests.ts";
-import { RecordExchange } from "../records/record-exchange.ts";
-import { StartCheck } from "../records/start-check.ts";
-import { StateRecordStore } from "../records/state-record-store.ts";
-import { StateRecorder } from "../records/state-recorder.ts";
-import { RolloutKeeper } from "../rollout/rollout-keeper.ts";
+import { PolicyService } from "../converge/policy-service.ts";
+import { Reconciler } from "../converge/reconciler.ts";
+import { StartPreparer } from "../converge/start-preparer.ts";
+import { FormerGuests } from "../storage/records/former-guests.ts";
+import { RecordExchange } from "../storage/records/record-exchange.ts";
+import { StartCheck } from "../storage/records/start-check.ts";
+import { StateRecordStore } from "../storage/records/state-record-store.ts";
+import { StateRecorder } from "../storage/records/state-recorder.ts";
+import { RolloutController } from "../policy/rollout/rollout-controller.ts";
 import { DiskAccess } from "../storage/disk-access.ts";
-import { ReplicaKeeper } from "../storage/replica-keeper.ts";
+import { ReplicaController } from "../storage/replica-controller.ts";
 import { ReplicaReader } from "../storage/replica-reader.ts";
 import { ReplicaRejoin } from "../storage/replica-rejoin.ts";
 import { ReplicationMonitor } from "../storage/replication-monitor.ts";
@@ -123,7 +123,7 @@ function withState(resources: Resources) {
     ownership: new Ownership(resources.machine, resources.clock),
   };
   const { home, key, agent } = resources;
-  const keeper = new KeeperThread(
+  const keeper = new LeaseWorker(
     { fleet: home.fleet, self: home.self, signer: key.signer },
     deadManPaths(agent.runDir).lease,
   );
@@ -132,7 +132,7 @@ function withState(resources: Resources) {
 
 function withFleet(base: ReturnType<typeof withState>) {
   const { home, key, store, network, log, agent, networkKey, protocol, ownership, events } = base;
-  const membership = new FleetKeeper({
+  const membership = new MembershipManager({
     ...{ home, key, disk: store.diskId, network, log, peerAddresses: agent.peerAddresses },
     ...(networkKey !== undefined && { networkKey: `${Buffer.from(networkKey).toString()}\n` }),
     config: () => protocol.config,
@@ -158,17 +158,17 @@ function withGuests(base: ReturnType<typeof withFleet>) {
   const stateful = { ...base, ownStarts, hypervisors, records, recordExchange, ...storage };
   const recording = { ...stateful, recorder: new StateRecorder(stateful), startCheck: new StartCheck(stateful) };
   const replicaReader = ReplicaReader.of(storageHost, base.policy);
-  const deps = { ...recording, replicaReader, replicas: new ReplicaKeeper({ ...recording, replicaReader }) };
+  const deps = { ...recording, replicaReader, replicas: new ReplicaController({ ...recording, replicaReader }) };
   const managed = new ManagedPass(deps);
   const passes = new FleetPass({ ...deps, managed });
   const policyService = new PolicyService({ ...deps, managed });
   const check = new ReadinessCheck({ ...deps, policyService });
   const readiness = new Readiness(deps, check);
   const stores = new StoreProber(deps, (promise) => check.applies(promise));
-  const moves = new Moves({ ...deps, readiness });
+  const moves = new MigrationService({ ...deps, readiness });
   const guests = new HostGuests({ ...deps, moves, preparer: new StartPreparer({ ...deps, passes }) });
   const reconciler = new Reconciler({ ...deps, policyService, passes });
-  const rollout = new RolloutKeeper({ ...deps, policyService });
+  const rollout = new RolloutController({ ...deps, policyService });
   return { ...deps, managed, moves, guests, policyService, reconciler, rollout, readiness, stores };
 }
 

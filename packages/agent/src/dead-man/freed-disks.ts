@@ -1,4 +1,4 @@
-import type { CallOutcome, FeedGuest, FrozenGuest, GuestId, Note } from "@berth/claims";
+import type { CallOutcome, FeedGuest, FrozenGuest, GuestId, LogEvent } from "@berth/claims";
 
 /** `FenceDriver.reacquireDisks`. */
 type TakeDisks = (guest: GuestId, staysPaused: boolean) => Promise<CallOutcome>;
@@ -18,7 +18,7 @@ export class FreedDisks {
     return [...this.#guests];
   }
 
-  hear({ code, guest }: Note): void {
+  hear({ code, guest }: LogEvent): void {
     if (guest === undefined) return;
     if (code === "DISK_LET_GO") this.#guests.add(guest);
     else if (code === "KILLED") this.#guests.delete(guest);

@@ -3,7 +3,7 @@
 import { join } from "node:path";
 import type { FleetHome } from "@berth/p2p/member-document";
 import { AgentError } from "@berth/runtime/agent-error";
-import { openFleetHome } from "../fleet/fleet-home.ts";
+import { openFleetHome } from "../membership/fleet-home.ts";
 import { berthChecks } from "./berth-checks.ts";
 import { fencingCheck } from "./fencing-check.ts";
 import { guestChecks } from "./guest-checks.ts";

@@ -5,7 +5,7 @@ import { reasonOf } from "@berth/runtime/agent-error";
 import type { FenceDevice } from "@berth/runtime/config/fencing";
 import { Semaphore } from "@berth/runtime/process/semaphore";
 import { type AgentMetadata, fenceStatus, parameterFaults, readAgentMetadata } from "@berth/storage";
-import { listed } from "../api/findings/finding.ts";
+import { listed } from "../status/findings/finding.ts";
 import { type CheckedHost, type CheckResult, failure, type HostCheck, ok, warning } from "./host-check.ts";
 
 /** Runs each fence agent with `metadata` and `status`, neither of which changes anything. */

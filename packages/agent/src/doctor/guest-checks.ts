@@ -2,12 +2,12 @@
 import { existsSync } from "node:fs";
 import { type Diagnostic, hypervisorOf, operands, shellWord } from "@berth/model";
 import { typesToAsk } from "@berth/runtime/config/berth-config";
-import { BerthHost } from "../pass/converge.ts";
+import { BerthHost } from "../converge/converge.ts";
 import { diskHostFor } from "../policy/disk-host.ts";
 import { identityFindings } from "../policy/identity-findings.ts";
 import { loadPolicy } from "../policy/policy-load.ts";
 import { storageFindings } from "../policy/storage-findings.ts";
-import { withFollowedPolicy } from "../rollout/followed-policy.ts";
+import { withFollowedPolicy } from "../policy/rollout/followed-policy.ts";
 import { storageHostOf } from "../storage/storage-host.ts";
 import { type CheckedHost, type CheckResult, type HostCheck, ok, warning } from "./host-check.ts";
 import { protectionOf, storageOf } from "./protection.ts";

@@ -7,7 +7,7 @@ import { libvirtDaemon } from "@berth/runtime/process/libvirt-daemon";
 import { readTextOrUndefined } from "@berth/runtime/state/read-text";
 import { qemuHooks } from "@berth/storage";
 import { agentClient } from "../api/client.ts";
-import { checkMigrationSocket } from "../move/link/socket-check.ts";
+import { checkMigrationSocket } from "../migration/link/socket-check.ts";
 import { type CheckedHost, type CheckResult, failure, type HostCheck, ok, warning } from "./host-check.ts";
 
 const denials = "look for AppArmor or SELinux denials in `journalctl -b`";

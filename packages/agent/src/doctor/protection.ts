@@ -2,7 +2,7 @@
 import { existsSync } from "node:fs";
 import { type GuestPromise, isManagedType } from "@berth/model";
 import { classifyDisk, type DiskHost, FenceCoverage } from "@berth/storage";
-import { listed } from "../api/findings/finding.ts";
+import { listed } from "../status/findings/finding.ts";
 import { fencedDisks } from "../policy/fenced-disks.ts";
 import { promisedDefinition } from "../policy/promised-definition.ts";
 import { guestRule } from "../policy/promised-guests.ts";

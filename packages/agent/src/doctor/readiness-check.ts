@@ -1,8 +1,8 @@
 import { AgentError } from "@berth/runtime/agent-error";
-import type { GuestItem } from "../api/answers.ts";
+import type { GuestItem } from "../status/items/status-items.ts";
 import { agentClient } from "../api/client.ts";
-import { atMost } from "../api/findings/finding.ts";
-import { blockedText, isBlocked } from "../api/views/failover-text.ts";
+import { atMost } from "../status/findings/finding.ts";
+import { blockedText, isBlocked } from "../status/views/failover-text.ts";
 import { type CheckedHost, type CheckResult, type HostCheck, ok, warning } from "./host-check.ts";
 
 /** The running agent's readiness results: what this host could not take, and what could not leave it. */

@@ -1,6 +1,6 @@
 import type { GuestPromise } from "@berth/model";
 import { adviseOn, type ClassifiedDisk, classifyDisk, type DiskHost, type StorageHost } from "@berth/storage";
-import { listed } from "../api/findings/finding.ts";
+import { listed } from "../status/findings/finding.ts";
 import { promisedDefinition } from "../policy/promised-definition.ts";
 import { type CheckResult, warning } from "./host-check.ts";
 

@@ -1,5 +1,5 @@
 import { AgentError } from "@berth/runtime/agent-error";
-import type { StoreItem } from "../api/answers.ts";
+import type { StoreItem } from "../status/items/status-items.ts";
 import { agentClient } from "../api/client.ts";
 import { type CheckedHost, type CheckResult, type HostCheck, ok, warning } from "./host-check.ts";
 

@@ -1,7 +1,7 @@
-import type { Act, Note } from "@berth/claims";
-import type { ActEnd } from "./act-performer.ts";
+import type { Action, LogEvent } from "@berth/claims";
+import type { ActionResult } from "./action-executor.ts";
 
-const actCodes: Readonly<Record<Act["kind"], readonly [code: string, done: string]>> = {
+const actCodes: Readonly<Record<Action["kind"], readonly [code: string, done: string]>> = {
   "start-paused": ["GUEST_STARTED", "started, paused until its claim is confirmed"],
   resume: ["GUEST_RESUMED", "resumed"],
   suspend: ["GUEST_SUSPENDED", "suspended"],
@@ -14,7 +14,7 @@ const actCodes: Readonly<Record<Act["kind"], readonly [code: string, done: strin
 };
 
 /** The event for a completed action. The protocol reports failed ones itself. */
-export function actNote({ kind, guest, why }: Act, { outcome, reason }: ActEnd): Note | undefined {
+export function actNote({ kind, guest, why }: Action, { outcome, reason }: ActionResult): LogEvent | undefined {
   if (outcome !== "done" || kind === "fence-disk") return undefined;
   if (kind === "shutdown" && reason !== undefined)
     return {

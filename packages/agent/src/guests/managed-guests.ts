@@ -6,7 +6,7 @@
  * does for the guest is the pass's.
  */
 
-import type { Hypervisor, LifecycleEvent, XmlAnswers } from "@berth/drivers/hypervisor";
+import type { Hypervisor, LifecycleEvent, XmlResults } from "@berth/drivers/hypervisor";
 import type { Observation, ObservedDomain } from "@berth/model";
 import type { Step } from "@berth/planner";
 import { AgentError } from "@berth/runtime/agent-error";
@@ -14,7 +14,7 @@ import { AgentError } from "@berth/runtime/agent-error";
 /** Stands for all clouds. */
 export const managedUri = "managed:";
 
-const nothingTold: XmlAnswers = { texts: new Map(), refused: new Map() };
+const nothingTold: XmlResults = { texts: new Map(), refused: new Map() };
 
 /** In the memory of this process. */
 export class ManagedGuests implements Hypervisor {

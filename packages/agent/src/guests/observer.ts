@@ -4,7 +4,7 @@
  * Before the next list three times as long is waited as one took to make and to tell, so that looking never takes more than a quarter of
  * the agent's or the hypervisor's time.
  */
-import { LookOrder } from "@berth/claims";
+import { ObservationOrder } from "@berth/claims";
 import { reasonOf } from "@berth/runtime/agent-error";
 import type { HostLook } from "./host-hypervisors.ts";
 
@@ -30,7 +30,7 @@ const restMostMs = 300;
 
 export class Observer {
   readonly #parts: ObserverComponents;
-  readonly #order = new LookOrder();
+  readonly #order = new ObservationOrder();
   #timer: NodeJS.Timeout | undefined;
   #stopped = false;
   #failures = 0;

@@ -3,7 +3,7 @@
 import type { GuestId } from "@berth/claims";
 import { childNamed, childrenNamed, domainSize, parseXml, type XmlElement } from "@berth/domain-xml";
 import { isActive, type ObservedDomain } from "@berth/model";
-import type { HostContext } from "../host/host-context.ts";
+import type { HostContext } from "../core/host-context.ts";
 import type { HostHypervisors } from "./host-hypervisors.ts";
 import type { Observer } from "./observer.ts";
 

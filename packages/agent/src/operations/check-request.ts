@@ -1,8 +1,8 @@
 import type { HostId } from "@berth/claims";
 import { AgentError } from "@berth/runtime/agent-error";
-import type { AgentSnapshot } from "../api/agent-snapshot.ts";
-import { hearings } from "../api/views/hearing.ts";
-import { holdAgainst, refuseHeld } from "../fleet/holds.ts";
+import type { AgentSnapshot } from "../status/agent-snapshot.ts";
+import { reachabilityByHost } from "../status/views/reachability.ts";
+import { holdAgainst, refuseHeld } from "../membership/holds.ts";
 import { type Command, operationOf } from "./command-table.ts";
 import type { Effect } from "./operation.ts";
 
@@ -54,7 +54,7 @@ export function checkRequest(request: OperationRequest, snapshot: AgentSnapshot,
 /** Peers drop an observer's calls without replying, so it would wait for its timeout. */
 export function authoriseCallTo(host: HostId, snapshot: AgentSnapshot): void {
   const { self } = snapshot;
-  if (host === self || hearings(snapshot).get(self)?.member?.role !== "observer") return;
+  if (host === self || reachabilityByHost(snapshot).get(self)?.member?.role !== "observer") return;
   throw new AgentError("NOT_AUTHORISED", `${self} is an observer: it cannot send commands to other hosts`, {
     remedy: "run it on a host whose role is voter or member",
   });

@@ -1,12 +1,12 @@
 import type { GuestId, HostId, StartObstacle } from "@berth/claims";
 import { guestWord, shellWord } from "@berth/model";
 import { AgentError } from "@berth/runtime/agent-error";
-import type { AgentSnapshot } from "../api/agent-snapshot.ts";
-import { explainPolicy } from "../api/views/explain-policy.ts";
-import { explainProtection } from "../api/views/explain-protection.ts";
-import { startObstacle } from "../api/views/failover.ts";
-import { type KnownGuest, knownGuests } from "../api/views/fleet-guests.ts";
-import { hearings } from "../api/views/hearing.ts";
+import type { AgentSnapshot } from "../status/agent-snapshot.ts";
+import { explainPolicy } from "../status/views/explain-policy.ts";
+import { explainProtection } from "../status/views/explain-protection.ts";
+import { startObstacle } from "../status/views/failover.ts";
+import { type KnownGuest, knownGuests } from "../status/views/fleet-guests.ts";
+import { reachabilityByHost } from "../status/views/reachability.ts";
 import { notFound, refusal, requireHost } from "./host-checks.ts";
 
 /** For this host its own protocol state decides; for others, the newest claim. */
@@ -67,7 +67,7 @@ type Demand = keyof typeof demands;
 export function obstacleOn(host: HostId, guest: GuestId, snapshot: AgentSnapshot, demand: Demand): string | undefined {
   const on = requireHost(host, snapshot);
   if (!on.heard) return `it is unreachable (${on.silence})`;
-  const question = { snapshot, guest, on, known: knownGuests(snapshot).get(guest), heard: hearings(snapshot) };
+  const question = { snapshot, guest, on, known: knownGuests(snapshot).get(guest), heard: reachabilityByHost(snapshot) };
   const steps = [...explainPolicy(question), ...explainProtection(question)];
   const { checks, tolerates } = demands[demand];
   const refused = steps.find(({ check, verdict }) => verdict === "no" && checks.includes(check))?.text;
@@ -100,7 +100,7 @@ export function whyStranded(
 ): string | undefined {
   if (promise === undefined) return `the policy of ${snapshot.self} does not promise ${guest}`;
   const obstacles: string[] = [];
-  for (const host of hearings(snapshot).keys()) {
+  for (const host of reachabilityByHost(snapshot).keys()) {
     if (host === owner) continue;
     const obstacle = obstacleOn(host, guest, snapshot, demand);
     if (obstacle === undefined) return undefined;

@@ -1,14 +1,14 @@
 /** The parts of `reboot`, `stop` and `start` that wait for the hypervisor or the voters. */
 import { setTimeout as delay } from "node:timers/promises";
-import type { GuestId, HostStanding, Note } from "@berth/claims";
+import type { GuestId, HostSummary, LogEvent } from "@berth/claims";
 import type { Hypervisor } from "@berth/drivers/hypervisor";
 import type { RebootCommand } from "@berth/p2p/agent-notice";
 import { AgentError, reasonOf } from "@berth/runtime/agent-error";
-import { lastStopOrder } from "../fleet/stops.ts";
+import { lastStopOrder } from "../membership/stops.ts";
 
 export interface GuestPowerDependencies {
-  readonly eventLog: { write(note: Note): void };
-  readonly ownership: { standing(): Pick<HostStanding, "stops"> };
+  readonly eventLog: { write(note: LogEvent): void };
+  readonly ownership: { standing(): Pick<HostSummary, "stops"> };
   readonly hypervisors: { of(guest: GuestId): Promise<Pick<Hypervisor, "reboot">> };
 }
 

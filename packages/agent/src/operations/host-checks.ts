@@ -1,9 +1,9 @@
 import type { HostId } from "@berth/claims";
 import { closestWord } from "@berth/policy";
 import { AgentError } from "@berth/runtime/agent-error";
-import type { AgentSnapshot } from "../api/agent-snapshot.ts";
-import { type Hearing, hearings } from "../api/views/hearing.ts";
-import { hostHold, refuseHeld } from "../fleet/holds.ts";
+import type { AgentSnapshot } from "../status/agent-snapshot.ts";
+import { type Reachability, reachabilityByHost } from "../status/views/reachability.ts";
+import { hostHold, refuseHeld } from "../membership/holds.ts";
 import type { Context } from "./operation.ts";
 import { remoteFailure } from "./remote-failure.ts";
 
@@ -16,8 +16,8 @@ export function notFound(message: string, typed: string, known: Iterable<string>
   return new AgentError("NOT_FOUND", message, near === undefined ? {} : { remedy: `Did you mean ${near}?` });
 }
 
-export function requireHost(host: HostId, snapshot: AgentSnapshot): Hearing {
-  const hosts = hearings(snapshot);
+export function requireHost(host: HostId, snapshot: AgentSnapshot): Reachability {
+  const hosts = reachabilityByHost(snapshot);
   const found = hosts.get(host);
   if (found === undefined) throw notFound(`the fleet of ${snapshot.self} has no host "${host}"`, host, hosts.keys());
   return found;
@@ -36,7 +36,7 @@ export function isForWitness({ snapshot, host, strict, remote }: Context): boole
  * request must name a member: a removed host may still own guests.
  */
 export function requireUnreachable(host: HostId, { snapshot, strict }: Context): void {
-  const status = strict ? requireHost(host, snapshot) : hearings(snapshot).get(host);
+  const status = strict ? requireHost(host, snapshot) : reachabilityByHost(snapshot).get(host);
   if (status === undefined) return;
   const { self, heard, peer, heardBy } = status;
   if (self) throw refusal(`${host} is this host: it cannot be fenced while it runs`);
@@ -66,7 +66,7 @@ export function requireReachable(host: HostId, snapshot: AgentSnapshot): void {
 }
 
 export function unreachableHosts(snapshot: AgentSnapshot): HostId[] {
-  return [...hearings(snapshot).values()].filter(({ heard }) => !heard).map(({ host }) => host);
+  return [...reachabilityByHost(snapshot).values()].filter(({ heard }) => !heard).map(({ host }) => host);
 }
 
 /** The options of `berth reset-quorum` that declare these hosts dead. */
@@ -75,7 +75,7 @@ export function deadOptions(hosts: readonly HostId[]): string {
 }
 
 function reachableVoters(snapshot: AgentSnapshot): HostId[] {
-  return snapshot.claims.config.voters.map(({ host }) => host).filter((host) => hearings(snapshot).get(host)?.heard);
+  return snapshot.claims.config.voters.map(({ host }) => host).filter((host) => reachabilityByHost(snapshot).get(host)?.heard);
 }
 
 export function hasQuorum(snapshot: AgentSnapshot): boolean {

@@ -5,15 +5,15 @@ import type { NoticeChannel, RemoteCommand } from "@berth/p2p/agent-notice";
 import type { FleetHome } from "@berth/p2p/member-document";
 import { reasonOf } from "@berth/runtime/agent-error";
 import type { AgentConfig } from "@berth/runtime/config/agent-config";
-import type { AgentSnapshot } from "../api/agent-snapshot.ts";
-import { type AuditEntry, recordActLater } from "../fleet/audit-trail.ts";
-import { OrderExchange } from "../fleet/order-exchange.ts";
-import type { NoticeHandlers, Service } from "../host/service.ts";
-import type { Question } from "../move/move-calls.ts";
-import type { MoveExchange } from "../move/move-exchange.ts";
-import type { Moves } from "../move/moves.ts";
-import type { MoveRequests } from "../move/source/move-requests.ts";
-import type { StartCheck } from "../records/start-check.ts";
+import type { AgentSnapshot } from "../status/agent-snapshot.ts";
+import { type AuditEntry, appendAuditAsync } from "../membership/audit-trail.ts";
+import { RemoteCommands } from "./remote-commands.ts";
+import type { NoticeHandlers, Service } from "../core/service.ts";
+import type { CallRequest } from "../migration/calls.ts";
+import type { MigrationRpc } from "../migration/migration-rpc.ts";
+import type { MigrationService } from "../migration/migration-service.ts";
+import type { MoveRequests } from "../migration/source/move-requests.ts";
+import type { StartCheck } from "../storage/records/start-check.ts";
 import { checkRequest, type OperationRequest, type Plan } from "./check-request.ts";
 import { operationOf } from "./command-table.ts";
 import { awaitStopOrder, type GuestPowerDependencies, rebootGuest } from "./guest-power.ts";
@@ -26,8 +26,8 @@ export interface OperationsDependencies extends GuestPowerDependencies {
   readonly network: NoticeChannel;
   readonly protocol: { handle(event: HostEvent): void };
   readonly startCheck: Pick<StartCheck, "accept">;
-  readonly moves: Pick<Moves, "handleCommands"> & {
-    readonly exchange: Pick<MoveExchange, "ask">;
+  readonly moves: Pick<MigrationService, "handleCommands"> & {
+    readonly exchange: Pick<MigrationRpc, "ask">;
     readonly departures: { readonly requests: Pick<MoveRequests, "start" | "cancel" | "cancelDrain"> };
   };
 }
@@ -45,7 +45,7 @@ export class Operations implements Service {
     order: (from, notice) => this.orders.take(from, notice),
     "order-answer": (from, notice) => this.orders.take(from, notice),
   };
-  readonly orders: OrderExchange;
+  readonly orders: RemoteCommands;
   /** Restored from the store when the agent starts. */
   draining = false;
   readonly #deps: OperationsDependencies;
@@ -55,7 +55,7 @@ export class Operations implements Service {
     const { home, network, eventLog, moves } = deps;
     this.#deps = deps;
     this.#source = source;
-    this.orders = new OrderExchange({
+    this.orders = new RemoteCommands({
       channel: network,
       self: home.self,
       members: () => source.snapshot().members.members,
@@ -114,7 +114,7 @@ export class Operations implements Service {
     return {};
   }
 
-  /** `OrderExchange` has audited the command already. @returns the reason for a refusal */
+  /** `RemoteCommands` has audited the command already. @returns the reason for a refusal */
   async #receiveAudited(request: OperationRequest, from: HostId): Promise<string | undefined> {
     let plan: Plan;
     try {
@@ -163,7 +163,7 @@ export class Operations implements Service {
     const entry = auditEntry(request, home.self);
     if (migration !== undefined) {
       this.#recordInBackground({ ...entry, act: `ask ${host} to ${entry.act}` });
-      await moves.exchange.ask(host, migration.call, request.command as Question<typeof migration.call>);
+      await moves.exchange.ask(host, migration.call, request.command as CallRequest<typeof migration.call>);
     }
     for (const step of reboots === undefined ? steps : [reboots]) {
       const command = step as RemoteCommand;
@@ -173,7 +173,7 @@ export class Operations implements Service {
   }
 
   #record(entry: Entry): Promise<void> {
-    return recordActLater(this.#deps.home.stateDir, { at: new Date().toISOString(), ...entry });
+    return appendAuditAsync(this.#deps.home.stateDir, { at: new Date().toISOString(), ...entry });
   }
 
   #recordInBackground(entry: Entry): void {

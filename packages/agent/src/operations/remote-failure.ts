@@ -1,15 +1,15 @@
 import type { HostId } from "@berth/claims";
 import type { RemoteCommand } from "@berth/p2p/agent-notice";
 import { AgentError } from "@berth/runtime/agent-error";
-import type { AgentSnapshot } from "../api/agent-snapshot.ts";
-import type { OrderOutcome } from "../fleet/order-exchange.ts";
+import type { AgentSnapshot } from "../status/agent-snapshot.ts";
+import type { RemoteOutcome } from "./remote-commands.ts";
 
 const lackedByOldReleases = ["reboot", "cordon", "uncordon"];
 
 /** The error for a remote command that the other host did not accept. */
 export function remoteFailure(
   host: HostId,
-  outcome: Exclude<OrderOutcome, { readonly kind: "taken" }>,
+  outcome: Exclude<RemoteOutcome, { readonly kind: "taken" }>,
   { self, members }: AgentSnapshot,
   command?: RemoteCommand["kind"],
 ): AgentError {

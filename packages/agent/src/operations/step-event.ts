@@ -1,7 +1,7 @@
-import type { Note, OperatorCommand } from "@berth/claims";
+import type { LogEvent, OperatorCommand } from "@berth/claims";
 
 /** The event log's entry for a command that reaches the protocol. */
-export function stepEvent(command: OperatorCommand): Note {
+export function stepEvent(command: OperatorCommand): LogEvent {
   const note = { level: "info", code: "OPERATOR" } as const;
   switch (command.kind) {
     case "restarting":

@@ -3,7 +3,7 @@ import { getPriority, setPriority } from "node:os";
 import { parentPort, workerData } from "node:worker_threads";
 import { diskHost, riskyMountOf } from "@berth/storage";
 import { beforeEachPath } from "./path-stamps.ts";
-import type { BesidesAnswer, BesidesRequest, ProbeRequest } from "./policy-aside.ts";
+import type { BesidesAnswer, BesidesRequest, ProbeRequest } from "./worker-evaluation.ts";
 import { evaluateFiles } from "./policy-evaluation.ts";
 import { WatchedWorld } from "./policy-memo.ts";
 import { createPolicyWorld } from "./policy-world.ts";

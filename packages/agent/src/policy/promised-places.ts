@@ -3,7 +3,7 @@ import { hash } from "node:crypto";
 import type { PromisedGuest } from "@berth/claims";
 import { type EnvironmentPromise, type GuestPromise, isManagedType } from "@berth/model";
 import { dependenciesOf } from "@berth/policy";
-import type { PolicyInForce } from "../host/policy-in-force.ts";
+import type { PolicyInForce } from "../core/policy-in-force.ts";
 import { placementKey } from "./placement-key.ts";
 
 type Place = Pick<PromisedGuest, "wishes" | "preferred" | "up" | "after" | "definition">;

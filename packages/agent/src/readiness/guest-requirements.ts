@@ -1,4 +1,4 @@
-/** Which definition a guest would start from on this host, and what that needs. Pure; it mirrors `reconcile/start-preparer.ts`. */
+/** Which definition a guest would start from on this host, and what that needs. Pure; it mirrors `converge/start-preparer.ts`. */
 import type { HostFit, Requirement } from "@berth/drivers/host-fit";
 import type { GuestPromise } from "@berth/model";
 import type { StateRecord } from "@berth/p2p/state-record";

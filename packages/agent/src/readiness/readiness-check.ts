@@ -4,12 +4,12 @@ import type { HostFit, Requirement } from "@berth/drivers/host-fit";
 import { type GuestPromise, isActive } from "@berth/model";
 import { defaultPlannerSettings, volumePath } from "@berth/planner";
 import { uriOf } from "@berth/runtime/config/berth-config";
-import { mapInTurns } from "@berth/runtime/process/in-turns";
+import { mapInSlices } from "@berth/runtime/process/time-slices";
 import { type DiskHost, diskHost, isRemoteMount, locatePath } from "@berth/storage";
 import type { HostHypervisors } from "../guests/host-hypervisors.ts";
-import type { HostContext } from "../host/host-context.ts";
-import type { StartCheck } from "../records/start-check.ts";
-import type { ReplicaKeeper } from "../storage/replica-keeper.ts";
+import type { HostContext } from "../core/host-context.ts";
+import type { StartCheck } from "../storage/records/start-check.ts";
+import type { ReplicaController } from "../storage/replica-controller.ts";
 import { guestRequirements, type StartBasis } from "./guest-requirements.ts";
 import { obstacleOf } from "./verdict.ts";
 
@@ -17,7 +17,7 @@ export interface CheckDependencies extends Pick<HostContext, "config" | "policy"
   readonly ownership: Pick<HostContext["ownership"], "guest">;
   readonly hypervisors: Pick<HostHypervisors, "of">;
   readonly startCheck: Pick<StartCheck, "recordOf" | "waiver" | "dataObstacles">;
-  readonly replicas: Pick<ReplicaKeeper, "obstacles">;
+  readonly replicas: Pick<ReplicaController, "obstacles">;
   readonly policyService: { refreshPools(): Promise<void> };
 }
 
@@ -88,7 +88,7 @@ export class ReadinessCheck {
       .filter((name) => domains.byName.has(name) && startCheck.recordOf(name)?.applied !== false);
     const own = defined.length === 0 ? undefined : await (await hypervisors.of(first)).domainXml(defined, "inactive");
     const [settings, host] = [{ ...defaultPlannerSettings, volumeFolder: config.volumeDir }, diskHost()];
-    const subjects = await mapInTurns(promises, (promise) => {
+    const subjects = await mapInSlices(promises, (promise) => {
       const view = ownership.guest(promise.name);
       return this.#subject(fit, host, {
         promise,

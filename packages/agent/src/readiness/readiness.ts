@@ -1,10 +1,10 @@
 import type { GuestId, HostId, StartObstacle } from "@berth/claims";
 import { isActive } from "@berth/model";
 import { settledWithin } from "@berth/runtime/process/settled-within";
-import type { HostContext } from "../host/host-context.ts";
-import type { ProtocolLoop } from "../host/protocol-loop.ts";
-import { ReplicatedValue } from "../host/replicated-value.ts";
-import type { NoticeHandlers, NoticeOf, Service } from "../host/service.ts";
+import type { HostContext } from "../core/host-context.ts";
+import type { ProtocolLoop } from "../core/protocol-loop.ts";
+import { ReplicatedValue } from "../core/replicated-value.ts";
+import type { NoticeHandlers, NoticeOf, Service } from "../core/service.ts";
 import type { ReadinessCheck, Verdicts } from "./readiness-check.ts";
 import { fitIntoNotice } from "./verdict.ts";
 

@@ -22,10 +22,10 @@ import {
   type StorageHost,
   storageBackends,
 } from "@berth/storage";
-import type { HostContext } from "../host/host-context.ts";
-import { ownIpAddresses } from "../host-facts/ip-addresses.ts";
+import type { HostContext } from "../core/host-context.ts";
+import { ownIpAddresses } from "../core/host-facts/ip-addresses.ts";
 import { promisedDefinition } from "../policy/promised-definition.ts";
-import type { StateRecordStore } from "../records/state-record-store.ts";
+import type { StateRecordStore } from "./records/state-record-store.ts";
 import { AcquiredDisks } from "./acquired-disks.ts";
 import { formerAddresses } from "./former-addresses.ts";
 import type { ScsiFence } from "./scsi-fence.ts";

@@ -9,7 +9,7 @@ import {
   type StorageHost,
   type VolumeResolver,
 } from "@berth/storage";
-import { disksOf } from "../records/start-check.ts";
+import { disksOf } from "./records/start-check.ts";
 
 /** All of a guest's disks on one resource. */
 export interface ReplicaPair extends ObservedReplicas {

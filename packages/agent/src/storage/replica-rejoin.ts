@@ -2,11 +2,11 @@ import type { GuestId } from "@berth/claims";
 import { isActive } from "@berth/model";
 import { reasonOf } from "@berth/runtime/agent-error";
 import type { StorageHost } from "@berth/storage";
-import type { HostContext } from "../host/host-context.ts";
-import type { Service } from "../host/service.ts";
-import { type ReplicaSources, replicasOf } from "../records/replicas-of.ts";
+import type { HostContext } from "../core/host-context.ts";
+import type { Service } from "../core/service.ts";
+import { type ReplicaSources, replicasOf } from "./records/replicas-of.ts";
 import type { DiskAccess } from "./disk-access.ts";
-import type { ReplicaKeeper } from "./replica-keeper.ts";
+import type { ReplicaController } from "./replica-controller.ts";
 import type { ReplicaReader } from "./replica-reader.ts";
 
 interface Dependencies extends ReplicaSources, Pick<HostContext, "eventLog" | "domains"> {
@@ -14,7 +14,7 @@ interface Dependencies extends ReplicaSources, Pick<HostContext, "eventLog" | "d
   readonly storageHost: StorageHost;
   readonly diskAccess: Pick<DiskAccess, "holds" | "whileIdle">;
   readonly replicaReader: ReplicaReader;
-  readonly replicas: Pick<ReplicaKeeper, "guests" | "usersOf">;
+  readonly replicas: Pick<ReplicaController, "guests" | "usersOf">;
 }
 
 /** Reconnects replicas. Only one that no guest uses on this host may be told to discard its data, and only by the record. */

@@ -1,17 +1,17 @@
 import type { GuestId, HostId } from "@berth/claims";
 import type { ReplicaReport } from "@berth/p2p/agent-notice";
 import { reasonOf } from "@berth/runtime/agent-error";
-import type { HostContext } from "../host/host-context.ts";
-import { ReplicatedValue } from "../host/replicated-value.ts";
-import type { NoticeHandlers, NoticeOf, Service } from "../host/service.ts";
-import type { StateRecordStore } from "../records/state-record-store.ts";
-import type { ReplicaKeeper } from "./replica-keeper.ts";
+import type { HostContext } from "../core/host-context.ts";
+import { ReplicatedValue } from "../core/replicated-value.ts";
+import type { NoticeHandlers, NoticeOf, Service } from "../core/service.ts";
+import type { StateRecordStore } from "./records/state-record-store.ts";
+import type { ReplicaController } from "./replica-controller.ts";
 import type { ReplicaReader } from "./replica-reader.ts";
 
 interface Dependencies extends Pick<HostContext, "clock" | "network"> {
   readonly policy: Pick<HostContext["policy"], "promises">;
   readonly records: Pick<StateRecordStore, "get">;
-  readonly replicas: Pick<ReplicaKeeper, "guests">;
+  readonly replicas: Pick<ReplicaController, "guests">;
   readonly replicaReader: Pick<ReplicaReader, "disksOfRecord" | "recent">;
 }
 

@@ -3,7 +3,7 @@
 import type { GuestId } from "@berth/claims";
 import { isActive } from "@berth/model";
 import { AgentError, reasonOf } from "@berth/runtime/agent-error";
-import { mapInTurns } from "@berth/runtime/process/in-turns";
+import { mapInSlices } from "@berth/runtime/process/time-slices";
 import {
   type Acquisition,
   type BlockDevice,
@@ -17,10 +17,10 @@ import {
   type StorageHost,
   scsiUnitsOf,
 } from "@berth/storage";
-import type { HostContext } from "../host/host-context.ts";
-import type { Service } from "../host/service.ts";
+import type { HostContext } from "../core/host-context.ts";
+import type { Service } from "../core/service.ts";
 import { promisedDefinition } from "../policy/promised-definition.ts";
-import type { StateRecordStore } from "../records/state-record-store.ts";
+import type { StateRecordStore } from "./records/state-record-store.ts";
 
 interface Dependencies extends Pick<HostContext, "eventLog"> {
   readonly agent: Pick<HostContext["agent"], "scsiReservations">;
@@ -108,7 +108,7 @@ export class ScsiFence implements Service {
   async #check(): Promise<void> {
     const { policy, eventLog, storageHost } = this.#deps;
     const host = this.#diskHost();
-    const found = await mapInTurns([...policy.promises.values()], ({ name, hostHolds }) =>
+    const found = await mapInSlices([...policy.promises.values()], ({ name, hostHolds }) =>
       hostHolds || this.#hasProcess(name) ? this.#devicesOf(name, host).flatMap(scsiUnitsOf) : [],
     );
     const units = new Map(found.flat().map((unit) => [unit.id, unit]));

@@ -10,11 +10,11 @@ import {
 import { type GuestPromise, isActive } from "@berth/model";
 import { reasonOf } from "@berth/runtime/agent-error";
 import { type DiskHost, diskHost, probeConnectionDestroy, type StorageHost } from "@berth/storage";
-import type { HostContext } from "../host/host-context.ts";
-import type { ProtocolLoop } from "../host/protocol-loop.ts";
-import { ReplicatedValue } from "../host/replicated-value.ts";
-import type { NoticeHandlers, NoticeOf, Service } from "../host/service.ts";
-import type { StateRecordStore } from "../records/state-record-store.ts";
+import type { HostContext } from "../core/host-context.ts";
+import type { ProtocolLoop } from "../core/protocol-loop.ts";
+import { ReplicatedValue } from "../core/replicated-value.ts";
+import type { NoticeHandlers, NoticeOf, Service } from "../core/service.ts";
+import type { StateRecordStore } from "./records/state-record-store.ts";
 import { type Store, type StoreBasis, type StoredDisk, storedDisks } from "./store-disks.ts";
 
 interface Dependencies

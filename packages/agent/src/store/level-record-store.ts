@@ -1,8 +1,8 @@
 import type { DurableRecord } from "@berth/claims";
 import { AgentError, reasonOf } from "@berth/runtime/agent-error";
 import type { FileLock } from "@berth/runtime/state/file-lock";
-import { Journal } from "./journal.ts";
-import type { LevelKeeper } from "./level-keeper.ts";
+import { WriteAheadLog } from "./write-ahead-log.ts";
+import type { Checkpointer } from "./checkpointer.ts";
 import type { RecordStore } from "./record-store.ts";
 import type { EntryChange, StoreContents } from "./store-contents.ts";
 
@@ -14,8 +14,8 @@ interface Waiting {
 
 export interface StoreComponents {
   readonly path: string;
-  readonly level: LevelKeeper;
-  readonly journal: Journal;
+  readonly level: Checkpointer;
+  readonly journal: WriteAheadLog;
   readonly contents: StoreContents;
   readonly lock: FileLock;
   readonly founded: boolean;
@@ -99,7 +99,7 @@ export class LevelRecordStore implements RecordStore {
     const changes = contents.apply(batch);
     for (const change of changes) this.#unsettled.set(change.key, change);
     const entry = journal.encode({ commit: contents.commit, changes });
-    if (!Journal.isSmall(entry.length)) {
+    if (!WriteAheadLog.isSmall(entry.length)) {
       await this.#commitToLevel();
       return;
     }

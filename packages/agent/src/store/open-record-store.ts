@@ -3,8 +3,8 @@ import { mkdir } from "node:fs/promises";
 import { dirname } from "node:path";
 import { AgentError } from "@berth/runtime/agent-error";
 import { acquireFileLock, type FileLock } from "@berth/runtime/state/file-lock";
-import { Journal, type JournalReading } from "./journal.ts";
-import { LevelKeeper } from "./level-keeper.ts";
+import { WriteAheadLog, type JournalReading } from "./write-ahead-log.ts";
+import { Checkpointer } from "./checkpointer.ts";
 import { LevelRecordStore } from "./level-record-store.ts";
 import type { RecordStore } from "./record-store.ts";
 import { SpareFiles } from "./spare-files.ts";
@@ -47,7 +47,7 @@ export async function openRecordStore(path: string, options: StoreOpening = {}):
       saved === undefined
         ? await levelContents(path, marker, options.scratch ?? "/dev/shm")
         : savedContents(path, saved, marker);
-    const keeper = new LevelKeeper({ folder, level, spare });
+    const keeper = new Checkpointer({ folder, level, spare });
     opened.splice(1, 1, keeper);
     const replay = replayOf(contents, await journal.read());
     if (replay.kind === "damaged") throw corrupt(path, replay.why);
@@ -86,8 +86,8 @@ async function markerOf(path: string): Promise<StoreMarker> {
   });
 }
 
-async function openJournal(path: string, marker: StoreMarker): Promise<Journal> {
-  return await Journal.open(storePaths(path).journals, marker.diskId).catch((error: NodeJS.ErrnoException) => {
+async function openJournal(path: string, marker: StoreMarker): Promise<WriteAheadLog> {
+  return await WriteAheadLog.open(storePaths(path).journals, marker.diskId).catch((error: NodeJS.ErrnoException) => {
     throw error.code === "ENOENT" ? corrupt(path, `${error.path} is missing`) : error;
   });
 }

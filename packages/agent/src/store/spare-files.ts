@@ -9,7 +9,7 @@ import { type FileHandle, open } from "node:fs/promises";
 import { AgentError } from "@berth/runtime/agent-error";
 import { checksummedLine, readChecksummedLine } from "@berth/runtime/state/checksummed-line";
 import { isNoSpace } from "@berth/runtime/state/no-space";
-import { writeAll } from "./journal.ts";
+import { writeAll } from "./write-ahead-log.ts";
 
 /** Bytes of one file at least. @default 512 KiB: some thousand records */
 const bytesLeast = 524_288;

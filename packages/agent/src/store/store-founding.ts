@@ -2,7 +2,7 @@ import { randomUUID } from "node:crypto";
 import { mkdir, open, rename, rm } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { Level } from "level";
-import { Journal } from "./journal.ts";
+import { WriteAheadLog } from "./write-ahead-log.ts";
 import { encodeHead, headKey, StoreContents, storeSchema } from "./store-contents.ts";
 import { writeMarker } from "./store-marker.ts";
 
@@ -37,7 +37,7 @@ export async function foundStore(path: string): Promise<void> {
   const head = new StoreContents({ diskId, commit: 0 }).head();
   await level.put(headKey, encodeHead(head), { sync: true });
   await level.close();
-  await Journal.found(paths.journals);
+  await WriteAheadLog.found(paths.journals);
   await writeMarker(paths.marker, { schema: storeSchema, diskId });
   await syncFolder(draft);
   await rename(draft, path);

@@ -3,7 +3,7 @@ import { cp, mkdtemp, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { isNoSpace } from "@berth/runtime/state/no-space";
 import { Level } from "level";
-import { levelMemory } from "./level-keeper.ts";
+import { levelMemory } from "./checkpointer.ts";
 import type { SavedRecords } from "./spare-files.ts";
 import { decodeHead, headKey, StoreContents, type StoreHead } from "./store-contents.ts";
 import { corrupt, levelFailure } from "./store-failures.ts";

@@ -1,17 +1,17 @@
 import { expect, it } from "vitest";
-import { failoverOf } from "../../src/api/views/failover.ts";
-import { isBlocked } from "../../src/api/views/failover-text.ts";
-import { knownGuests } from "../../src/api/views/fleet-guests.ts";
-import { hostItems } from "../../src/api/views/fleet-hosts.ts";
-import { statusItem } from "../../src/api/views/status-item.ts";
+import { failoverOf } from "../../src/status/views/failover.ts";
+import { isBlocked } from "../../src/status/views/failover-text.ts";
+import { knownGuests } from "../../src/status/views/fleet-guests.ts";
+import { hostItems } from "../../src/status/views/fleet-hosts.ts";
+import { statusItem } from "../../src/status/views/status-item.ts";
 import { checkRequest } from "../../src/operations/check-request.ts";
 import type { Command } from "../../src/operations/command-table.ts";
 import { guestPromise } from "../guest-promise.ts";
-import { fleetMoment, type Moment } from "./fleet-moment.ts";
+import { buildSnapshot, type Moment } from "./snapshot-builder.ts";
 
 const cordoned = { draining: true, matches: ["~cordoned", "any"] };
 const fleet = (advert: Moment["advert"] = {}, silent = {}) =>
-  fleetMoment({ hosts: ["h1", "h2", "h3"], guests: { web1: "h1", web3: "h3" }, advert, silent });
+  buildSnapshot({ hosts: ["h1", "h2", "h3"], guests: { web1: "h1", web3: "h3" }, advert, silent });
 
 it("tells a cordon from a drain, and shows both together", () => {
   const both = { draining: true, matches: ["~cordoned", "~draining", "any"] };

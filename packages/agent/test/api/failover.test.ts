@@ -1,13 +1,13 @@
 /** Every view and operator check uses the hosts' readiness results. */
 import type { StartObstacle } from "@berth/claims";
 import { expect, it } from "vitest";
-import { explainGuest } from "../../src/api/views/explain-guest.ts";
-import { failoverText } from "../../src/api/views/failover-text.ts";
-import { guestItems } from "../../src/api/views/fleet-guests.ts";
-import { statusItem } from "../../src/api/views/status-item.ts";
+import { explainGuest } from "../../src/status/views/explain-guest.ts";
+import { failoverText } from "../../src/status/views/failover-text.ts";
+import { guestItems } from "../../src/status/views/fleet-guests.ts";
+import { statusItem } from "../../src/status/views/status-item.ts";
 import { readinessResults } from "../../src/doctor/readiness-check.ts";
 import { checkRequest } from "../../src/operations/check-request.ts";
-import { fleetMoment, type Moment } from "./fleet-moment.ts";
+import { buildSnapshot, type Moment } from "./snapshot-builder.ts";
 
 const why = "its disk /db.img is missing; the data is on h3";
 type Report = Partial<StartObstacle> | "ready" | "older";
@@ -19,7 +19,7 @@ function fleet(h1: Report, h2: Report, moment: Partial<Moment> = {}) {
       ? []
       : [[host, { obstacles: report === "ready" ? [] : [{ guest: "db", why, ...report }] }] as const],
   );
-  return fleetMoment({
+  return buildSnapshot({
     hosts: ["h1", "h2", "h3"],
     guests: { db: "h3" },
     change: { readiness: new Map(reports) },

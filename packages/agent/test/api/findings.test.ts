@@ -1,18 +1,18 @@
 /** What is worth a person's attention, judged once for all views. */
 import { driftTag } from "@berth/p2p/agent-notice";
 import { describe, expect, it } from "vitest";
-import { explainGuest } from "../../src/api/views/explain-guest.ts";
-import { guestItems } from "../../src/api/views/fleet-guests.ts";
-import { statusItem } from "../../src/api/views/status-item.ts";
-import { changesElsewhere } from "../../src/api/views/waiting-changes.ts";
-import { fleetKeyTrouble } from "../../src/fleet/key-copies.ts";
+import { explainGuest } from "../../src/status/views/explain-guest.ts";
+import { guestItems } from "../../src/status/views/fleet-guests.ts";
+import { statusItem } from "../../src/status/views/status-item.ts";
+import { changesElsewhere } from "../../src/status/views/waiting-changes.ts";
+import { fleetKeyTrouble } from "../../src/membership/key-copies.ts";
 import { guestPromise } from "../guest-promise.ts";
-import { fleetMoment, guestWord, type Moment } from "./fleet-moment.ts";
+import { buildSnapshot, guestWord, type Moment } from "./snapshot-builder.ts";
 
 const three = { hosts: ["h1", "h2", "h3"], guests: { web1: "h1", web2: "h2", web3: "h3" } } as const;
 
 function findings(moment: Partial<Moment> = {}) {
-  return statusItem(fleetMoment({ ...three, ...moment }), []).findings;
+  return statusItem(buildSnapshot({ ...three, ...moment }), []).findings;
 }
 
 function told(moment: Partial<Moment> = {}): string[] {
@@ -26,7 +26,7 @@ describe("health", () => {
   });
 
   it("asks a new fleet for a policy, and speaks of none before it", () => {
-    const policy = { ...fleetMoment(three).policy, generation: 0, bad: true, promises: [] };
+    const policy = { ...buildSnapshot(three).policy, generation: 0, bad: true, promises: [] };
     expect(told({ guests: {}, change: { policy } })).toEqual(["NO_POLICY today"]);
   });
 
@@ -43,7 +43,7 @@ describe("health", () => {
       ["h1", { guests: [{ guest: "web1", why: "no state" }] }],
       ["h2", { guests: [{ guest: "web2", why: "no answer" }] }],
     ]);
-    const snapshot = fleetMoment({ ...three, change: { unknownGuests } });
+    const snapshot = buildSnapshot({ ...three, change: { unknownGuests } });
     expect(statusItem(snapshot, []).findings).toMatchObject([
       { code: "GUEST_STATE_UNKNOWN", lines: ["web1 on h1: no state", "web2 on h2: no answer"] },
     ]);
@@ -79,7 +79,7 @@ describe("health", () => {
   it("names a guest that runs where its class does not hold, as long as no other host could take it", () => {
     const stray = guestWord("h2", "batch1", { classMatch: false });
     const promises = [guestPromise("batch1", { hostClass: "batch_host", hostHolds: false })];
-    const { policy } = fleetMoment(three);
+    const { policy } = buildSnapshot(three);
     const moment = { guests: {}, gossip: [stray], change: { policy: { ...policy, promises } } };
     const [first] = findings(moment);
     expect(first).toMatchObject({ code: "GUEST_MISPLACED", guests: ["batch1"] });
@@ -90,7 +90,7 @@ describe("health", () => {
   });
 
   it("says which guests a drain leaves on this host, and why", () => {
-    const { claims } = fleetMoment(three);
+    const { claims } = buildSnapshot(three);
     const guests = claims.guests.map((guest) => ({ ...guest, drainWaits: "no other host can take it" }));
     const found = findings({ change: { draining: true, claims: { ...claims, guests } } });
     expect(found).toMatchObject([{ code: "DRAINING", level: "today", guests: ["web1"] }]);
@@ -100,7 +100,7 @@ describe("health", () => {
 
   it("names a disk on another host that policy no longer describes, and not as a change that waits", () => {
     const pending = [{ name: "web2", what: "vda is on /b, not on /a", why: "update env_spec", tag: driftTag }];
-    const snapshot = { ...fleetMoment(three), troubles: new Map([["h2", { host: [], guests: [], pending }]]) };
+    const snapshot = { ...buildSnapshot(three), troubles: new Map([["h2", { host: [], guests: [], pending }]]) };
     expect(statusItem(snapshot, []).findings).toMatchObject([
       { code: "POLICY_DRIFTED", guests: ["web2"], lines: ["web2 on h2: vda is on /b, not on /a; update env_spec"] },
     ]);
@@ -136,14 +136,14 @@ describe("health", () => {
   it("asks for patience while this host's vote is in quarantine, as after a reset of the quorum", () => {
     const alone = { voters: ["h1"], silent: { h2: 300, h3: 300 } };
     const voter = { active: true, liveHosts: 0, quarantineMs: 6_200, sealed: false };
-    const claims = { ...fleetMoment({ ...three, ...alone }).claims, leaseRemainingMs: 0, voter };
+    const claims = { ...buildSnapshot({ ...three, ...alone }).claims, leaseRemainingMs: 0, voter };
     const [first] = findings({ ...alone, change: { claims } });
     expect(first).toMatchObject({ code: "NO_LEASE", what_to_do: expect.stringMatching(/^Wait 7 s/) });
   });
 
   it("says that the fleet key is on one disk only, and on which", () => {
     const isHere = {
-      members: { members: fleetMoment(three).members.members, fleetKey: "k" },
+      members: { members: buildSnapshot(three).members.members, fleetKey: "k" },
       isHere: true,
       copies: [],
     };

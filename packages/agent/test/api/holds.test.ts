@@ -1,14 +1,14 @@
 /** Holds that are refused or warned of, at moments that real agents take long to reach. */
 import { type HoldOrder, holdsMost } from "@berth/claims";
 import { expect, it } from "vitest";
-import type { AgentSnapshot } from "../../src/api/agent-snapshot.ts";
-import type { HoldRequest } from "../../src/api/holds/hold-answers.ts";
-import { statusItem } from "../../src/api/views/status-item.ts";
+import type { AgentSnapshot } from "../../src/status/agent-snapshot.ts";
+import type { HoldRequest } from "../../src/status/items/hold-items.ts";
+import { statusItem } from "../../src/status/views/status-item.ts";
 import { checkRequest } from "../../src/operations/check-request.ts";
-import { fleetMoment, type Moment } from "./fleet-moment.ts";
+import { buildSnapshot, type Moment } from "./snapshot-builder.ts";
 
 function heldFleet(orders: readonly HoldOrder[], more: Partial<Moment> = {}) {
-  const moment = fleetMoment({ hosts: ["h1", "h2", "h3"], guests: { web1: "h1", web3: "h3" }, ...more });
+  const moment = buildSnapshot({ hosts: ["h1", "h2", "h3"], guests: { web1: "h1", web3: "h3" }, ...more });
   const peers = moment.peers.map((peer) => ({ ...peer, features: ["holds"] }));
   return { ...moment, peers, claims: { ...moment.claims, holds: { orders, isSettled: true } } };
 }

@@ -1,12 +1,12 @@
 /** That nothing a caller sends to the local API costs much or ends the agent. */
 import { connect } from "node:net";
 import { beforeEach, describe, expect, it, onTestFinished } from "vitest";
-import { ApiGround } from "./api-ground.ts";
-import { shownAgent } from "./shown-agent.ts";
+import { ApiFixture } from "./api-fixture.ts";
+import { fakeAgent } from "./fake-agent.ts";
 
-let ground: ApiGround;
+let ground: ApiFixture;
 beforeEach(() => {
-  ground = new ApiGround();
+  ground = new ApiFixture();
 });
 
 describe("hostile requests", () => {
@@ -55,7 +55,7 @@ describe("hostile requests", () => {
   it("cannot reload the policy without an audit entry", async () => {
     const audited: unknown[] = [];
     const { client } = await ground.serve({
-      agent: { ...shownAgent(), audit: (...entry) => void audited.push(entry) },
+      agent: { ...fakeAgent(), audit: (...entry) => void audited.push(entry) },
     });
     await client.reload("ada");
     await client.reload("");
@@ -66,7 +66,7 @@ describe("hostile requests", () => {
   });
 
   it("that fail inside the agent are an answer and a line in the log, not its end", async () => {
-    const agent = shownAgent();
+    const agent = fakeAgent();
     const broken = { ...agent, reload: () => Promise.reject(new TypeError("the disk is on fire")) };
     const { client, lines } = await ground.serve({ agent: broken });
     await expect(client.reload()).rejects.toMatchObject({ code: "OPERATION_FAILED", message: /disk is on fire/ });

@@ -5,12 +5,12 @@ import { request } from "node:http";
 import { type AddressInfo, createServer } from "node:net";
 import { beforeEach, describe, expect, it, onTestFinished } from "vitest";
 import { isServedName, parseHttpAddress } from "../../src/api/http-address.ts";
-import { ApiGround } from "./api-ground.ts";
-import { oneHost, shownAgent } from "./shown-agent.ts";
+import { ApiFixture } from "./api-fixture.ts";
+import { oneHost, fakeAgent } from "./fake-agent.ts";
 
-let ground: ApiGround;
+let ground: ApiFixture;
 beforeEach(() => {
-  ground = new ApiGround();
+  ground = new ApiFixture();
 });
 
 describe("the HTTP listener", () => {
@@ -78,7 +78,7 @@ describe("the HTTP listener", () => {
   });
 
   it("says what a host lacks that is not ready", async () => {
-    const agent = shownAgent(() => oneHost({ hypervisorProblem: "no libvirtd", deadMan: { sign: "silent" } }));
+    const agent = fakeAgent(() => oneHost({ hypervisorProblem: "no libvirtd", deadMan: { sign: "silent" } }));
     const { api } = await ground.serve({ agent, httpListen: "127.0.0.1:0" });
     expect(await get(api.httpAddress ?? "", "/readyz")).toEqual({
       status: 503,

@@ -4,12 +4,12 @@ import { createServer } from "node:net";
 import { join } from "node:path";
 import { beforeEach, describe, expect, it } from "vitest";
 import { agentClient } from "../../src/api/client.ts";
-import { ApiGround } from "./api-ground.ts";
-import { oneHost, shownAgent } from "./shown-agent.ts";
+import { ApiFixture } from "./api-fixture.ts";
+import { oneHost, fakeAgent } from "./fake-agent.ts";
 
-let ground: ApiGround;
+let ground: ApiFixture;
 beforeEach(() => {
-  ground = new ApiGround();
+  ground = new ApiFixture();
 });
 
 describe("the socket", () => {
@@ -66,7 +66,7 @@ describe("the client", () => {
       typeof oneHost
     >["facts"];
     const secret = oneHost({ facts, hypervisorProblem: `<graphics passwd='hunter2' port="1"/>` });
-    const { client } = await ground.serve({ agent: shownAgent(() => secret) });
+    const { client } = await ground.serve({ agent: fakeAgent(() => secret) });
     const { hypervisorProblem, ...rest } = await client.snapshot();
     const { hypervisorProblem: _, ...expected } = secret;
     expect(rest).toEqual(expected);
@@ -114,7 +114,7 @@ describe("the client", () => {
   });
 
   it("that follows is given the whole journal first, although that is more than what may wait for a reader", async () => {
-    const agent = shownAgent();
+    const agent = fakeAgent();
     const at = "2026-05-17T12:00:00.000Z";
     for (let id = 1; id <= 10_000; id += 1)
       agent.say({ id, life: 1, at, level: "info", code: "X", text: "x".repeat(300) });

@@ -1,13 +1,13 @@
 import type { MemberStatus } from "@berth/p2p/peer-network";
 import { expect, it } from "vitest";
-import type { AgentSnapshot } from "../../src/api/agent-snapshot.ts";
-import { statusItem } from "../../src/api/views/status-item.ts";
-import { ClockSkew } from "../../src/peer-status/clock-skew.ts";
-import { fleetMoment } from "./fleet-moment.ts";
+import type { AgentSnapshot } from "../../src/status/agent-snapshot.ts";
+import { statusItem } from "../../src/status/views/status-item.ts";
+import { ClockSkew } from "../../src/status/peer-status/clock-skew.ts";
+import { buildSnapshot } from "./snapshot-builder.ts";
 
 /** What h1 finds, given this status of h2. */
 function findings(h2: Partial<MemberStatus>, change: Partial<AgentSnapshot> = {}) {
-  const snapshot = fleetMoment({ hosts: ["h1", "h2", "h3"], guests: { web1: "h1" }, change });
+  const snapshot = buildSnapshot({ hosts: ["h1", "h2", "h3"], guests: { web1: "h1" }, change });
   const peers = snapshot.peers.map((peer) => (peer.member.hostId === "h2" ? { ...peer, ...h2 } : peer));
   return statusItem({ ...snapshot, peers }, []).findings;
 }

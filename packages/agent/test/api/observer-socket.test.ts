@@ -2,10 +2,10 @@ import { existsSync } from "node:fs";
 import { observerSocket } from "@berth/runtime/config/agent-config";
 import { expect, it } from "vitest";
 import { agentClient } from "../../src/api/client.ts";
-import { ApiGround } from "./api-ground.ts";
+import { ApiFixture } from "./api-fixture.ts";
 
 it("an observer sees the fleet, gives no order, and gets no definition of a guest", async () => {
-  const ground = new ApiGround();
+  const ground = new ApiFixture();
   const { agent, client } = await ground.serve({ observerGroup: String(process.getgid?.()) });
   const observer = agentClient({ socketPath: observerSocket(ground.socketPath) });
   expect(await observer.list("guests")).toEqual(await client.list("guests"));
@@ -19,7 +19,7 @@ it("an observer sees the fleet, gives no order, and gets no definition of a gues
 });
 
 it("there is no socket for observers where no group is named", async () => {
-  const ground = new ApiGround();
+  const ground = new ApiFixture();
   await ground.serve();
   expect(existsSync(observerSocket(ground.socketPath))).toBe(false);
 });

@@ -1,11 +1,11 @@
 import { expect, it } from "vitest";
-import type { AgentSnapshot } from "../../src/api/agent-snapshot.ts";
+import type { AgentSnapshot } from "../../src/status/agent-snapshot.ts";
 import { checkRequest, type OperationRequest } from "../../src/operations/check-request.ts";
 import { type Command, commandTable } from "../../src/operations/command-table.ts";
-import { fleetMoment } from "./fleet-moment.ts";
+import { buildSnapshot } from "./snapshot-builder.ts";
 
 const operator = "ann";
-const fleet = (silent = {}) => fleetMoment({ hosts: ["h1", "h2", "h3"], guests: { web1: "h1", web3: "h3" }, silent });
+const fleet = (silent = {}) => buildSnapshot({ hosts: ["h1", "h2", "h3"], guests: { web1: "h1", web3: "h3" }, silent });
 const fromH2 = { remoteOrders: true };
 
 /** h2 and h3 do not answer h1, which has lost its lease. */

@@ -1,10 +1,10 @@
 import type { NetworkPromise, ObservedNetwork, Outcome } from "@berth/model";
 import { expect, it } from "vitest";
-import type { AgentSnapshot } from "../../src/api/agent-snapshot.ts";
-import { promiseItems } from "../../src/api/views/promise-items.ts";
-import type { PassReport } from "../../src/pass/pass-report.ts";
+import type { AgentSnapshot } from "../../src/status/agent-snapshot.ts";
+import { promiseItems } from "../../src/status/views/promise-items.ts";
+import type { PassReport } from "../../src/converge/pass-report.ts";
 import { guestPromise } from "../guest-promise.ts";
-import { oneHost } from "./shown-agent.ts";
+import { oneHost } from "./fake-agent.ts";
 
 /** What `get promises` shows of a network whose goal in the last pass was "active". */
 function shownState(type: NetworkPromise["type"], outcome: Outcome, change: Partial<AgentSnapshot>) {

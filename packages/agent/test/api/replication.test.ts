@@ -3,12 +3,12 @@ import type { ClassifiedDisk } from "@berth/storage";
 import { expect, it } from "vitest";
 import { createAgentMetrics } from "../../src/api/agent-metrics.ts";
 import { statusPage } from "../../src/api/page/status-page.ts";
-import { describeThing } from "../../src/api/views/describe-thing.ts";
-import { explainGuest } from "../../src/api/views/explain-guest.ts";
-import { statusItem } from "../../src/api/views/status-item.ts";
+import { describeResource } from "../../src/status/views/describe.ts";
+import { explainGuest } from "../../src/status/views/explain-guest.ts";
+import { statusItem } from "../../src/status/views/status-item.ts";
 import { sharedReplicas } from "../../src/doctor/storage-advice.ts";
-import { fleetMoment } from "./fleet-moment.ts";
-import { shownAgent } from "./shown-agent.ts";
+import { buildSnapshot } from "./snapshot-builder.ts";
+import { fakeAgent } from "./fake-agent.ts";
 
 /** db runs on h2 and is mirrored to h3, as seen from h1. */
 function fleet(reports: Readonly<Record<string, Partial<ReplicaReport>>>) {
@@ -21,7 +21,7 @@ function fleet(reports: Readonly<Record<string, Partial<ReplicaReport>>>) {
       ];
     }),
   );
-  return fleetMoment({ hosts: ["h1", "h2", "h3"], guests: { db: "h2" }, change: { replication } });
+  return buildSnapshot({ hosts: ["h1", "h2", "h3"], guests: { db: "h2" }, change: { replication } });
 }
 
 const findingsOf = (...given: Parameters<typeof fleet>) =>
@@ -44,10 +44,10 @@ it("believes the host that has noticed a failure", () => {
 
 it("shows the progress of a resync on a third host", async () => {
   const snapshot = fleet({ h2: { isInSync: false, resyncPercent: 40 }, h3: { isInSync: false } });
-  expect(describeThing("guest", "db", snapshot, [])).toMatchObject({ replication: [{ resync_percent: 40 }] });
+  expect(describeResource("guest", "db", snapshot, [])).toMatchObject({ replication: [{ resync_percent: 40 }] });
   const step = explainGuest(snapshot, "db")?.steps.find(({ check }) => check === "replication");
   expect(step?.text).toContain("r0 is resyncing, 40%");
-  const metrics = await createAgentMetrics(shownAgent(() => snapshot)).text();
+  const metrics = await createAgentMetrics(fakeAgent(() => snapshot)).text();
   expect(metrics).toContain('berth_replicas_in_sync{domain="db",resource="r0"} 0');
   expect(metrics).toContain('berth_resync_progress_ratio{domain="db",resource="r0"} 0.4');
   const input = { guests: [], peers: [], pending: [], entries: [], explain: () => undefined };

@@ -1,7 +1,7 @@
 import { expect, it } from "vitest";
 import { withKnownNames } from "../../src/api/request-names.ts";
-import { ApiGround } from "./api-ground.ts";
-import { oneHost, shownAgent } from "./shown-agent.ts";
+import { ApiFixture } from "./api-fixture.ts";
+import { oneHost, fakeAgent } from "./fake-agent.ts";
 
 const [stored, typed] = ["l\u00e4den", "la\u0308den"];
 
@@ -29,13 +29,13 @@ it("guesses nothing between two guests whose names look the same", () => {
 });
 
 it("executes a command for the stored name, but passes on the name from libvirt's hook as it is", async () => {
-  const shown = shownAgent(() => fleetOf(stored));
+  const shown = fakeAgent(() => fleetOf(stored));
   const asked: string[] = [];
   const hook: typeof shown.hook = (guest, ...rest) => {
     asked.push(guest);
     return shown.hook(guest, ...rest);
   };
-  const { client } = await new ApiGround().serve({ agent: { ...shown, hook } });
+  const { client } = await new ApiFixture().serve({ agent: { ...shown, hook } });
   await client.operate({ command: { kind: "retry", guest: typed } });
   await client.hook(typed, "prepare");
   expect([shown.operated, asked]).toEqual([[{ kind: "retry", guest: stored }], [typed]]);

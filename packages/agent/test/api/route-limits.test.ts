@@ -1,7 +1,7 @@
 import { expect, it } from "vitest";
 import { requestLimits } from "../../src/api/http-connection.ts";
 import { routes } from "../../src/api/route-table.ts";
-import { ApiGround } from "./api-ground.ts";
+import { ApiFixture } from "./api-fixture.ts";
 
 const { bodyBytes, headerBytes, listItems, fields, depth } = requestLimits;
 const manyFields = Array.from({ length: fields + 1 }, (_, at): [string, string] => [`f${at}`, "1"]);
@@ -9,7 +9,7 @@ const manyFields = Array.from({ length: fields + 1 }, (_, at): [string, string] 
 it.each(routes.map(({ method, path }) => [method, path]))(
   "%s %s refuses what exceeds a limit, and names it",
   async (method, path) => {
-    const ground = new ApiGround();
+    const ground = new ApiFixture();
     await ground.serve();
     const head = (target: string, more = "") =>
       ground.rawBytes(`${method} ${target} HTTP/1.1\r\nHost: x\r\nConnection: close\r\n${more}\r\n`);

@@ -5,13 +5,13 @@ import type { HostHealth } from "@berth/p2p/agent-notice";
 import type { MemberStatus } from "@berth/p2p/peer-network";
 import { describe, expect, it } from "vitest";
 import { createAgentMetrics } from "../../src/api/agent-metrics.ts";
-import type { AgentSnapshot } from "../../src/api/agent-snapshot.ts";
-import { explainGuest } from "../../src/api/views/explain-guest.ts";
-import { promiseItems } from "../../src/api/views/promise-items.ts";
-import { statusItem } from "../../src/api/views/status-item.ts";
-import type { PassReport } from "../../src/pass/pass-report.ts";
+import type { AgentSnapshot } from "../../src/status/agent-snapshot.ts";
+import { explainGuest } from "../../src/status/views/explain-guest.ts";
+import { promiseItems } from "../../src/status/views/promise-items.ts";
+import { statusItem } from "../../src/status/views/status-item.ts";
+import type { PassReport } from "../../src/converge/pass-report.ts";
 import { guestPromise } from "../guest-promise.ts";
-import { oneHost, shownAgent } from "./shown-agent.ts";
+import { oneHost, fakeAgent } from "./fake-agent.ts";
 
 const gibibyte = 1_048_576;
 const noImage = "Cannot access storage file '/images/db1.img': No such file or directory";
@@ -129,7 +129,7 @@ describe("a guest that can start nowhere", () => {
     const status = statusItem(fleet(), []);
     expect(status.guests.not_running.find(({ name }) => name === "db1")?.reason).toContain(noImage);
     expect(status.troubles).toEqual([{ host: "h2", text: "the disk is full" }]);
-    const metrics = createAgentMetrics(shownAgent(() => fleet()));
+    const metrics = createAgentMetrics(fakeAgent(() => fleet()));
     const series = (await metrics.text()).split("\n").filter((line) => line.startsWith("berth_guest_not_running{"));
     metrics.stop();
     expect(series.map((line) => /domain="(\w+)".* (\d)$/.exec(line)?.slice(1).join(" "))).toEqual([

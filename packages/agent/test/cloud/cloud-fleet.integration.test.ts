@@ -5,7 +5,7 @@ import { openCloudClient } from "@berth/drivers/ec2/open-cloud";
 import { tokenDirectoryOf } from "@berth/drivers/ec2/recent-launches";
 import type { BerthConfig } from "@berth/runtime/config/berth-config";
 import { afterEach, beforeAll, beforeEach, expect, test } from "vitest";
-import { copyText, guestItems } from "../../src/api/views/fleet-guests.ts";
+import { copyText, guestItems } from "../../src/status/views/fleet-guests.ts";
 import { DaemonFleet, type DaemonFleetInit } from "../daemon/daemon-fleet.ts";
 import { fleetPolicy, type GuestLine } from "../fleet-policy.ts";
 import { type CloudStandin, startCloud } from "./cloud-standin.ts";

@@ -7,7 +7,7 @@ import { openCloudClient } from "@berth/drivers/ec2/open-cloud";
 import { defaultConfig } from "@berth/runtime/config/berth-config";
 import { afterEach, beforeEach, describe, expect, onTestFinished, test } from "vitest";
 import { stepOf } from "../../../../test/support/drivers/contract-host.ts";
-import { BerthHost } from "../../src/pass/converge.ts";
+import { BerthHost } from "../../src/converge/converge.ts";
 import { fleetPolicy } from "../fleet-policy.ts";
 import { type AccountInstance, Refusal } from "./cloud-account.ts";
 import { uefiImage } from "./cloud-catalog.ts";

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { openCloudClient } from "@berth/drivers/ec2/open-cloud";
 import { defaultConfig } from "@berth/runtime/config/berth-config";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
-import { BerthHost } from "../../src/pass/converge.ts";
+import { BerthHost } from "../../src/converge/converge.ts";
 import { fleetPolicy } from "../fleet-policy.ts";
 import { describeHypervisorContract } from "../hypervisor-contract.ts";
 import { type Moto, motoHost, startMoto } from "./moto-host.ts";

@@ -1,7 +1,7 @@
 import { Duplex } from "node:stream";
 import { afterEach, expect, it } from "vitest";
-import { consoleLimits } from "../../src/console/console-calls.ts";
-import { ConsoleServer, type ConsoleServerDependencies } from "../../src/console/console-server.ts";
+import { consoleLimits } from "../../src/guests/console/console-calls.ts";
+import { ConsoleServer, type ConsoleServerDependencies } from "../../src/guests/console/console-server.ts";
 
 const { sessions, windowBytes } = consoleLimits;
 const request = { guest: "web1", operator: "ann" };

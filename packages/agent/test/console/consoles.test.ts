@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { Consoles } from "../../src/console/consoles.ts";
+import { Consoles } from "../../src/guests/console/consoles.ts";
 import { deliver, hostContext } from "../daemon/host-context.ts";
 
 /** What the owner answers to a host that has skipped its own check. */

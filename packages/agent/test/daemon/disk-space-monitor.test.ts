@@ -2,12 +2,12 @@
 import { mkdtempSync, readFileSync, rmSync, statSync, truncateSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import type { Note } from "@berth/claims";
+import type { LogEvent } from "@berth/claims";
 import type { DiskSpace } from "@berth/runtime/state/disk-space";
 import { verdictOf } from "@berth/runtime/state/disk-space";
 import { fillReserve, reserveBytes, reservePath, withReserve } from "@berth/runtime/state/space-reserve";
 import { afterAll, describe, expect, it } from "vitest";
-import { DiskSpaceMonitor } from "../../src/health/disk-space-monitor.ts";
+import { DiskSpaceMonitor } from "../../src/status/health/disk-space-monitor.ts";
 
 const mebibyte = 1_048_576;
 const folder = mkdtempSync(join(tmpdir(), "berth-room-"));
@@ -35,7 +35,7 @@ describe("the room under Berth's state", () => {
   });
 
   it("is told once each time that it changes, with what is left and what to do, and fills no reserve on a full disk", async () => {
-    const notes: Note[] = [];
+    const notes: LogEvent[] = [];
     let left = room(5_000);
     let fills = 0;
     const watch = new DiskSpaceMonitor(

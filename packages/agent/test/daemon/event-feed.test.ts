@@ -4,8 +4,8 @@ import type { AgentNotice } from "@berth/p2p/agent-notice";
 import { noticeSchema } from "@berth/p2p/schemas/notice-schema";
 import { featureOfNotice } from "@berth/p2p/transport/notice-parts";
 import { describe, expect, it } from "vitest";
-import type { AgentEvent } from "../../src/events/event-file.ts";
-import { EventFeed } from "../../src/peer-status/event-feed.ts";
+import type { AgentEvent } from "../../src/core/events/event-file.ts";
+import { EventFeed } from "../../src/status/peer-status/event-feed.ts";
 import { deliver } from "./host-context.ts";
 
 const atMs = Date.UTC(2026, 4, 17, 12);

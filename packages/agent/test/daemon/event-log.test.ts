@@ -12,9 +12,9 @@ import {
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { beforeEach, describe, expect, it, onTestFinished } from "vitest";
-import { EventFile, type KeptEvent } from "../../src/events/event-file.ts";
-import { EventLog, type EventLogInit } from "../../src/events/event-log.ts";
-import { keptLog } from "../api/shown-agent.ts";
+import { EventFile, type KeptEvent } from "../../src/core/events/event-file.ts";
+import { EventLog, type EventLogInit } from "../../src/core/events/event-log.ts";
+import { keptLog } from "../api/fake-agent.ts";
 
 let folder = "";
 let path = "";

@@ -4,7 +4,7 @@ import { EmbeddedHypervisor } from "@berth/drivers/embedded/embedded-hypervisor"
 import { StateStore } from "@berth/drivers/embedded/index";
 import { AgentError } from "@berth/runtime/agent-error";
 import { expect, test } from "vitest";
-import { statusItem } from "../../src/api/views/status-item.ts";
+import { statusItem } from "../../src/status/views/status-item.ts";
 import { fleetPolicy } from "../fleet-policy.ts";
 import { DaemonFleet } from "./daemon-fleet.ts";
 import { builtGuest } from "./daemon-guests.ts";

@@ -1,6 +1,6 @@
 import type { FleetMember, MemberDocument } from "@berth/p2p/member-document";
 import { expect, test } from "vitest";
-import { fleetHosts } from "../../src/fleet/fleet-hosts.ts";
+import { fleetHosts } from "../../src/membership/fleet-hosts.ts";
 
 const member = (hostId: string, change: Partial<FleetMember> = {}): FleetMember => ({
   ...{ hostId, peerId: `peer-${hostId}`, addresses: [], role: "voter", disk: `disk-${hostId}`, hypervisor: true },

@@ -4,7 +4,7 @@ import type { ObservedDomain } from "@berth/model";
 import { noticeSchema } from "@berth/p2p/schemas/notice-schema";
 import { featureOfNotice } from "@berth/p2p/transport/notice-parts";
 import { expect, test } from "vitest";
-import { GuestNetworks } from "../../src/health/guest-networks.ts";
+import { GuestNetworks } from "../../src/status/health/guest-networks.ts";
 import { hostContext } from "./host-context.ts";
 
 /** Running guests with a DHCP lease, whose agents hang unless they are in `answering`. */

@@ -1,7 +1,7 @@
 import type { GossipEntry, PromisedGuest } from "@berth/claims";
 import { describe, expect, test } from "vitest";
 import { fakeHost } from "../../../../test/support/fake-disk-host.ts";
-import { type IdentityQuestion, identityConflict, startIdentity } from "../../src/hook/hook-identity.ts";
+import { type IdentityQuestion, identityConflict, startIdentity } from "../../src/api/hook/hook-identity.ts";
 
 const uuid = "11111111-2222-4333-8444-555555555555";
 const promised = (guest: string, more: Partial<PromisedGuest>): PromisedGuest => ({

@@ -1,6 +1,6 @@
 import type { GuestView } from "@berth/claims";
 import { describe, expect, test } from "vitest";
-import { type HookQuestion, hookVerdict } from "../../src/hook/hook-verdict.ts";
+import { type HookQuestion, hookVerdict } from "../../src/api/hook/hook-verdict.ts";
 import { guestPromise } from "../guest-promise.ts";
 
 const claim = (owner: string | null) => ({ owner, inc: 1, epoch: 3, runId: "r" });

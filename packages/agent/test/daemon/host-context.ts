@@ -1,12 +1,12 @@
 import { EventEmitter } from "node:events";
-import type { Note } from "@berth/claims";
+import type { LogEvent } from "@berth/claims";
 import type { AgentNotice } from "@berth/p2p/agent-notice";
 import type { FleetHome } from "@berth/p2p/member-document";
 import type { MemberStatus } from "@berth/p2p/peer-network";
-import { PolicyState } from "../../src/host/current-policy.ts";
-import type { HostContext, HostEvents } from "../../src/host/host-context.ts";
-import { DomainState } from "../../src/host/observed-domains.ts";
-import type { Service } from "../../src/host/service.ts";
+import { PolicyState } from "../../src/core/current-policy.ts";
+import type { HostContext, HostEvents } from "../../src/core/host-context.ts";
+import { DomainState } from "../../src/core/observed-domains.ts";
+import type { Service } from "../../src/core/service.ts";
 
 export function peer(hostId: string, change: Partial<MemberStatus> = {}): MemberStatus {
   const member = { hostId, peerId: `key-${hostId}`, addresses: [], role: "voter" } as const;
@@ -16,7 +16,7 @@ export function peer(hostId: string, change: Partial<MemberStatus> = {}): Member
 /** The context of one service under test: it records what is sent and logged, and the test sets the time and the peers. */
 export function hostContext(self = "h2") {
   const sent: { to: string; notice: AgentNotice }[] = [];
-  const logged: Note[] = [];
+  const logged: LogEvent[] = [];
   const time = { ms: 0 };
   const peers: MemberStatus[] = [];
   const network = {
@@ -29,7 +29,7 @@ export function hostContext(self = "h2") {
     ...{ sent, logged, time, peers, network },
     home: { self, hypervisor: true, stateDir: "/nonexistent" } as FleetHome,
     clock: { now: () => ({ bootMs: time.ms, monoMs: time.ms }) },
-    eventLog: { write: (note: Note) => void logged.push(note) },
+    eventLog: { write: (note: LogEvent) => void logged.push(note) },
     events: new EventEmitter<HostEvents>(),
     policy: new PolicyState(),
     domains: new DomainState(),

@@ -1,8 +1,8 @@
 import { expect, it } from "vitest";
-import { DeadManMonitor } from "../../src/health/dead-man-monitor.ts";
-import { HealthMonitor } from "../../src/health/health-monitor.ts";
-import { lostNameProblem } from "../../src/health/host-problems.ts";
-import { oneHost } from "../api/shown-agent.ts";
+import { DeadManMonitor } from "../../src/status/health/dead-man-monitor.ts";
+import { HealthMonitor } from "../../src/status/health/health-monitor.ts";
+import { lostNameProblem } from "../../src/status/health/host-problems.ts";
+import { oneHost } from "../api/fake-agent.ts";
 import { guestPromise } from "../guest-promise.ts";
 import { hostContext, peer } from "./host-context.ts";
 

@@ -5,7 +5,7 @@ import { StateStore } from "@berth/drivers/embedded/index";
 import type { Hypervisor } from "@berth/drivers/hypervisor";
 import { AgentError } from "@berth/runtime/agent-error";
 import { expect, test } from "vitest";
-import { guestItems } from "../../src/api/views/fleet-guests.ts";
+import { guestItems } from "../../src/status/views/fleet-guests.ts";
 import { DaemonFleet } from "./daemon-fleet.ts";
 import { builtGuest } from "./daemon-guests.ts";
 

@@ -3,7 +3,7 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
-import { hostItems } from "../../src/api/views/fleet-hosts.ts";
+import { hostItems } from "../../src/status/views/fleet-hosts.ts";
 import { DaemonFleet } from "./daemon-fleet.ts";
 import { builtGuest } from "./daemon-guests.ts";
 

@@ -4,15 +4,15 @@ import { join } from "node:path";
 import type { HostView } from "@berth/claims";
 import { EmbeddedHypervisor } from "@berth/drivers/embedded/embedded-hypervisor";
 import { StateStore } from "@berth/drivers/embedded/index";
-import type { XmlAnswers, XmlView } from "@berth/drivers/hypervisor";
+import type { XmlResults, XmlView } from "@berth/drivers/hypervisor";
 import { HypervisorConnections } from "@berth/drivers/hypervisor-connections";
 import type { Observation } from "@berth/model";
 import { defaultConfig } from "@berth/runtime/config/berth-config";
 import { type StepInit, stepOf } from "../../../../test/support/drivers/contract-host.ts";
-import { PolicyState } from "../../src/host/current-policy.ts";
-import { DomainState } from "../../src/host/observed-domains.ts";
-import { FleetPass } from "../../src/pass/fleet-pass.ts";
-import type { PromiseReport } from "../../src/pass/pass-report.ts";
+import { PolicyState } from "../../src/core/current-policy.ts";
+import { DomainState } from "../../src/core/observed-domains.ts";
+import { FleetPass } from "../../src/converge/fleet-pass.ts";
+import type { PromiseReport } from "../../src/converge/pass-report.ts";
 import { loadPolicy } from "../../src/policy/policy-load.ts";
 import { fleetPolicy, type GuestLine } from "../fleet-policy.ts";
 
@@ -20,7 +20,7 @@ import { fleetPolicy, type GuestLine } from "../fleet-policy.ts";
 class CountingHypervisor extends EmbeddedHypervisor {
   interfaces = 0;
 
-  override async networkXml(names: readonly string[], view: XmlView): Promise<XmlAnswers> {
+  override async networkXml(names: readonly string[], view: XmlView): Promise<XmlResults> {
     const answers = await super.networkXml(names, view);
     if (view !== "active" || this.interfaces === 0) return answers;
     const counted = (xml: string) => xml.replace("<network", `<network connections='${this.interfaces}'`);

@@ -3,8 +3,8 @@ import { type AgentNotice, maxNoticeLength } from "@berth/p2p/agent-notice";
 import { noticeSchema } from "@berth/p2p/schemas/notice-schema";
 import { featureOfNotice } from "@berth/p2p/transport/notice-parts";
 import { describe, expect, it } from "vitest";
-import { OwnStatus, type StatusSources } from "../../src/peer-status/own-status.ts";
-import { PeerStatus } from "../../src/peer-status/peer-status.ts";
+import { OwnStatus, type StatusSources } from "../../src/status/peer-status/own-status.ts";
+import { PeerStatus } from "../../src/status/peer-status/peer-status.ts";
 import { deliver, hostContext, peer } from "./host-context.ts";
 
 function host(fleetSize = 2) {

@@ -8,7 +8,7 @@ import { defaultConfig } from "@berth/runtime/config/berth-config";
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { HostHypervisors } from "../../src/guests/host-hypervisors.ts";
 import { knownTypesPath } from "../../src/guests/known-types.ts";
-import { PolicyService } from "../../src/reconcile/policy-service.ts";
+import { PolicyService } from "../../src/converge/policy-service.ts";
 import { promisedGuestsPath, readPromisedGuests, writePromisedGuests } from "../../src/store/promised-guests-file.ts";
 import { fleetPolicy } from "../fleet-policy.ts";
 import { hostContext } from "./host-context.ts";

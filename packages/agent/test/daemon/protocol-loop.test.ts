@@ -1,11 +1,11 @@
-import type { Act, DurableRecord, Host, HostEvent, Message, Ready, StartEvent } from "@berth/claims";
+import type { Action, DurableRecord, Host, HostEvent, Message, Ready, StartEvent } from "@berth/claims";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
-import { type LoopDependencies, ProtocolLoop } from "../../src/host/protocol-loop.ts";
+import { type LoopDependencies, ProtocolLoop } from "../../src/core/protocol-loop.ts";
 import { hostContext } from "./host-context.ts";
 
 const record = (guest: string): DurableRecord => ({ kind: "adopting", guest, value: true });
 const message = (life: number) => ({ kind: "prepare", life }) as unknown as Message;
-const act = (guest: string): Act => ({ id: 1, guest, kind: "suspend", why: "test" });
+const act = (guest: string): Action => ({ id: 1, guest, kind: "suspend", why: "test" });
 const feed = { bootId: "b", deadline: { bootMs: 0, monoMs: 0 }, killMs: 1, stopMs: 1, pollMs: 1, guests: [] };
 const nothing: Ready = { persist: [], send: [], act: [], notes: [] };
 

@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { RollbackDetector } from "../../src/peer-status/rollback-detector.ts";
+import { RollbackDetector } from "../../src/status/peer-status/rollback-detector.ts";
 import { deliver, hostContext, peer } from "./host-context.ts";
 
 function detector() {

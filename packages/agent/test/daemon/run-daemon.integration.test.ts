@@ -7,7 +7,7 @@ import { fileURLToPath } from "node:url";
 import { defaultAgentConfig } from "@berth/runtime/config/agent-config";
 import { beforeEach, describe, expect, onTestFinished, test } from "vitest";
 import { agentClient } from "../../src/api/client.ts";
-import { foundFleet, openFleetHome } from "../../src/fleet/fleet-home.ts";
+import { foundFleet, openFleetHome } from "../../src/membership/fleet-home.ts";
 import { fleetPolicy } from "../fleet-policy.ts";
 import { builtGuest } from "./daemon-guests.ts";
 

@@ -2,7 +2,7 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import { Uplinks } from "../../src/health/uplinks.ts";
+import { Uplinks } from "../../src/status/health/uplinks.ts";
 
 /** Each device is its state, followed by further entries of its directory. */
 function sysfs(devices: Record<string, string>) {

@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, it, onTestFinished } from "vitest";
-import { AppliedDefinitions } from "../../src/definitions/applied-definitions.ts";
+import { AppliedDefinitions } from "../../src/guests/definitions/applied-definitions.ts";
 
 const record = { stated: "policy", applied: "libvirt", inSync: true } as const;
 

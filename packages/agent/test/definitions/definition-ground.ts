@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { defaultConfig } from "@berth/runtime/config/berth-config";
 import { type PrivateLibvirtd, startLibvirtd } from "../../../../test/support/libvirtd.ts";
-import { BerthHost } from "../../src/pass/converge.ts";
+import { BerthHost } from "../../src/converge/converge.ts";
 
 export interface DefinitionGround {
   readonly libvirtd: PrivateLibvirtd;

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { type PrivateLibvirtd, startLibvirtd, startLimitingLibvirtd } from "../../../../test/support/libvirtd.ts";
 import { tinyGuestXml } from "../../../../test/support/tiny-guest.ts";
-import type { BerthHost } from "../../src/pass/converge.ts";
+import type { BerthHost } from "../../src/converge/converge.ts";
 import { fleetPolicy } from "../fleet-policy.ts";
 import { type DefinitionGround, openGround } from "./definition-ground.ts";
 

@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { fleetFindingCodes, fleetFindings } from "../../src/fleet/fleet-findings.ts";
+import { fleetFindingCodes, fleetFindings } from "../../src/membership/fleet-findings.ts";
 import { guestPromise } from "../guest-promise.ts";
 
 const fix = { policy: "fix", ifElapsedMinutes: 0, expireAfterMinutes: 1 } as const;

@@ -4,12 +4,12 @@ import { join } from "node:path";
 import { createRawKey, privateKeyOf } from "@berth/p2p/identity/ed25519";
 import { multiaddr } from "@multiformats/multiaddr";
 import { describe, expect, it } from "vitest";
-import { moveHost, openFleetHome } from "../../src/fleet/fleet-home.ts";
-import { fleetKeyHash, loadFleetKey } from "../../src/fleet/fleet-key.ts";
-import { changeMembers, rotateFleetKey } from "../../src/fleet/fleet-ledger.ts";
-import { withoutMember, withRole, withSelfReport } from "../../src/fleet/member-changes.ts";
-import { signMembers } from "../../src/fleet/member-signing.ts";
-import { FleetGround, freeAddress, type RunningHost, soon, upOf } from "./running-fleet.ts";
+import { moveHost, openFleetHome } from "../../src/membership/fleet-home.ts";
+import { fleetKeyHash, loadFleetKey } from "../../src/membership/fleet-key.ts";
+import { changeMembers, rotateFleetKey } from "../../src/membership/fleet-ledger.ts";
+import { withoutMember, withRole, withSelfReport } from "../../src/membership/member-changes.ts";
+import { signMembers } from "../../src/membership/member-signing.ts";
+import { MembershipFixture, freeAddress, type RunningHost, soon, upOf } from "./membership-fixture.ts";
 
 type Three = readonly [RunningHost, RunningHost, RunningHost];
 const three = (hosts: readonly RunningHost[]) => hosts as unknown as Three;
@@ -18,7 +18,7 @@ const change = ({ stateDir }: RunningHost, wish: Parameters<typeof changeMembers
 
 describe("a newer member list", () => {
   it("that a command signs is taken by the agent beside it, and then by all members", async () => {
-    await using ground = new FleetGround();
+    await using ground = new MembershipFixture();
     const hosts = await ground.grow(3);
     const [h1] = three(hosts);
     await change(h1, (body) => withRole(body, "h3", "observer"));
@@ -28,7 +28,7 @@ describe("a newer member list", () => {
   });
 
   it("reaches a host that was away when it connects again, from any host that has it", async () => {
-    await using ground = new FleetGround();
+    await using ground = new MembershipFixture();
     const hosts = await ground.grow(3);
     const [h1, h2, h3] = three(hosts);
     await h3.stop();
@@ -40,7 +40,7 @@ describe("a newer member list", () => {
   });
 
   it("arrives also when the word of it got lost on the way", async () => {
-    await using ground = new FleetGround();
+    await using ground = new MembershipFixture();
     const [h1, h2] = (await ground.grow(2)) as [RunningHost, RunningHost];
     h1.network.broadcastNotice = () => {};
     await change(h1, (body) => withRole(body, "h2", "member"));
@@ -48,7 +48,7 @@ describe("a newer member list", () => {
   });
 
   it("is not believed when another key signed it, whichever host sends it", async () => {
-    await using ground = new FleetGround();
+    await using ground = new MembershipFixture();
     const [h1, h2] = (await ground.grow(2)) as [RunningHost, RunningHost];
     const raw = createRawKey();
     const forger = { publicKey: Buffer.from(raw.subarray(32)).toString("base64"), signer: privateKeyOf(raw) };
@@ -63,7 +63,7 @@ describe("a newer member list", () => {
   });
 
   it("that is an old one again is counted and not taken", async () => {
-    await using ground = new FleetGround();
+    await using ground = new MembershipFixture();
     const [h1, h2] = (await ground.grow(2)) as [RunningHost, RunningHost];
     const old = h1.keeper.members;
     await change(h1, (body) => withRole(body, "h2", "member"));
@@ -76,7 +76,7 @@ describe("a newer member list", () => {
 
 describe("a host that is removed", () => {
   it("says so, is cut by all others, and cannot come back with the token it came with", async () => {
-    await using ground = new FleetGround();
+    await using ground = new MembershipFixture();
     const hosts = await ground.grow(3);
     const [h1, h2, h3] = three(hosts);
     await change(h1, (body) => withoutMember(body, "h3"));
@@ -91,7 +91,7 @@ describe("a host that is removed", () => {
   });
 
   it("while it was away is refused when it comes", async () => {
-    await using ground = new FleetGround();
+    await using ground = new MembershipFixture();
     const hosts = await ground.grow(3);
     const [h1, h2, h3] = three(hosts);
     await h3.stop();
@@ -106,7 +106,7 @@ describe("a host that is removed", () => {
   });
 
   it("while it was away is told by the signer, once it is back, and by no host when it never was removed", async () => {
-    await using ground = new FleetGround();
+    await using ground = new MembershipFixture();
     const hosts = await ground.grow(3);
     const [h1, h2, h3] = three(hosts);
     await h3.stop();
@@ -128,7 +128,7 @@ describe("a host that is removed", () => {
 
 describe("the fleet key", () => {
   it("is rotated by one host and followed by all, and the old one signs nothing any more", async () => {
-    await using ground = new FleetGround();
+    await using ground = new MembershipFixture();
     const hosts = await ground.grow(3);
     const [h1, , h3] = three(hosts);
     const oldKey = loadFleetKey(h1.stateDir);
@@ -159,7 +159,7 @@ describe("the fleet key", () => {
 
 describe("voters", () => {
   it("are asked for when a third host is there, on the host with the fleet key only", async () => {
-    await using ground = new FleetGround();
+    await using ground = new MembershipFixture();
     const hosts = await ground.grow(3);
     const [h1, h2, h3] = three(hosts);
     await expect.poll(() => h1.operated, soon).toHaveLength(1);
@@ -169,7 +169,7 @@ describe("voters", () => {
   });
 
   it("whose disk was wiped are known by their new disk, from the host itself", async () => {
-    await using ground = new FleetGround();
+    await using ground = new MembershipFixture();
     const [h1, h2] = (await ground.grow(2)) as [RunningHost, RunningHost];
     await h2.stop();
     const again = await ground.start(h2.stateDir, "a-new-disk");
@@ -178,7 +178,7 @@ describe("voters", () => {
   });
 
   it("whose disk was wiped on the host with the fleet key itself are signed anew there", async () => {
-    await using ground = new FleetGround();
+    await using ground = new MembershipFixture();
     const [h1, h2] = (await ground.grow(2)) as [RunningHost, RunningHost];
     await h1.stop();
     await ground.start(h1.stateDir, "a-new-disk");
@@ -188,7 +188,7 @@ describe("voters", () => {
 
 describe("a host that moves", () => {
   it("tells its new address, and all others dial it there", async () => {
-    await using ground = new FleetGround();
+    await using ground = new MembershipFixture();
     const hosts = await ground.grow(3);
     const [h1, h2, h3] = three(hosts);
     await h2.stop();
@@ -204,7 +204,7 @@ describe("a host that moves", () => {
 
 describe("an address that no host can dial", () => {
   it("does not get onto the list by the word of a member, whatever its role", async () => {
-    await using ground = new FleetGround();
+    await using ground = new MembershipFixture();
     const [h1, h2] = (await ground.grow(2)) as [RunningHost, RunningHost];
     await change(h1, (body) => withRole(body, "h2", "observer"));
     await expect.poll(() => h2.keeper.members.number, soon).toBe(3);
@@ -216,7 +216,7 @@ describe("an address that no host can dial", () => {
   });
 
   it("that is on the signed list keeps no agent from starting, and its host has it taken off", async () => {
-    await using ground = new FleetGround();
+    await using ground = new MembershipFixture();
     const hosts = await ground.grow(3);
     const [h1, h2, h3] = three(hosts);
     const { disk = "" } = h1.keeper.members.members[1] ?? {};

@@ -7,18 +7,18 @@ import { lpStream } from "@libp2p/utils";
 import { multiaddr } from "@multiformats/multiaddr";
 import { describe, expect, it } from "vitest";
 import { startBare } from "../../../../test/support/hostile-host.ts";
-import { openFleetHome } from "../../src/fleet/fleet-home.ts";
-import { joinFleet, rekeyHost } from "../../src/fleet/join-fleet.ts";
-import { listenForJoins } from "../../src/fleet/join-listener.ts";
-import { readTokens, revokeTokens } from "../../src/fleet/token-book.ts";
-import { formatToken, parseToken } from "../../src/fleet/token-text.ts";
+import { openFleetHome } from "../../src/membership/fleet-home.ts";
+import { joinFleet, rekeyHost } from "../../src/membership/join-fleet.ts";
+import { listenForJoins } from "../../src/membership/join-listener.ts";
+import { readTokens, revokeTokens } from "../../src/membership/token-store.ts";
+import { formatToken, parseToken } from "../../src/membership/token-text.ts";
 import { openRecordStore } from "../../src/store/open-record-store.ts";
-import { FleetGround, type RunningHost, soon, upOf } from "./running-fleet.ts";
+import { MembershipFixture, type RunningHost, soon, upOf } from "./membership-fixture.ts";
 
 const refused = (why: RegExp) => ({ code: "TOKEN_REFUSED", message: expect.stringMatching(why) });
 
 /** A founder that runs. */
-async function startFounder(ground: FleetGround, fleet?: string): Promise<RunningHost> {
+async function startFounder(ground: MembershipFixture, fleet?: string): Promise<RunningHost> {
   const { stateDir } = await ground.found("h1", fleet);
   return await ground.start(stateDir);
 }
@@ -27,7 +27,7 @@ describe("joining", () => {
   it.each(["member", "observer"] as const)(
     "takes the role of a token for one %s, unless it needs more",
     async (role) => {
-      await using ground = new FleetGround();
+      await using ground = new MembershipFixture();
       const first = await startFounder(ground);
       const token = await ground.token(first.stateDir, { role });
       const refusal = { ...refused(/admits a host as/), remedy: expect.stringContaining(`--${role}`) };
@@ -39,7 +39,7 @@ describe("joining", () => {
   );
 
   it("brings a host and a witness into a fleet, and all three hear each other", async () => {
-    await using ground = new FleetGround();
+    await using ground = new MembershipFixture();
     const first = await startFounder(ground);
     const tokens = [await ground.token(first.stateDir), await ground.token(first.stateDir)];
     const h2 = await ground.join(tokens[0] ?? "", "h2");
@@ -58,7 +58,7 @@ describe("joining", () => {
   });
 
   it("leaves a host with a disk that may vote, the list on it, and no fleet key", async () => {
-    await using ground = new FleetGround();
+    await using ground = new MembershipFixture();
     const first = await startFounder(ground);
     const { stateDir, members } = await ground.join(await ground.token(first.stateDir), "h2");
     const store = await openRecordStore(join(stateDir, "store"));
@@ -70,7 +70,7 @@ describe("joining", () => {
   });
 
   it("lets two hosts in that join at the same moment, each with its own token", async () => {
-    await using ground = new FleetGround();
+    await using ground = new MembershipFixture();
     const first = await startFounder(ground);
     const tokens = [await ground.token(first.stateDir), await ground.token(first.stateDir)];
     await Promise.all(tokens.map((token, index) => ground.join(token, `n${index}`)));
@@ -79,7 +79,7 @@ describe("joining", () => {
   });
 
   it("waits for an inviter whose agent starts later", async () => {
-    await using ground = new FleetGround();
+    await using ground = new MembershipFixture();
     const { stateDir } = await ground.found("h1");
     const reasons: string[] = [];
     const token = await ground.token(stateDir);
@@ -90,7 +90,7 @@ describe("joining", () => {
   });
 
   it("can be done again by a host that lost the answer, with the same token, and by no other host", async () => {
-    await using ground = new FleetGround();
+    await using ground = new MembershipFixture();
     const first = await startFounder(ground);
     const token = await ground.token(first.stateDir);
     const { stateDir } = await ground.join(token, "h2");
@@ -102,7 +102,7 @@ describe("joining", () => {
   });
 
   it("lets a host that lost everything take its old place again, with a token made for it", async () => {
-    await using ground = new FleetGround();
+    await using ground = new MembershipFixture();
     const [first] = await ground.grow(2);
     if (first === undefined) throw new RangeError("two hosts were started");
     const before = first.keeper.members.members[1];
@@ -122,7 +122,7 @@ describe("joining", () => {
 
 describe("a host's own key", () => {
   it("is rotated with a token made for it: its name and disk stay, and the old key opens nothing any more", async () => {
-    await using ground = new FleetGround();
+    await using ground = new MembershipFixture();
     const [first, second] = (await ground.grow(2)) as [RunningHost, RunningHost];
     const before = first.keeper.members.members[1];
     await second.stop();
@@ -146,7 +146,7 @@ describe("a host's own key", () => {
   });
 
   it("is not rotated with a token that was made for any host", async () => {
-    await using ground = new FleetGround();
+    await using ground = new MembershipFixture();
     const [first, second] = (await ground.grow(2)) as [RunningHost, RunningHost];
     await second.stop();
     const token = await ground.token(first.stateDir);
@@ -158,7 +158,7 @@ describe("a host's own key", () => {
   });
 
   it("is not rotated while its agent runs", async () => {
-    await using ground = new FleetGround();
+    await using ground = new MembershipFixture();
     const home = await ground.found("h1");
     const store = await openRecordStore(join(home.stateDir, "store"));
     const token = await ground.token(home.stateDir, { forHost: "h1" });
@@ -169,7 +169,7 @@ describe("a host's own key", () => {
 
 describe("a token", () => {
   it("works once: of two hosts that use it at the same moment one comes in", async () => {
-    await using ground = new FleetGround();
+    await using ground = new MembershipFixture();
     const first = await startFounder(ground);
     const token = await ground.token(first.stateDir);
     const outcomes = await Promise.allSettled([ground.join(token, "n1"), ground.join(token, "n2")]);
@@ -181,7 +181,7 @@ describe("a token", () => {
     expect(first.network.counters()["join-refused"]).toBe(2);
   });
 
-  it.each<[string, (ground: FleetGround, first: RunningHost) => Promise<string>, RegExp]>([
+  it.each<[string, (ground: MembershipFixture, first: RunningHost) => Promise<string>, RegExp]>([
     ["that has expired, by the joiner's clock", (g, { stateDir }) => g.token(stateDir, { ttlMs: -1 }), /has expired/],
     [
       "that has expired, by the inviter's clock",
@@ -224,7 +224,7 @@ describe("a token", () => {
       /not the one that created the token/,
     ],
   ])("%s is refused with its reason, and nothing is spent", async (_title, make, why) => {
-    await using ground = new FleetGround();
+    await using ground = new MembershipFixture();
     const first = await startFounder(ground);
     await expect(make(ground, first).then((token) => ground.join(token, "h2"))).rejects.toMatchObject(refused(why));
     expect(first.keeper.members.number).toBe(1);
@@ -232,7 +232,7 @@ describe("a token", () => {
   });
 
   it("is not even tried by a host that belongs to a fleet already", async () => {
-    await using ground = new FleetGround();
+    await using ground = new MembershipFixture();
     const first = await startFounder(ground);
     const other = await ground.found("h1", "red");
     const token = await ground.token(first.stateDir);
@@ -242,7 +242,7 @@ describe("a token", () => {
 
 describe("the join listener", () => {
   it("is open only while tokens are", async () => {
-    await using ground = new FleetGround();
+    await using ground = new MembershipFixture();
     const first = await startFounder(ground);
     expect(first.keeper.joinAddresses).toEqual([]);
     await ground.token(first.stateDir);
@@ -252,7 +252,7 @@ describe("the join listener", () => {
   });
 
   /** A stranger with an exchange open at the join listener. */
-  async function openExchange(ground: FleetGround) {
+  async function openExchange(ground: MembershipFixture) {
     const first = await startFounder(ground);
     const token = parseToken(await ground.token(first.stateDir));
     await expect.poll(() => first.keeper.joinAddresses.length, soon).toBe(1);
@@ -268,7 +268,7 @@ describe("the join listener", () => {
     ["what is no JSON", Buffer.from("hello"), "malformed"],
     ["a request with a key too many", Buffer.from('{"t":"knock","evil":1}'), "malformed"],
   ])("counts a stranger who sends %s, and goes on", async (_title, bytes, counter) => {
-    await using ground = new FleetGround();
+    await using ground = new MembershipFixture();
     const { first, stranger, frames } = await openExchange(ground);
     await frames.write(bytes);
     await expect.poll(() => first.network.counters()[counter], soon).toBe(1);
@@ -280,7 +280,7 @@ describe("the join listener", () => {
   });
 
   it("waits no longer than it must for a stranger who says nothing", async () => {
-    await using ground = new FleetGround();
+    await using ground = new MembershipFixture();
     const { stateDir, fleet, members, founding } = await ground.found("h1");
     const told: string[] = [];
     const listener = await listenForJoins({
@@ -299,7 +299,7 @@ describe("the join listener", () => {
   });
 
   it("survives a crowd that connects and says nothing, and lets a host in after it", async () => {
-    await using ground = new FleetGround();
+    await using ground = new MembershipFixture();
     const first = await startFounder(ground);
     const token = await ground.token(first.stateDir);
     await expect.poll(() => first.keeper.joinAddresses.length, soon).toBe(1);

@@ -3,7 +3,7 @@ import { MemberList } from "@berth/p2p/identity/member-list";
 import { createPeerNetwork } from "@berth/p2p/libp2p-network";
 import type { Member, PeerLogLine } from "@berth/p2p/peer-network";
 import { describe, expect, it } from "vitest";
-import { peersOf } from "../../src/fleet/member-readings.ts";
+import { peersOf } from "../../src/membership/member-readings.ts";
 
 const [key, other] = [await createHostKey(), await createHostKey()];
 const self = { host: "h1", peerId: key.peerId };

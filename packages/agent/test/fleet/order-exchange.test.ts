@@ -3,7 +3,7 @@
 import type { AgentNotice, RemoteCommand } from "@berth/p2p/agent-notice";
 import type { MemberRole, MemberStatus, SendOutcome } from "@berth/p2p/peer-network";
 import { describe, expect, it } from "vitest";
-import { OrderExchange, type OrderParts } from "../../src/fleet/order-exchange.ts";
+import { RemoteCommands, type OrderParts } from "../../src/operations/remote-commands.ts";
 
 type Told = { readonly to: string; readonly notice: AgentNotice };
 const queued: SendOutcome = { kind: "queued" };
@@ -32,7 +32,7 @@ function h1(change: Partial<OrderParts> & { readonly sent?: SendOutcome } = {}) 
   const done: RemoteCommand[] = [];
   const records: string[] = [];
   const notes: string[] = [];
-  const exchange = new OrderExchange({
+  const exchange = new RemoteCommands({
     channel: {
       sendNotice: (to, notice) => {
         told.push({ to, notice });

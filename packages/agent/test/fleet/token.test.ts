@@ -14,8 +14,8 @@ import {
   revokeUsedBy,
   tokenState,
   writeTokens,
-} from "../../src/fleet/token-book.ts";
-import { formatToken, type JoinToken, parseToken } from "../../src/fleet/token-text.ts";
+} from "../../src/membership/token-store.ts";
+import { formatToken, type JoinToken, parseToken } from "../../src/membership/token-text.ts";
 
 const { peerId } = await createHostKey();
 const token: JoinToken = {

@@ -1,12 +1,12 @@
 import { generateKeyPairSync } from "node:crypto";
 import { once } from "node:events";
 import { expect, test } from "vitest";
-import { LeaseChannelMonitor } from "../../src/health/lease-channel-monitor.ts";
-import { KeeperThread } from "../../src/lease/keeper-thread.ts";
+import { LeaseChannelMonitor } from "../../src/status/health/lease-channel-monitor.ts";
+import { LeaseWorker } from "../../src/core/lease/lease-worker.ts";
 
 test("a lease thread that crashes is reported, and the protocol loop can go on calling it", async () => {
   const signer = generateKeyPairSync("ed25519").privateKey;
-  const keeper = new KeeperThread({ fleet: "lab", self: "h1", signer }, "/nonexistent/lease");
+  const keeper = new LeaseWorker({ fleet: "lab", self: "h1", signer }, "/nonexistent/lease");
   const logged: unknown[] = [];
   const monitor = new LeaseChannelMonitor({
     keeper,
@@ -14,7 +14,7 @@ test("a lease thread that crashes is reported, and the protocol loop can go on c
   } as unknown as ConstructorParameters<typeof LeaseChannelMonitor>[0]);
   const failed = once(keeper, "failed");
   // Without addresses the thread throws.
-  keeper.configure({} as Parameters<KeeperThread["configure"]>[0]);
+  keeper.configure({} as Parameters<LeaseWorker["configure"]>[0]);
   await failed;
   expect(logged).toMatchObject([{ code: "LEASE_THREAD_ENDED" }]);
   expect(monitor.state.problems).toEqual([expect.stringContaining("restart the agent")]);

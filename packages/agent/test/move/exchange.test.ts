@@ -1,13 +1,13 @@
 import type { PeerDown } from "@berth/p2p/peer-network";
 import { expect, test } from "vitest";
-import type { Question } from "../../src/move/move-calls.ts";
-import { type Answerers, MoveExchange } from "../../src/move/move-exchange.ts";
+import type { CallRequest } from "../../src/migration/calls.ts";
+import { type CallHandlers, MigrationRpc } from "../../src/migration/migration-rpc.ts";
 
 const calls = ["prepare", "forgetCheckpoints", "defineCheckpoint"] as const;
 
 test.each(calls)("an unanswered `%s` ends when its peer goes down, not at its timeout", async (name) => {
   const listeners = new Set<(event: PeerDown) => void>();
-  const exchange = new MoveExchange(
+  const exchange = new MigrationRpc(
     {
       self: "h1",
       sendNotice: () => ({ kind: "queued" }),
@@ -16,9 +16,9 @@ test.each(calls)("an unanswered `%s` ends when its peer goes down, not at its ti
         return () => listeners.delete(listener);
       },
     },
-    {} as Answerers,
+    {} as CallHandlers,
   );
-  const call = exchange.ask("h2", name, {} as Question<typeof name>);
+  const call = exchange.ask("h2", name, {} as CallRequest<typeof name>);
   for (const listener of listeners)
     listener({ kind: "down", host: "h2", reason: "closed", heardAgeMs: 0, heardBy: [] });
   await expect(call).rejects.toThrow("h2 is not responding");

@@ -5,7 +5,7 @@ import { connect, createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { describe, expect, it, onTestFinished } from "vitest";
-import { LinkEnds } from "../../src/move/link/link-ends.ts";
+import { LinkEnds } from "../../src/migration/link/link-ends.ts";
 
 const pair = () => generateKeyPairSync("ed25519");
 const [source, destination, other] = [pair(), pair(), pair()];

@@ -5,7 +5,7 @@ import { connect, createServer, type Socket } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { describe, expect, it, onTestFinished, vi } from "vitest";
-import { pump } from "../../src/move/link/pump.ts";
+import { pump } from "../../src/migration/link/pump.ts";
 
 const patience = { timeout: 30_000, interval: 5 };
 

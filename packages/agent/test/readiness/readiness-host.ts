@@ -5,8 +5,8 @@ import type { AgentConfig } from "@berth/runtime/config/agent-config";
 import type { BerthConfig } from "@berth/runtime/config/berth-config";
 import { Readiness } from "../../src/readiness/readiness.ts";
 import { ReadinessCheck } from "../../src/readiness/readiness-check.ts";
-import { StartCheck } from "../../src/records/start-check.ts";
-import type { StateRecordStore, StoredRecord } from "../../src/records/state-record-store.ts";
+import { StartCheck } from "../../src/storage/records/start-check.ts";
+import type { StateRecordStore, StoredRecord } from "../../src/storage/records/state-record-store.ts";
 import { hostContext, peer } from "../daemon/host-context.ts";
 
 const promised = (guest: string) => ({ guest, classMatch: true, wanted: "running" }) as PromisedGuest;

@@ -1,6 +1,6 @@
 import type { InspectedDisk } from "@berth/storage";
 import { describe, expect, it } from "vitest";
-import { belowOverlay, dataObstacle, staleRecord } from "../../src/records/data-check.ts";
+import { belowOverlay, dataObstacle, staleRecord } from "../../src/storage/records/data-check.ts";
 import { disk, record, tpm } from "./records.ts";
 
 const present = (id: string, shared = false): InspectedDisk => ({

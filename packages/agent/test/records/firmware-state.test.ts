@@ -5,8 +5,8 @@ import { join } from "node:path";
 import type { RecordedFirmware } from "@berth/p2p/state-record";
 import { diskHost } from "@berth/storage";
 import { afterEach, beforeEach, expect, it } from "vitest";
-import { dataObstacle } from "../../src/records/data-check.ts";
-import { inspectFirmware, installFirmware, readFirmware } from "../../src/records/firmware-state.ts";
+import { dataObstacle } from "../../src/storage/records/data-check.ts";
+import { inspectFirmware, installFirmware, readFirmware } from "../../src/storage/records/firmware-state.ts";
 
 let root = "";
 beforeEach(() => {

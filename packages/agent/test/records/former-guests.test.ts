@@ -1,13 +1,13 @@
 import { mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import type { HeardEntry, HostEvent, PromisedGuest } from "@berth/claims";
+import type { ReceivedEntry, HostEvent, PromisedGuest } from "@berth/claims";
 import type { Observation, ObservedDomain } from "@berth/model";
 import { expect, onTestFinished, test } from "vitest";
-import { AppliedDefinitions } from "../../src/definitions/applied-definitions.ts";
-import { FormerGuests } from "../../src/records/former-guests.ts";
-import { retentionMsOf } from "../../src/records/retention.ts";
-import { StateRecordStore, type StoredRecord } from "../../src/records/state-record-store.ts";
+import { AppliedDefinitions } from "../../src/guests/definitions/applied-definitions.ts";
+import { FormerGuests } from "../../src/storage/records/former-guests.ts";
+import { retentionMsOf } from "../../src/storage/records/retention.ts";
+import { StateRecordStore, type StoredRecord } from "../../src/storage/records/state-record-store.ts";
 import { hostContext, peer } from "../daemon/host-context.ts";
 import { disk, record, tpm, uuid } from "./records.ts";
 
@@ -21,7 +21,7 @@ function host() {
   context.policy.inForce = { ...context.policy.inForce, generation: 1 };
   context.domains.observation = { what: {} as Observation, bootMs: 0 };
   const records = new StateRecordStore({ stateDir });
-  const gossip: HeardEntry[] = [];
+  const gossip: ReceivedEntry[] = [];
   const handled: HostEvent[] = [];
   const service = new FormerGuests({
     ...{ ...context, records, config: { stateDir }, retentionMs: dayMs },
@@ -99,7 +99,7 @@ test.each<[string, (h: Host) => unknown]>([
   ["a member is down", (h) => h.peers.push(peer("h2", { state: "down" }))],
   [
     "a peer reports the guest",
-    (h) => h.gossip.push({ entry: { body: { kind: "guest", guest: "db1" } } } as HeardEntry),
+    (h) => h.gossip.push({ entry: { body: { kind: "guest", guest: "db1" } } } as ReceivedEntry),
   ],
 ])("even a record without disks stays while %s", async (_why, change) => {
   const h = host();

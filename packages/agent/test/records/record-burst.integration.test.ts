@@ -6,8 +6,8 @@ import { join } from "node:path";
 import type { GuestPromise } from "@berth/model";
 import { expect, onTestFinished, test } from "vitest";
 import { type FleetHost, startFleet } from "../../../../test/support/peer-fleet.ts";
-import { RecordExchange } from "../../src/records/record-exchange.ts";
-import { StateRecordStore } from "../../src/records/state-record-store.ts";
+import { RecordExchange } from "../../src/storage/records/record-exchange.ts";
+import { StateRecordStore } from "../../src/storage/records/state-record-store.ts";
 import { deliver, hostContext } from "../daemon/host-context.ts";
 import { guestPromise } from "../guest-promise.ts";
 

@@ -3,7 +3,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { checksummedLine } from "@berth/runtime/state/checksummed-line";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
-import { StateRecordStore } from "../../src/records/state-record-store.ts";
+import { StateRecordStore } from "../../src/storage/records/state-record-store.ts";
 import { definitionsPath } from "../../src/store/definitions-path.ts";
 import { record, tpm, uuid } from "./records.ts";
 

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { StateRecorder } from "../../src/records/state-recorder.ts";
+import { StateRecorder } from "../../src/storage/records/state-recorder.ts";
 
 test("a failure to record a guest is reported once, and forgotten when the guest has left", async () => {
   const logged: unknown[] = [];

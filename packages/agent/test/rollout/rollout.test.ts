@@ -21,22 +21,22 @@ import type { RolloutStatus } from "@berth/p2p/pushed-policy";
 import { resolveAgentConfig } from "@berth/runtime/config/agent-config-sources";
 import { defaultConfig } from "@berth/runtime/config/berth-config";
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from "vitest";
-import { openFleetHome } from "../../src/fleet/fleet-home.ts";
-import { rotateFleetKey } from "../../src/fleet/fleet-ledger.ts";
-import { makeFleet } from "../../src/fleet/make-fleet.ts";
-import { readFollowed, withFollowedPolicy } from "../../src/rollout/followed-policy.ts";
-import { filesBelow, ownFiles, packPolicy, unpackPolicy } from "../../src/rollout/policy-bundle.ts";
-import { earlierPolicy, pushPolicy } from "../../src/rollout/policy-push.ts";
-import { keptNumbers } from "../../src/rollout/policy-shelf.ts";
-import { type RolloutDependencies, RolloutKeeper } from "../../src/rollout/rollout-keeper.ts";
-import { rolloutStates } from "../../src/rollout/rollout-states.ts";
+import { openFleetHome } from "../../src/membership/fleet-home.ts";
+import { rotateFleetKey } from "../../src/membership/fleet-ledger.ts";
+import { makeFleet } from "../../src/membership/make-fleet.ts";
+import { readFollowed, withFollowedPolicy } from "../../src/policy/rollout/followed-policy.ts";
+import { filesBelow, ownFiles, packPolicy, unpackPolicy } from "../../src/policy/rollout/policy-bundle.ts";
+import { earlierPolicy, pushPolicy } from "../../src/policy/rollout/policy-push.ts";
+import { keptNumbers } from "../../src/policy/rollout/policy-history.ts";
+import { type RolloutDependencies, RolloutController } from "../../src/policy/rollout/rollout-controller.ts";
+import { rolloutStates } from "../../src/policy/rollout/rollout-states.ts";
 import { deliver } from "../daemon/host-context.ts";
 
 const hosts = ["h1", "h2", "h3"] as const;
 type Name = (typeof hosts)[number];
 const ada = { by: "ada", nowMs: 0 };
 let folder = "";
-let keepers = new Map<string, RolloutKeeper>();
+let keepers = new Map<string, RolloutController>();
 let away = new Set<string>();
 let notes: string[] = [];
 let reports: string[] = [];
@@ -90,7 +90,7 @@ function start(self: Name): void {
     policyService: { tryReload: async () => {} },
     eventLog: { write: ({ code, text }: { code: string; text: string }) => void notes.push(`${self} ${code} ${text}`) },
   };
-  keepers.set(self, new RolloutKeeper(parts));
+  keepers.set(self, new RolloutController(parts));
 }
 
 function status(hostId: string, isUp = true): MemberStatus {

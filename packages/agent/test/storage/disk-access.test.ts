@@ -1,11 +1,11 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { type GuestView, type HostStanding, type Mode, versionHost } from "@berth/claims";
+import { type GuestView, type HostSummary, type Mode, versionHost } from "@berth/claims";
 import type { GuestPromise, ObservedDomain } from "@berth/model";
 import { type Acquisition, DiskAccessError, runTool, type StorageBackend } from "@berth/storage";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
-import type { StoredRecord } from "../../src/records/state-record-store.ts";
+import type { StoredRecord } from "../../src/storage/records/state-record-store.ts";
 import { DiskAccess } from "../../src/storage/disk-access.ts";
 import { formerAddresses } from "../../src/storage/former-addresses.ts";
 
@@ -57,7 +57,7 @@ function setUp() {
         },
         ownership: {
           guest: () => state.view,
-          standing: () => ({ leaseRemainingMs: state.leaseRemainingMs }) as HostStanding,
+          standing: () => ({ leaseRemainingMs: state.leaseRemainingMs }) as HostSummary,
         },
         records: { get: () => state.record },
         storageHost: { self: "h2", run: runTool, secret: async () => undefined },

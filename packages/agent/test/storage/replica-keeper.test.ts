@@ -5,9 +5,9 @@ import type { HostEvent, RecordedReplicas, StateVersion } from "@berth/claims";
 import { AgentError } from "@berth/runtime/agent-error";
 import type { ClassifiedDisk, ReplicationState, StorageHost } from "@berth/storage";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { StateRecordStore } from "../../src/records/state-record-store.ts";
-import { StateRecorder } from "../../src/records/state-recorder.ts";
-import { ReplicaKeeper } from "../../src/storage/replica-keeper.ts";
+import { StateRecordStore } from "../../src/storage/records/state-record-store.ts";
+import { StateRecorder } from "../../src/storage/records/state-recorder.ts";
+import { ReplicaController } from "../../src/storage/replica-controller.ts";
 import { ReplicaReader } from "../../src/storage/replica-reader.ts";
 import { ReplicaRejoin } from "../../src/storage/replica-rejoin.ts";
 
@@ -76,7 +76,7 @@ async function h2(pair: Partial<RecordedReplicas> | undefined) {
     diskAccess: { holds: () => false, whileIdle: (_guest: string, work: () => Promise<void>) => work() },
     replicaReader: new ReplicaReader({} as StorageHost, () => ({ backend, location: {} }) as unknown as ClassifiedDisk),
   };
-  const keeper: ReplicaKeeper = new ReplicaKeeper({ ...deps, recorder: new StateRecorder(deps as never) } as never);
+  const keeper: ReplicaController = new ReplicaController({ ...deps, recorder: new StateRecorder(deps as never) } as never);
   return {
     ...{ keeper, state, rejoined, domains: deps.domains.byName },
     rejoin: new ReplicaRejoin({ ...deps, replicas: keeper } as never),

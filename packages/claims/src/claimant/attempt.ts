@@ -1,10 +1,10 @@
 /** One ballot and the guests that share it: up to {@link guestsPerMessage}, so that one message holds them. */
 import { type Accept, guestsPerMessage, largeRequestFrom, type Prepare } from "../messages.ts";
 import type { Now } from "../time.ts";
-import type { Ballot, GuestId, VoterId } from "../words.ts";
-import type { MarkId } from "./marks.ts";
+import type { Ballot, GuestId, VoterId } from "../types.ts";
+import type { ResourceId } from "./resource-claims.ts";
 import type { ClaimantParts } from "./parts.ts";
-import type { Intent, SideIntent, Try } from "./try.ts";
+import type { Intent, SideIntent, Proposal } from "./proposal.ts";
 
 /** A large request is first repeated after so long. */
 const largeResendMs = 1_000;
@@ -16,7 +16,7 @@ export class Attempt {
   readonly key: string;
   readonly ballot: Ballot;
   readonly startedAt: Now;
-  readonly tries = new Map<GuestId, Try>();
+  readonly tries = new Map<GuestId, Proposal>();
   readonly #toPrepare = new Set<GuestId>();
   readonly #toAccept = new Set<GuestId>();
   #resentAfterMs = 0;
@@ -28,12 +28,12 @@ export class Attempt {
   }
 
   /** A guest with its marks. */
-  addClaim(guest: GuestId, intent: Intent, marks: readonly MarkId[]): void {
+  addClaim(guest: GuestId, intent: Intent, marks: readonly ResourceId[]): void {
     this.add(guest, intent, marks);
     for (const mark of marks) this.add(mark, { kind: "hold", leader: guest });
   }
 
-  add(guest: GuestId, intent: Intent | SideIntent, marks: readonly MarkId[] = []): void {
+  add(guest: GuestId, intent: Intent | SideIntent, marks: readonly ResourceId[] = []): void {
     this.#toPrepare.add(guest);
     this.tries.set(guest, {
       guest,
@@ -51,7 +51,7 @@ export class Attempt {
   }
 
   /** The guest that a try is for, first, and its marks; empty where that is over. */
-  groupOf({ guest, intent }: Try): readonly Try[] {
+  groupOf({ guest, intent }: Proposal): readonly Proposal[] {
     const leader = this.tries.get("leader" in intent ? intent.leader : guest);
     return leader === undefined ? [] : [leader, ...leader.marks.flatMap((mark) => this.tries.get(mark) ?? [])];
   }
@@ -71,7 +71,7 @@ export class Attempt {
     this.#toAccept.add(guest);
   }
 
-  #sendPrepare(parts: ClaimantParts, which: (t: Try) => boolean): void {
+  #sendPrepare(parts: ClaimantParts, which: (t: Proposal) => boolean): void {
     const { outbox, membership } = parts;
     for (const { voter, host } of membership.config.voters) {
       const open = [...this.tries.values()].filter((t) => t.phase === "preparing" && which(t) && !answered(t, voter));
@@ -104,7 +104,7 @@ export class Attempt {
     this.#sendAccept(parts, () => true);
   }
 
-  #sendAccept(parts: ClaimantParts, which: (t: Try) => boolean): void {
+  #sendAccept(parts: ClaimantParts, which: (t: Proposal) => boolean): void {
     const { outbox, membership } = parts;
     for (const { voter, host } of membership.config.voters) {
       const values: Accept["values"][number][] = [];
@@ -121,7 +121,7 @@ export function attemptKey(ballot: Ballot): string {
   return `${ballot.n}/${ballot.host}/${ballot.life}`;
 }
 
-function answered(t: Try, voter: VoterId): boolean {
+function answered(t: Proposal, voter: VoterId): boolean {
   return t.promises.includes(voter) || t.rejections.includes(voter);
 }
 

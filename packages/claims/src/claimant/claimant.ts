@@ -8,18 +8,18 @@
 import { ballotAbove } from "../ballot.ts";
 import type { AcceptReply, FenceReply, PrepareReply } from "../messages.ts";
 import type { Now } from "../time.ts";
-import type { Ballot, ClaimValue, GuestId, HostId } from "../words.ts";
+import type { Ballot, ClaimValue, GuestId, HostId } from "../types.ts";
 import { Attempt } from "./attempt.ts";
 import type { Claiming } from "./claiming.ts";
 import { Fences } from "./fences.ts";
 import { LateAccepts } from "./late-accepts.ts";
-import { type MarkId, markHolder, markText } from "./marks.ts";
+import { type ResourceId, markHolder, markText } from "./resource-claims.ts";
 import { onAcceptReply } from "./on-accept-reply.ts";
 import { onFenceStand } from "./on-fence-reply.ts";
 import { onPrepareReply } from "./on-prepare-reply.ts";
 import type { ClaimantParts } from "./parts.ts";
-import type { Ended, Intent, Outcome, SideIntent, Try } from "./try.ts";
-import { write } from "./writing.ts";
+import type { Ended, Intent, Outcome, SideIntent, Proposal } from "./proposal.ts";
+import { write } from "./accept-phase.ts";
 
 /** Repeat a request after this long without enough answers. @default 400 ms: several round trips of any LAN */
 const resendMs = 400;
@@ -102,7 +102,7 @@ export class Claimant implements Claiming {
   /** As many as fit into one message with their marks. */
   #nextBatch(now: Now): readonly Begun[] {
     const batch: Begun[] = [];
-    const busy = new Set<MarkId>();
+    const busy = new Set<ResourceId>();
     for (let size = 0; this.#waiting.length > 0; ) {
       const [next] = this.#waiting;
       if (next === undefined) break;
@@ -175,7 +175,7 @@ export class Claimant implements Claiming {
     this.#under.set(guest, attempt);
   }
 
-  endLook(attempt: Attempt, { guest }: Try): void {
+  endLook(attempt: Attempt, { guest }: Proposal): void {
     attempt.tries.delete(guest);
     this.#under.delete(guest);
   }
@@ -191,7 +191,7 @@ export class Claimant implements Claiming {
   }
 
   /** Ends one try, and all that was asked with it. */
-  finish(attempt: Attempt, done: Try, outcome: Ended): void {
+  finish(attempt: Attempt, done: Proposal, outcome: Ended): void {
     const { guest, intent } = done;
     // It ended with another one of its group.
     if (attempt.tries.get(guest) !== done) return;
@@ -216,7 +216,7 @@ export class Claimant implements Claiming {
   }
 
   /** Told once for each holder. */
-  #noteTaken({ guest }: Try, mark: MarkId, held: ClaimValue | undefined): void {
+  #noteTaken({ guest }: Proposal, mark: ResourceId, held: ClaimValue | undefined): void {
     const holder = markHolder(held);
     const text = `${markText(mark)} is in use by ${holder?.guest ?? "another guest"} on ${held?.owner ?? "another host"}`;
     if (this.#taken.get(guest) === text) return;
@@ -225,7 +225,7 @@ export class Claimant implements Claiming {
   }
 
   /** Ends one try to be made again: at once the first time (the ballot was merely old), then with growing, random pauses. */
-  fail(attempt: Attempt, failed: Try, reason: string, now: Now): void {
+  fail(attempt: Attempt, failed: Proposal, reason: string, now: Now): void {
     const leader = "leader" in failed.intent ? attempt.tries.get(failed.intent.leader) : failed;
     if (leader === undefined || attempt.tries.get(failed.guest) !== failed) return;
     if (leader !== failed) {
@@ -291,7 +291,7 @@ interface Wanted {
 
 /** The same with the marks that it takes. */
 interface Begun extends Wanted {
-  readonly marks: readonly MarkId[];
+  readonly marks: readonly ResourceId[];
 }
 
 /** Who is believed to hold a register. */

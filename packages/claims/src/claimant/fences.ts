@@ -6,7 +6,7 @@
 import type { Fence, FenceReply } from "../messages.ts";
 import { majority } from "../quorum.ts";
 import type { Now } from "../time.ts";
-import type { HostId, VoterId } from "../words.ts";
+import type { HostId, VoterId } from "../types.ts";
 import type { ClaimantParts } from "./parts.ts";
 
 interface Round {

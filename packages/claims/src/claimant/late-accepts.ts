@@ -4,9 +4,9 @@
  */
 import type { AcceptReply } from "../messages.ts";
 import type { Now } from "../time.ts";
-import type { GuestId, VoterId } from "../words.ts";
+import type { GuestId, VoterId } from "../types.ts";
 import { attemptKey } from "./attempt.ts";
-import type { Try } from "./try.ts";
+import type { Proposal } from "./proposal.ts";
 
 /** A voter that answers later than this lags, and gets the claim again. */
 const awaitedMs = 10_000;
@@ -14,24 +14,24 @@ const awaitedMs = 10_000;
 interface Awaited {
   readonly untilMs: number;
   /** A guest and its marks, under each of their names. */
-  readonly groups: Map<GuestId, readonly Try[]>;
+  readonly groups: Map<GuestId, readonly Proposal[]>;
 }
 
 export class LateAccepts {
   /** By attempt, oldest first. */
   readonly #awaited = new Map<string, Awaited>();
 
-  expect(key: string, group: readonly Try[], now: Now): void {
+  expect(key: string, group: readonly Proposal[], now: Now): void {
     const awaited = this.#awaited.get(key) ?? { untilMs: now.bootMs + awaitedMs, groups: new Map() };
     this.#awaited.set(key, awaited);
     for (const { guest } of group) awaited.groups.set(guest, group);
   }
 
   /** The guests whose claims and marks all voters have now accepted. */
-  take({ ballot, voter, results }: AcceptReply, voters: readonly VoterId[]): readonly Try[] {
+  take({ ballot, voter, results }: AcceptReply, voters: readonly VoterId[]): readonly Proposal[] {
     const groups = this.#awaited.get(attemptKey(ballot))?.groups;
     if (groups === undefined) return [];
-    const settled: Try[] = [];
+    const settled: Proposal[] = [];
     for (const { guest, rejectedBy, fenced } of results) {
       const group = groups.get(guest) ?? [];
       const [leader] = group;
@@ -56,6 +56,6 @@ export class LateAccepts {
   }
 }
 
-export function isAcceptedByAll(group: readonly Try[], voters: readonly VoterId[]): boolean {
+export function isAcceptedByAll(group: readonly Proposal[], voters: readonly VoterId[]): boolean {
   return group.every(({ accepts }) => voters.every((voter) => accepts.includes(voter)));
 }

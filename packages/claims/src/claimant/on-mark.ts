@@ -1,19 +1,19 @@
 /** A mark's register answered: free, this guest's already, or another guest's, whose own register then tells whether that still holds. */
 import type { Now } from "../time.ts";
-import type { ClaimValue, GuestId } from "../words.ts";
+import type { ClaimValue, GuestId } from "../types.ts";
 import type { Attempt } from "./attempt.ts";
 import type { Claiming } from "./claiming.ts";
-import { markHolder, markText } from "./marks.ts";
+import { markHolder, markText } from "./resource-claims.ts";
 
-import type { Try } from "./try.ts";
+import type { Proposal } from "./proposal.ts";
 import { unfencedAfter, unfencedOf } from "./unfenced.ts";
-import { accept, fenceableFromMs, fenceFirst } from "./writing.ts";
+import { accept, fenceableFromMs, fenceFirst } from "./accept-phase.ts";
 
 /** A mark that a guest on a living host holds is asked for again after this long. @default 10 s: it is free when that guest stops, which a person decides */
 const heldAgainMs = 10_000;
 
 /** A majority promised a mark. */
-export function decideHold(claimant: Claiming, attempt: Attempt, t: Try, leader: GuestId, now: Now): void {
+export function decideHold(claimant: Claiming, attempt: Attempt, t: Proposal, leader: GuestId, now: Now): void {
   const current = t.best?.value;
   const holder = markHolder(current);
   const isFenced = typeof current?.owner === "string" && claimant.fences.isFenced(current.owner, current.inc);
@@ -35,7 +35,7 @@ export function decideHold(claimant: Claiming, attempt: Attempt, t: Try, leader:
 }
 
 /** A majority promised the register of the guest that holds a mark: an older claim of it can no longer be chosen. */
-export function decideLook(claimant: Claiming, attempt: Attempt, t: Try, now: Now): void {
+export function decideLook(claimant: Claiming, attempt: Attempt, t: Proposal, now: Now): void {
   const waiting = attempt
     .groupOf(t)
     .filter(({ phase, best }) => phase === "looking" && markHolder(best?.value)?.guest === t.guest);
@@ -44,7 +44,7 @@ export function decideLook(claimant: Claiming, attempt: Attempt, t: Try, now: No
 }
 
 /** @param found what the register of the guest that holds the mark says */
-function decideMark(claimant: Claiming, attempt: Attempt, waiting: Try, found: ClaimValue | undefined, now: Now): void {
+function decideMark(claimant: Claiming, attempt: Attempt, waiting: Proposal, found: ClaimValue | undefined, now: Now): void {
   const { rules, self, holder: me } = claimant.parts;
   const held = waiting.best?.value;
   const holder = markHolder(held);

@@ -7,9 +7,9 @@ import type { Now } from "../time.ts";
 import { type Attempt, attemptKey } from "./attempt.ts";
 import type { Claiming } from "./claiming.ts";
 import { decideHold, decideLook } from "./on-mark.ts";
-import type { Intent, Try } from "./try.ts";
+import type { Intent, Proposal } from "./proposal.ts";
 import { runName, unfencedAfter, unfencedOf, withUnfenced } from "./unfenced.ts";
-import { accept, fenceFirst, isLeftOver, tooManyUnfenced } from "./writing.ts";
+import { accept, fenceFirst, isLeftOver, tooManyUnfenced } from "./accept-phase.ts";
 
 /** How long others leave a handed-over guest to the host named in it (protocol, step 10), before they look again. */
 export const reservedMs = 5_000;
@@ -33,7 +33,7 @@ export function onPrepareReply(claimant: Claiming, reply: PrepareReply, now: Now
 }
 
 /** One voter said no. With too few left to say yes the try is over. */
-export function onRejected(claimant: Claiming, attempt: Attempt, t: Try, voter: string, now: Now): void {
+export function onRejected(claimant: Claiming, attempt: Attempt, t: Proposal, voter: string, now: Now): void {
   const { length } = claimant.parts.membership.config.voters;
   if (!t.rejections.includes(voter)) t.rejections.push(voter);
   if (t.rejections.length > length - majority(length)) claimant.fail(attempt, t, "a higher ballot was promised", now);
@@ -42,7 +42,7 @@ export function onRejected(claimant: Claiming, attempt: Attempt, t: Try, voter: 
 function onPromise(
   claimant: Claiming,
   attempt: Attempt,
-  t: Try,
+  t: Proposal,
   reply: PrepareReply,
   result: PrepareReply["results"][number],
   now: Now,
@@ -62,7 +62,7 @@ function onPromise(
 }
 
 /** A majority promised: what does the highest accepted value allow? */
-function decide(claimant: Claiming, attempt: Attempt, t: Try, now: Now): void {
+function decide(claimant: Claiming, attempt: Attempt, t: Proposal, now: Now): void {
   switch (t.intent.kind) {
     case "claim":
       decideClaim(claimant, attempt, t, t.intent, now);
@@ -86,7 +86,7 @@ function decide(claimant: Claiming, attempt: Attempt, t: Try, now: Now): void {
 function decideClaim(
   claimant: Claiming,
   attempt: Attempt,
-  t: Try,
+  t: Proposal,
   { evenIfReserved, ticket, needsTicket }: Extract<Intent, { kind: "claim" }>,
   now: Now,
 ): void {
@@ -128,7 +128,7 @@ function decideClaim(
  * The claim must still be what it was; anything else means that it was lost. What a host without a claim (no `runId`) finds at a minority is
  * brought to a majority: two hosts whose claims reached one voter each would else name one another for ever.
  */
-function decideRefresh(claimant: Claiming, attempt: Attempt, t: Try, runId: string | undefined, now: Now): void {
+function decideRefresh(claimant: Claiming, attempt: Attempt, t: Proposal, runId: string | undefined, now: Now): void {
   const { self, holder } = claimant.parts;
   const current = t.best?.value;
   if (current?.owner !== self || current.inc !== holder.identity.inc) {
@@ -149,7 +149,7 @@ function decideRefresh(claimant: Claiming, attempt: Attempt, t: Try, runId: stri
 function decideRelease(
   claimant: Claiming,
   attempt: Attempt,
-  t: Try,
+  t: Proposal,
   intent: Extract<Intent, { kind: "release" }>,
   now: Now,
 ): void {

@@ -1,12 +1,12 @@
 import type { Holder } from "../holder/holder.ts";
 import type { Membership } from "../membership.ts";
 import type { Outbox } from "../outbox.ts";
-import type { Gathering } from "../placement/gathering.ts";
+import type { StartupBarrier } from "../placement/startup-barrier.ts";
 import type { Random } from "../random.ts";
 import type { Rules } from "../rules.ts";
-import type { GuestId, HostId } from "../words.ts";
-import type { MarkId } from "./marks.ts";
-import type { Intent } from "./try.ts";
+import type { GuestId, HostId } from "../types.ts";
+import type { ResourceId } from "./resource-claims.ts";
+import type { Intent } from "./proposal.ts";
 
 /** What the files of this folder share. */
 export interface ClaimantParts {
@@ -15,10 +15,10 @@ export interface ClaimantParts {
   readonly membership: Membership;
   readonly holder: Holder;
   readonly random: Random;
-  readonly gathering: Gathering;
+  readonly gathering: StartupBarrier;
   readonly self: HostId;
   /** What a claim of the guest, or the repetition of one, takes beside the guest's own register. */
-  readonly marksOf: (guest: GuestId, intent: Intent["kind"]) => readonly MarkId[];
+  readonly marksOf: (guest: GuestId, intent: Intent["kind"]) => readonly ResourceId[];
   /** Whether the owner before is to be kept from the guest's disks before this host starts it. */
   readonly fencesDisks: (guest: GuestId) => boolean;
 }

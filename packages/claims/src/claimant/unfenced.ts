@@ -4,7 +4,7 @@
  * An agent that does not know of them takes the whole text for a name.
  */
 import { stateVersionOf, withStateVersion } from "../state-version.ts";
-import type { ClaimValue, HostId } from "../words.ts";
+import type { ClaimValue, HostId } from "../types.ts";
 
 /** One such host. As a newer incarnation it has nothing under way any more. */
 export interface Unfenced {

@@ -1,5 +1,5 @@
 /** The messages with which the registers of former guests are deleted (protocol, step 18). */
-import type { Ballot, ClaimValue, GuestId } from "../words.ts";
+import type { Ballot, ClaimValue, GuestId } from "../types.ts";
 
 /**
  * In order. `check` and `confirm` go to every member and change nothing; the others go to every voter.

@@ -5,8 +5,8 @@
 
 import { attemptKey } from "../claimant/attempt.ts";
 import type { Claimant } from "../claimant/claimant.ts";
-import { markHolder } from "../claimant/marks.ts";
-import type { GuestParts } from "../guests/parts.ts";
+import { markHolder } from "../claimant/resource-claims.ts";
+import type { ControllerContext } from "../guests/context.ts";
 import { hashText } from "../placement/rendezvous.ts";
 import type { Random } from "../random.ts";
 import type { Now } from "../time.ts";
@@ -14,7 +14,7 @@ import { ChangeGuard } from "../voter/change-guard.ts";
 import { isObsolete, onCollect } from "../voter/on-collect.ts";
 import { floorRegister } from "../voter/state.ts";
 import type { Voter } from "../voter/voter.ts";
-import type { Ballot, FleetHost, GuestId, HostId } from "../words.ts";
+import type { Ballot, FleetHost, GuestId, HostId } from "../types.ts";
 import {
   type Collect,
   type CollectEntry,
@@ -28,7 +28,7 @@ import { sweepPeriodMs } from "./retention.ts";
 
 export interface CollectionParts
   extends Pick<
-    GuestParts,
+    ControllerContext,
     "self" | "rules" | "outbox" | "membership" | "holder" | "holds" | "gossip" | "all" | "here"
   > {
   readonly claimant: Pick<Claimant, "newBallot" | "sawBallot">;

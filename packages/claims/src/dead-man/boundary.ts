@@ -1,6 +1,6 @@
 /** What goes into and comes out of the dead-man: a machine of its own, in a process of its own. */
-import type { DeadManFeed, Note } from "../ready.ts";
-import type { GuestId, ProcessIdentity } from "../words.ts";
+import type { DeadManFeed, LogEvent } from "../ready.ts";
+import type { GuestId, ProcessIdentity } from "../types.ts";
 
 /**
  * What the dead-man sees of one guest. `unknown`: the process lives, and whether it is suspended, and stays so, cannot be told: the hypervisor
@@ -86,7 +86,7 @@ export interface DeadManReady {
   readonly act: readonly DeadManAct[];
   /** Whether to feed the watchdog device now (and to write the heartbeat that the agent reads). */
   readonly feedWatchdog: boolean;
-  readonly notes: readonly Note[];
+  readonly notes: readonly LogEvent[];
   /** Boot-time moment of the next poll. */
   readonly nextWakeMs: number;
 }

@@ -7,10 +7,10 @@
  * (+0.25 s). A suspended guest lets go of its disks; one that has not done all this is frozen, or else killed (+K1), and if anything
  * may still execute or write, the watchdog device is no longer fed and the host resets (+K). It trusts only what it sees.
  */
-import type { DeadManFeed, FeedGuest, Note } from "../ready.ts";
+import type { DeadManFeed, FeedGuest, LogEvent } from "../ready.ts";
 import type { Rules } from "../rules.ts";
 import { holderRemainingMs, type Now } from "../time.ts";
-import type { GuestId, ProcessIdentity } from "../words.ts";
+import type { GuestId, ProcessIdentity } from "../types.ts";
 import type {
   CallOutcome,
   DeadManAct,
@@ -45,7 +45,7 @@ export class DeadMan {
   /** Boot-time moment at which the look under way was ordered. */
   #lookingMs: number | undefined;
   #acts: DeadManAct[] = [];
-  #notes: Note[] = [];
+  #notes: LogEvent[] = [];
 
   constructor(components: { readonly rules: Rules }) {
     this.#rules = components.rules;
@@ -377,7 +377,7 @@ export class DeadMan {
     }
   }
 
-  #note(level: Note["level"], code: string, text: string, guest?: GuestId): void {
+  #note(level: LogEvent["level"], code: string, text: string, guest?: GuestId): void {
     this.#notes.push(guest === undefined ? { level, code, text } : { level, code, text, guest });
   }
 }

@@ -1,7 +1,7 @@
 /** What the dead-man knows of one guest that must stop, and what it does with it next. */
 import type { FeedGuest } from "../ready.ts";
 import type { Rules } from "../rules.ts";
-import type { ProcessIdentity } from "../words.ts";
+import type { ProcessIdentity } from "../types.ts";
 import type { DeadManCall, DeadManObservation } from "./boundary.ts";
 
 /** A suspend that has not returned by then hangs at the storage. @default 250 ms: eighty times its usual time, and half of K1 */

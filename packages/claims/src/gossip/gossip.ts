@@ -4,8 +4,8 @@
  * Gossip is for placement, for status and for finding duplicates. In quorum mode it never grants anything: a host that acts on
  * it asks the voters first.
  */
-import type { PeerHeard } from "../events.ts";
-import type { HeardEntry } from "../host.ts";
+import type { ReachablePeer } from "../events.ts";
+import type { ReceivedEntry } from "../host.ts";
 import type { Membership } from "../membership.ts";
 import {
   entriesPerMessage,
@@ -17,7 +17,7 @@ import {
 import type { Outbox } from "../outbox.ts";
 import type { Random } from "../random.ts";
 import type { Now } from "../time.ts";
-import type { HostId } from "../words.ts";
+import type { HostId } from "../types.ts";
 import { GossipStore, liveMost } from "./store.ts";
 
 /** A: digests go to one random peer this often while there is news. */
@@ -131,7 +131,7 @@ export class Gossip {
   }
 
   /** Everything that is in the store, with its age here. */
-  heard(now: Now): readonly HeardEntry[] {
+  heard(now: Now): readonly ReceivedEntry[] {
     return this.store.all().map((entry) => {
       const arrivedMs = this.#arrivedMs.get(entry) ?? now.bootMs;
       return { entry, ageMs: entry.origin === this.#self ? 0 : now.bootMs - arrivedMs };
@@ -213,7 +213,7 @@ export class Gossip {
   }
 
   /** Links that stand, and when something last came over them: as good as the peer's own word that it is there. */
-  onHeard(peers: readonly PeerHeard[], now: Now): void {
+  onHeard(peers: readonly ReachablePeer[], now: Now): void {
     this.#linked = new Set(peers.map(({ host }) => host));
     for (const { host, ageMs } of peers) {
       const heardMs = now.bootMs - ageMs;

@@ -15,7 +15,7 @@
 import { guestKey } from "../guests/state.ts";
 import type { GossipEntry, GuestAdvert, HostAdvert } from "../messages.ts";
 import { hashText, mix } from "../placement/rendezvous.ts";
-import type { GuestId, HostId } from "../words.ts";
+import type { GuestId, HostId } from "../types.ts";
 import { FirstNames } from "./first-names.ts";
 
 /** Buckets of the digest. */

@@ -4,19 +4,19 @@ import { reservedMs } from "../claimant/on-prepare-reply.ts";
 import { runName } from "../claimant/unfenced.ts";
 import { heldAway } from "../hold/held-guests.ts";
 import { slowHandoverMs } from "../move/move-state.ts";
-import { settleMs } from "../placement/gathering.ts";
+import { settleMs } from "../placement/startup-barrier.ts";
 import type { Now } from "../time.ts";
-import type { HostId, PromisedGuest } from "../words.ts";
+import type { HostId, PromisedGuest } from "../types.ts";
 import { avoidsUntilMs, mayClaim } from "./candidates.ts";
-import { become } from "./claim-change.ts";
+import { setClaim } from "./claim-change.ts";
 import { runsElsewhere } from "./copies.ts";
-import { askRegisters, doubtDueMs, silenceDueMs } from "./doubt.ts";
+import { verifyClaim, verifyDueMs, silenceDueMs } from "./claim-verification.ts";
 import { isCordonedOff } from "./drain-terms.ts";
-import { type GuestParts, memoryLeftKib, memoryUnusedKib, roomLeft } from "./parts.ts";
+import { type ControllerContext, memoryLeftKib, memoryUnusedKib, freeSlots } from "./context.ts";
 import { isOwnTurn, noteOccupied, noteVacant } from "./planning.ts";
 import { ownObstacle } from "./readiness.ts";
 import { crashWord } from "./runs.ts";
-import { type GuestState, ownerOf, say, whyDown } from "./state.ts";
+import { type GuestState, ownerOf, setPhase, whyDown } from "./state.ts";
 import { lostStoreHost } from "./store-word.ts";
 
 /** How often it looks whether a copy that another host runs without a claim is still heard of. */
@@ -25,7 +25,7 @@ const lookMs = 1_000;
 const memoryLookMs = 5_000;
 
 /** One look at such a guest: wait, claim, or tell the voters that a claim of this host is void. */
-export function evaluateAbsent(parts: GuestParts, g: GuestState, promise: PromisedGuest, now: Now): void {
+export function evaluateAbsent(parts: ControllerContext, g: GuestState, promise: PromisedGuest, now: Now): void {
   if (!parts.here.observedOnce || parts.claimant.isTrying(g.guest)) return;
   if (isOrphan(parts, g, promise)) {
     tellOrphan(parts, g, now);
@@ -38,7 +38,7 @@ export function evaluateAbsent(parts: GuestParts, g: GuestState, promise: Promis
     noteOccupied(parts, g, now);
     return;
   }
-  const isOwn = g.wished || g.known?.owner === parts.self || g.known?.next === parts.self;
+  const isOwn = g.claimRequested || g.known?.owner === parts.self || g.known?.next === parts.self;
   const isReserved = g.known?.next !== undefined && dueMs > now.bootMs;
   const vacancy = isOwn || isReserved || promise.wanted === "down" ? undefined : noteVacant(g, dueMs);
   g.vacancy = vacancy;
@@ -49,7 +49,7 @@ export function evaluateAbsent(parts: GuestParts, g: GuestState, promise: Promis
 
 /** Whether another host has it, as far as is known. @param silentMs from when on an owner that the voters do not call late is asked for */
 function isAnothers(
-  parts: GuestParts,
+  parts: ControllerContext,
   g: GuestState,
   promise: PromisedGuest,
   silentMs: number | undefined,
@@ -57,58 +57,58 @@ function isAnothers(
 ): boolean {
   const held = heldAway(parts, g);
   if (held !== undefined) {
-    say(g, "idle", held);
+    setPhase(g, "idle", held);
     return true;
   }
   if (silentMs !== undefined && (silentMs > now.bootMs || !mayClaim(parts, g, promise, now))) {
-    say(g, "idle", `owned by ${g.known?.owner ?? "no host"}`);
-    const doubtMs = doubtDueMs(parts, g) ?? Number.POSITIVE_INFINITY;
-    if (doubtMs <= now.bootMs) askRegisters(parts, g, now);
+    setPhase(g, "idle", `owned by ${g.known?.owner ?? "no host"}`);
+    const doubtMs = verifyDueMs(parts, g) ?? Number.POSITIVE_INFINITY;
+    if (doubtMs <= now.bootMs) verifyClaim(parts, g, now);
     else parts.wakeGuest(g, Math.min(doubtMs, silentMs > now.bootMs ? silentMs : now.bootMs + lookMs));
     return true;
   }
   if (!runsElsewhere(parts, g, now)) return false;
-  say(g, "idle", "runs on another host that has not claimed it yet");
+  setPhase(g, "idle", "runs on another host that has not claimed it yet");
   parts.wakeGuest(g, now.bootMs + lookMs);
   return true;
 }
 
-function isDue(parts: GuestParts, g: GuestState, promise: PromisedGuest, dueMs: number, now: Now): boolean {
+function isDue(parts: ControllerContext, g: GuestState, promise: PromisedGuest, dueMs: number, now: Now): boolean {
   if (!mayClaim(parts, g, promise, now)) {
-    say(g, "idle", whyNot(parts, g, promise, now.bootMs));
+    setPhase(g, "idle", whyNot(parts, g, promise, now.bootMs));
     if (avoidsUntilMs(g) > now.bootMs) parts.wakeGuest(g, avoidsUntilMs(g));
     return false;
   }
   if (dueMs <= now.bootMs) return true;
-  say(g, "idle", whyLater(parts, g, now));
+  setPhase(g, "idle", whyLater(parts, g, now));
   parts.wakeGuest(g, dueMs);
   return false;
 }
 
 /** Of a guest that needs no plan: asked for by an operator, handed to this host, or its own from before. */
-function hasMemory(parts: GuestParts, g: GuestState, { memoryKib }: PromisedGuest, now: Now): boolean {
+function hasMemory(parts: ControllerContext, g: GuestState, { memoryKib }: PromisedGuest, now: Now): boolean {
   // What ran here comes back, also where more was promised than there is: such fleets have lived with it.
   const leftKib = g.known?.owner === parts.self ? memoryUnusedKib(parts.here) : memoryLeftKib(parts.here);
-  if (g.wished || parts.rules.fitsOwnBooks(leftKib, memoryKib)) return true;
-  say(g, "idle", "not enough memory here");
+  if (g.claimRequested || parts.rules.fitsOwnBooks(leftKib, memoryKib)) return true;
+  setPhase(g, "idle", "not enough memory here");
   parts.wakeGuest(g, now.bootMs + memoryLookMs);
   return false;
 }
 
 /** True when the voters are asked now. */
-function claim(parts: GuestParts, g: GuestState, now: Now): boolean {
+function claim(parts: ControllerContext, g: GuestState, now: Now): boolean {
   if (g.nextTryMs > now.bootMs) {
-    say(g, "idle", parts.claimant.takenBy(g.guest) ?? "no host runs it; the claim will be retried shortly");
+    setPhase(g, "idle", parts.claimant.takenBy(g.guest) ?? "no host runs it; the claim will be retried shortly");
     parts.wakeGuest(g, g.nextTryMs);
     return false;
   }
-  if (roomLeft(parts.here, "claiming") === 0) {
-    say(g, "idle", "no host runs it; queued behind other claims on this host");
+  if (freeSlots(parts.here, "claiming") === 0) {
+    setPhase(g, "idle", "no host runs it; queued behind other claims on this host");
     parts.awaitRoom(g, "claiming");
     return false;
   }
   parts.here.claimPace.begin(now);
-  say(g, "claiming", "no host runs it; claim in progress");
+  setPhase(g, "claiming", "no host runs it; claim in progress");
   const evenIfReserved = now.bootMs >= g.knownSinceMs + reservedMs;
   parts.claimant.propose(
     g.guest,
@@ -120,17 +120,17 @@ function claim(parts: GuestParts, g: GuestState, now: Now): boolean {
 }
 
 /** An operator has asked for it here, or has said that its owner is off: that one is not waited for. */
-function isVouchedFor({ here }: GuestParts, { wished, known }: GuestState): boolean {
+function isVouchedFor({ here }: ControllerContext, { claimRequested: wished, known }: GuestState): boolean {
   return wished || (here.confirmedOff.get(known?.owner ?? "") ?? -1) >= (known?.inc ?? 0);
 }
 
-function leftToOwnerMs(parts: GuestParts, g: GuestState): number {
+function leftToOwnerMs(parts: ControllerContext, g: GuestState): number {
   const owner = g.known?.owner ?? null;
   return owner === null || isVouchedFor(parts, g) ? 0 : parts.gathering.leftToMs(owner);
 }
 
 /** From when on (boot-time) every host may claim the guest; infinity while its owner lives. */
-export function claimDueMs(parts: GuestParts, g: GuestState): number {
+export function claimDueMs(parts: ControllerContext, g: GuestState): number {
   const { known } = g;
   const { self, holder, membership, here, claimant } = parts;
   if (known === undefined) return here.startedMs + settleMs;
@@ -148,7 +148,7 @@ export function claimDueMs(parts: GuestParts, g: GuestState): number {
 }
 
 /** The destination of a migration has the guest's only memory. Slow disks may delay its claim, so it is waited for while it responds. */
-function reservedUntilMs({ gossip }: GuestParts, { known, knownSinceMs }: GuestState, next: HostId): number {
+function reservedUntilMs({ gossip }: ControllerContext, { known, knownSinceMs }: GuestState, next: HostId): number {
   const word = runName(known?.runId ?? "");
   const hasTicket = !["", crashWord].includes(word) && lostStoreHost(word) === undefined;
   const heardMs = hasTicket ? Math.min(gossip.heardMs(next) ?? 0, knownSinceMs + slowHandoverMs) : 0;
@@ -156,20 +156,20 @@ function reservedUntilMs({ gossip }: GuestParts, { known, knownSinceMs }: GuestS
 }
 
 /** The registers name this host, but it does not own the guest and may not have it: a claim cut short by a crash. */
-function isOrphan(parts: GuestParts, g: GuestState, promise: PromisedGuest): boolean {
+function isOrphan(parts: ControllerContext, g: GuestState, promise: PromisedGuest): boolean {
   if (g.known?.owner !== parts.self || g.claim.is === "released") return false;
   return promise.wanted === "down" || !promise.eligible || parts.here.draining || !parts.here.hypervisor;
 }
 
-function tellOrphan(parts: GuestParts, g: GuestState, now: Now): void {
+function tellOrphan(parts: ControllerContext, g: GuestState, now: Now): void {
   if (!parts.holder.isLeased(now) || g.known === undefined) return;
   const { inc, epoch } = g.known;
-  become(parts, g, { is: "released", claim: { inc, epoch } });
+  setClaim(parts, g, { is: "released", claim: { inc, epoch } });
   parts.wakeGuest(g, now.bootMs);
 }
 
 /** Another host's turn comes first. */
-function whyLater(parts: GuestParts, g: GuestState, now: Now): string {
+function whyLater(parts: ControllerContext, g: GuestState, now: Now): string {
   if (g.known === undefined) return "its state is not known yet";
   const leftS = Math.ceil((leftToOwnerMs(parts, g) - now.bootMs) / 1_000);
   const { owner } = g.known;
@@ -181,7 +181,7 @@ function whyLater(parts: GuestParts, g: GuestState, now: Now): string {
   return `briefly reserved for ${g.known.next ?? "others"}`;
 }
 
-function whyNot(parts: GuestParts, g: GuestState, promise: PromisedGuest, nowMs: number): string {
+function whyNot(parts: ControllerContext, g: GuestState, promise: PromisedGuest, nowMs: number): string {
   if (promise.wanted === "down") return whyDown(promise);
   if (promise.guarded === true) return "promised on other hosts only";
   if (!promise.classMatch) return `class ${promise.placementKey} is not defined here`;

@@ -6,14 +6,14 @@
  * on this host. The names that were promised before are durable, and so is an adoption that has begun.
  */
 import type { Now } from "../time.ts";
-import type { PromisedGuest } from "../words.ts";
-import { force } from "./acts.ts";
+import type { PromisedGuest } from "../types.ts";
+import { force } from "./actions.ts";
 import { mayAdopt } from "./candidates.ts";
 import { type Claim, free } from "./claim.ts";
-import { become } from "./claim-change.ts";
+import { setClaim } from "./claim-change.ts";
 import { copiesOf } from "./copies.ts";
-import type { GuestParts } from "./parts.ts";
-import { type GuestState, ownerOf, say } from "./state.ts";
+import type { ControllerContext } from "./context.ts";
+import { type GuestState, ownerOf, setPhase } from "./state.ts";
 import { survivor } from "./survivor-order.ts";
 
 /** Bid window: how long a host listens for other copies before it claims one that it found running. */
@@ -22,15 +22,15 @@ export const bidMs = 3_000;
 const tryAgainMs = 1_000;
 
 /** Begins, durably. `ours`: see `claim.ts`. */
-export function beginAdoption(parts: GuestParts, g: GuestState, ours: boolean, now: Now): void {
-  become(parts, g, { is: "adopting", untilMs: now.bootMs + bidMs, ours });
+export function beginAdoption(parts: ControllerContext, g: GuestState, ours: boolean, now: Now): void {
+  setClaim(parts, g, { is: "adopting", untilMs: now.bootMs + bidMs, ours });
 }
 
 /**
  * Waits out the bid window and the first moments of the lease, yields to an older copy, claims. From then on the guest pauses when the lease is
  * lost, and a host on which agents have just been started may be too busy to keep it. False when it yielded: the copy belongs to no host then. */
 export function adopt(
-  parts: GuestParts,
+  parts: ControllerContext,
   g: GuestState,
   promise: PromisedGuest,
   { untilMs, ours }: Extract<Claim, { is: "adopting" }>,
@@ -38,18 +38,18 @@ export function adopt(
 ): boolean {
   const stays = survivor(g.guest, promise.keep, copiesOf(parts, g, promise, now));
   if (stays !== undefined && stays.host !== parts.self) {
-    become(parts, g, free);
+    setClaim(parts, g, free);
     const text = `${g.guest} also runs on ${stays.host}, which keeps it`;
     parts.outbox.note({ level: "alarm", code: "DUPLICATE_YIELDS", guest: g.guest, text });
     return false;
   }
-  say(g, "adopting", ours ? "runs here; being claimed" : "found running; claiming it without interrupting it");
+  setPhase(g, "adopting", ours ? "runs here; being claimed" : "found running; claiming it without interrupting it");
   if (ours && g.observed?.state === "running" && parts.rules.mustSuspend(parts.holder.isLeased(now)))
     force(parts, g, "suspend", "this host has no lease", now);
   const atMs = Math.max(untilMs, g.nextTryMs);
   if (now.bootMs >= atMs) {
     if (mayAdopt(parts, now) && (ours || parts.holder.isSteady(now))) {
-      if (!ours && parts.rules.protectsFromProposal()) become(parts, g, { is: "adopting", untilMs, ours: true });
+      if (!ours && parts.rules.protectsFromProposal()) setClaim(parts, g, { is: "adopting", untilMs, ours: true });
       parts.claimant.propose(g.guest, { kind: "claim", evenIfReserved: true }, ownerOf(g));
     }
     g.nextTryMs = now.bootMs + tryAgainMs;

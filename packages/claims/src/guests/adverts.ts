@@ -5,23 +5,23 @@ import type { GossipEntry, GuestAdvert, HostAdvert } from "../messages.ts";
 import { matchesMost } from "../messages.ts";
 import { cordonMarks, markTexts } from "../placement/host-marks.ts";
 import type { Now } from "../time.ts";
-import type { ClaimValue, HostId } from "../words.ts";
+import type { ClaimValue, HostId } from "../types.ts";
 import { ownedClaim } from "./claim.ts";
 import { isFresh } from "./copies.ts";
 import { isClosed } from "./drain-terms.ts";
-import { type GuestParts, memoryLeftKib } from "./parts.ts";
-import { type GuestState, isActive, isUnknown, ruling } from "./state.ts";
+import { type ControllerContext, memoryLeftKib } from "./context.ts";
+import { type GuestState, isActive, isUnknown, effectivePromise } from "./state.ts";
 
 /** Free memory is told in steps of 64 MiB, so that it is not news all the time. */
 const memoryStepKib = 65_536;
 
 /** The advert of one guest: what it owns, runs (promised or not) or has just released; null when there is nothing to say. */
-export function guestAdvert(parts: GuestParts, g: GuestState): GuestAdvert | null {
+export function guestAdvert(parts: ControllerContext, g: GuestState): GuestAdvert | null {
   // Until it is claimed a copy that arrives is no second one.
   if (g.arrival !== undefined) return null;
   const claim = claimToTell(parts, g);
   if (claim === undefined && !isActive(g)) return null;
-  const promise = ruling(g);
+  const promise = effectivePromise(g);
   const advert: GuestAdvert = {
     kind: "guest",
     guest: g.guest,
@@ -44,12 +44,12 @@ export function guestAdvert(parts: GuestParts, g: GuestState): GuestAdvert | nul
  * from starting the guest then.
  */
 function advertisedState(g: GuestState): GuestAdvert["state"] {
-  if (isUnknown(g) && (g.claim.is === "owned" || ruling(g)?.mode === "gossip")) return "paused";
+  if (isUnknown(g) && (g.claim.is === "owned" || effectivePromise(g)?.mode === "gossip")) return "paused";
   return g.observed?.state ?? "off";
 }
 
 /** Its own claim; a release until a host takes it; or another host's claim that its owner seems not to know of. */
-function claimToTell(parts: GuestParts, g: GuestState): ClaimValue | undefined {
+function claimToTell(parts: ControllerContext, g: GuestState): ClaimValue | undefined {
   const owned = ownedClaim(g);
   if (owned !== undefined) {
     const { inc, epoch, runId } = owned;
@@ -69,7 +69,7 @@ function claimToTell(parts: GuestParts, g: GuestState): ClaimValue | undefined {
 }
 
 /** The host's own advert. */
-export function hostAdvert(parts: GuestParts, now: Now): HostAdvert {
+export function hostAdvert(parts: ControllerContext, now: Now): HostAdvert {
   const { here, holder } = parts;
   return {
     kind: "host",
@@ -90,7 +90,7 @@ export function hostAdvert(parts: GuestParts, now: Now): HostAdvert {
 
 /** Others' word about a promised guest: a newer epoch replaces what was known. True when it did. */
 export function learnFromGossip(
-  parts: GuestParts,
+  parts: ControllerContext,
   g: GuestState,
   entry: Pick<GossipEntry, "origin" | "body">,
   now: Now,
@@ -110,7 +110,7 @@ export function learnFromGossip(
 }
 
 /** Hosts that are heard to run one UUID, this one included, in name order. */
-export function hostsRunning(parts: GuestParts, uuid: string, now: Now): readonly string[] {
+export function hostsRunning(parts: ControllerContext, uuid: string, now: Now): readonly string[] {
   const running = parts.gossip.store.uuid(uuid).filter(({ advert }) => advert.state === "running");
   const heard = running.filter(
     ({ origin, advert }) =>
@@ -123,7 +123,7 @@ export function hostsRunning(parts: GuestParts, uuid: string, now: Now): readonl
  * The last word of a host from before its claim went to another host: it says what ran under a claim that is over. Once the host is
  * heard again it counts again, for then it speaks of now.
  */
-function isOutlived({ all, gossip }: GuestParts, origin: HostId, advert: GuestAdvert): boolean {
+function isOutlived({ all, gossip }: ControllerContext, origin: HostId, advert: GuestAdvert): boolean {
   const g = all.get(advert.guest);
   if (g?.known === undefined || advert.owner !== origin || advert.mode !== "quorum") return false;
   const passed = g.known.epoch > advert.epoch && g.known.owner !== origin;

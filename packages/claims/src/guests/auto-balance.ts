@@ -1,20 +1,20 @@
 /** `balance: auto`: in a fleet that has been whole and still for a while, the fullest host sends guests away, live or not at all. */
 import { balance } from "../placement/balance.ts";
 import type { Now } from "../time.ts";
-import { booksOf } from "./bookkeeping.ts";
+import { buildPlacementSnapshot } from "./placement-input.ts";
 import { isFresh } from "./copies.ts";
-import type { GuestParts } from "./parts.ts";
+import type { ControllerContext } from "./context.ts";
 
 /** So long no claim has changed before, and so long after one try comes the next. */
 const stillMs = 600_000;
 const lookMs = 60_000;
 
 /** Orders this host's moves, if it is time. */
-export function balanceByItself(parts: GuestParts, now: Now): void {
+export function balanceByItself(parts: ControllerContext, now: Now): void {
   const { self, here, all, holds, gathering, outbox, rules } = parts;
   if (!here.balances || now.bootMs < Math.max(here.balanceMs, here.startedMs + stillMs)) return;
   here.balanceMs = now.bootMs + lookMs;
-  const { hosts, guests } = booksOf(parts, now);
+  const { hosts, guests } = buildPlacementSnapshot(parts, now);
   const open = new Set(hosts.filter(({ closed }) => closed === undefined).map(({ host }) => host));
   const isWhole = open.has(self) && gathering.others.every(({ host }) => open.has(host) && isFresh(parts, host, now));
   const isStill = [...all.values()].every(

@@ -1,14 +1,14 @@
 /** Whether this host may ask for a guest at all. */
 
 import type { Now } from "../time.ts";
-import type { PromisedGuest } from "../words.ts";
+import type { PromisedGuest } from "../types.ts";
 import { isCordonedOff, isDrainedOf } from "./drain-terms.ts";
-import { deadManAlive, type GuestParts } from "./parts.ts";
+import { deadManAlive, type ControllerContext } from "./context.ts";
 import { ownObstacle } from "./readiness.ts";
 import type { GuestState } from "./state.ts";
 
 /** Whether a guest found running may be claimed where it is, whatever its class: it must not be touched before. */
-export function mayAdopt(parts: GuestParts, now: Now): boolean {
+export function mayAdopt(parts: ControllerContext, now: Now): boolean {
   const { here, holder, rules, membership } = parts;
   if (!here.hypervisorUp || !deadManAlive(here, now) || here.clearing || here.switchingOff) return false;
   return rules.leaseSuffices(holder.remainingMs(now), membership.config);
@@ -23,7 +23,7 @@ export function avoidsUntilMs(g: GuestState): number {
 }
 
 /** Whether this host may claim anything now: hypervisor, dead-man, enough lease, and not sent away. */
-export function mayClaim(parts: GuestParts, g: GuestState, promise: PromisedGuest, now: Now): boolean {
+export function mayClaim(parts: ControllerContext, g: GuestState, promise: PromisedGuest, now: Now): boolean {
   const { here } = parts;
   if (promise.wanted === "down" || !promise.eligible || isDrainedOf(parts, g.guest, now) || !here.hypervisor)
     return false;

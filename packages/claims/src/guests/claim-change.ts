@@ -1,12 +1,12 @@
 /** The one place where a claim changes, so the disk, the dead-man's list and gossip learn of it with the same batch. */
 import type { DurableRecord } from "../records.ts";
-import type { GuestId } from "../words.ts";
+import type { GuestId } from "../types.ts";
 import type { Claim } from "./claim.ts";
-import type { GuestParts } from "./parts.ts";
+import type { ControllerContext } from "./context.ts";
 import type { GuestState } from "./state.ts";
 
 /** Changes the claim. The old record goes before the new one is written. */
-export function become(parts: GuestParts, g: GuestState, claim: Claim): void {
+export function setClaim(parts: ControllerContext, g: GuestState, claim: Claim): void {
   const before = g.claim;
   const gone = recordOf(g.guest, before);
   if (gone !== undefined && before.is !== claim.is) parts.outbox.persist({ ...gone, value: null });
@@ -18,7 +18,7 @@ export function become(parts: GuestParts, g: GuestState, claim: Claim): void {
     g.hasSoleReplica = false;
     g.departure = undefined;
     g.drainWaits = undefined;
-    g.heir = undefined;
+    g.plannedDestination = undefined;
     g.startWait = undefined;
   }
   parts.feedChanged();

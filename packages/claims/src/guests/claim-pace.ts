@@ -6,7 +6,7 @@
  */
 import { guestsPerMessage } from "../messages.ts";
 import type { Now } from "../time.ts";
-import type { Profile } from "../words.ts";
+import type { Profile } from "../types.ts";
 
 /** The first portion, and what each brisk one adds. */
 const step = 8;

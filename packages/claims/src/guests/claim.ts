@@ -1,6 +1,6 @@
 /** What this host has to do with a guest's claim: one of five things, and never two at once. */
 import type { OwnedClaim, ReleasedClaim } from "../records.ts";
-import type { HostId } from "../words.ts";
+import type { HostId } from "../types.ts";
 
 /** How a guest's claim stands on this host. */
 export type Claim =

@@ -1,14 +1,14 @@
 /** The copies of a guest that are heard of, and how fresh that knowledge is. */
 import type { Now } from "../time.ts";
-import type { PromisedGuest } from "../words.ts";
+import type { PromisedGuest } from "../types.ts";
 import { ownedClaim } from "./claim.ts";
-import type { GuestParts } from "./parts.ts";
+import type { ControllerContext } from "./context.ts";
 import type { GuestState } from "./state.ts";
 import { guestKey } from "./state.ts";
 import type { Copy } from "./survivor-order.ts";
 
 /** Copies that are heard to run, this host's own included. */
-export function copiesOf(parts: GuestParts, g: GuestState, promise: PromisedGuest, now: Now): readonly Copy[] {
+export function copiesOf(parts: ControllerContext, g: GuestState, promise: PromisedGuest, now: Now): readonly Copy[] {
   const copies: Copy[] = [];
   for (const [host, advert] of parts.gossip.store.guest(g.guest)) {
     if (host === parts.self || advert.state !== "running" || !isFresh(parts, host, now)) continue;
@@ -33,21 +33,21 @@ export function copiesOf(parts: GuestParts, g: GuestState, promise: PromisedGues
 }
 
 /** Heard recently enough to be believed: three refreshes, and never less than D_A. */
-export function isFresh(parts: GuestParts, host: string, now: Now): boolean {
+export function isFresh(parts: ControllerContext, host: string, now: Now): boolean {
   return isRecent(parts, parts.gossip.heardMs(host), now);
 }
 
 /** How long a host must be silent before its copies count as gone. */
-export function freshMs({ gossip, rules, membership }: GuestParts): number {
+export function freshMs({ gossip, rules, membership }: ControllerContext): number {
   return Math.max(rules.grantMs(membership.config.profile), 3 * gossip.refreshMs);
 }
 
-function isRecent(parts: GuestParts, heardMs: number | undefined, now: Now): boolean {
+function isRecent(parts: ControllerContext, heardMs: number | undefined, now: Now): boolean {
   return heardMs !== undefined && now.bootMs - heardMs < freshMs(parts);
 }
 
 /** The voters do not call it late: what it last said to run runs still, however long ago it was heard. */
-function holdsLease({ gossip, gathering, holder, membership }: GuestParts, host: string, now: Now): boolean {
+function holdsLease({ gossip, gathering, holder, membership }: ControllerContext, host: string, now: Now): boolean {
   const inc = gossip.store.hosts.get(host)?.inc ?? 0;
   return gathering.isMember(host) && holder.late.fenceableFromMs(membership.voterIds, host, inc) > now.bootMs;
 }
@@ -56,7 +56,7 @@ function holdsLease({ gossip, gathering, holder, membership }: GuestParts, host:
  * Another host is heard to run it without a claim: a copy that is being adopted, which must not be duplicated. What has just come counts
  * too, also where its host has not spoken of itself since: after a heal this may be the first word.
  */
-export function runsElsewhere(parts: GuestParts, g: GuestState, now: Now): boolean {
+export function runsElsewhere(parts: ControllerContext, g: GuestState, now: Now): boolean {
   for (const [host, advert] of parts.gossip.store.guest(g.guest)) {
     if (host === parts.self || advert.state !== "running" || advert.owner !== null) continue;
     const saidMs = parts.gossip.arrivedMs(host, guestKey(g.guest));
@@ -66,7 +66,7 @@ export function runsElsewhere(parts: GuestParts, g: GuestState, now: Now): boole
 }
 
 /** Another host says that it owns this very guest, which runs here too: started by hand, whatever this host's policy says of it. */
-export function isAnothers(parts: GuestParts, g: GuestState, now: Now): boolean {
+export function isAnothers(parts: ControllerContext, g: GuestState, now: Now): boolean {
   for (const [host, advert] of parts.gossip.store.guest(g.guest))
     if (host !== parts.self && advert.owner === host && advert.mode === "quorum" && isFresh(parts, host, now))
       if (advert.uuid === g.observed?.uuid && advert.state !== "off") return true;

@@ -5,15 +5,15 @@
 import { type Unfenced, unfencedOf, withUnfenced } from "../claimant/unfenced.ts";
 import type { HostEvent } from "../events.ts";
 import type { Now } from "../time.ts";
-import type { HostId, PromisedGuest } from "../words.ts";
-import { begin } from "./acts.ts";
+import type { HostId, PromisedGuest } from "../types.ts";
+import { beginAction } from "./actions.ts";
 import { ownedClaim } from "./claim.ts";
-import { become } from "./claim-change.ts";
-import type { GuestParts } from "./parts.ts";
-import { type GuestState, say } from "./state.ts";
+import { setClaim } from "./claim-change.ts";
+import type { ControllerContext } from "./context.ts";
+import { type GuestState, setPhase } from "./state.ts";
 
 /** Does what is due before a start. True while the start has to wait. */
-export function fenceDisks(parts: GuestParts, g: GuestState, promise: PromisedGuest, now: Now): boolean {
+export function fenceDisks(parts: ControllerContext, g: GuestState, promise: PromisedGuest, now: Now): boolean {
   const hosts = unfencedOf(ownedClaim(g)?.runId ?? "");
   const isKept = promise.diskFence !== undefined || promise.acquiresDisks === true;
   const left = isKept ? hosts.filter((host) => !isOut(parts, host)) : [];
@@ -22,8 +22,8 @@ export function fenceDisks(parts: GuestParts, g: GuestState, promise: PromisedGu
   if (next === undefined || promise.diskFence === undefined || parts.rules.startsUnfenced(left.length)) return false;
   const { host, inc } = next;
   if (promise.diskFence === "command") {
-    say(g, "starting", `fencing ${host} from its disks (disk_fence)`);
-    begin(
+    setPhase(g, "starting", `fencing ${host} from its disks (disk_fence)`);
+    beginAction(
       parts,
       g,
       { kind: "fence-disk", host, inc, why: `${host} ran the guest and may still have writes in flight` },
@@ -35,13 +35,13 @@ export function fenceDisks(parts: GuestParts, g: GuestState, promise: PromisedGu
   if (g.startProblem !== why)
     parts.outbox.note({ level: "alarm", code: "DISK_FENCE_WAITS", guest: g.guest, host, text: `${g.guest}: ${why}` });
   g.startProblem = why;
-  say(g, "starting", "waiting until its disks are safe to use");
+  setPhase(g, "starting", "waiting until its disks are safe to use");
   return true;
 }
 
 /** The operator's command ended. */
 export function onDiskFenced(
-  parts: GuestParts,
+  parts: ControllerContext,
   g: GuestState,
   { act, outcome, reason }: Extract<HostEvent, { kind: "act-done" }>,
   now: Now,
@@ -65,23 +65,23 @@ export function onDiskFenced(
 }
 
 /** An operator vouches for its end, or it says itself that it has begun anew, with nothing of before. */
-function isOut(parts: GuestParts, former: Unfenced): boolean {
+function isOut(parts: ControllerContext, former: Unfenced): boolean {
   return (parts.here.confirmedOff.get(former.host) ?? 0) >= former.inc || hasRejoined(parts, former);
 }
 
-function hasRejoined({ gossip }: GuestParts, { host, inc }: Unfenced): boolean {
+function hasRejoined({ gossip }: ControllerContext, { host, inc }: Unfenced): boolean {
   return (gossip.store.hosts.get(host)?.inc ?? 0) > inc;
 }
 
 /** Hosts that lost the guest without stopping it. One that has rejoined may run other guests on the same storage, and must not be cut off. */
-export function formerOwners(parts: GuestParts, g: GuestState): readonly Unfenced[] {
+export function formerOwners(parts: ControllerContext, g: GuestState): readonly Unfenced[] {
   const claim = ownedClaim(g);
   if (claim?.by !== "quorum" || g.promise?.acquiresDisks !== true) return [];
   return [...g.fencedOwners, ...unfencedOf(claim.runId)].filter((former) => !hasRejoined(parts, former));
 }
 
 /** The guest has started here, so its disks were taken from them. */
-export function forgetFormerOwners(parts: GuestParts, g: GuestState, promise: PromisedGuest, now: Now): void {
+export function forgetFormerOwners(parts: ControllerContext, g: GuestState, promise: PromisedGuest, now: Now): void {
   if (promise.acquiresDisks !== true) return;
   const isNamed = unfencedOf(ownedClaim(g)?.runId ?? "").length > 0;
   if (isNamed && promise.diskFence === undefined) remember(parts, g, [], now);
@@ -89,18 +89,18 @@ export function forgetFormerOwners(parts: GuestParts, g: GuestState, promise: Pr
 }
 
 /** On the disk at once, and at the voters with the next repetition of the claim, which is due now. */
-function remember(parts: GuestParts, g: GuestState, hosts: readonly Unfenced[], now: Now): void {
+function remember(parts: ControllerContext, g: GuestState, hosts: readonly Unfenced[], now: Now): void {
   const claim = ownedClaim(g);
   if (claim === undefined) return;
   const dropped = unfencedOf(claim.runId).filter(({ host }) => hosts.every((kept) => kept.host !== host));
   g.fencedOwners = [...g.fencedOwners, ...dropped];
-  become(parts, g, { is: "owned", claim: { ...claim, runId: withUnfenced(claim.runId, hosts) } });
+  setClaim(parts, g, { is: "owned", claim: { ...claim, runId: withUnfenced(claim.runId, hosts) } });
   g.startProblem = undefined;
   g.nextRefreshMs = now.bootMs;
   parts.wakeGuest(g, now.bootMs);
 }
 
 /** An operator vouches that a host is off: what it had under way will never arrive. */
-export function confirmOff({ here }: Pick<GuestParts, "here">, host: HostId, inc: number): void {
+export function confirmOff({ here }: Pick<ControllerContext, "here">, host: HostId, inc: number): void {
   here.confirmedOff.set(host, Math.max(here.confirmedOff.get(host) ?? 0, inc));
 }

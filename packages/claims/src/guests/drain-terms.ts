@@ -5,8 +5,8 @@
 import type { StartEvent } from "../events.ts";
 import type { DrainLimit, DrainTerms } from "../move/move-state.ts";
 import type { Now } from "../time.ts";
-import type { GuestId } from "../words.ts";
-import type { Circumstances, GuestParts } from "./parts.ts";
+import type { GuestId } from "../types.ts";
+import type { LocalState, ControllerContext } from "./context.ts";
 import type { GuestState } from "./state.ts";
 
 /** Of a drain that an older release stored. */
@@ -21,7 +21,7 @@ const takeBackMs = 120_000;
 export function storedDrain({
   durable,
   bootId,
-}: StartEvent): Pick<Circumstances, "draining" | "drainTerms" | "handedOver" | "cordon"> {
+}: StartEvent): Pick<LocalState, "draining" | "drainTerms" | "handedOver" | "cordon"> {
   const drain = durable.find((r) => r.kind === "draining");
   const { terms = defaultTerms, handedOver = [] } = drain ?? {};
   const kept = durable.find((r) => r.kind === "cordon")?.value;
@@ -34,20 +34,20 @@ export function storedDrain({
   };
 }
 
-export function drainLimit({ here, rules }: GuestParts, guest: GuestId): DrainLimit {
+export function drainLimit({ here, rules }: ControllerContext, guest: GuestId): DrainLimit {
   const { live, down } = here.drainTerms;
   if (down === "all" || down.includes(guest)) return "down";
   return rules.drainLimit(live.includes(guest) ? "live" : "boot");
 }
 
 /** The terms arrive ahead of the drain, whose message between hosts has no field for them. */
-export function offerTerms(parts: GuestParts, terms: DrainTerms, now: Now): void {
+export function offerTerms(parts: ControllerContext, terms: DrainTerms, now: Now): void {
   if (parts.here.draining) storeTerms(parts, terms);
   else parts.here.offeredTerms = { terms, untilMs: now.bootMs + offerMs };
 }
 
 /** Without terms, the caller is taken to accept the present situation: only guests that are `stranded` now may stay down. */
-export function beginDrain(parts: GuestParts, stranded: () => readonly GuestId[], now: Now): void {
+export function beginDrain(parts: ControllerContext, stranded: () => readonly GuestId[], now: Now): void {
   const { here } = parts;
   const { offeredTerms: offered, draining: isRepeated } = here;
   here.draining = true;
@@ -57,7 +57,7 @@ export function beginDrain(parts: GuestParts, stranded: () => readonly GuestId[]
   else storeTerms(parts, { live: [], down: stranded() });
 }
 
-export function endDrain({ here, outbox }: GuestParts): void {
+export function endDrain({ here, outbox }: ControllerContext): void {
   here.draining = false;
   here.drainTerms = defaultTerms;
   here.handedOver = new Map();
@@ -66,12 +66,12 @@ export function endDrain({ here, outbox }: GuestParts): void {
 }
 
 /** The time that the operator gave the guest's live migration is over. */
-export function allowBoot(parts: GuestParts, guest: GuestId): void {
+export function allowBoot(parts: ControllerContext, guest: GuestId): void {
   const { live, ...rest } = parts.here.drainTerms;
   if (live.includes(guest)) storeTerms(parts, { ...rest, live: live.filter((other) => other !== guest) });
 }
 
-export function noteHandedOver(parts: GuestParts, guest: GuestId, now: Now): void {
+export function noteHandedOver(parts: ControllerContext, guest: GuestId, now: Now): void {
   const { here, rules, membership } = parts;
   if (!here.draining || drainLimit(parts, guest) === "down") return;
   const recent = [...here.handedOver].filter(([, untilMs]) => untilMs > now.bootMs);
@@ -80,18 +80,18 @@ export function noteHandedOver(parts: GuestParts, guest: GuestId, now: Now): voi
 }
 
 /** Whether the drain keeps this host from claiming the guest. It does not for one that it has just handed over and that may not stay down. */
-export function isDrainedOf(parts: GuestParts, guest: GuestId, now: Now): boolean {
+export function isDrainedOf(parts: ControllerContext, guest: GuestId, now: Now): boolean {
   const { here, rules } = parts;
   if (!here.draining) return false;
   return !rules.takesBack(now.bootMs < (here.handedOver.get(guest) ?? 0) && drainLimit(parts, guest) !== "down");
 }
 
 /** Whether placement must pass this host over. */
-export function isClosed({ draining, cordon }: Circumstances): boolean {
+export function isClosed({ draining, cordon }: LocalState): boolean {
   return draining || cordon !== undefined;
 }
 
-export function setCordon(parts: GuestParts, isOn: boolean): void {
+export function setCordon(parts: ControllerContext, isOn: boolean): void {
   const owned = [...parts.all.values()].filter(({ claim }) => claim.is === "owned").map(({ guest }) => guest);
   storeCordon(parts, isOn ? [...(parts.here.cordon ?? []), ...owned] : undefined);
 }
@@ -100,19 +100,19 @@ export function setCordon(parts: GuestParts, isOn: boolean): void {
  * Whether the cordon keeps this host from claiming the guest. It does not for an operator's takeover, for a handover that was under way, or for a guest that
  * last ran here: after a reboot or a stop, that one may have no other host.
  */
-export function isCordonedOff({ here, self }: GuestParts, { guest, known, wished }: GuestState): boolean {
+export function isCordonedOff({ here, self }: ControllerContext, { guest, known, claimRequested: wished }: GuestState): boolean {
   if (here.cordon === undefined || wished || known?.owner === self) return false;
   return typeof known?.owner === "string" || !(known?.next === self || here.cordon.has(guest));
 }
 
 /** Covers a guest that arrived after the cordon began, such as by a takeover. */
-export function noteReleased(parts: GuestParts, guest: GuestId): void {
+export function noteReleased(parts: ControllerContext, guest: GuestId): void {
   const { cordon } = parts.here;
   if (cordon?.has(guest) === false) storeCordon(parts, [...cordon, guest]);
 }
 
 /** A guest that another host has taken is new to this one from then on. */
-export function noteTakenElsewhere(parts: GuestParts, { guest, known }: GuestState): void {
+export function noteTakenElsewhere(parts: ControllerContext, { guest, known }: GuestState): void {
   const { cordon } = parts.here;
   if (cordon?.has(guest) !== true || (known?.owner ?? parts.self) === parts.self) return;
   storeCordon(
@@ -121,12 +121,12 @@ export function noteTakenElsewhere(parts: GuestParts, { guest, known }: GuestSta
   );
 }
 
-function storeCordon({ here, outbox }: GuestParts, kept: readonly GuestId[] | undefined): void {
+function storeCordon({ here, outbox }: ControllerContext, kept: readonly GuestId[] | undefined): void {
   here.cordon = kept && new Set(kept);
   outbox.persist({ kind: "cordon", value: here.cordon === undefined ? null : [...here.cordon] });
 }
 
-function storeTerms({ here, outbox }: GuestParts, terms: DrainTerms): void {
+function storeTerms({ here, outbox }: ControllerContext, terms: DrainTerms): void {
   here.drainTerms = terms;
   const { bootId, handedOver } = here;
   const hasMoments = terms.bootAtMs !== undefined || handedOver.size > 0;

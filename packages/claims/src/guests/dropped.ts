@@ -5,13 +5,13 @@
 import { hostMarks } from "../placement/host-marks.ts";
 import type { Now } from "../time.ts";
 import { free, ownedClaim } from "./claim.ts";
-import { become } from "./claim-change.ts";
-import type { GuestParts } from "./parts.ts";
+import { setClaim } from "./claim-change.ts";
+import type { ControllerContext } from "./context.ts";
 import type { GuestState } from "./state.ts";
-import { tell } from "./stopping.ts";
+import { proposeRelease } from "./stopping.ts";
 
 /** Gives the claim up while the guest runs on, if it is time. True when it is done; else looked at again in time. */
-export function leaveToLibvirt(parts: GuestParts, g: GuestState, now: Now): boolean {
+export function leaveToLibvirt(parts: ControllerContext, g: GuestState, now: Now): boolean {
   const claim = ownedClaim(g);
   const { samePolicySinceMs } = parts.here;
   if (claim === undefined || g.promise !== undefined || samePolicySinceMs === undefined) return false;
@@ -20,25 +20,25 @@ export function leaveToLibvirt(parts: GuestParts, g: GuestState, now: Now): bool
   const agreedMs = now.bootMs - Math.max(samePolicySinceMs, g.droppedMs);
   if (!parts.rules.mayLeaveRunning(agreedMs) || isRenamed(parts, g) || othersWantOthers(parts)) return false;
   const { inc, epoch } = claim;
-  become(parts, g, claim.by === "gossip" ? free : { is: "released", claim: { inc, epoch } });
+  setClaim(parts, g, claim.by === "gossip" ? free : { is: "released", claim: { inc, epoch } });
   g.lastPromise = undefined;
   g.earlier = undefined;
   parts.forgetName(g);
   parts.claimant.abandon(g.guest);
   const text = `${g.guest} is no longer in any host's policy: it keeps running, unmanaged`;
   parts.outbox.note({ level: "info", code: "LEFT_TO_LIBVIRT", guest: g.guest, text });
-  tell(parts, g, now);
+  proposeRelease(parts, g, now);
   return true;
 }
 
 /** One text can promise other guests on another host: here it may only warn, after `abortclasses` for instance. That host would start this one. */
-function othersWantOthers({ gathering, gossip, here }: GuestParts): boolean {
+function othersWantOthers({ gathering, gossip, here }: ControllerContext): boolean {
   const adverts = gathering.others.flatMap(({ host }) => gossip.store.hosts.get(host) ?? []);
   return adverts.some((advert) => (hostMarks(advert).policy ?? here.policy) !== here.policy);
 }
 
 /** Policy promises its UUID or one of its disks under another name: that guest would start beside it. */
-function isRenamed({ all }: GuestParts, g: GuestState): boolean {
+function isRenamed({ all }: ControllerContext, g: GuestState): boolean {
   const uuid = g.observed?.uuid;
   const disks = new Set(g.lastPromise?.disks);
   for (const { promise } of all.values())

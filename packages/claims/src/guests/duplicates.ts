@@ -1,15 +1,15 @@
 /** The same UUID on two hosts raises an alarm, even for guests that no policy promises. */
 import type { Now } from "../time.ts";
-import type { GuestId } from "../words.ts";
+import type { GuestId } from "../types.ts";
 import { hostsRunning } from "./adverts.ts";
-import type { GuestParts } from "./parts.ts";
+import type { ControllerContext } from "./context.ts";
 
 /** Which duplicates were told already: an alarm is raised once for each set of hosts. */
 export class DuplicateWatch {
-  readonly #parts: GuestParts;
+  readonly #parts: ControllerContext;
   readonly #told = new Map<string, string>();
 
-  constructor(parts: GuestParts) {
+  constructor(parts: ControllerContext) {
     this.#parts = parts;
   }
 

@@ -5,29 +5,29 @@
 
 import { evaluateArrival } from "../move/arrival.ts";
 import type { Now } from "../time.ts";
-import type { PromisedGuest } from "../words.ts";
+import type { PromisedGuest } from "../types.ts";
 import { evaluateAbsent } from "./absent.ts";
 import { beginAdoption } from "./adoption.ts";
 import { free, ownedClaim } from "./claim.ts";
-import { become } from "./claim-change.ts";
+import { setClaim } from "./claim-change.ts";
 import { isAnothers } from "./copies.ts";
 import { evaluateGossipMode } from "./gossip-mode.ts";
 import { evaluateSurrendered } from "./lost-store.ts";
 import { evaluateOwned } from "./owned.ts";
-import type { GuestParts } from "./parts.ts";
+import type { ControllerContext } from "./context.ts";
 import { noteStage } from "./start-order.ts";
-import { type GuestState, isActive, ruling, say } from "./state.ts";
-import { tell } from "./stopping.ts";
+import { type GuestState, isActive, effectivePromise, setPhase } from "./state.ts";
+import { proposeRelease } from "./stopping.ts";
 import { evaluateUnowned } from "./unowned.ts";
 
 /** Looks at the guest and does what is due. */
-export function evaluate(parts: GuestParts, g: GuestState, now: Now): void {
+export function evaluate(parts: ControllerContext, g: GuestState, now: Now): void {
   if (g.claim.is === "owned" || isActive(g) || g.promise === undefined) g.vacancy = undefined;
   if (!evaluateArrival(parts, g, now)) evaluateClaim(parts, g, now);
   if (g.claim.is === "owned") noteStage(parts, g, now);
 }
 
-function evaluateClaim(parts: GuestParts, g: GuestState, now: Now): void {
+function evaluateClaim(parts: ControllerContext, g: GuestState, now: Now): void {
   if (parts.here.surrendered.has(g.guest)) {
     evaluateSurrendered(parts, g, now);
     return;
@@ -36,11 +36,11 @@ function evaluateClaim(parts: GuestParts, g: GuestState, now: Now): void {
     g.promise === undefined &&
     isActive(g) &&
     (g.claim.is === "lost" || parts.rules.stopsStray(isAnothers(parts, g, now)));
-  if (ruling(g) === undefined && parts.here.policySeen && parts.here.observedOnce) g.lastPromise = leftOver(g, isStray);
-  const promise = ruling(g);
+  if (effectivePromise(g) === undefined && parts.here.policySeen && parts.here.observedOnce) g.lastPromise = leftOver(g, isStray);
+  const promise = effectivePromise(g);
   if (promise === undefined) {
-    say(g, "idle", "not promised");
-    tell(parts, g, now);
+    setPhase(g, "idle", "not promised");
+    proposeRelease(parts, g, now);
     return;
   }
   meetNew(parts, g, now);
@@ -56,19 +56,19 @@ function evaluateClaim(parts: GuestParts, g: GuestState, now: Now): void {
     return;
   }
   if (g.promise === undefined && g.claim.is !== "released" && !isStray) {
-    say(g, "idle", "no longer promised");
+    setPhase(g, "idle", "no longer promised");
     return;
   }
   if (isActive(g)) evaluateUnowned(parts, g, promise, now);
   if (g.claim.is === "released") {
-    tell(parts, g, now);
+    proposeRelease(parts, g, now);
     return;
   }
   if (!isActive(g)) evaluateAbsent(parts, g, promise, now);
 }
 
 /** Promised for the first time and running already: it is adopted. Looked at once, when both are known. */
-function meetNew(parts: GuestParts, g: GuestState, now: Now): void {
+function meetNew(parts: ControllerContext, g: GuestState, now: Now): void {
   if (!g.isNew || !parts.here.observedOnce) return;
   g.isNew = false;
   const ours = g.claim.is === "owned" || g.claim.is === "released" || g.earlier !== undefined;
@@ -79,21 +79,21 @@ function meetNew(parts: GuestParts, g: GuestState, now: Now): void {
  * Policy changed between quorum and gossip. What a host granted to itself is no claim for the voters: the copy is claimed like one found
  * running, and stops with the lease meanwhile, for another host may claim the guest first. The other way round it simply goes on.
  */
-function changeMode(parts: GuestParts, g: GuestState, promise: PromisedGuest, now: Now): void {
+function changeMode(parts: ControllerContext, g: GuestState, promise: PromisedGuest, now: Now): void {
   const owned = ownedClaim(g);
   if (owned === undefined || owned.by === promise.mode) return;
   if (promise.mode === "gossip") {
-    become(parts, g, { is: "owned", claim: { ...owned, by: "gossip", registered: owned.epoch } });
+    setClaim(parts, g, { is: "owned", claim: { ...owned, by: "gossip", registered: owned.epoch } });
     return;
   }
   const { registered, ...rest } = owned;
   // No host can have taken it from the voters without a fence, and that would have ended the incarnation.
   if (registered === owned.epoch && owned.inc === parts.holder.identity.inc) {
-    become(parts, g, { is: "owned", claim: { ...rest, by: "quorum" } });
+    setClaim(parts, g, { is: "owned", claim: { ...rest, by: "quorum" } });
     return;
   }
   g.known = undefined;
-  become(parts, g, free);
+  setClaim(parts, g, free);
   if (isActive(g)) beginAdoption(parts, g, true, now);
 }
 

@@ -1,12 +1,12 @@
 /** Failures inside a guest whose process runs on. They count as crashes. */
 import type { HostEvent } from "../events.ts";
 import type { Now } from "../time.ts";
-import { force, isFree } from "./acts.ts";
-import { deadManAlive, type GuestParts } from "./parts.ts";
+import { force, isFree } from "./actions.ts";
+import { deadManAlive, type ControllerContext } from "./context.ts";
 import { noteReset } from "./runs.ts";
 import { type GuestState, isUnknown } from "./state.ts";
 
-export function onGuestFault(parts: GuestParts, event: Extract<HostEvent, { kind: "guest-fault" }>, now: Now): void {
+export function onGuestFault(parts: ControllerContext, event: Extract<HostEvent, { kind: "guest-fault" }>, now: Now): void {
   const g = parts.all.get(event.guest);
   if (g?.claim.is !== "owned" || g.observed === undefined || parts.holds.ofGuest(g.guest) !== undefined) return;
   if (event.fault === "watchdog-reset") noteReset(parts, g, now);
@@ -19,7 +19,7 @@ export function onGuestFault(parts: GuestParts, event: Extract<HostEvent, { kind
 }
 
 /** Nothing else is happening to the guest, and this host would start it again. */
-function mayRestart(parts: GuestParts, g: GuestState, now: Now): boolean {
+function mayRestart(parts: ControllerContext, g: GuestState, now: Now): boolean {
   const { here, holder } = parts;
   const isRunning = g.promise?.wanted === "running" && g.phase === "running" && g.observed?.state === "running";
   const isUndisturbed = isFree(parts, g, now) && !isUnknown(g) && g.storeLoss === undefined;

@@ -4,8 +4,8 @@ import type { Deadline } from "../time.ts";
 import { ownedClaim } from "./claim.ts";
 import { isFrozen } from "./frozen.ts";
 import { isSurrendering } from "./lost-store.ts";
-import type { GuestParts } from "./parts.ts";
-import { type GuestState, isActive, ruling } from "./state.ts";
+import type { ControllerContext } from "./context.ts";
+import { type GuestState, isActive, effectivePromise } from "./state.ts";
 
 /** Long passed on both clocks: what stands in the file while there is no lease. */
 export const passedDeadline: Deadline = { bootMs: 0, monoMs: 0 };
@@ -15,7 +15,7 @@ export const passedDeadline: Deadline = { bootMs: 0, monoMs: 0 };
  * (`earlier`) stays as it is and only the deadline moves: a restart of the agent must not drop a guest from it.
  */
 export function buildFeed(
-  parts: GuestParts,
+  parts: ControllerContext,
   bootId: string,
   earlier: DeadManFeed | undefined,
 ): DeadManFeed | undefined {
@@ -36,7 +36,7 @@ export function buildFeed(
   return { bootId, inc, deadline, ...times, guests };
 }
 
-function deadManTimes({ rules, holder, membership, here }: GuestParts): DeadManTimes {
+function deadManTimes({ rules, holder, membership, here }: ControllerContext): DeadManTimes {
   const ms = (name: keyof DeadManTimes) =>
     rules.deadManMs(here.deadManTimes[name], membership.config.profile[name], holder.wasGrantedByPresent);
   here.deadManTimes = { killMs: ms("killMs"), stopMs: ms("stopMs"), pollMs: ms("pollMs") };
@@ -47,8 +47,8 @@ function deadManTimes({ rules, holder, membership, here }: GuestParts): DeadManT
  * Owned and arriving guests, and promised ones that have a process here; not production from before Berth that is being adopted (it may only be touched
  * once it is claimed), and not those whose policy is to run on in isolation.
  */
-function isProtected({ rules }: GuestParts, g: GuestState): boolean {
-  const promise = ruling(g);
+function isProtected({ rules }: ControllerContext, g: GuestState): boolean {
+  const promise = effectivePromise(g);
   if (promise?.onIsolated.kind === "run") return false;
   if (g.claim.is === "owned" || g.arrival !== undefined) return true;
   if (!isActive(g) || (g.claim.is === "adopting" && !rules.protectsAdopted(g.claim.ours))) return false;
@@ -56,17 +56,17 @@ function isProtected({ rules }: GuestParts, g: GuestState): boolean {
 }
 
 /** Whether its memory may continue under this incarnation's next lease. */
-function isOwned(parts: GuestParts, g: GuestState): boolean {
+function isOwned(parts: ControllerContext, g: GuestState): boolean {
   const { holder } = parts;
   const claim = ownedClaim(g);
   if (claim?.by !== "quorum" || claim.inc !== holder.identity.inc || claim.staleCopy === true) return false;
   return !(isFrozen(parts, g) && (holder.isFenced || g.forced?.kind === "destroy"));
 }
 
-function feedGuest(parts: GuestParts, g: GuestState): FeedGuest {
+function feedGuest(parts: ControllerContext, g: GuestState): FeedGuest {
   const { holder } = parts;
   const process = g.observed?.process;
-  const promise = ruling(g);
+  const promise = effectivePromise(g);
   const staysPaused = g.phase === "suspended" && ownedClaim(g)?.inc === holder.identity.inc;
   return {
     guest: g.guest,

@@ -7,15 +7,15 @@
  */
 import { forgetAfterMs } from "../collection/retention.ts";
 import type { Now } from "../time.ts";
-import type { GuestId } from "../words.ts";
-import type { GuestParts } from "./parts.ts";
+import type { GuestId } from "../types.ts";
+import type { ControllerContext } from "./context.ts";
 import { type GuestState, isActive } from "./state.ts";
 
 /** Names that were promised once are remembered as far as there are this many besides the present ones; the last promised stay. */
 export const promisedNamesMost = 10_000;
 
 /** One look at whether it can be forgotten now. */
-export function isForgettable(parts: GuestParts, g: GuestState, now: Now): boolean {
+export function isForgettable(parts: ControllerContext, g: GuestState, now: Now): boolean {
   if (g.promise !== undefined || !isQuiet(parts, g)) {
     g.quietSinceMs = undefined;
     return false;
@@ -25,11 +25,11 @@ export function isForgettable(parts: GuestParts, g: GuestState, now: Now): boole
 }
 
 /** Nothing of it is here, nothing is under way, and no other part waits for anything. */
-function isQuiet({ here, claimant }: GuestParts, g: GuestState): boolean {
+function isQuiet({ here, claimant }: ControllerContext, g: GuestState): boolean {
   if (!here.policySeen || !here.observedOnce || isActive(g)) return false;
   const kept = [g.act, g.forced, g.release, g.earlier, g.arrival];
   if (g.claim.is !== "free" || kept.some((each) => each !== undefined)) return false;
-  return !g.resumeInFlight && !g.awaitsLook && !g.wished && !claimant.isTrying(g.guest);
+  return !g.resumeInFlight && !g.awaitsObservation && !g.claimRequested && !claimant.isTrying(g.guest);
 }
 
 /** Puts the present names behind the earlier ones and drops the oldest of those, where there are too many. True when one is new. */

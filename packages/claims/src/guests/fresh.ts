@@ -1,11 +1,11 @@
 /**
  * When guests that no host has had are planned. They are not missed yet, so the plan waits a moment for the hosts that should have a part of them:
- * members that have yet to turn up (`placement/gathering.ts`), and those whose policy merely comes later than this host's.
+ * members that have yet to turn up (`placement/startup-barrier.ts`), and those whose policy merely comes later than this host's.
  */
 import { hostMarks } from "../placement/host-marks.ts";
 import type { Now } from "../time.ts";
-import type { HostId } from "../words.ts";
-import type { GuestParts } from "./parts.ts";
+import type { HostId } from "../types.ts";
+import type { ControllerContext } from "./context.ts";
 
 /** After the last host that got this policy the next one is waited for this long, and longer for each new guest, which it has to read. */
 const policyMs = 1_500;
@@ -13,7 +13,7 @@ const policyEachMs = 30;
 const policyMostMs = 30_000;
 
 /** Whether a host is still waited for that may have guests of this class. */
-export function awaitsOthers(parts: GuestParts, placementKey: string, now: Now): boolean {
+export function awaitsOthers(parts: ControllerContext, placementKey: string, now: Now): boolean {
   const { gathering, here, rules } = parts;
   const waitMs = Math.min(policyMostMs, policyMs + policyEachMs * here.newlyWanted);
   const isSpreading = rules.awaitsPolicy(now.bootMs < here.policyHeardMs + waitMs);
@@ -27,7 +27,7 @@ export function awaitsOthers(parts: GuestParts, placementKey: string, now: Now):
 }
 
 /** It lives, and has another policy or is late with a renewal, as one is that is busy reading. */
-function lags({ gossip, holder, membership, here }: GuestParts, host: HostId, now: Now): boolean {
+function lags({ gossip, holder, membership, here }: ControllerContext, host: HostId, now: Now): boolean {
   const said = gossip.store.hosts.get(host);
   if (said === undefined || said.draining) return false;
   const goneMs = holder.late.fenceableFromMs(membership.voterIds, host, said.inc);
@@ -38,7 +38,7 @@ function lags({ gossip, holder, membership, here }: GuestParts, host: HostId, no
  * Whether another member may have the guest, as far as can be known. It says so itself once it is heard. Before, where those that were heard say what they
  * match, and none of them matches this, the class is taken for this host's own.
  */
-function mayMatch({ gathering, gossip, self }: GuestParts, host: HostId, placementKey: string): boolean {
+function mayMatch({ gathering, gossip, self }: ControllerContext, host: HostId, placementKey: string): boolean {
   const said = gossip.store.hosts.get(host);
   if (said !== undefined) return said.hypervisor && !said.draining && said.matches.includes(placementKey);
   if (gathering.namedBy(placementKey) !== undefined) return true;

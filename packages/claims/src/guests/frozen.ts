@@ -2,16 +2,16 @@
  * Guests that the dead-man has frozen. It alone thaws or kills them, as its file says (`FeedGuest.owned`): a call through the hypervisor would
  * hang, and libvirt's destroy would kill a process that still waits for its storage.
  */
-import type { GuestId } from "../words.ts";
-import { type GuestParts, stateOf } from "./parts.ts";
-import { type GuestState, say } from "./state.ts";
+import type { GuestId } from "../types.ts";
+import { type ControllerContext, stateOf } from "./context.ts";
+import { type GuestState, setPhase } from "./state.ts";
 
-export function isFrozen({ here }: GuestParts, g: GuestState): boolean {
+export function isFrozen({ here }: ControllerContext, g: GuestState): boolean {
   return here.frozen.has(g.guest);
 }
 
 /** Takes the list of a heartbeat. */
-export function noteFrozen(parts: GuestParts, guests: readonly GuestId[]): void {
+export function noteFrozen(parts: ControllerContext, guests: readonly GuestId[]): void {
   const before = parts.here.frozen;
   if (before.size === 0 && guests.length === 0) return;
   parts.here.frozen = new Set(guests);
@@ -29,5 +29,5 @@ export function noteFrozen(parts: GuestParts, guests: readonly GuestId[]): void 
 }
 
 export function sayFrozen(g: GuestState, leased: boolean): void {
-  say(g, "isolated", leased ? "frozen: it continues when its storage responds" : "frozen: this host has no lease");
+  setPhase(g, "isolated", leased ? "frozen: it continues when its storage responds" : "frozen: this host has no lease");
 }

@@ -8,19 +8,19 @@ import { heldAway } from "../hold/held-guests.ts";
 import type { GuestAdvert } from "../messages.ts";
 import type { OwnedClaim } from "../records.ts";
 import type { Now } from "../time.ts";
-import type { HostId, PromisedGuest } from "../words.ts";
-import { force } from "./acts.ts";
+import type { HostId, PromisedGuest } from "../types.ts";
+import { force } from "./actions.ts";
 import { avoidsUntilMs } from "./candidates.ts";
 import { free, ownedClaim } from "./claim.ts";
-import { become } from "./claim-change.ts";
+import { setClaim } from "./claim-change.ts";
 import { freshMs, isFresh } from "./copies.ts";
 import { isCordonedOff, isDrainedOf } from "./drain-terms.ts";
 import { evaluateOwned, isEntitled } from "./owned.ts";
-import { deadManAlive, type GuestParts, memoryLeftKib } from "./parts.ts";
+import { deadManAlive, type ControllerContext, memoryLeftKib } from "./context.ts";
 import { isOwnTurn, noteOccupied, noteVacant } from "./planning.ts";
 import { ownObstacle } from "./readiness.ts";
-import { type GuestState, guestKey, isActive, isUnknown, say } from "./state.ts";
-import { tell } from "./stopping.ts";
+import { type GuestState, guestKey, isActive, isUnknown, setPhase } from "./state.ts";
+import { proposeRelease } from "./stopping.ts";
 import { type Copy, survivor } from "./survivor-order.ts";
 
 /** How long a claim is told before it is acted on, for a better bid to arrive. */
@@ -31,9 +31,9 @@ const lookMs = 1_000;
 const updateMs = 1_500;
 
 /** One look at a guest in gossip mode. */
-export function evaluateGossipMode(parts: GuestParts, g: GuestState, promise: PromisedGuest, now: Now): void {
+export function evaluateGossipMode(parts: ControllerContext, g: GuestState, promise: PromisedGuest, now: Now): void {
   if (g.claim.is === "released") {
-    tell(parts, g, now);
+    proposeRelease(parts, g, now);
     // Where the voters have to hear of it too, the guest does not wait for them.
     if (g.claim.is !== "released") return;
   }
@@ -61,7 +61,7 @@ export function evaluateGossipMode(parts: GuestParts, g: GuestState, promise: Pr
   if (g.claim.is !== "owned" || (others.length === 0 && hasOutlastedRival(g))) claim(parts, g, now);
   parts.wakeGuest(g, now.bootMs + lookMs);
   if (!isActive(g) && now.bootMs < g.nextTryMs) {
-    say(g, "claiming", "claimed by gossip; waiting for competing claims");
+    setPhase(g, "claiming", "claimed by gossip; waiting for competing claims");
     parts.wakeGuest(g, g.nextTryMs);
     return;
   }
@@ -69,7 +69,7 @@ export function evaluateGossipMode(parts: GuestParts, g: GuestState, promise: Pr
 }
 
 function evaluateAbsence(
-  parts: GuestParts,
+  parts: ControllerContext,
   g: GuestState,
   promise: PromisedGuest,
   others: readonly Copy[],
@@ -89,12 +89,12 @@ function evaluateAbsence(
   ) {
     g.knownSinceMs = now.bootMs;
     noteOccupied(parts, g, now);
-    say(g, "idle", away ?? "not for this host");
+    setPhase(g, "idle", away ?? "not for this host");
     return;
   }
   if (!here.hypervisorUp || !deadManAlive(here, now) || avoidsUntilMs(g) > now.bootMs) return;
   if (parts.rules.sparesPausedCopy(mayBePausedElsewhere(parts, g, promise, now))) {
-    say(g, "idle", "its last owner may still have it, paused");
+    setPhase(g, "idle", "its last owner may still have it, paused");
     return;
   }
   const next = g.known?.owner === null ? g.known.next : undefined;
@@ -105,10 +105,10 @@ function evaluateAbsence(
     parts.wakeGuest(g, dueMs);
     return;
   }
-  if (!isHeir && !g.wished && !isOwnTurn(parts, g, promise, noteVacant(g, dueMs), now)) return;
+  if (!isHeir && !g.claimRequested && !isOwnTurn(parts, g, promise, noteVacant(g, dueMs), now)) return;
   claim(parts, g, now);
   g.nextTryMs = now.bootMs + bidMs;
-  say(g, "claiming", "no reachable host runs it; claimed by gossip");
+  setPhase(g, "claiming", "no reachable host runs it; claimed by gossip");
   parts.wakeGuest(g, g.nextTryMs);
 }
 
@@ -116,14 +116,14 @@ function evaluateAbsence(
  * Without a lease this host could not start the guest, and the owner may have lost its lease in the same outage. A claim would make it
  * destroy its paused copy, so none is made until it has had time to report.
  */
-function mayBePausedElsewhere(parts: GuestParts, g: GuestState, promise: PromisedGuest, now: Now): boolean {
+function mayBePausedElsewhere(parts: ControllerContext, g: GuestState, promise: PromisedGuest, now: Now): boolean {
   const owner = g.known?.owner;
   if (typeof owner !== "string" || owner === parts.self || promise.onIsolated.kind === "run") return false;
   return !isEntitled(parts, promise, now) || now.bootMs < parts.gathering.lastLeaseMs + updateMs;
 }
 
 /** A host that returns is heard before its reports are up to date: the copy that it last reported may be long gone. */
-function awaitsUpdate(parts: GuestParts, g: GuestState, host: HostId, now: Now): boolean {
+function awaitsUpdate(parts: ControllerContext, g: GuestState, host: HostId, now: Now): boolean {
   const isRecent = now.bootMs - (parts.gossip.arrivedMs(host, guestKey(g.guest)) ?? 0) < updateMs;
   if (g.observed?.state !== "running" || isRecent) return false;
   g.outrankedSinceMs ??= now.bootMs;
@@ -133,7 +133,7 @@ function awaitsUpdate(parts: GuestParts, g: GuestState, host: HostId, now: Now):
 }
 
 /** A paused copy past which another host ran the guest: its memory is old, and it must not be resumed on newer disks. */
-function isPassedBy(parts: GuestParts, g: GuestState): boolean {
+function isPassedBy(parts: ControllerContext, g: GuestState): boolean {
   const owned = ownedClaim(g);
   if (owned === undefined || g.observed?.state !== "paused" || !g.hasRun || g.known === undefined) return false;
   return g.known.epoch > owned.epoch && g.known.owner !== parts.self;
@@ -145,7 +145,7 @@ function hasOutlastedRival(g: GuestState): boolean {
 }
 
 /** Claims by saying so. Durable like any claim, so that a restarted agent knows that the copy is its own. */
-function claim(parts: GuestParts, g: GuestState, now: Now): void {
+function claim(parts: ControllerContext, g: GuestState, now: Now): void {
   const { inc } = parts.holder.identity;
   const registered = g.claim.is === "released" ? g.claim.claim.registered : ownedClaim(g)?.registered;
   // With the registered epoch, this claim would pass for the one at the voters when quorum mode returns.
@@ -158,16 +158,16 @@ function claim(parts: GuestParts, g: GuestState, now: Now): void {
     by: "gossip",
     ...(registered !== undefined && { registered }),
   };
-  become(parts, g, { is: "owned", claim: value });
+  setClaim(parts, g, { is: "owned", claim: value });
   g.known = { owner: parts.self, inc, epoch: value.epoch, runId: value.runId };
   g.knownSinceMs = now.bootMs;
-  g.wished = false;
+  g.claimRequested = false;
 }
 
 /** Losers are suspended first, then taken down, then forgotten. */
-function yieldTo(parts: GuestParts, g: GuestState, host: string, now: Now): void {
-  say(g, "losing", `the copy on ${host} stays`);
-  if (g.claim.is === "adopting") become(parts, g, free);
+function yieldTo(parts: ControllerContext, g: GuestState, host: string, now: Now): void {
+  setPhase(g, "losing", `the copy on ${host} stays`);
+  if (g.claim.is === "adopting") setClaim(parts, g, free);
   if (g.observed?.state === "running") {
     force(parts, g, "suspend", `the copy on ${host} stays`, now);
     return;
@@ -180,13 +180,13 @@ function yieldTo(parts: GuestParts, g: GuestState, host: string, now: Now): void
   const owned = ownedClaim(g);
   const { inc, epoch, registered } = owned ?? {};
   const isTold = inc === undefined || epoch === undefined || registered === undefined;
-  become(parts, g, isTold ? free : { is: "released", claim: { inc, epoch, registered } });
+  setClaim(parts, g, isTold ? free : { is: "released", claim: { inc, epoch, registered } });
   g.known = undefined;
   g.knownSinceMs = now.bootMs;
 }
 
 /** A copy that only claims, or is paused, counts as not started: a running one is never given up for it. */
-function otherCopies(parts: GuestParts, g: GuestState, now: Now): readonly Copy[] {
+function otherCopies(parts: ControllerContext, g: GuestState, now: Now): readonly Copy[] {
   const copies: Copy[] = [];
   for (const [host, advert] of parts.gossip.store.guest(g.guest)) {
     if (host === parts.self || (advert.owner !== host && advert.state !== "running")) continue;
@@ -201,17 +201,17 @@ function otherCopies(parts: GuestParts, g: GuestState, now: Now): readonly Copy[
  * To an agent that has just started, the last report of a dead host looks new when a peer relays it. A second sign of life proves more.
  * It must also be newer than this host's claim, which may have been a failover from that very host.
  */
-function isAlive({ gossip, gathering, self }: GuestParts, g: GuestState, host: HostId): boolean {
+function isAlive({ gossip, gathering, self }: ControllerContext, g: GuestState, host: HostId): boolean {
   const claimedMs = g.known?.owner === self ? g.knownSinceMs : 0;
   return (gossip.heardMs(host) ?? 0) > Math.max(gathering.firstHeardMs(host), claimedMs);
 }
 
 /** A claim of an earlier incarnation whose copy does not run: its host has begun anew, and does not know the guest any more. */
-function isOverThere({ gossip, rules }: GuestParts, host: HostId, advert: GuestAdvert): boolean {
+function isOverThere({ gossip, rules }: ControllerContext, host: HostId, advert: GuestAdvert): boolean {
   return advert.state !== "running" && rules.isOutlived(advert, gossip.store.hosts.get(host)?.inc ?? 0);
 }
 
-function ownCopy(parts: GuestParts, g: GuestState, promise: PromisedGuest): Copy {
+function ownCopy(parts: ControllerContext, g: GuestState, promise: PromisedGuest): Copy {
   const running = g.observed?.state === "running" && !isUnknown(g);
   return {
     host: parts.self,

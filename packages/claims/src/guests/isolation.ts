@@ -3,17 +3,17 @@
  * does it too, so that either of them alone is enough. What happens is the guest's `on_isolated`.
  */
 import type { Now } from "../time.ts";
-import type { PromisedGuest } from "../words.ts";
-import { force } from "./acts.ts";
+import type { PromisedGuest } from "../types.ts";
+import { force } from "./actions.ts";
 import { isFrozen, sayFrozen } from "./frozen.ts";
-import type { GuestParts } from "./parts.ts";
-import { type GuestState, isActive, say } from "./state.ts";
+import type { ControllerContext } from "./context.ts";
+import { type GuestState, isActive, setPhase } from "./state.ts";
 
 /** One look at an owned guest while there is no lease: what its `on_isolated` says. */
-export function isolate(parts: GuestParts, g: GuestState, promise: PromisedGuest, now: Now): void {
+export function isolate(parts: ControllerContext, g: GuestState, promise: PromisedGuest, now: Now): void {
   g.isolatedSinceMs ??= now.bootMs;
   if (!isActive(g)) {
-    say(g, "isolated", "off: this host has no lease");
+    setPhase(g, "isolated", "off: this host has no lease");
     return;
   }
   const { onIsolated } = promise;
@@ -25,10 +25,10 @@ export function isolate(parts: GuestParts, g: GuestState, promise: PromisedGuest
   if (downAtMs !== undefined) parts.wakeGuest(g, downAtMs);
   if (g.observed?.state === "running") force(parts, g, "suspend", "this host has no lease", now);
   if (isFrozen(parts, g)) sayFrozen(g, false);
-  else say(g, "isolated", "paused: this host has no lease");
+  else setPhase(g, "isolated", "paused: this host has no lease");
 }
 
-function destroyIsolated(parts: GuestParts, g: GuestState, now: Now): void {
+function destroyIsolated(parts: ControllerContext, g: GuestState, now: Now): void {
   force(parts, g, "destroy", "this host has no lease and the policy says down", now);
-  say(g, "isolated", "stopped: this host has no lease");
+  setPhase(g, "isolated", "stopped: this host has no lease");
 }

@@ -2,13 +2,13 @@
 
 import { isHeld } from "../hold/held-guests.ts";
 import { depart, goesLive, refuseMove, watchMove } from "../move/departure.ts";
-import { settleMs } from "../placement/gathering.ts";
+import { settleMs } from "../placement/startup-barrier.ts";
 import type { Now } from "../time.ts";
-import type { GuestId, HostId, PromisedGuest } from "../words.ts";
+import type { GuestId, HostId, PromisedGuest } from "../types.ts";
 import { ownedClaim } from "./claim.ts";
 import { drainLimit } from "./drain-terms.ts";
-import { canTake, heirOf } from "./heirs.ts";
-import type { GuestParts } from "./parts.ts";
+import { canTake, destinationOf } from "./destinations.ts";
+import type { ControllerContext } from "./context.ts";
 import { obstacleOn } from "./readiness.ts";
 import { crashWord } from "./runs.ts";
 import { type GuestState, isActive, whyDown } from "./state.ts";
@@ -22,7 +22,7 @@ const avoidMs = 60_000;
 const strandedLookMs = 1_000;
 
 /** Does what is due for a guest that leaves. False when it stays, at least for now. */
-export function leave(parts: GuestParts, g: GuestState, promise: PromisedGuest, now: Now): boolean {
+export function leave(parts: ControllerContext, g: GuestState, promise: PromisedGuest, now: Now): boolean {
   g.drainWaits = undefined;
   reviewRelease(parts, g, now);
   const leaving = reasonToLeave(parts, g, promise, now);
@@ -30,7 +30,7 @@ export function leave(parts: GuestParts, g: GuestState, promise: PromisedGuest, 
   if (leaving === undefined) {
     g.stoppingSinceMs = undefined;
     g.departure = undefined;
-    if (g.heir?.host !== undefined) g.heir = undefined;
+    if (g.plannedDestination?.host !== undefined) g.plannedDestination = undefined;
     return false;
   }
   const isDrained = parts.here.draining && leaving.live === true;
@@ -57,7 +57,7 @@ export function leave(parts: GuestParts, g: GuestState, promise: PromisedGuest, 
 }
 
 /** Shuts down a guest that does not migrate, if the drain's terms allow it. Otherwise it stays, and is started again if it is off. */
-function stopForDrain(parts: GuestParts, g: GuestState, leaving: Leaving, now: Now): boolean {
+function stopForDrain(parts: ControllerContext, g: GuestState, leaving: Leaving, now: Now): boolean {
   const next = stillFit(parts, g, leaving.next, now);
   const wish = g.departure?.wish;
   const limit = drainLimit(parts, g.guest);
@@ -85,8 +85,8 @@ function stopForDrain(parts: GuestParts, g: GuestState, leaving: Leaving, now: N
 }
 
 /** `host`, or the next choice if it has failed since it was chosen. */
-function stillFit(parts: GuestParts, g: GuestState, host: HostId | undefined, now: Now): HostId | undefined {
-  return host !== undefined && canTake(parts, g, host) ? host : heirOf(parts, g, now);
+function stillFit(parts: ControllerContext, g: GuestState, host: HostId | undefined, now: Now): HostId | undefined {
+  return host !== undefined && canTake(parts, g, host) ? host : destinationOf(parts, g, now);
 }
 
 /** Paused for a lost lease: stopping it in that state would destroy it. */
@@ -97,7 +97,7 @@ function awaitsResume(g: GuestState): boolean {
 }
 
 /** Owned guests that no other host would take, and not for a reason that may pass. */
-export function strandedGuests(parts: GuestParts, now: Now): GuestId[] {
+export function strandedGuests(parts: ControllerContext, now: Now): GuestId[] {
   const isStranded = (g: GuestState) =>
     nextHost(parts, g, now) === undefined &&
     !isHeirAway(parts, g, now, true) &&
@@ -108,7 +108,7 @@ export function strandedGuests(parts: GuestParts, now: Now): GuestId[] {
 }
 
 /** Why a guest that runs would stay off if it were stopped for `next`. Without `next`: the obstacle that left it no host. */
-function whyStranded(parts: GuestParts, g: GuestState, next: HostId | undefined): string | undefined {
+function whyStranded(parts: ControllerContext, g: GuestState, next: HostId | undefined): string | undefined {
   if (!isActive(g) || g.stoppingSinceMs !== undefined) return undefined;
   for (const host of next === undefined ? parts.here.obstacles.keys() : [next]) {
     const why = host === parts.self ? undefined : obstacleOn(parts, host, g.guest)?.why;
@@ -118,13 +118,13 @@ function whyStranded(parts: GuestParts, g: GuestState, next: HostId | undefined)
 }
 
 /** An operator's release that would leave the guest off is dropped, unless the operator has accepted that. */
-function reviewRelease(parts: GuestParts, g: GuestState, now: Now): void {
+function reviewRelease(parts: ControllerContext, g: GuestState, now: Now): void {
   if (g.release?.byDrain === true) {
     const to = stillFit(parts, g, g.release.to, now);
     g.release = to === undefined ? undefined : { ...g.release, to };
     if (to === undefined) {
       // That plan was for a restart, and the drain may still migrate the guest.
-      g.heir = undefined;
+      g.plannedDestination = undefined;
       const text = `${g.guest} stays here: no other host can start it`;
       parts.outbox.note({ level: "warning", code: "MOVE_FAILED", guest: g.guest, text });
     }
@@ -142,19 +142,19 @@ function reviewRelease(parts: GuestParts, g: GuestState, now: Now): void {
   parts.outbox.note({ level: "warning", code: "MOVE_FAILED", guest: g.guest, text });
 }
 
-function nextHost(parts: GuestParts, g: GuestState, now: Now): HostId | undefined {
-  return g.act?.kind === "move" ? g.act.to : heirOf(parts, g, now);
+function nextHost(parts: ControllerContext, g: GuestState, now: Now): HostId | undefined {
+  return g.act?.kind === "move" ? g.act.to : destinationOf(parts, g, now);
 }
 
 /** A drain stops no guest because the only other hosts are held, or have just missed a renewal. */
-function awaitsHeir(parts: GuestParts, g: GuestState, now: Now): boolean {
+function awaitsHeir(parts: ControllerContext, g: GuestState, now: Now): boolean {
   if (g.departure?.wish !== undefined || g.stoppingSinceMs !== undefined || !isActive(g)) return false;
   parts.wakeGuest(g, now.bootMs + 500);
   return isHeirAway(parts, g, now, true);
 }
 
 /** A host that may run the guest is late, but cannot be fenced yet; with `orHeld`, also one that is held. */
-function isHeirAway(parts: GuestParts, g: GuestState, now: Now, orHeld: boolean): boolean {
+function isHeirAway(parts: ControllerContext, g: GuestState, now: Now, orHeld: boolean): boolean {
   const { self, gossip, holds, holder, membership } = parts;
   return [...gossip.store.hosts].some(([host, { inc, matches }]) => {
     const goneMs = holder.late.fenceableFromMs(membership.voterIds, host, inc);
@@ -164,7 +164,7 @@ function isHeirAway(parts: GuestParts, g: GuestState, now: Now, orHeld: boolean)
 }
 
 /** Why the guest should go, with the host it should go to; undefined when it stays. */
-function reasonToLeave(parts: GuestParts, g: GuestState, promise: PromisedGuest, now: Now): Leaving | undefined {
+function reasonToLeave(parts: ControllerContext, g: GuestState, promise: PromisedGuest, now: Now): Leaving | undefined {
   const heir = () => nextHost(parts, g, now);
   if (parts.here.switchingOff) return { why: "this host is shutting down", next: undefined };
   if (isHeld(parts, g)) return undefined;
@@ -183,7 +183,7 @@ function reasonToLeave(parts: GuestParts, g: GuestState, promise: PromisedGuest,
 
 /** Reasons that count only where another host can have it: better on the wrong host than on none. */
 function betterElsewhere(
-  { rules }: GuestParts,
+  { rules }: ControllerContext,
   g: GuestState,
   promise: PromisedGuest,
   heir: () => Leaving["next"],

@@ -3,19 +3,19 @@
  * is looked at, so that a fleet's worth of guests in one step is spread by what was claimed a moment before.
  */
 import type { Claimant } from "../claimant/claimant.ts";
-import type { Circumstances } from "./parts.ts";
-import { type Counted, type GuestState, isActive, ruling } from "./state.ts";
+import type { LocalState } from "./context.ts";
+import { type Counted, type GuestState, isActive, effectivePromise } from "./state.ts";
 
 const names = ["load", "memoryPendingKib", "memoryPromisedKib", "claiming", "starting"] as const;
 
-/** Keeps {@link Circumstances.load} and {@link Circumstances.memoryPendingKib} true. */
+/** Keeps {@link LocalState.load} and {@link LocalState.memoryPendingKib} true. */
 export class LoadCount {
   readonly #claimant: Pick<Claimant, "isTrying">;
-  readonly #here: Circumstances;
+  readonly #here: LocalState;
   /** What the others were last told: a claim under way counts before it is won, so this host's own numbers are no guide. */
   #told = { load: 0, memoryPendingKib: 0, memoryPromisedKib: 0 };
 
-  constructor(components: { readonly claimant: Pick<Claimant, "isTrying">; readonly here: Circumstances }) {
+  constructor(components: { readonly claimant: Pick<Claimant, "isTrying">; readonly here: LocalState }) {
     this.#claimant = components.claimant;
     this.#here = components.here;
   }
@@ -25,7 +25,7 @@ export class LoadCount {
     const claiming = g.phase === "claiming" && this.#claimant.isTrying(g.guest);
     const load = g.claim.is === "owned" || g.claim.is === "adopting" || claiming || g.arrival !== undefined ? 1 : 0;
     const waits = load === 1 && !isActive(g);
-    const memoryPromisedKib = load === 1 ? (ruling(g)?.memoryKib ?? 0) : 0;
+    const memoryPromisedKib = load === 1 ? (effectivePromise(g)?.memoryKib ?? 0) : 0;
     const memoryPendingKib = waits ? memoryPromisedKib : 0;
     const starting = Number(g.act?.kind === "start-paused");
     const now: Counted = { load, memoryPendingKib, memoryPromisedKib, claiming: Number(claiming), starting };

@@ -8,20 +8,20 @@ import { isHeld } from "../hold/held-guests.ts";
 import { planLeaving } from "../placement/plan.ts";
 import type { LateWrites, StoreUser } from "../store-report.ts";
 import type { Now } from "../time.ts";
-import type { GuestId, HostId } from "../words.ts";
-import { booksOf } from "./bookkeeping.ts";
+import type { GuestId, HostId } from "../types.ts";
+import { buildPlacementSnapshot } from "./placement-input.ts";
 import { ownedClaim } from "./claim.ts";
-import type { GuestParts } from "./parts.ts";
+import type { ControllerContext } from "./context.ts";
 import { whereItGoes } from "./planning.ts";
-import { type GuestState, isActive, isUnknown, say } from "./state.ts";
-import { giveUp, tell } from "./stopping.ts";
+import { type GuestState, isActive, isUnknown, setPhase } from "./state.ts";
+import { releaseClaim, proposeRelease } from "./stopping.ts";
 import type { Span, StoreLoss } from "./store-loss.ts";
 import { lostStoreWord } from "./store-word.ts";
 
 const reportValidMs = 30_000;
 const decisionValidMs = 3_000;
 
-export function onStores(parts: GuestParts, event: Extract<HostEvent, { kind: "stores" }>, now: Now): void {
+export function onStores(parts: ControllerContext, event: Extract<HostEvent, { kind: "stores" }>, now: Now): void {
   const { stores } = parts.here;
   const spans = event.stores.map((report): [string, Span] => {
     const toMs = now.bootMs - report.ageMs;
@@ -42,7 +42,7 @@ export function lossText({ problem, outlook }: StoreLoss): string {
   return `${problem}; ${outlook}`;
 }
 
-function setLoss(parts: GuestParts, g: GuestState, loss: StoreLoss | undefined): void {
+function setLoss(parts: ControllerContext, g: GuestState, loss: StoreLoss | undefined): void {
   const before = g.storeLoss;
   g.storeLoss = loss;
   if (before === undefined && loss === undefined) return;
@@ -56,7 +56,7 @@ function setLoss(parts: GuestParts, g: GuestState, loss: StoreLoss | undefined):
     parts.outbox.note({ level: "info", code: "STORE_BACK", guest, text: `${guest} has its storage again` });
 }
 
-function assess(parts: GuestParts, now: Now): ReadonlyMap<GuestId, StoreLoss> {
+function assess(parts: ControllerContext, now: Now): ReadonlyMap<GuestId, StoreLoss> {
   const { failoverMs = 0, users, byHost } = parts.here.stores;
   const losses = new Map<GuestId, StoreLoss>();
   const due = new Map<GuestId, ReadonlySet<HostId>>();
@@ -92,14 +92,14 @@ function assess(parts: GuestParts, now: Now): ReadonlyMap<GuestId, StoreLoss> {
 }
 
 /** The one that was lost first. A guest goes on using a share that was unmounted or a key that was deleted, so `lacks` alone is no loss. */
-function lostStoreOf({ here, self }: GuestParts, g: GuestState, { disks }: StoreUser): Span | undefined {
+function lostStoreOf({ here, self }: ControllerContext, g: GuestState, { disks }: StoreUser): Span | undefined {
   const isLost = ({ is }: Span) => is === "hangs" || (is === "lacks" && g.runs.diskAgainMs > 0);
   const spans = disks.flatMap(({ store = "" }) => here.stores.byHost.get(self)?.get(store) ?? []);
   return spans.filter(isLost).sort((a, b) => a.fromMs - b.fromMs)[0];
 }
 
 /** For how long `host` has reached all stores of the guest while this host had lost one. Undefined unless it reaches them now. */
-function overlapMs({ here }: GuestParts, host: HostId, { disks }: StoreUser, lost: Span, now: Now): number | undefined {
+function overlapMs({ here }: ControllerContext, host: HostId, { disks }: StoreUser, lost: Span, now: Now): number | undefined {
   let { fromMs, toMs } = lost;
   for (const { store } of disks) {
     if (store === undefined) continue;
@@ -111,7 +111,7 @@ function overlapMs({ here }: GuestParts, host: HostId, { disks }: StoreUser, los
   return now.bootMs - toMs > reportValidMs ? undefined : Math.max(0, toMs - fromMs);
 }
 
-function whyItStays(parts: GuestParts, g: GuestState): string | undefined {
+function whyItStays(parts: ControllerContext, g: GuestState): string | undefined {
   const { promise, observed } = g;
   if (parts.here.stores.failoverMs === undefined) return "storage_failover_after is 0";
   if (promise?.mode === "gossip") return "in gossip mode nothing fences its copy";
@@ -124,7 +124,7 @@ function whyItStays(parts: GuestParts, g: GuestState): string | undefined {
   return undefined;
 }
 
-function whyUnsafe(parts: GuestParts, g: GuestState, user: StoreUser, lateWrites: LateWrites): string | undefined {
+function whyUnsafe(parts: ControllerContext, g: GuestState, user: StoreUser, lateWrites: LateWrites): string | undefined {
   const { disks, needsOperator } = user;
   const fence = needsOperator === true ? "confirmed" : g.promise?.diskFence;
   if (!parts.rules.outrunsLateWrites(lateWrites, fence))
@@ -139,12 +139,12 @@ function whyUnsafe(parts: GuestParts, g: GuestState, user: StoreUser, lateWrites
 
 /** One plan for all, among the hosts that have proved to reach each guest's stores. */
 function chooseHosts(
-  parts: GuestParts,
+  parts: ControllerContext,
   due: ReadonlyMap<GuestId, ReadonlySet<HostId>>,
   now: Now,
 ): (readonly [GuestId, HostId | undefined])[] {
   if (due.size === 0) return [];
-  const books = booksOf(parts, now, (g) => (due.has(g.guest) ? { host: parts.self } : whereItGoes(parts, g, now)));
+  const books = buildPlacementSnapshot(parts, now, (g) => (due.has(g.guest) ? { host: parts.self } : whereItGoes(parts, g, now)));
   const guests = books.guests.map((booked) => {
     const proven = due.get(booked.guest);
     if (proven === undefined) return booked;
@@ -162,7 +162,7 @@ export function isSurrendering(g: GuestState): boolean {
 }
 
 /** True while nothing else is to be done with an owned guest. */
-export function awaitsSurrender(parts: GuestParts, g: GuestState, now: Now): boolean {
+export function awaitsSurrender(parts: ControllerContext, g: GuestState, now: Now): boolean {
   const loss = g.storeLoss;
   if (loss?.next === undefined) return false;
   if (now.bootMs >= loss.untilMs || !isActive(g) || whyItStays(parts, g) !== undefined) {
@@ -170,14 +170,14 @@ export function awaitsSurrender(parts: GuestParts, g: GuestState, now: Now): boo
     setLoss(parts, g, undecided);
     return false;
   }
-  say(g, "stopping", `${loss.problem}; freezing it to fail over to ${loss.next}`);
+  setPhase(g, "stopping", `${loss.problem}; freezing it to fail over to ${loss.next}`);
   parts.wakeGuest(g, loss.untilMs);
   if (!parts.rules.awaitsFreeze()) release(parts, g, now);
   return true;
 }
 
 /** Takes the list of a heartbeat. */
-export function noteSurrendered(parts: GuestParts, guests: readonly GuestId[]): void {
+export function noteSurrendered(parts: ControllerContext, guests: readonly GuestId[]): void {
   const before = parts.here.surrendered;
   if (before.size === 0 && guests.length === 0) return;
   parts.here.surrendered = new Set(guests);
@@ -188,18 +188,18 @@ export function noteSurrendered(parts: GuestParts, guests: readonly GuestId[]): 
 }
 
 /** A guest that the dead-man will never let execute again, whatever has happened since it was asked to. It kills the process when that is safe. */
-export function evaluateSurrendered(parts: GuestParts, g: GuestState, now: Now): void {
+export function evaluateSurrendered(parts: ControllerContext, g: GuestState, now: Now): void {
   if (g.claim.is === "owned") release(parts, g, now);
-  else tell(parts, g, now);
-  say(g, "stopping", "failing over because its storage is lost: its frozen copy is killed when the storage responds");
+  else proposeRelease(parts, g, now);
+  setPhase(g, "stopping", "failing over because its storage is lost: its frozen copy is killed when the storage responds");
 }
 
-function release(parts: GuestParts, g: GuestState, now: Now): void {
+function release(parts: ControllerContext, g: GuestState, now: Now): void {
   const { self, holder, rules, outbox } = parts;
   // After a restart of the agent nothing is known of the loss.
   const { next, lateWrites = "possible", problem = "its storage is lost" } = g.storeLoss ?? {};
   const unfenced = rules.releasesUnfenced(lateWrites) ? [{ host: self, inc: holder.identity.inc }] : [];
   g.storeLoss = undefined;
   outbox.note({ level: "warning", code: "STORE_FAILOVER", guest: g.guest, text: `${g.guest} fails over: ${problem}` });
-  giveUp(parts, g, { next, word: withUnfenced(lostStoreWord(self), unfenced) }, now);
+  releaseClaim(parts, g, { next, word: withUnfenced(lostStoreWord(self), unfenced) }, now);
 }

@@ -1,21 +1,21 @@
 /** What became of a try at the registers, and what this host makes of it. */
 
-import type { Outcome } from "../claimant/try.ts";
+import type { Outcome } from "../claimant/proposal.ts";
 import { runName } from "../claimant/unfenced.ts";
 import type { Now } from "../time.ts";
-import type { ClaimValue } from "../words.ts";
+import type { ClaimValue } from "../types.ts";
 import { free, ownedClaim } from "./claim.ts";
-import { become } from "./claim-change.ts";
-import { askAgainAt, askRegisters } from "./doubt.ts";
+import { setClaim } from "./claim-change.ts";
+import { askAgainAt, verifyClaim } from "./claim-verification.ts";
 import { refreshDueMs, refreshMs, refreshSettledMs } from "./owned.ts";
-import type { GuestParts } from "./parts.ts";
+import type { ControllerContext } from "./context.ts";
 import { crashWord } from "./runs.ts";
 import { type GuestState, guestKey, isActive } from "./state.ts";
 import { onVersionConfirmed } from "./state-record.ts";
 import { lostStoreHost } from "./store-word.ts";
 
 /** Takes note of one outcome; what to do about it is decided at the next look. */
-export function onOutcome(parts: GuestParts, g: GuestState, outcome: Outcome, now: Now): void {
+export function onOutcome(parts: ControllerContext, g: GuestState, outcome: Outcome, now: Now): void {
   switch (outcome.kind) {
     case "chosen":
       onChosen(parts, g, outcome, now);
@@ -27,7 +27,7 @@ export function onOutcome(parts: GuestParts, g: GuestState, outcome: Outcome, no
       // A host that only asked has set the pause before it asks again; PREPAREs in a row would out-vote a claimant for ever.
       g.nextTryMs = outcome.intent === "refresh" ? Math.max(g.nextTryMs, outcome.retryAtMs) : outcome.retryAtMs;
       onElsewhere(parts, g, outcome.intent, outcome.value, now);
-      if (outcome.isLeftOver === true && g.claim.is === "free") askRegisters(parts, g, now);
+      if (outcome.isLeftOver === true && g.claim.is === "free") verifyClaim(parts, g, now);
       return;
     case "failed":
       g.nextTryMs = outcome.retryAtMs;
@@ -47,7 +47,7 @@ function onSettled(g: GuestState, { inc, epoch, runId }: ClaimValue, now: Now): 
 }
 
 function onChosen(
-  parts: GuestParts,
+  parts: ControllerContext,
   g: GuestState,
   { intent, value, everywhere }: Extract<Outcome, { kind: "chosen" }>,
   now: Now,
@@ -58,7 +58,7 @@ function onChosen(
   if (intent === "release") {
     if (!parts.rules.forgetsBeforeTelling()) parts.outbox.persist({ kind: "owned", guest: g.guest, value: null });
     if (value.next !== undefined && runName(value.runId) !== "") parts.gossip.hurry(guestKey(g.guest), value.next);
-    if (g.claim.is === "released") become(parts, g, free);
+    if (g.claim.is === "released") setClaim(parts, g, free);
     return;
   }
   if (intent === "refresh") {
@@ -77,7 +77,7 @@ function onChosen(
   const hasArrived = arrival !== undefined && arrival.dropped === undefined && runName(runId) === arrival.ticket;
   const staleCopy =
     arrival === undefined ? isActive(g) && !neverStopped && !parts.rules.keepsFoundCopy(epoch) : !hasArrived;
-  become(parts, g, {
+  setClaim(parts, g, {
     is: "owned",
     claim: {
       inc,
@@ -90,7 +90,7 @@ function onChosen(
   });
   g.arrival = undefined;
   // The last look may be older than the copy.
-  if (arrival !== undefined && !isActive(g)) g.awaitsLook = true;
+  if (arrival !== undefined && !isActive(g)) g.awaitsObservation = true;
   if (hasArrived) {
     g.runs.runningMs = undefined;
     g.runs.isUp = true;
@@ -101,7 +101,7 @@ function onChosen(
       text: `${g.guest} migrated live from ${arrival.from}`,
     });
   }
-  g.wished = false;
+  g.claimRequested = false;
   if (known?.runId === crashWord)
     Object.assign(g.runs, { hasTriedElsewhere: true, short: 3, endedMs: now.bootMs, ended: "crashed" });
   g.awaits = undefined;
@@ -116,7 +116,7 @@ function onChosen(
 }
 
 function onElsewhere(
-  parts: GuestParts,
+  parts: ControllerContext,
   g: GuestState,
   intent: Outcome["intent"],
   value: ClaimValue | undefined,
@@ -125,19 +125,19 @@ function onElsewhere(
   if (value !== undefined) learn(parts, g, value, now);
   parts.advertChanged(g);
   if (intent === "release") {
-    if (g.claim.is === "released") become(parts, g, free);
+    if (g.claim.is === "released") setClaim(parts, g, free);
     return;
   }
   // A copy that arrives is another host's until the end of its move.
   if (g.arrival !== undefined) return;
   const other = value !== undefined && value.owner !== null && value.owner !== parts.self;
   if (intent === "refresh" && g.claim.is === "owned") loseClaim(parts, g, value);
-  if (value?.owner && other && isActive(g) && g.claim.is !== "owned") become(parts, g, { is: "lost", to: value.owner });
+  if (value?.owner && other && isActive(g) && g.claim.is !== "owned") setClaim(parts, g, { is: "lost", to: value.owner });
 }
 
 /** The registers say that an owned guest is not this host's: overruled by `confirm-dead`, or by a fence not heard of yet. */
-function loseClaim(parts: GuestParts, g: GuestState, value: ClaimValue | undefined): void {
-  become(parts, g, free);
+function loseClaim(parts: ControllerContext, g: GuestState, value: ClaimValue | undefined): void {
+  setClaim(parts, g, free);
   parts.outbox.note({
     level: "alarm",
     code: "CLAIM_LOST",
@@ -147,7 +147,7 @@ function loseClaim(parts: GuestParts, g: GuestState, value: ClaimValue | undefin
 }
 
 /** Takes what the registers said; they outrank gossip of the same epoch. */
-function learn(parts: GuestParts, g: GuestState, value: ClaimValue, now: Now): void {
+function learn(parts: ControllerContext, g: GuestState, value: ClaimValue, now: Now): void {
   if (g.known !== undefined && g.known.epoch > value.epoch && !isLeftOver(parts, g)) return;
   if (g.known?.epoch !== value.epoch || g.known.owner !== value.owner) g.knownSinceMs = now.bootMs;
   g.known = { ...value, runId: runName(value.runId) };
@@ -157,7 +157,7 @@ function learn(parts: GuestParts, g: GuestState, value: ClaimValue, now: Now): v
  * What a host granted to itself in gossip mode outlasts a change to quorum mode in the memory of the others, with an epoch that no register has. The host
  * itself says so no longer.
  */
-function isLeftOver({ gossip, self }: GuestParts, g: GuestState): boolean {
+function isLeftOver({ gossip, self }: ControllerContext, g: GuestState): boolean {
   const owner = g.known?.owner ?? null;
   if (owner === null || isActive(g) || g.claim.is !== "free") return false;
   return owner === self || gossip.store.guest(g.guest).get(owner)?.owner !== owner;

@@ -3,21 +3,21 @@
 import { isHeld } from "../hold/held-guests.ts";
 import { watchMove } from "../move/departure.ts";
 import type { Now } from "../time.ts";
-import type { PromisedGuest } from "../words.ts";
-import { begin, failuresBeforeAlarm, force, isFree } from "./acts.ts";
+import type { PromisedGuest } from "../types.ts";
+import { beginAction, failuresBeforeAlarm, force, isFree } from "./actions.ts";
 import { ownedClaim } from "./claim.ts";
-import { become } from "./claim-change.ts";
+import { setClaim } from "./claim-change.ts";
 import { fenceDisks, forgetFormerOwners } from "./disk-fence.ts";
 import { leaveToLibvirt } from "./dropped.ts";
 import { isFrozen, sayFrozen } from "./frozen.ts";
 import { isolate } from "./isolation.ts";
 import { leave } from "./leaving.ts";
 import { awaitsSurrender } from "./lost-store.ts";
-import { deadManAlive, type GuestParts, roomLeft } from "./parts.ts";
+import { deadManAlive, type ControllerContext, freeSlots } from "./context.ts";
 import { noteDiskWell, staysPaused } from "./pauses.ts";
 import { awaitsText, forgetPause, runsText, seconds } from "./runs.ts";
 import { awaitsDependencies } from "./start-order.ts";
-import { type GuestState, isActive, isUnknown, say } from "./state.ts";
+import { type GuestState, isActive, isUnknown, setPhase } from "./state.ts";
 import { claimedVersion } from "./state-record.ts";
 
 /** Owners repeat their claims this often while a voter of the set has not acknowledged them: it may lag. */
@@ -42,7 +42,7 @@ const unwantedLookMs = 500;
 const heldAgainMs = { disk: 1_000, memory: 10_000 };
 
 /** One look at an owned guest: isolate, let go, start, resume, or leave alone. */
-export function evaluateOwned(parts: GuestParts, g: GuestState, promise: PromisedGuest, now: Now): void {
+export function evaluateOwned(parts: ControllerContext, g: GuestState, promise: PromisedGuest, now: Now): void {
   if (parts.rules.mustSuspend(isEntitled(parts, promise, now))) {
     watchMove(parts, g, true, now);
     isolate(parts, g, promise, now);
@@ -60,7 +60,7 @@ export function evaluateOwned(parts: GuestParts, g: GuestState, promise: Promise
   if (isUnknown(g) && g.act?.kind !== "move") {
     const why = `its state is unknown: ${g.observed?.unknownReason}`;
     g.drainWaits = parts.here.draining ? why : undefined;
-    say(g, "unknown", why);
+    setPhase(g, "unknown", why);
     refresh(parts, g, now);
     return;
   }
@@ -70,7 +70,7 @@ export function evaluateOwned(parts: GuestParts, g: GuestState, promise: Promise
   if (!parts.here.observedOnce || !isFree(parts, g, now)) return;
   if (dropStaleCopy(parts, g, now)) return;
   if (!isActive(g)) {
-    if (isHeld(parts, g)) say(g, "idle", "held: it stays off until it is started manually or the hold ends");
+    if (isHeld(parts, g)) setPhase(g, "idle", "held: it stays off until it is started manually or the hold ends");
     else start(parts, g, promise, now);
     return;
   }
@@ -81,7 +81,7 @@ export function evaluateOwned(parts: GuestParts, g: GuestState, promise: Promise
   }
   if (g.observed?.state === "running") {
     const runs = g.storeLoss === undefined ? runsText(g) : `its storage is lost (${g.storeLoss.problem})`;
-    say(g, "running", `owned and running here${runs === "" ? "" : `, but ${runs}`}`);
+    setPhase(g, "running", `owned and running here${runs === "" ? "" : `, but ${runs}`}`);
     noteDiskWell(parts, g, now);
     if (!promise.eligible) parts.wakeGuest(g, now.bootMs + unwantedLookMs);
     return;
@@ -91,25 +91,25 @@ export function evaluateOwned(parts: GuestParts, g: GuestState, promise: Promise
 }
 
 /** The lease, or in gossip mode with `run` nothing but the own decision. */
-export function isEntitled(parts: GuestParts, promise: PromisedGuest, now: Now): boolean {
+export function isEntitled(parts: ControllerContext, promise: PromisedGuest, now: Now): boolean {
   return parts.holder.isLeased(now) || (promise.mode === "gossip" && promise.onIsolated.kind === "run");
 }
 
 /** True while a copy is there that must not be resumed. */
-function dropStaleCopy(parts: GuestParts, g: GuestState, now: Now): boolean {
+function dropStaleCopy(parts: ControllerContext, g: GuestState, now: Now): boolean {
   const claim = ownedClaim(g);
   if (claim?.staleCopy !== true) return false;
   if (!isActive(g)) {
     const { staleCopy: _gone, ...rest } = claim;
-    become(parts, g, { is: "owned", claim: rest });
+    setClaim(parts, g, { is: "owned", claim: rest });
     return false;
   }
-  say(g, "starting", "removing a stale copy first");
+  setPhase(g, "starting", "removing a stale copy first");
   force(parts, g, "destroy", "another host may have run the guest since this copy was paused", now);
   return true;
 }
 
-function refresh(parts: GuestParts, g: GuestState, now: Now): void {
+function refresh(parts: ControllerContext, g: GuestState, now: Now): void {
   if (ruledByGossip(g)) return;
   if (g.nextRefreshMs <= now.bootMs) {
     g.nextRefreshMs = refreshDueMs(now, refreshMs);
@@ -125,11 +125,11 @@ function ruledByGossip(g: GuestState): boolean {
 }
 
 /** Step 8 of the protocol: start paused. The dead-man's list names it in the same batch, before the act. */
-function start(parts: GuestParts, g: GuestState, promise: PromisedGuest, now: Now): void {
+function start(parts: ControllerContext, g: GuestState, promise: PromisedGuest, now: Now): void {
   const { here } = parts;
   if (!here.hypervisorUp || !deadManAlive(here, now)) {
     parts.wakeGuest(g, now.bootMs + 500);
-    say(g, "starting", here.hypervisorUp ? "waiting for the dead-man" : "waiting for the hypervisor");
+    setPhase(g, "starting", here.hypervisorUp ? "waiting for the dead-man" : "waiting for the hypervisor");
     return;
   }
   if (g.startFailures > 0) {
@@ -141,30 +141,30 @@ function start(parts: GuestParts, g: GuestState, promise: PromisedGuest, now: No
   }
   const waits = startWait(parts, g, now);
   if (waits !== undefined) {
-    say(g, "starting", waits.why);
+    setPhase(g, "starting", waits.why);
     parts.wakeGuest(g, waits.untilMs);
     return;
   }
   if (fenceDisks(parts, g, promise, now)) return;
   // One that goes on from its saved memory has booted already.
   if (ownedClaim(g)?.saved !== true && awaitsDependencies(parts, g, promise, now)) return;
-  if (roomLeft(here, "starting") === 0) {
-    say(g, "starting", "claimed; queued behind other starts on this host");
+  if (freeSlots(here, "starting") === 0) {
+    setPhase(g, "starting", "claimed; queued behind other starts on this host");
     parts.awaitRoom(g, "starting");
     return;
   }
-  if (g.awaits === undefined) say(g, "starting", "claimed; starts paused");
+  if (g.awaits === undefined) setPhase(g, "starting", "claimed; starts paused");
   // Memory that was saved under an earlier claim may be older than the disks.
   const restores = parts.rules.restoresSaved(ownedClaim(g)?.saved === true);
   const why = restores ? "claimed by this host; resuming from its saved memory" : "claimed by this host";
   if (!restores) forgetPause(parts, g);
   const requires = parts.rules.requiredVersion(claimedVersion(g));
-  begin(parts, g, { kind: "start-paused", why, ...(restores && { restores }), ...(requires && { requires }) }, now);
+  beginAction(parts, g, { kind: "start-paused", why, ...(restores && { restores }), ...(requires && { requires }) }, now);
 }
 
 /** Until when a start is put off for what the last ones came to; undefined where it may begin now. */
 function startWait(
-  { rules }: GuestParts,
+  { rules }: ControllerContext,
   g: GuestState,
   now: Now,
 ): { readonly why: string; readonly untilMs: number } | undefined {
@@ -185,41 +185,41 @@ function startWait(
 const resumesMost = 30;
 
 /** Step 8 of the protocol: check lease and claim again, then resume. A process that the dead-man does not know is not resumed. */
-function resume(parts: GuestParts, g: GuestState, promise: PromisedGuest, now: Now): void {
+function resume(parts: ControllerContext, g: GuestState, promise: PromisedGuest, now: Now): void {
   const leased = isEntitled(parts, promise, now);
   const claim = ownedClaim(g);
   const owned = claim?.by === "gossip" || claim?.inc === parts.holder.identity.inc;
   const alive = deadManAlive(parts.here, now);
   if (!parts.rules.mayResume({ leased, owned, deadManAlive: alive })) {
     parts.wakeGuest(g, now.bootMs + 500);
-    say(g, "isolated", alive ? "paused: no lease" : "paused: the dead-man is not responding");
+    setPhase(g, "isolated", alive ? "paused: no lease" : "paused: the dead-man is not responding");
     return;
   }
   if (promise.mode === "quorum" && parts.rules.awaitsRecord(claim?.blocksResume === true)) {
-    say(g, "starting", "paused until a quorum has recorded its disks");
+    setPhase(g, "starting", "paused until a quorum has recorded its disks");
     return;
   }
   // All guests of a host are resumed at once, which is what costs it the next lease where time is short.
   if (promise.mode === "quorum" && parts.holder.isShaky(now)) {
     parts.wakeGuest(g, now.bootMs + parts.membership.config.profile.renewMs / 2);
-    say(g, "isolated", "paused: the lease is unstable; waiting for its next renewal");
+    setPhase(g, "isolated", "paused: the lease is unstable; waiting for its next renewal");
     return;
   }
   if (g.failures >= resumesMost) {
-    say(g, "starting", "its copy cannot be resumed; destroying it and restarting the guest");
+    setPhase(g, "starting", "its copy cannot be resumed; destroying it and restarting the guest");
     force(parts, g, "destroy", `resuming it failed ${g.failures} times`, now);
     return;
   }
   const stuck = g.failures >= failuresBeforeAlarm;
-  say(
+  setPhase(
     g,
     "starting",
     stuck ? "its process is not responding; retrying the resume" : "this host has the claim and a lease; resuming",
   );
-  begin(parts, g, { kind: "resume", why: "claim and lease are valid" }, now);
+  beginAction(parts, g, { kind: "resume", why: "claim and lease are valid" }, now);
 }
 
-function keepSuspended(parts: GuestParts, g: GuestState, now: Now): void {
+function keepSuspended(parts: ControllerContext, g: GuestState, now: Now): void {
   if (g.observed?.state === "running") force(parts, g, "suspend", "policy wants it suspended", now);
-  say(g, "suspended", "policy wants it suspended");
+  setPhase(g, "suspended", "policy wants it suspended");
 }

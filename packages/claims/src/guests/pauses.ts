@@ -3,13 +3,13 @@
  * once. What an operator did stands; a guest whose disk failed is tried again, ever more slowly.
  */
 import type { Now } from "../time.ts";
-import type { GuestObservation } from "../words.ts";
-import { force } from "./acts.ts";
+import type { GuestObservation } from "../types.ts";
+import { force } from "./actions.ts";
 import { ownedClaim } from "./claim.ts";
-import { become } from "./claim-change.ts";
-import type { GuestParts } from "./parts.ts";
+import { setClaim } from "./claim-change.ts";
+import type { ControllerContext } from "./context.ts";
 import { seconds } from "./runs.ts";
-import { type GuestState, say } from "./state.ts";
+import { type GuestState, setPhase } from "./state.ts";
 
 /** Before the first resume after an I/O error, and twice as long before each further one. */
 const diskPauseMs = 5_000;
@@ -32,14 +32,14 @@ const kept: Readonly<Partial<Record<NonNullable<GuestObservation["cause"]>, stri
 };
 
 /** Whether it stays paused for now. Says why, and when it is looked at again. */
-export function staysPaused(parts: GuestParts, g: GuestState, now: Now): boolean {
+export function staysPaused(parts: ControllerContext, g: GuestState, now: Now): boolean {
   const cause = g.observed?.cause;
   const isOurs = cause === "job" && isJobOver(g);
   const why = cause === undefined || isOurs ? undefined : kept[cause];
   if (why !== undefined) {
     if (cause !== "job" && g.reason !== why)
       note(parts, g, cause === "crashed" ? "GUEST_CRASHED" : "GUEST_PAUSED", `${g.guest} is ${why}`);
-    say(g, "suspended", why);
+    setPhase(g, "suspended", why);
     parts.wakeGuest(g, now.bootMs + lookMs);
     return true;
   }
@@ -58,20 +58,20 @@ function isJobOver({ runs: { runningMs, pausedMs, migrationEndedMs } }: GuestSta
 }
 
 /** It can never go on, so it counts as a crash. In a hold it is left for the operator to look at. */
-function endHalted(parts: GuestParts, g: GuestState, now: Now): void {
+function endHalted(parts: ControllerContext, g: GuestState, now: Now): void {
   const why = "halted by a KVM error; see its log in /var/log/libvirt/qemu";
   if (parts.holds.ofGuest(g.guest) !== undefined) {
-    say(g, "suspended", `${why}; it restarts when the hold ends`);
+    setPhase(g, "suspended", `${why}; it restarts when the hold ends`);
     parts.wakeGuest(g, now.bootMs + lookMs);
     return;
   }
   g.runs.failure = "halted";
-  say(g, "starting", why);
+  setPhase(g, "starting", why);
   force(parts, g, "destroy", `it was ${why}`, now);
 }
 
 /** The resume that is begun now counts as a try. */
-function waitsForDisk(parts: GuestParts, g: GuestState, now: Now): boolean {
+function waitsForDisk(parts: ControllerContext, g: GuestState, now: Now): boolean {
   const { runs } = g;
   if (runs.diskAgainMs === 0) {
     runs.diskAgainMs = now.bootMs + diskPauseMs;
@@ -79,7 +79,7 @@ function waitsForDisk(parts: GuestParts, g: GuestState, now: Now): boolean {
   }
   if (now.bootMs < runs.diskAgainMs) {
     const leftMs = runs.diskAgainMs - now.bootMs;
-    say(g, "suspended", `paused by an I/O error: no space, or its disk is unreachable; retrying in ${seconds(leftMs)}`);
+    setPhase(g, "suspended", `paused by an I/O error: no space, or its disk is unreachable; retrying in ${seconds(leftMs)}`);
     parts.wakeGuest(g, Math.min(runs.diskAgainMs, now.bootMs + lookMs));
     return true;
   }
@@ -89,7 +89,7 @@ function waitsForDisk(parts: GuestParts, g: GuestState, now: Now): boolean {
 }
 
 /** Seen running after the pause that followed its last resume: its disk is well again. */
-export function noteDiskWell(parts: GuestParts, g: GuestState, now: Now): void {
+export function noteDiskWell(parts: ControllerContext, g: GuestState, now: Now): void {
   const { runs } = g;
   if (runs.diskAgainMs === 0) return;
   if (now.bootMs < runs.diskAgainMs) {
@@ -106,7 +106,7 @@ const byHand = "suspended manually; `virsh resume` resumes it";
  * Only an operator is left: neither agent nor dead-man stopped it since it was last seen running. Written down with the claim, so that a later
  * pause of the dead-man, or another life of the agent, does not make it Berth's own.
  */
-function isPausedByHand(parts: GuestParts, g: GuestState, now: Now): boolean {
+function isPausedByHand(parts: ControllerContext, g: GuestState, now: Now): boolean {
   const claim = ownedClaim(g);
   const { runs } = g;
   const { deadManStoppedMs, deadManSeenMs, startedMs } = parts.here;
@@ -118,24 +118,24 @@ function isPausedByHand(parts: GuestParts, g: GuestState, now: Now): boolean {
       return false;
     }
     if (deadManSeenMs < runs.pausedMs + heartbeatMs) {
-      say(g, "suspended", "paused, but not by the agent; checking whether the dead-man paused it");
+      setPhase(g, "suspended", "paused, but not by the agent; checking whether the dead-man paused it");
       parts.wakeGuest(g, now.bootMs + heartbeatMs / 2);
       return true;
     }
-    become(parts, g, { is: "owned", claim: { ...claim, pausedByHand: true } });
+    setClaim(parts, g, { is: "owned", claim: { ...claim, pausedByHand: true } });
     note(parts, g, "GUEST_PAUSED", `${g.guest} is ${byHand}`);
   }
-  say(g, "suspended", byHand);
+  setPhase(g, "suspended", byHand);
   return true;
 }
 
 /** It may have been an operator after all, who should know what became of his pause. */
-function noteGoesOn(parts: GuestParts, g: GuestState): void {
+function noteGoesOn(parts: ControllerContext, g: GuestState): void {
   const why = `${g.guest} was paused within a minute of the agent's start, possibly by the previous agent run: resuming it`;
   if (g.reason !== why) note(parts, g, "GUEST_RESUMED", `${why}; \`virsh suspend\` keeps it paused after that minute`);
-  say(g, "starting", why);
+  setPhase(g, "starting", why);
 }
 
-function note({ outbox }: GuestParts, { guest }: GuestState, code: string, text: string): void {
+function note({ outbox }: ControllerContext, { guest }: GuestState, code: string, text: string): void {
   outbox.note({ level: "warning", code, guest, text });
 }

@@ -7,15 +7,15 @@
 import { hostMarks, isDraining } from "../placement/host-marks.ts";
 import { type Place, plan } from "../placement/plan.ts";
 import type { Now } from "../time.ts";
-import type { HostId, PromisedGuest } from "../words.ts";
-import { shutdownMsOf } from "./acts.ts";
-import { booksOf, type Whereabouts, whereItIs, withoutClaimsUnderWay } from "./bookkeeping.ts";
+import type { HostId, PromisedGuest } from "../types.ts";
+import { shutdownMsOf } from "./actions.ts";
+import { buildPlacementSnapshot, type Whereabouts, whereItIs, withoutClaimsUnderWay } from "./placement-input.ts";
 import { avoidsUntilMs } from "./candidates.ts";
 import { isFresh } from "./copies.ts";
 import { isClosed, noteTakenElsewhere } from "./drain-terms.ts";
 import { awaitsOthers } from "./fresh.ts";
-import { type GuestParts, memoryLeftKib } from "./parts.ts";
-import { type GuestState, say } from "./state.ts";
+import { type ControllerContext, memoryLeftKib } from "./context.ts";
+import { type GuestState, setPhase } from "./state.ts";
 import type { PlansWanted, Vacancy } from "./vacancy.ts";
 
 /** A plan stands this long, and longer for each guest in it: many claims take their time, and asking beside them only makes them slower. */
@@ -47,7 +47,7 @@ export function noteVacant(g: GuestState, dueMs: number): Vacancy {
 }
 
 /** It waits no more. One that a quicker host took stays in the plan that is yet to be made here, or that would differ from the others'. */
-export function noteOccupied(parts: GuestParts, g: GuestState, now: Now): void {
+export function noteOccupied(parts: ControllerContext, g: GuestState, now: Now): void {
   noteTakenElsewhere(parts, g);
   const { vacancy } = g;
   if (vacancy === undefined) return;
@@ -78,7 +78,7 @@ function standsUntilMs(plans: PlansWanted, { planned, dueMs }: Vacancy): number 
 
 /** Whether this host claims the guest now. Where not, the guest says why, and is looked at again in time. */
 export function isOwnTurn(
-  parts: GuestParts,
+  parts: ControllerContext,
   g: GuestState,
   promise: PromisedGuest,
   vacancy: Vacancy,
@@ -92,7 +92,7 @@ export function isOwnTurn(
   const untilMs = standsUntilMs(here.plans, vacancy);
   if (planned !== undefined && (now.bootMs < untilMs || !rules.plansAgain())) {
     if (planned.host === self) makeRoom(parts, g, planned);
-    say(g, "idle", waitText(self, planned));
+    setPhase(g, "idle", waitText(self, planned));
     parts.wakeGuest(g, planned.host === self || untilMs <= now.bootMs ? now.bootMs + 250 : untilMs);
     return false;
   }
@@ -100,7 +100,7 @@ export function isOwnTurn(
   if (typeof planned?.host === "string" && planned.host !== self && planned.progress?.takers.has(planned.host) !== true)
     vacancy.passed.set(planned.host, now.bootMs + passedMs);
   vacancy.planned = undefined;
-  say(g, "idle", "no host runs it; waiting briefly for the other hosts");
+  setPhase(g, "idle", "no host runs it; waiting briefly for the other hosts");
   if (!vacancy.isFresh) here.plans.isUrgent = true;
   else if (!here.plans.fresh.has(promise.placementKey)) {
     here.plans.fresh.add(promise.placementKey);
@@ -115,7 +115,7 @@ function waitText(self: HostId, { host, why, lacksMemory, stops }: Place): strin
   return host === self ? `assigned to this host, ${why}` : `no host runs it; placement assigns it to ${host}: ${why}`;
 }
 
-function makeRoom({ all, outbox, touch }: GuestParts, { guest }: GuestState, { stops = [] }: Place): void {
+function makeRoom({ all, outbox, touch }: ControllerContext, { guest }: GuestState, { stops = [] }: Place): void {
   for (const other of stops.flatMap((name) => all.get(name) ?? [])) {
     if (other.claim.is !== "owned" || other.release !== undefined) continue;
     const why = `its priority is 0, and ${guest} needs its memory`;
@@ -131,7 +131,7 @@ function makeRoom({ all, outbox, touch }: GuestParts, { guest }: GuestState, { s
 }
 
 /** Makes the plan that the looks of this step have asked for, if it is time. */
-export function makePlan(parts: GuestParts, now: Now): void {
+export function makePlan(parts: ControllerContext, now: Now): void {
   const { plans } = parts.here;
   if (!plans.isUrgent && now.bootMs < plans.nextMs) return;
   const awaited = new Map<string, boolean>();
@@ -150,11 +150,11 @@ export function makePlan(parts: GuestParts, now: Now): void {
   planBatch(parts, batch, now);
 }
 
-function planBatch(parts: GuestParts, batch: readonly GuestState[], now: Now): void {
+function planBatch(parts: ControllerContext, batch: readonly GuestState[], now: Now): void {
   const { all, rules, gathering } = parts;
   const usualMs = Math.min(standsMostMs, standsMs + standsEachMs * batch.length);
   const names = new Set(batch.filter((g) => !goesHome(parts, g, usualMs, now)).map(({ guest }) => guest));
-  const heard = booksOf(parts, now, (g) =>
+  const heard = buildPlacementSnapshot(parts, now, (g) =>
     names.has(g.guest) ? { ...whereItIs(parts, g), avoids: avoided(parts, g, now) } : whereItGoes(parts, g, now),
   );
   const books = rules.countsClaimsOnce() ? withoutClaimsUnderWay(parts, heard, now) : heard;
@@ -181,7 +181,7 @@ function planBatch(parts: GuestParts, batch: readonly GuestState[], now: Now): v
 }
 
 /** Its owner has begun anew: it is left to that host first, which may still have to get its lease or read its policy. */
-function goesHome(parts: GuestParts, g: GuestState, usualMs: number, now: Now): boolean {
+function goesHome(parts: ControllerContext, g: GuestState, usualMs: number, now: Now): boolean {
   const { vacancy, known, promise } = g;
   const host = known?.owner ?? "";
   const said = parts.gossip.store.hosts.get(host);
@@ -196,7 +196,7 @@ function goesHome(parts: GuestParts, g: GuestState, usualMs: number, now: Now): 
   return true;
 }
 
-function avoided(parts: GuestParts, g: GuestState, now: Now): readonly HostId[] {
+function avoided(parts: ControllerContext, g: GuestState, now: Now): readonly HostId[] {
   const hosts = [...(g.vacancy?.passed ?? [])].filter(([, untilMs]) => untilMs > now.bootMs).map(([host]) => host);
   if (g.promise?.eligible !== true || avoidsUntilMs(g) > now.bootMs) hosts.push(parts.self);
   // No voter may be there to call them late.
@@ -206,9 +206,9 @@ function avoided(parts: GuestParts, g: GuestState, now: Now): readonly HostId[] 
 }
 
 /** Where it will be once what is planned and under way is done. */
-export function whereItGoes(parts: GuestParts, g: GuestState, now: Now): Whereabouts {
+export function whereItGoes(parts: ControllerContext, g: GuestState, now: Now): Whereabouts {
   const is = whereItIs(parts, g);
-  const heir = g.heir !== undefined && g.heir.untilMs > now.bootMs ? g.heir.host : undefined;
+  const heir = g.plannedDestination !== undefined && g.plannedDestination.untilMs > now.bootMs ? g.plannedDestination.host : undefined;
   const handedTo = g.vacancy === undefined && g.known?.owner === null ? g.known.next : undefined;
   const host = g.act?.kind === "move" ? g.act.to : (g.vacancy?.planned?.host ?? heir ?? handedTo);
   return host === undefined || host === is.host ? is : { host, isExpected: true };

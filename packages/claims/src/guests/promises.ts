@@ -1,22 +1,22 @@
 /** What policy promises on this host, and the names that it ever did: a guest that runs and was never promised is production from before Berth. */
 import { hashText } from "../placement/rendezvous.ts";
 import type { Now } from "../time.ts";
-import type { GuestId, PromisedGuest } from "../words.ts";
+import type { GuestId, PromisedGuest } from "../types.ts";
 import { learnFromGossip } from "./adverts.ts";
 import { rememberNames } from "./forgetting.ts";
-import { type GuestParts, stateOf } from "./parts.ts";
+import { type ControllerContext, stateOf } from "./context.ts";
 import { forgetFailures, retry } from "./runs.ts";
 import { isActive } from "./state.ts";
 
 /** The promises of one host. */
 export class Promises {
-  readonly #parts: GuestParts;
+  readonly #parts: ControllerContext;
   readonly #ever = new Set<GuestId>();
   /** As policy has them, without stops. */
   #promised: readonly PromisedGuest[] = [];
   #stopsVersion = 0;
 
-  constructor(parts: GuestParts) {
+  constructor(parts: ControllerContext) {
     this.#parts = parts;
   }
 

@@ -1,11 +1,11 @@
 /** Which hosts cannot start a guest, as each host's agent has found. A host that reports nothing counts as ready. */
 import type { HostEvent, StartObstacle } from "../events.ts";
-import type { BookedGuest } from "../placement/books.ts";
-import type { GuestId, HostId } from "../words.ts";
-import type { GuestParts } from "./parts.ts";
+import type { PlacementGuest } from "../placement/snapshot.ts";
+import type { GuestId, HostId } from "../types.ts";
+import type { ControllerContext } from "./context.ts";
 import { type GuestState, isActive } from "./state.ts";
 
-export function onReadiness(parts: GuestParts, { host, obstacles }: Extract<HostEvent, { kind: "readiness" }>): void {
+export function onReadiness(parts: ControllerContext, { host, obstacles }: Extract<HostEvent, { kind: "readiness" }>): void {
   const before = parts.here.obstacles.get(host) ?? new Map<GuestId, StartObstacle>();
   const after = new Map(obstacles.map((obstacle) => [obstacle.guest, obstacle]));
   if (after.size === 0) parts.here.obstacles.delete(host);
@@ -28,17 +28,17 @@ export function excludes(obstacle: StartObstacle | undefined): obstacle is Start
 }
 
 /** Why `host` cannot start the guest; undefined where it can. */
-export function obstacleOn({ here }: GuestParts, host: HostId, guest: GuestId): StartObstacle | undefined {
+export function obstacleOn({ here }: ControllerContext, host: HostId, guest: GuestId): StartObstacle | undefined {
   return here.obstacles.get(host)?.get(guest);
 }
 
 /** Why this host does not claim the guest. A copy that is already here needs no start. */
-export function ownObstacle(parts: GuestParts, g: GuestState): string | undefined {
+export function ownObstacle(parts: ControllerContext, g: GuestState): string | undefined {
   return isActive(g) ? undefined : obstacleOn(parts, parts.self, g.guest)?.why;
 }
 
 /** For placement; undefined where no host has an obstacle. */
-export function obstaclesOf({ here }: GuestParts, guest: GuestId): BookedGuest["obstacles"] {
+export function obstaclesOf({ here }: ControllerContext, guest: GuestId): PlacementGuest["obstacles"] {
   let found: Record<HostId, StartObstacle> | undefined;
   for (const [host, byGuest] of here.obstacles) {
     const obstacle = byGuest.get(guest);

@@ -6,11 +6,11 @@
 import type { StartAwaits } from "../events.ts";
 import { fitsOneMessage } from "../hold/hold-messages.ts";
 import type { Now } from "../time.ts";
-import type { GuestObservation } from "../words.ts";
-import { force, shutdownMsOf } from "./acts.ts";
+import type { GuestObservation } from "../types.ts";
+import { force, shutdownMsOf } from "./actions.ts";
 import { ownedClaim } from "./claim.ts";
-import { become } from "./claim-change.ts";
-import type { GuestParts } from "./parts.ts";
+import { setClaim } from "./claim-change.ts";
+import type { ControllerContext } from "./context.ts";
 import type { GuestState } from "./state.ts";
 
 /** A run that ends by itself within this time did not stay up. @default 10 min */
@@ -28,7 +28,7 @@ const endings: Readonly<Record<string, string>> = {
 };
 
 /** Takes note of a look at the guest, before anything else learns of it. */
-export function noteRun(parts: GuestParts, g: GuestState, seen: GuestObservation | undefined, now: Now): void {
+export function noteRun(parts: ControllerContext, g: GuestState, seen: GuestObservation | undefined, now: Now): void {
   if (seen?.unknownReason !== undefined) return;
   const { runs } = g;
   if (seen?.state === "running") runs.runningMs = now.bootMs;
@@ -72,7 +72,7 @@ export function noteRun(parts: GuestParts, g: GuestState, seen: GuestObservation
 }
 
 /** The process runs on, but the guest boots again: one run has crashed, and the next begins. */
-export function noteReset({ outbox }: GuestParts, { guest, runs }: GuestState, now: Now): void {
+export function noteReset({ outbox }: ControllerContext, { guest, runs }: GuestState, now: Now): void {
   const forMs = now.bootMs - (runs.sinceMs ?? now.bootMs);
   runs.short = forMs < shortMs ? runs.short + 1 : 0;
   runs.sinceMs = now.bootMs;
@@ -83,7 +83,7 @@ export function noteReset({ outbox }: GuestParts, { guest, runs }: GuestState, n
 }
 
 /** Orders a stop if the guest's promise asks for one after a shutdown from inside. False if it is to be restarted. */
-function stopItself({ holds: { stops } }: GuestParts, { guest, promise }: GuestState, now: Now): boolean {
+function stopItself({ holds: { stops } }: ControllerContext, { guest, promise }: GuestState, now: Now): boolean {
   if (promise?.staysOff !== true || promise.mode !== "quorum" || promise.wanted === "down") return false;
   const order = { guest, by: "the guest itself", serial: 0 };
   if (!fitsOneMessage([...stops.list(now).filter(({ remainingMs }) => remainingMs !== 0), order])) return false;
@@ -92,30 +92,30 @@ function stopItself({ holds: { stops } }: GuestParts, { guest, promise }: GuestS
 }
 
 /** Its memory belongs to this claim: while that holds, no other host has written to the disks. */
-function noteSaved(parts: GuestParts, g: GuestState): void {
+function noteSaved(parts: ControllerContext, g: GuestState): void {
   const claim = ownedClaim(g);
-  if (claim !== undefined) become(parts, g, { is: "owned", claim: { ...claim, saved: true } });
+  if (claim !== undefined) setClaim(parts, g, { is: "owned", claim: { ...claim, saved: true } });
 }
 
 /** What was written down of a pause or a save is over with the next run. */
-function forgetMarks(parts: GuestParts, g: GuestState, state: GuestObservation["state"]): void {
+function forgetMarks(parts: ControllerContext, g: GuestState, state: GuestObservation["state"]): void {
   const claim = ownedClaim(g);
   if (claim?.saved !== true && (claim?.pausedByHand !== true || state !== "running")) return;
   const { saved: _saved, pausedByHand, ...rest } = claim;
   const stays = state !== "running" && pausedByHand === true;
-  become(parts, g, { is: "owned", claim: stays ? { ...rest, pausedByHand } : rest });
+  setClaim(parts, g, { is: "owned", claim: stays ? { ...rest, pausedByHand } : rest });
 }
 
 /** A start that goes on from no memory is another run: an operator's pause of the one before says nothing of it. */
-export function forgetPause(parts: GuestParts, g: GuestState): void {
+export function forgetPause(parts: ControllerContext, g: GuestState): void {
   const claim = ownedClaim(g);
   if (claim?.pausedByHand !== true) return;
   const { pausedByHand: _paused, ...rest } = claim;
-  become(parts, g, { is: "owned", claim: rest });
+  setClaim(parts, g, { is: "owned", claim: rest });
 }
 
 /** Owned, and stopped by neither agent nor dead-man: the latter leaves guests alone while the lease holds. */
-function endedByItself({ holder, holds }: GuestParts, g: GuestState, now: Now): boolean {
+function endedByItself({ holder, holds }: ControllerContext, g: GuestState, now: Now): boolean {
   if (g.claim.is !== "owned" || g.forced?.kind === "destroy" || g.stoppingSinceMs !== undefined) return false;
   if (g.act?.kind === "move" || holds.ofGuest(g.guest) !== undefined) return false;
   return g.act?.kind !== "start-paused" && holder.isSteady(now);
@@ -132,7 +132,7 @@ export function forgetFailures(g: GuestState): void {
 }
 
 /** An operator's word, or another definition: what went wrong so far says nothing of the next start. */
-export function retry(parts: GuestParts, g: GuestState, now: Now): void {
+export function retry(parts: ControllerContext, g: GuestState, now: Now): void {
   forgetFailures(g);
   g.isImmovable = false;
   g.runs.diskAgainMs = Math.min(g.runs.diskAgainMs, now.bootMs);
@@ -164,7 +164,7 @@ export function awaitsText({ takenFrom, lockedDisk }: GuestState, awaits: StartA
 }
 
 /** Told once for each wait, however often the start is tried. */
-export function noteAwaits({ outbox }: GuestParts, g: GuestState, awaits: StartAwaits): void {
+export function noteAwaits({ outbox }: ControllerContext, g: GuestState, awaits: StartAwaits): void {
   const code = awaits === "disk" ? "DISK_HELD" : "MEMORY_SAVED";
   outbox.note({ level: "warning", code, guest: g.guest, text: `${g.guest} waits: ${awaitsText(g, awaits)}` });
 }

@@ -4,14 +4,14 @@
  * Owners tell how far a guest is behind the name of its run, where hosts of the released format take it for part of that name. Late news only delays.
  */
 import type { Now } from "../time.ts";
-import type { GuestId, PromisedGuest } from "../words.ts";
-import type { GuestParts } from "./parts.ts";
-import { type GuestState, isUnknown, say } from "./state.ts";
+import type { GuestId, PromisedGuest } from "../types.ts";
+import type { ControllerContext } from "./context.ts";
+import { type GuestState, isUnknown, setPhase } from "./state.ts";
 
 const lookMs = 250;
 
 /** Whether its start has to wait. */
-export function awaitsDependencies(parts: GuestParts, g: GuestState, { after = [] }: PromisedGuest, now: Now): boolean {
+export function awaitsDependencies(parts: ControllerContext, g: GuestState, { after = [] }: PromisedGuest, now: Now): boolean {
   const stages = after.map((guest) => ({ guest, stage: stageOf(parts, guest) })).filter(({ stage }) => stage !== "up");
   if (stages.length === 0) return false;
   const wait = g.startWait ?? { sinceMs: now.bootMs, begun: new Set(), isOver: false };
@@ -30,13 +30,13 @@ export function awaitsDependencies(parts: GuestParts, g: GuestState, { after = [
     parts.outbox.note({ level: "warning", code: "STARTED_WITHOUT", guest: g.guest, text });
     return false;
   }
-  say(g, "starting", `waiting for ${names} to be up (depends_on)`);
+  setPhase(g, "starting", `waiting for ${names} to be up (depends_on)`);
   parts.wakeGuest(g, now.bootMs + lookMs);
   return true;
 }
 
 function stageOf(
-  { self, all, gossip, holder, membership }: GuestParts,
+  { self, all, gossip, holder, membership }: ControllerContext,
   guest: GuestId,
 ): "off" | "waits" | "booting" | "up" {
   const g = all.get(guest);
@@ -52,7 +52,7 @@ function stageOf(
 }
 
 /** Keeps what is told of an owned guest true, after each look at it. */
-export function noteStage(parts: GuestParts, g: GuestState, now: Now): void {
+export function noteStage(parts: ControllerContext, g: GuestState, now: Now): void {
   const { runs, observed, promise } = g;
   const up = promise?.up ?? 0;
   if (observed?.state === "running" && !isUnknown(g)) {

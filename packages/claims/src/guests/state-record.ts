@@ -3,8 +3,8 @@ import type { HostEvent } from "../events.ts";
 import { compareStateVersions, type StateVersion, stateVersionOf, withStateVersion } from "../state-version.ts";
 import type { Now } from "../time.ts";
 import { ownedClaim } from "./claim.ts";
-import { become } from "./claim-change.ts";
-import type { GuestParts } from "./parts.ts";
+import { setClaim } from "./claim-change.ts";
+import type { ControllerContext } from "./context.ts";
 import type { GuestState } from "./state.ts";
 
 /** The version in this host's claim; undefined where it has no claim, or the guest no record. */
@@ -20,7 +20,7 @@ export function needsRecord(g: GuestState): boolean {
 }
 
 /** Persists the version with the claim, and repeats the claim at the voters now. */
-export function onRecorded(parts: GuestParts, event: Extract<HostEvent, { kind: "recorded" }>, now: Now): void {
+export function onRecorded(parts: ControllerContext, event: Extract<HostEvent, { kind: "recorded" }>, now: Now): void {
   const g = parts.all.get(event.guest);
   const claim = g && ownedClaim(g);
   if (g === undefined || claim?.by !== "quorum") return;
@@ -28,7 +28,7 @@ export function onRecorded(parts: GuestParts, event: Extract<HostEvent, { kind: 
   const before = claimedVersion(g);
   if (before !== undefined && compareStateVersions(event.version, before) <= 0) return;
   const runId = withStateVersion(claim.runId, event.version);
-  become(parts, g, {
+  setClaim(parts, g, {
     is: "owned",
     claim: { ...claim, runId, ...(event.blocksResume === true && { blocksResume: true }) },
   });
@@ -38,10 +38,10 @@ export function onRecorded(parts: GuestParts, event: Extract<HostEvent, { kind: 
 }
 
 /** A majority has the claim as this host has it. */
-export function onVersionConfirmed(parts: GuestParts, g: GuestState): void {
+export function onVersionConfirmed(parts: ControllerContext, g: GuestState): void {
   g.isVersionPending = false;
   const claim = ownedClaim(g);
   if (claim?.blocksResume !== true) return;
   const { blocksResume: _confirmed, ...rest } = claim;
-  become(parts, g, { is: "owned", claim: rest });
+  setClaim(parts, g, { is: "owned", claim: rest });
 }

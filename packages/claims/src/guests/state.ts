@@ -4,18 +4,18 @@ import type { Unfenced } from "../claimant/unfenced.ts";
 import type { LockedDisk, StartAwaits } from "../events.ts";
 import type { GuestPhase } from "../host.ts";
 import type { Arrival, Departure } from "../move/move-state.ts";
-import type { Act, FeedGuest } from "../ready.ts";
-import type { ClaimValue, GuestId, GuestObservation, HostId, PromisedGuest } from "../words.ts";
+import type { Action, FeedGuest } from "../ready.ts";
+import type { ClaimValue, GuestId, GuestObservation, HostId, PromisedGuest } from "../types.ts";
 import { type Claim, free } from "./claim.ts";
 import { noRuns, type Runs } from "./run-history.ts";
 import type { StoreLoss } from "./store-loss.ts";
 import type { Vacancy } from "./vacancy.ts";
 
 /** What a host does for only so many guests at a time. */
-export type Portion = "claiming" | "starting";
+export type BatchKind = "claiming" | "starting";
 
 /** What one guest adds to {@link Circumstances} of the same names. */
-export type Counted = Readonly<Record<"load" | "memoryPendingKib" | "memoryPromisedKib" | Portion, number>>;
+export type Counted = Readonly<Record<"load" | "memoryPendingKib" | "memoryPromisedKib" | BatchKind, number>>;
 
 /** One guest, as this host sees it now. */
 export interface GuestState {
@@ -47,10 +47,10 @@ export interface GuestState {
   /** When the voters were last asked for a claim because its owner was not heard of any more (boot-time). */
   silenceAskedMs: number;
   /** The one act under way, and the force that may overtake it. */
-  act: Act | undefined;
+  act: Action | undefined;
   actSinceMs: number;
   /** An act ended; nothing is begun before the next observation shows what it did. */
-  awaitsLook: boolean;
+  awaitsObservation: boolean;
   /** Force that was ordered, and from when on (boot-time) it is ordered again. */
   forced: { readonly kind: "suspend" | "destroy"; readonly againMs: number } | undefined;
   resumeInFlight: boolean;
@@ -62,7 +62,7 @@ export interface GuestState {
   isNew: boolean;
   vacancy: Vacancy | undefined;
   /** Where the plan sends it from here, and until when (boot-time) that stands. */
-  heir: { readonly host: HostId | undefined; readonly untilMs: number } | undefined;
+  plannedDestination: { readonly host: HostId | undefined; readonly untilMs: number } | undefined;
   /** Its last move could not be live. */
   isImmovable: boolean;
   /** Its start waits for other guests (`start-order.ts`): since when, and which of them have begun to run. */
@@ -84,7 +84,7 @@ export interface GuestState {
       }
     | undefined;
   /** An operator's wish to have it here. */
-  wished: boolean;
+  claimRequested: boolean;
   stoppingSinceMs: number | undefined;
   isolatedSinceMs: number | undefined;
   startFailures: number;
@@ -137,14 +137,14 @@ export function newGuestState(guest: GuestId): GuestState {
     silenceAskedMs: 0,
     act: undefined,
     actSinceMs: 0,
-    awaitsLook: false,
+    awaitsObservation: false,
     forced: undefined,
     resumeInFlight: false,
     onlyResume: undefined,
     hasRun: false,
     isNew: false,
     vacancy: undefined,
-    heir: undefined,
+    plannedDestination: undefined,
     isImmovable: false,
     startWait: undefined,
     stage: undefined,
@@ -152,7 +152,7 @@ export function newGuestState(guest: GuestId): GuestState {
     departure: undefined,
     drainWaits: undefined,
     release: undefined,
-    wished: false,
+    claimRequested: false,
     stoppingSinceMs: undefined,
     isolatedSinceMs: undefined,
     startFailures: 0,
@@ -184,7 +184,7 @@ export function isUnknown(g: GuestState): boolean {
 }
 
 /** The promise that governs it: the present one, or the last one of a guest that is still owned. */
-export function ruling(g: GuestState): PromisedGuest | undefined {
+export function effectivePromise(g: GuestState): PromisedGuest | undefined {
   return g.promise ?? g.lastPromise;
 }
 
@@ -194,7 +194,7 @@ export function whyDown({ stoppedBy }: PromisedGuest): string {
 }
 
 /** Where the guest stands, in one word and one sentence. */
-export function say(g: GuestState, phase: GuestPhase, reason: string): void {
+export function setPhase(g: GuestState, phase: GuestPhase, reason: string): void {
   g.phase = phase;
   g.reason = reason;
 }

@@ -6,12 +6,12 @@
 
 import { reservedMs } from "../claimant/on-prepare-reply.ts";
 import type { Now } from "../time.ts";
-import { begin, force, isFree, shutdownMsOf } from "./acts.ts";
+import { beginAction, force, isFree, shutdownMsOf } from "./actions.ts";
 import { free, ownedClaim } from "./claim.ts";
-import { become } from "./claim-change.ts";
+import { setClaim } from "./claim-change.ts";
 import { noteHandedOver, noteReleased } from "./drain-terms.ts";
-import type { GuestParts } from "./parts.ts";
-import { type GuestState, isActive, ruling, say } from "./state.ts";
+import type { ControllerContext } from "./context.ts";
+import { type GuestState, isActive, effectivePromise, setPhase } from "./state.ts";
 import { claimedVersion } from "./state-record.ts";
 
 /** Why a guest goes, and to whom. */
@@ -28,11 +28,11 @@ export interface Leaving {
 const askAgainMs = 10_000;
 
 /** Stops an owned guest, then gives it up. */
-export function stop(parts: GuestParts, g: GuestState, leaving: Leaving, now: Now): void {
+export function stop(parts: ControllerContext, g: GuestState, leaving: Leaving, now: Now): void {
   if (!parts.here.observedOnce) return;
   const shutdownMs = shutdownMsOf(g);
   g.stoppingSinceMs ??= now.bootMs;
-  say(g, "stopping", leaving.why);
+  setPhase(g, "stopping", leaving.why);
   if (isActive(g) && now.bootMs - g.stoppingSinceMs >= shutdownMs) {
     force(parts, g, "destroy", `${leaving.why}; it did not shut down`, now);
     return;
@@ -44,20 +44,20 @@ export function stop(parts: GuestParts, g: GuestState, leaving: Leaving, now: No
     paused ? force(parts, g, "destroy", leaving.why, now) : shutdownOnce(parts, g, leaving, now);
     return;
   }
-  if (!parts.here.switchingOff) giveUp(parts, g, leaving, now);
+  if (!parts.here.switchingOff) releaseClaim(parts, g, leaving, now);
 }
 
-function shutdownOnce(parts: GuestParts, g: GuestState, leaving: Leaving, now: Now): void {
+function shutdownOnce(parts: ControllerContext, g: GuestState, leaving: Leaving, now: Now): void {
   const asked = g.stoppingSinceMs !== undefined && g.actSinceMs >= g.stoppingSinceMs && g.actSinceMs > 0;
   g.runs.askedUntilMs = Number.POSITIVE_INFINITY;
   const againMs = Math.min(askAgainMs, shutdownMsOf(g) / 6);
-  if (!asked || now.bootMs - g.actSinceMs >= againMs) begin(parts, g, { kind: "shutdown", why: leaving.why }, now);
+  if (!asked || now.bootMs - g.actSinceMs >= againMs) beginAction(parts, g, { kind: "shutdown", why: leaving.why }, now);
   parts.wakeGuest(g, now.bootMs + againMs);
 }
 
 /** Forgets, then tells: the record and the first message leave in one batch, the record first. */
-export function giveUp(
-  parts: GuestParts,
+export function releaseClaim(
+  parts: ControllerContext,
   g: GuestState,
   { next, word }: Pick<Leaving, "next" | "word">,
   now: Now,
@@ -75,12 +75,12 @@ export function giveUp(
     ...(version !== undefined && { version }),
     ...(registered !== undefined && { registered }),
   };
-  if (rules.forgetsBeforeTelling()) become(parts, g, { is: "released", claim });
+  if (rules.forgetsBeforeTelling()) setClaim(parts, g, { is: "released", claim });
   else g.claim = { is: "released", claim };
   noteReleased(parts, g.guest);
   if (next !== undefined) noteHandedOver(parts, g.guest, now);
   g.release = undefined;
-  g.wished = false;
+  g.claimRequested = false;
   g.avoidUntilMs = Math.max(g.avoidUntilMs, now.bootMs + reservedMs);
   g.stoppingSinceMs = undefined;
   parts.claimant.abandon(g.guest);
@@ -90,19 +90,19 @@ export function giveUp(
     guest: g.guest,
     text: next === undefined ? `${g.guest} released` : `${g.guest} handed over to ${next}`,
   });
-  tell(parts, g, now);
+  proposeRelease(parts, g, now);
 }
 
 /** Tells the voters; repeated until a majority knows, across restarts. In gossip mode there are only the peers to tell. */
-export function tell(parts: GuestParts, g: GuestState, now: Now): void {
+export function proposeRelease(parts: ControllerContext, g: GuestState, now: Now): void {
   if (g.claim.is !== "released") return;
   const released = g.claim.claim;
-  say(g, "releasing", "off and no longer managed here; notifying the voters");
-  if (ruling(g)?.mode === "gossip" && released.registered === undefined) {
+  setPhase(g, "releasing", "off and no longer managed here; notifying the voters");
+  if (effectivePromise(g)?.mode === "gossip" && released.registered === undefined) {
     const known = { owner: null, inc: 0, epoch: released.epoch + 1, runId: "" };
     g.known = released.next === undefined ? known : { ...known, next: released.next };
     g.knownSinceMs = now.bootMs;
-    become(parts, g, free);
+    setClaim(parts, g, free);
     return;
   }
   if (g.nextTryMs > now.bootMs) {

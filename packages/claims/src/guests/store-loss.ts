@@ -1,6 +1,6 @@
 /** What `lost-store.ts` keeps of stores, and of a guest that has lost one. */
 import type { LateWrites, StoreReport, StoreUser } from "../store-report.ts";
-import type { HostId } from "../words.ts";
+import type { HostId } from "../types.ts";
 
 /** A store's state on one host, and the boot times here between which it held. */
 export interface Span extends StoreReport {

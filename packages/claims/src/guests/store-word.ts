@@ -1,5 +1,5 @@
 /** In a release, in place of a run's name: the owner gave the guest up without stopping it, because it had lost its store. */
-import type { HostId } from "../words.ts";
+import type { HostId } from "../types.ts";
 
 const prefix = "lost store on ";
 

@@ -3,7 +3,7 @@
  * same copies picks the same one, whenever it looks.
  */
 import { rendezvousScore } from "../placement/rendezvous.ts";
-import type { GuestId, HostId, PromisedGuest } from "../words.ts";
+import type { GuestId, HostId, PromisedGuest } from "../types.ts";
 
 /** One copy of a guest, by the fields that the order looks at. */
 export interface Copy {

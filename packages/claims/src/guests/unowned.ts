@@ -5,38 +5,38 @@
  */
 import { reservedMs } from "../claimant/on-prepare-reply.ts";
 import type { Now } from "../time.ts";
-import type { PromisedGuest } from "../words.ts";
-import { force } from "./acts.ts";
+import type { PromisedGuest } from "../types.ts";
+import { force } from "./actions.ts";
 import { adopt } from "./adoption.ts";
 import { mayAdopt, mayClaim } from "./candidates.ts";
 import { runsElsewhere } from "./copies.ts";
-import type { GuestParts } from "./parts.ts";
-import { type GuestState, ownerOf, say, whyDown } from "./state.ts";
+import type { ControllerContext } from "./context.ts";
+import { type GuestState, ownerOf, setPhase, whyDown } from "./state.ts";
 
 /** How often the registers are asked about a copy that no host owns and this one cannot. */
 const askAgainMs = 5_000;
 
 /** One look at such a copy: adopt, suspend, ask, or destroy. */
-export function evaluateUnowned(parts: GuestParts, g: GuestState, promise: PromisedGuest, now: Now): void {
+export function evaluateUnowned(parts: ControllerContext, g: GuestState, promise: PromisedGuest, now: Now): void {
   if (g.claim.is === "adopting" && adopt(parts, g, promise, g.claim, now)) return;
   if (g.observed?.state === "running") force(parts, g, "suspend", "this host does not own it", now);
   if (g.claim.is === "lost") {
     const why = `its claim was transferred to ${g.claim.to}`;
-    say(g, "losing", why);
+    setPhase(g, "losing", why);
     if (g.observed?.state !== "running") force(parts, g, "destroy", why, now);
     return;
   }
   if (promise.wanted === "down") {
-    say(g, "stopping", `present without a claim, and ${whyDown(promise)}`);
+    setPhase(g, "stopping", `present without a claim, and ${whyDown(promise)}`);
     if (g.observed?.state !== "running") force(parts, g, "destroy", whyDown(promise), now);
     return;
   }
-  say(g, "suspended", "present without a claim; claim in progress");
+  setPhase(g, "suspended", "present without a claim; claim in progress");
   ask(parts, g, promise, now);
 }
 
 /** Claims the copy where this host may have it, else only asks whose it is. */
-function ask(parts: GuestParts, g: GuestState, promise: PromisedGuest, now: Now): void {
+function ask(parts: ControllerContext, g: GuestState, promise: PromisedGuest, now: Now): void {
   if (g.nextTryMs <= now.bootMs) {
     g.nextTryMs = now.bootMs + askAgainMs;
     // Handed to a host that does not come for it: after a while every host may have it, as where it is off.

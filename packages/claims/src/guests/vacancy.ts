@@ -1,6 +1,6 @@
 /** What is kept of a guest while it is any host's to take. */
 import type { Place } from "../placement/plan.ts";
-import type { HostId } from "../words.ts";
+import type { HostId } from "../types.ts";
 
 /** One guest that waits for a host. Moments are boot-time. */
 export interface Vacancy {

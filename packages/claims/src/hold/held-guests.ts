@@ -1,15 +1,15 @@
 /** What a hold means for the look at one guest. */
-import type { GuestParts } from "../guests/parts.ts";
+import type { ControllerContext } from "../guests/context.ts";
 import { type GuestState, isActive } from "../guests/state.ts";
 
 /** Berth neither starts, stops nor moves it. It still pauses with its host's lease, and goes on with the next. */
-export function isHeld({ holds, rules }: GuestParts, { guest }: GuestState): boolean {
+export function isHeld({ holds, rules }: ControllerContext, { guest }: GuestState): boolean {
   return rules.leavesHeldAlone(holds.ofGuest(guest) !== undefined);
 }
 
 /** Why this host does not ask for the guest, whatever became of its owner; undefined where no hold is in the way. */
 export function heldAway(
-  { self, holds, rules, here, gossip, holder, membership }: GuestParts,
+  { self, holds, rules, here, gossip, holder, membership }: ControllerContext,
   g: GuestState,
 ): string | undefined {
   if (holds.isEmpty) return undefined;
@@ -29,7 +29,7 @@ export function heldAway(
 }
 
 /** The host goes down, and nothing is left that its long lease keeps running. */
-export function isSwitchedOff({ here, all }: GuestParts): boolean {
+export function isSwitchedOff({ here, all }: ControllerContext): boolean {
   return (
     here.switchingOff && [...all.values()].every((g) => g.claim.is !== "owned" || (!isActive(g) && g.act === undefined))
   );

@@ -1,5 +1,5 @@
 /** What is said and stored of holds (protocol, step 15). Hosts of a release without holds are sent none of it. */
-import type { GuestId, HostId, VoterId } from "../words.ts";
+import type { GuestId, HostId, VoterId } from "../types.ts";
 
 /** What is held still. */
 export type HoldSubject = "fleet" | `host/${HostId}` | `guest/${GuestId}`;

@@ -6,7 +6,7 @@
 import type { Outbox } from "../outbox.ts";
 import type { DurableRecord } from "../records.ts";
 import type { Now } from "../time.ts";
-import type { GuestId, HostId } from "../words.ts";
+import type { GuestId, HostId } from "../types.ts";
 import {
   type HoldOrder,
   type HoldSubject,

@@ -3,7 +3,7 @@ import type { Outbox } from "../outbox.ts";
 import type { DurableRecord } from "../records.ts";
 import type { Rules } from "../rules.ts";
 import { after, type Deadline, type Now, voterRemainingMs } from "../time.ts";
-import type { HostId, Profile } from "../words.ts";
+import type { HostId, Profile } from "../types.ts";
 import { type Hold, notedMs, type StoredLease } from "./hold-messages.ts";
 
 interface Grant extends Omit<StoredLease, "remainingMs"> {

@@ -9,7 +9,7 @@ import type { Membership } from "../membership.ts";
 import type { Outbox } from "../outbox.ts";
 import type { Rules } from "../rules.ts";
 import { after, type Deadline, type Now } from "../time.ts";
-import type { HostId, VoterId } from "../words.ts";
+import type { HostId, VoterId } from "../types.ts";
 import type { Hold, HoldReply } from "./hold-messages.ts";
 import type { HoldOrders } from "./hold-orders.ts";
 

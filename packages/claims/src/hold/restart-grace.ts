@@ -13,7 +13,7 @@ import type { DeadManFeed } from "../ready.ts";
 import type { Rules } from "../rules.ts";
 import type { Now } from "../time.ts";
 import type { Voter } from "../voter/voter.ts";
-import type { HostId, Voter as VoterEntry } from "../words.ts";
+import type { HostId, Voter as VoterEntry } from "../types.ts";
 import { restartSubject } from "./hold-messages.ts";
 import type { HoldOrders } from "./hold-orders.ts";
 import type { LongLease } from "./long-lease.ts";

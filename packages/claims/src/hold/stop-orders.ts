@@ -6,7 +6,7 @@
 import type { Outbox } from "../outbox.ts";
 import type { DurableRecord } from "../records.ts";
 import type { Now } from "../time.ts";
-import type { GuestId, VoterId } from "../words.ts";
+import type { GuestId, VoterId } from "../types.ts";
 import { fitsOneMessage, notedMs, type StopOrder, skewMs } from "./hold-messages.ts";
 
 interface Kept extends Omit<StopOrder, "remainingMs"> {

@@ -5,7 +5,7 @@
  * we spoke; so ours ends first however long messages took. An answer is worth something only for the request it
  * answers, in this life, and only while the lease it grants has not run out (protocol, step 3).
  */
-import type { ExtendedLease, OwnLease } from "../lease-keeper/boundary.ts";
+import type { ExtendedLease, OwnLease } from "../lease-extender/types.ts";
 import type { Membership } from "../membership.ts";
 import type { Renew, RenewReply } from "../messages.ts";
 import type { Outbox } from "../outbox.ts";
@@ -13,8 +13,8 @@ import { majority } from "../quorum.ts";
 import type { Identity } from "../records.ts";
 import type { Rules } from "../rules.ts";
 import { after, type Deadline, earlier, holderElapsedMs, holderRemainingMs, later, type Now } from "../time.ts";
-import type { HostId, VoterId } from "../words.ts";
-import { LateKnowledge } from "./late-knowledge.ts";
+import type { HostId, VoterId } from "../types.ts";
+import { OverdueHosts } from "./overdue-hosts.ts";
 
 /**
  * A lease that came back twice within this time is not trusted before it is renewed once. Milliseconds.
@@ -47,7 +47,7 @@ export interface RenewNews {
 export class Holder {
   readonly #parts: HolderParts;
   readonly #host: HostId;
-  readonly late = new LateKnowledge();
+  readonly late = new OverdueHosts();
   readonly #heard = new Map<VoterId, Now>();
   #identity: Identity;
   #attempts = new Map<number, Attempt>();

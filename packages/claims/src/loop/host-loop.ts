@@ -7,8 +7,8 @@
  */
 import type { HostEvent } from "../events.ts";
 import type { Host } from "../host.ts";
-import type { KeeperOrder, KeeperReport } from "../lease-keeper/boundary.ts";
-import type { Act, DeadManFeed, Note, Ready, Send } from "../ready.ts";
+import type { ExtenderCommand, ExtenderReport } from "../lease-extender/types.ts";
+import type { Action, DeadManFeed, LogEvent, Ready, Send } from "../ready.ts";
 import type { DurableRecord } from "../records.ts";
 import type { Deadline, Now } from "../time.ts";
 
@@ -24,12 +24,12 @@ export interface LoopPorts {
   feed(feed: DeadManFeed): void;
   send(send: Send): void;
   /** Begins an action; its end comes back as an event, in a later turn. */
-  act(act: Act): void;
-  note(note: Note): void;
+  act(act: Action): void;
+  note(note: LogEvent): void;
   /** The lease keeper must find it in any `takeOrders` that begins after this call. */
-  order(order: KeeperOrder): void;
+  order(order: ExtenderCommand): void;
   /** Every report that the lease keeper has made until this call. */
-  takeReports(): readonly KeeperReport[];
+  takeReports(): readonly ExtenderReport[];
   /** The loop has ended: a clock, the machine or a port threw. */
   failed(error: unknown): void;
 }
@@ -141,7 +141,7 @@ export class HostLoop {
       : records.flatMap((record) => (record.kind === "voter-host" ? [record.host] : []));
     for (const host of hosts) {
       this.#ports.order(host === undefined ? { kind: "revoke" } : { kind: "revoke", host });
-      const stands = (order: KeeperOrder) =>
+      const stands = (order: ExtenderCommand) =>
         order.kind !== "grant" || (host !== undefined && order.grant.host !== host);
       for (const batch of this.#batches)
         if (batch.ready.keeper !== undefined)
@@ -156,7 +156,7 @@ export class HostLoop {
     const { send, feed, keeper = [] } = batch.ready;
     const sendPasses = ({ to, message: { kind } }: Send) =>
       kind === "renew" || (kind === "renew-reply" && !blocked.has(to));
-    const orderPasses = (order: KeeperOrder) => order.kind !== "grant" || !blocked.has(order.grant.host);
+    const orderPasses = (order: ExtenderCommand) => order.kind !== "grant" || !blocked.has(order.grant.host);
     batch.ready = {
       ...batch.ready,
       send: send.filter((each) => !sendPasses(each)),
@@ -195,7 +195,7 @@ export class HostLoop {
     this.#ports.feed(feed);
   }
 
-  #order(orders: readonly KeeperOrder[], workingMs: number): void {
+  #order(orders: readonly ExtenderCommand[], workingMs: number): void {
     for (const order of orders)
       this.#ports.order(order.kind === "own" ? { ...order, giveUpMs: workingMs + stuckMs } : order);
   }

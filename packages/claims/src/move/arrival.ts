@@ -2,13 +2,13 @@
 
 import { runName } from "../claimant/unfenced.ts";
 import { claimDueMs } from "../guests/absent.ts";
-import { force } from "../guests/acts.ts";
+import { force } from "../guests/actions.ts";
 import { mayAdopt } from "../guests/candidates.ts";
-import { type GuestParts, memoryLeftKib } from "../guests/parts.ts";
+import { type ControllerContext, memoryLeftKib } from "../guests/context.ts";
 import { obstacleOn } from "../guests/readiness.ts";
-import { type GuestState, guestKey, isActive, ownerOf, say } from "../guests/state.ts";
+import { type GuestState, guestKey, isActive, ownerOf, setPhase } from "../guests/state.ts";
 import type { Now } from "../time.ts";
-import type { GuestId, HostId } from "../words.ts";
+import type { GuestId, HostId } from "../types.ts";
 import { type Arrival, type ArrivalEvent, slowHandoverMs } from "./move-state.ts";
 
 /** The owner's word comes by gossip within milliseconds; after this long, and as often, the registers are asked for it. */
@@ -19,7 +19,7 @@ const wordMs = 8_000;
 const lingerMs = 1_000;
 
 /** Why this host does not take the guest now; undefined when it does. */
-export function refusesArrival(parts: GuestParts, guest: GuestId, from: HostId, now: Now): string | undefined {
+export function refusesArrival(parts: ControllerContext, guest: GuestId, from: HostId, now: Now): string | undefined {
   const { self, here, all, claimant } = parts;
   const g = all.get(guest);
   const promise = g?.promise;
@@ -47,7 +47,7 @@ export function refusesArrival(parts: GuestParts, guest: GuestId, from: HostId, 
 }
 
 /** An offer, or the end of the journey. */
-export function onArrival(parts: GuestParts, event: ArrivalEvent, now: Now): void {
+export function onArrival(parts: ControllerContext, event: ArrivalEvent, now: Now): void {
   const g = parts.all.get(event.guest);
   if (g === undefined) return;
   parts.touch(g);
@@ -73,7 +73,7 @@ export function onArrival(parts: GuestParts, event: ArrivalEvent, now: Now): voi
 }
 
 /** One look at a guest that may be on its way here. False when it is not. */
-export function evaluateArrival(parts: GuestParts, g: GuestState, now: Now): boolean {
+export function evaluateArrival(parts: ControllerContext, g: GuestState, now: Now): boolean {
   const { arrival } = g;
   if (arrival === undefined) return false;
   // `virsh migrate` lets it run when it has arrived.
@@ -81,7 +81,7 @@ export function evaluateArrival(parts: GuestParts, g: GuestState, now: Now): boo
   const why = reasonToDrop(parts, g, arrival, now);
   if (why !== undefined) drop(parts, g, arrival, why, now);
   if (arrival.dropped !== undefined) return clearAway(parts, g, arrival.dropped, now);
-  say(g, "arriving", `migrating here from ${arrival.from}`);
+  setPhase(g, "arriving", `migrating here from ${arrival.from}`);
   // While this host cannot ask, it cannot miss the word either.
   if (arrival.overMs !== undefined && !parts.holder.isLeased(now)) arrival.overMs = now.bootMs;
   const askedMs = Math.min((arrival.overMs ?? Number.POSITIVE_INFINITY) + askMs, claimDueMs(parts, g));
@@ -92,7 +92,7 @@ export function evaluateArrival(parts: GuestParts, g: GuestState, now: Now): boo
 }
 
 /** Without the ticket the guest would have to boot here, and a host that cannot start it fences nobody for that. */
-function claim(parts: GuestParts, g: GuestState, { ticket }: Arrival): void {
+function claim(parts: ControllerContext, g: GuestState, { ticket }: Arrival): void {
   const needsTicket = !parts.rules.claimsDespite(obstacleOn(parts, parts.self, g.guest)?.why);
   const owner = needsTicket ? undefined : ownerOf(g);
   parts.claimant.propose(g.guest, { kind: "claim", evenIfReserved: false, ticket, needsTicket }, owner);
@@ -102,7 +102,7 @@ function hasWord({ known }: GuestState, { ticket }: Arrival): boolean {
   return runName(known?.runId ?? "") === ticket;
 }
 
-function reasonToDrop(parts: GuestParts, g: GuestState, arrival: Arrival, now: Now): string | undefined {
+function reasonToDrop(parts: ControllerContext, g: GuestState, arrival: Arrival, now: Now): string | undefined {
   if (g.promise?.mode !== "quorum" || g.promise.wanted === "down") return "its promise has changed";
   // After a `reset-quorum` the registers may have forgotten who ran it since the word was given.
   if (parts.here.clearing || arrival.inc !== parts.holder.identity.inc) return "this host was fenced";
@@ -116,7 +116,7 @@ function reasonToDrop(parts: GuestParts, g: GuestState, arrival: Arrival, now: N
 }
 
 /** A source that has neither restarted nor reported the guest since may still be writing its release to a slow disk. */
-function patienceMs({ gossip }: GuestParts, g: GuestState, { from, sourceLife, overMs }: Arrival): number {
+function patienceMs({ gossip }: ControllerContext, g: GuestState, { from, sourceLife, overMs }: Arrival): number {
   if (!isActive(g)) return wordMs;
   const { guest } = g;
   const isReported = (gossip.arrivedMs(from, guestKey(guest)) ?? 0) > (overMs ?? 0);
@@ -124,7 +124,7 @@ function patienceMs({ gossip }: GuestParts, g: GuestState, { from, sourceLife, o
   return continues || gossip.store.get(from, "host")?.life !== sourceLife ? wordMs : slowHandoverMs;
 }
 
-function drop({ outbox }: GuestParts, { guest }: GuestState, arrival: Arrival, why: string, now: Now): void {
+function drop({ outbox }: ControllerContext, { guest }: GuestState, arrival: Arrival, why: string, now: Now): void {
   if (arrival.dropped !== undefined) return;
   arrival.dropped = { why, sinceMs: now.bootMs };
   const text = `migration of ${guest} from ${arrival.from} aborted: ${why}`;
@@ -132,8 +132,8 @@ function drop({ outbox }: GuestParts, { guest }: GuestState, arrival: Arrival, w
 }
 
 /** True while something of it may be left. */
-function clearAway(parts: GuestParts, g: GuestState, dropped: NonNullable<Arrival["dropped"]>, now: Now): boolean {
-  say(g, "losing", dropped.why);
+function clearAway(parts: ControllerContext, g: GuestState, dropped: NonNullable<Arrival["dropped"]>, now: Now): boolean {
+  setPhase(g, "losing", dropped.why);
   if (isActive(g)) force(parts, g, "destroy", dropped.why, now);
   else if (now.bootMs < dropped.sinceMs + lingerMs) parts.wakeGuest(g, dropped.sinceMs + lingerMs);
   else {

@@ -1,14 +1,14 @@
 /** The owner's side of a move: begin it, call it off in time, and hand the claim over when it is complete. */
 import type { HostEvent } from "../events.ts";
-import { begin, isFree } from "../guests/acts.ts";
+import { beginAction, isFree } from "../guests/actions.ts";
 import { ownedClaim } from "../guests/claim.ts";
 import { drainLimit } from "../guests/drain-terms.ts";
-import type { GuestParts } from "../guests/parts.ts";
-import { type GuestState, isActive, say } from "../guests/state.ts";
-import { giveUp, type Leaving } from "../guests/stopping.ts";
+import type { ControllerContext } from "../guests/context.ts";
+import { type GuestState, isActive, setPhase } from "../guests/state.ts";
+import { releaseClaim, type Leaving } from "../guests/stopping.ts";
 import { claimLeaseMs } from "../profile.ts";
 import type { Now } from "../time.ts";
-import type { HostId } from "../words.ts";
+import type { HostId } from "../types.ts";
 
 /** So many guests leave a host at a time, each for another host: more would only share the link, and each would take longer to converge. */
 const movesMost = 2;
@@ -23,10 +23,10 @@ const soleReplica = "the other replica of its disk is out of date";
  * Looks after a move that is under way; false when none is. It is called off before the lease ends: a hypervisor resumes a guest whose move fails,
  * so the dead-man would have to kill one that is still moving.
  */
-export function watchMove(parts: GuestParts, g: GuestState, isWanted: boolean, now: Now): boolean {
+export function watchMove(parts: ControllerContext, g: GuestState, isWanted: boolean, now: Now): boolean {
   const { act, departure } = g;
   if (act?.kind !== "move" || departure === undefined) return false;
-  say(g, "moving", `migrating to ${act.to}: ${act.why}`);
+  setPhase(g, "moving", `migrating to ${act.to}: ${act.why}`);
   const spareMs = spareLeaseMs(parts, now);
   const isReplicated = parts.rules.replicas.migrates(g.hasSoleReplica);
   if (isWanted && isReplicated && ownedClaim(g)?.by === "quorum" && parts.rules.goesOnMoving(spareMs)) {
@@ -43,7 +43,7 @@ export function watchMove(parts: GuestParts, g: GuestState, isWanted: boolean, n
   return true;
 }
 
-function spareLeaseMs({ holder, membership }: GuestParts, now: Now): number {
+function spareLeaseMs({ holder, membership }: ControllerContext, now: Now): number {
   return Math.floor(holder.remainingMs(now) - claimLeaseMs(membership.config.profile));
 }
 
@@ -60,7 +60,7 @@ export function canGoLive(g: GuestState): boolean {
 }
 
 /** Begins the move when it is this guest's turn. False where the guest is to be resumed first. */
-export function depart(parts: GuestParts, g: GuestState, to: HostId, why: string, now: Now): boolean {
+export function depart(parts: ControllerContext, g: GuestState, to: HostId, why: string, now: Now): boolean {
   const pausedByHand = ownedClaim(g)?.pausedByHand === true;
   const restsHere = g.promise?.wanted === "suspended" || pausedByHand;
   if (g.observed?.state !== "running" && !restsHere) return false;
@@ -72,7 +72,7 @@ export function depart(parts: GuestParts, g: GuestState, to: HostId, why: string
   const isTurn = moving.size < movesMost && !moving.has(to) && now.bootMs >= (failed?.againMs ?? 0);
   if (!isTurn || spareLeaseMs(parts, now) <= 0 || !isFree(parts, g, now)) {
     if (parts.here.draining && failed !== undefined) g.drainWaits = `its last migration failed: ${failed.why}`;
-    say(
+    setPhase(
       g,
       "moving",
       `waiting to migrate to ${to}: ${why}${failed === undefined ? "" : `; the last attempt failed: ${failed.why}`}`,
@@ -81,25 +81,25 @@ export function depart(parts: GuestParts, g: GuestState, to: HostId, why: string
     return true;
   }
   moving.add(to);
-  begin(parts, g, { kind: "move", to, why, pausedByHand, ...(!mayBoot(parts, g) && { liveOnly: true }) }, now);
+  beginAction(parts, g, { kind: "move", to, why, pausedByHand, ...(!mayBoot(parts, g) && { liveOnly: true }) }, now);
   parts.touch(g);
   return true;
 }
 
 /** Whether a guest that turns out unable to migrate is restarted at the destination instead. */
-function mayBoot(parts: GuestParts, g: GuestState): boolean {
+function mayBoot(parts: ControllerContext, g: GuestState): boolean {
   return g.departure?.wish?.boots ?? drainLimit(parts, g.guest) !== "live";
 }
 
 /** An operator's wish that cannot be met is forgotten: he decides what comes next. */
-export function refuseMove({ outbox }: GuestParts, g: GuestState, why: string): void {
+export function refuseMove({ outbox }: ControllerContext, g: GuestState, why: string): void {
   if (g.departure !== undefined) g.departure.wish = undefined;
   outbox.note({ level: "warning", code: "MOVE_FAILED", guest: g.guest, text: `${g.guest} stays here: ${why}` });
 }
 
 /** The hypervisor's part of a move has ended. */
 export function onMoveDone(
-  parts: GuestParts,
+  parts: ControllerContext,
   g: GuestState,
   done: Extract<HostEvent, { kind: "act-done" }>,
   now: Now,
@@ -117,7 +117,7 @@ export function onMoveDone(
   const isReplicated = parts.rules.replicas.migrates(g.hasSoleReplica);
   if (ticket !== undefined && parts.rules.vouchesForCopy(outcome) && isReplicated) {
     // Without a look or a lease: the guest stands still meanwhile, and `done` says that it never executes here again.
-    giveUp(parts, g, { next: act.to, word: ticket }, now);
+    releaseClaim(parts, g, { next: act.to, word: ticket }, now);
     g.observed = undefined;
     return;
   }
@@ -132,10 +132,10 @@ export function onMoveDone(
   noteFailure(parts, g, act.to, isReplicated ? reason : soleReplica, now);
 }
 
-function noteFailure(parts: GuestParts, g: GuestState, to: HostId, reason: string, now: Now): void {
+function noteFailure(parts: ControllerContext, g: GuestState, to: HostId, reason: string, now: Now): void {
   const { departure } = g;
   if (departure === undefined) return;
-  g.heir = undefined;
+  g.plannedDestination = undefined;
   const count = departure.failed?.count ?? 0;
   const pauseMs = Math.min(failedPauseMostMs, failedPauseMs * 2 ** count);
   departure.failed = { count: count + 1, why: reason, againMs: now.bootMs + pauseMs };

@@ -5,7 +5,7 @@
  * complete, and that the guest will never execute at the source again, the owner writes the ticket into its release. A claim that follows directly on that release goes on under the ticket's name,
  * and under no other name is the copy resumed.
  */
-import type { GuestId, HostId } from "../words.ts";
+import type { GuestId, HostId } from "../types.ts";
 
 /** What a destination hears of a move. */
 export type ArrivalEvent =

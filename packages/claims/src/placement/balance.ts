@@ -2,10 +2,10 @@
  * Evening out after maintenance. Each move lowers the fuller of two hosts, by what is promised and never by what is measured, and no guest moves twice:
  * so it ends, and cannot swing.
  */
-import type { GuestId, HostId } from "../words.ts";
-import { type BookedGuest, type Books, migratingLive } from "./books.ts";
+import type { GuestId, HostId } from "../types.ts";
+import { type PlacementGuest, type PlacementSnapshot, migratingLive } from "./snapshot.ts";
 import { conditions, guestOrder, wishes } from "./placement-rules.ts";
-import { type Room, roomsOf } from "./room.ts";
+import { type HostLoad, hostLoadsOf } from "./host-load.ts";
 
 /** A host gives guests away while its promised memory is so much above the fleet's mean: ten points. */
 const fullnessAbove = 0.1;
@@ -23,19 +23,19 @@ export interface BalanceMove {
 /** One way to be too full. */
 interface Measure {
   /** How full a host is; with a guest more or less. */
-  readonly level: (room: Room, guest?: BookedGuest, by?: 1 | -1) => number;
+  readonly level: (room: HostLoad, guest?: PlacementGuest, by?: 1 | -1) => number;
   readonly limit: number;
-  readonly why: (room: Room) => string;
+  readonly why: (room: HostLoad) => string;
 }
 
 /** The moves that even the fleet out, in order; none when it is even enough. */
-export function balance(books: Books): readonly BalanceMove[] {
-  const rooms = [...roomsOf({ ...books, guests: books.guests.map(migratingLive) }).values()].filter(
+export function balance(books: PlacementSnapshot): readonly BalanceMove[] {
+  const rooms = [...hostLoadsOf({ ...books, guests: books.guests.map(migratingLive) }).values()].filter(
     ({ of }) => of.closed === undefined && !of.isHeld && of.weight > 0 && of.capacityKib > 0,
   );
   const moves: BalanceMove[] = [];
   for (const measure of measures(rooms)) {
-    const stuck = new Set<Room>();
+    const stuck = new Set<HostLoad>();
     for (;;) {
       const over = rooms.filter((room) => !stuck.has(room) && measure.level(room) > measure.limit);
       const [from] = over.sort((a, b) => measure.level(b) - measure.level(a));
@@ -52,7 +52,7 @@ export function balance(books: Books): readonly BalanceMove[] {
   return moves;
 }
 
-function measures(rooms: readonly Room[]): readonly Measure[] {
+function measures(rooms: readonly HostLoad[]): readonly Measure[] {
   const mean = rooms.reduce((sum, room) => sum + room.fullness(), 0) / rooms.length;
   const percent = (share: number) => `${Math.round(share * 100)} %`;
   return [
@@ -71,8 +71,8 @@ function measures(rooms: readonly Room[]): readonly Measure[] {
 }
 
 /** The one that leaves the fuller of the two hosts lowest. */
-function bestMove(from: Room, rooms: readonly Room[], { level }: Measure) {
-  let found: { readonly guest: BookedGuest; readonly to: Room } | undefined;
+function bestMove(from: HostLoad, rooms: readonly HostLoad[], { level }: Measure) {
+  let found: { readonly guest: PlacementGuest; readonly to: HostLoad } | undefined;
   let lowest = level(from);
   const emptiestFirst = rooms.filter((room) => room !== from).sort((a, b) => level(a) - level(b));
   for (const guest of [...from.guests]
@@ -87,7 +87,7 @@ function bestMove(from: Room, rooms: readonly Room[], { level }: Measure) {
 }
 
 /** It may be there, no wish suffers, and that host gets no fuller than this one is. */
-function isNoWorse(guest: BookedGuest, from: Room, to: Room): boolean {
+function isNoWorse(guest: PlacementGuest, from: HostLoad, to: HostLoad): boolean {
   if (!conditions.every(({ holds }) => holds(to, guest)) || to.fullness(guest.memoryKib) > from.fullness())
     return false;
   from.remove(guest);

@@ -4,32 +4,32 @@
  * Conditions leave the hosts that may have it. Each preference then keeps the best of those that are left, so a wish that no host can meet changes nothing.
  * Safety needs none of this: hosts that plan differently lose a ballot or some seconds.
  */
-import { type BookedGuest, priorityOf } from "./books.ts";
+import { type PlacementGuest, priorityOf } from "./snapshot.ts";
 import { hashText, mix } from "./rendezvous.ts";
-import type { Room } from "./room.ts";
+import type { HostLoad } from "./host-load.ts";
 
 /** What must hold of a host. */
 export interface Condition {
   readonly name: string;
-  readonly holds: (room: Room, guest: BookedGuest) => boolean;
+  readonly holds: (room: HostLoad, guest: PlacementGuest) => boolean;
   /** Why none of these hosts, which met the conditions before, can have it. */
-  readonly whyNot: (rooms: readonly Room[], guest: BookedGuest) => string;
+  readonly whyNot: (rooms: readonly HostLoad[], guest: PlacementGuest) => string;
 }
 
 /** What makes one host better than another. */
 export interface Preference {
   readonly name: string;
   /** The lowest wins; undefined where it says nothing of this guest. */
-  readonly cost: (guest: BookedGuest) => ((room: Room) => number) | undefined;
+  readonly cost: (guest: PlacementGuest) => ((room: HostLoad) => number) | undefined;
   /** Said where it decided. */
-  readonly why: (guest: BookedGuest) => string;
+  readonly why: (guest: PlacementGuest) => string;
 }
 
 /** Hosts that differ by less count as equally full: news that is a moment old then rarely changes the plan. */
 const fullnessStep = 0.05;
 
 /** Who is placed first: priority, then the largest, then the name. */
-export function guestOrder(a: BookedGuest, b: BookedGuest): number {
+export function guestOrder(a: PlacementGuest, b: PlacementGuest): number {
   return priorityOf(b) - priorityOf(a) || b.memoryKib - a.memoryKib || (a.guest < b.guest ? -1 : 1);
 }
 
@@ -127,7 +127,7 @@ export const preferences: readonly Preference[] = [
 ];
 
 /** A running guest is stopped for another only if its priority is 0, and never for one of that priority: so nothing goes to and fro. */
-export function givesWay(running: BookedGuest, to: BookedGuest): boolean {
+export function givesWay(running: PlacementGuest, to: PlacementGuest): boolean {
   return priorityOf(running) === 0 && priorityOf(to) > 0 && running.isPinned !== true;
 }
 

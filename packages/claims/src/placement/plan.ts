@@ -1,8 +1,8 @@
 /** Applies the rules to some guests, one after the other: each counts for the next. */
-import type { GuestId, HostId } from "../words.ts";
-import type { BookedGuest, Books } from "./books.ts";
+import type { GuestId, HostId } from "../types.ts";
+import type { PlacementGuest, PlacementSnapshot } from "./snapshot.ts";
 import { type Condition, type PlacementRules, placementRules, wishes } from "./placement-rules.ts";
-import { type Room, roomsOf } from "./room.ts";
+import { type HostLoad, hostLoadsOf } from "./host-load.ts";
 
 /** Where one guest goes. */
 export interface Place {
@@ -20,8 +20,8 @@ export interface Place {
 export type Plan = ReadonlyMap<GuestId, Place>;
 
 /** Places these guests of the books as if they were nowhere. */
-export function plan(books: Books, guests: readonly BookedGuest[], rules: PlacementRules = placementRules): Plan {
-  const byName = roomsOf(books);
+export function plan(books: PlacementSnapshot, guests: readonly PlacementGuest[], rules: PlacementRules = placementRules): Plan {
+  const byName = hostLoadsOf(books);
   const rooms = [...byName.values()];
   for (const guest of guests) byName.get(guest.host ?? "")?.remove(guest);
   const places = new Map<GuestId, Place>();
@@ -30,7 +30,7 @@ export function plan(books: Books, guests: readonly BookedGuest[], rules: Placem
 }
 
 /** Where the guests of these hosts go when they are lost together. */
-export function planLoss(books: Books, lost: readonly HostId[]): Plan {
+export function planLoss(books: PlacementSnapshot, lost: readonly HostId[]): Plan {
   const hosts = books.hosts.filter(({ host }) => !lost.includes(host));
   return plan(
     { ...books, hosts },
@@ -39,7 +39,7 @@ export function planLoss(books: Books, lost: readonly HostId[]): Plan {
 }
 
 /** Where these guests go when they leave their host in order: to no host that is held, and no guest is stopped for them. */
-export function planLeaving(books: Books, names: readonly GuestId[], rules: PlacementRules = placementRules): Plan {
+export function planLeaving(books: PlacementSnapshot, names: readonly GuestId[], rules: PlacementRules = placementRules): Plan {
   const leaving = new Set(names);
   const hosts = books.hosts.map((host) => (host.isHeld ? { ...host, closed: "is held" } : host));
   const guests = books.guests.map((guest) =>
@@ -53,9 +53,9 @@ export function planLeaving(books: Books, names: readonly GuestId[], rules: Plac
 }
 
 /** The wishes of a guest that do not hold where it is, such as `apart=web`. */
-export function unmetWishes(books: Books, name: GuestId): readonly string[] {
+export function unmetWishes(books: PlacementSnapshot, name: GuestId): readonly string[] {
   const guest = books.guests.find((each) => each.guest === name);
-  const rooms = roomsOf(books);
+  const rooms = hostLoadsOf(books);
   const own = rooms.get(guest?.host ?? "");
   if (guest === undefined || own === undefined) return [];
   own.remove(guest);
@@ -65,7 +65,7 @@ export function unmetWishes(books: Books, name: GuestId): readonly string[] {
   });
 }
 
-function place(all: readonly Room[], guest: BookedGuest, rules: PlacementRules): Place {
+function place(all: readonly HostLoad[], guest: PlacementGuest, rules: PlacementRules): Place {
   let rooms = all;
   for (const condition of rules.conditions) {
     const left = rooms.filter((room) => condition.holds(room, guest));
@@ -77,7 +77,7 @@ function place(all: readonly Room[], guest: BookedGuest, rules: PlacementRules):
   return { host: room?.of.host ?? null, why };
 }
 
-function best(able: readonly Room[], guest: BookedGuest, rules: PlacementRules) {
+function best(able: readonly HostLoad[], guest: PlacementGuest, rules: PlacementRules) {
   if (able.length === 1) return { room: able[0], why: "it is the only eligible host" };
   let rooms = able;
   for (const { cost, why } of rules.preferences) {
@@ -100,11 +100,11 @@ function cheapest<T>(items: readonly T[], costOf: (item: T) => number): readonly
 }
 
 /** Where only memory is short, guests that give way are stopped: on the host where the fewest must go. */
-function withoutHost(failed: Condition, rooms: readonly Room[], guest: BookedGuest, rules: PlacementRules): Place {
+function withoutHost(failed: Condition, rooms: readonly HostLoad[], guest: PlacementGuest, rules: PlacementRules): Place {
   const why = failed.whyNot(rooms, guest);
   if (failed.name !== "memory") return { host: null, why };
   const going = new Map(rooms.map((room) => [room, toStop(room, guest, rules)]));
-  const count = (room: Room) => going.get(room)?.length ?? 0;
+  const count = (room: HostLoad) => going.get(room)?.length ?? 0;
   const { room } = best(cheapest(rooms.filter(count), count), guest, rules);
   if (room === undefined) return { host: null, why, lacksMemory: true };
   const gone = going.get(room) ?? [];
@@ -115,9 +115,9 @@ function withoutHost(failed: Condition, rooms: readonly Room[], guest: BookedGue
 }
 
 /** The largest first; none where all of them are not enough. */
-function toStop(room: Room, guest: BookedGuest, rules: PlacementRules): readonly BookedGuest[] {
+function toStop(room: HostLoad, guest: PlacementGuest, rules: PlacementRules): readonly PlacementGuest[] {
   let lackKib = guest.memoryKib - room.leftKib;
-  const stopped: BookedGuest[] = [];
+  const stopped: PlacementGuest[] = [];
   for (const other of [...room.guests].filter((each) => rules.givesWay(each, guest)).sort(rules.guestOrder)) {
     stopped.push(other);
     lackKib -= other.memoryKib;

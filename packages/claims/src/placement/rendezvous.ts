@@ -3,7 +3,7 @@
  * that joins or leaves moves only its own share. Score = -weight / ln(u) with u a hash of (host, guest) in (0, 1); the
  * highest score comes first (Schindelhauer and Schomaker, "Weighted distributed hash tables", 2005).
  */
-import type { GuestId, HostId } from "../words.ts";
+import type { GuestId, HostId } from "../types.ts";
 
 /** FNV-1a over UTF-16 units, then a 32-bit finaliser, so that similar names spread. */
 export function hashText(text: string): number {

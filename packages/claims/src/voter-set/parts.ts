@@ -5,7 +5,7 @@ import type { Outbox } from "../outbox.ts";
 import type { Random } from "../random.ts";
 import type { Rules } from "../rules.ts";
 import type { Voter } from "../voter/voter.ts";
-import type { HostId } from "../words.ts";
+import type { HostId } from "../types.ts";
 
 /** What the files of this folder share. */
 export interface ChangeParts {

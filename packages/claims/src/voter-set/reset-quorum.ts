@@ -12,7 +12,7 @@ import type { Rules } from "../rules.ts";
 import type { Now } from "../time.ts";
 import { allPages } from "../voter/snapshot-source.ts";
 import type { VoterState } from "../voter/state.ts";
-import type { Configuration, HostId, KnownHost } from "../words.ts";
+import type { Configuration, HostId, KnownHost } from "../types.ts";
 import type { ChangeParts } from "./parts.ts";
 import { type Change, newChange } from "./phases.ts";
 

@@ -6,7 +6,7 @@
  * nothing in the new set, and what was chosen there since is with a majority of the others.
  */
 import type { VoterReply } from "../messages.ts";
-import type { HostId, Voter, VoterId } from "../words.ts";
+import type { HostId, Voter, VoterId } from "../types.ts";
 import type { ChangeParts } from "./parts.ts";
 import { type Change, deliveryTo, sendActivate, sendPages } from "./phases.ts";
 

@@ -12,7 +12,7 @@ import type { VoterReply } from "../messages.ts";
 import { grantMs } from "../profile.ts";
 import { isVoterCountAllowed, majority } from "../quorum.ts";
 import type { Now } from "../time.ts";
-import type { Configuration, HostId } from "../words.ts";
+import type { Configuration, HostId } from "../types.ts";
 import type { ChangeParts } from "./parts.ts";
 import { type Change, newChange, onChangeReply, onResendPeriod, sendPhase } from "./phases.ts";
 import { foundFromReset } from "./reset-quorum.ts";

@@ -3,7 +3,7 @@
  * (protocol, step 18).
  */
 import type { Now } from "../time.ts";
-import type { Ballot } from "../words.ts";
+import type { Ballot } from "../types.ts";
 import type { VoterParts } from "./parts.ts";
 
 /** A proposal that is not accepted within this time has been given up. */

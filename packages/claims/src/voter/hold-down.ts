@@ -8,7 +8,7 @@
 import type { Outbox } from "../outbox.ts";
 import type { Rules } from "../rules.ts";
 import { after, holderElapsedMs, type Now } from "../time.ts";
-import type { Configuration, HostId } from "../words.ts";
+import type { Configuration, HostId } from "../types.ts";
 import type { VoterState } from "./state.ts";
 
 /** Notes that `from` was heard, and begins the hold-down when this ends a deafness. */

@@ -7,7 +7,7 @@
 import { guestsPerMessage, type LateHost } from "../messages.ts";
 import type { LeaseView, Rules } from "../rules.ts";
 import { type Deadline, later, type Now, voterRemainingMs } from "../time.ts";
-import type { Configuration, HostId } from "../words.ts";
+import type { Configuration, HostId } from "../types.ts";
 import type { VoterState } from "./state.ts";
 
 /** Of a hold no more than this is told at a time: it may be ended early, and those that wait ask again only when their time is over. */

@@ -1,6 +1,6 @@
 /** Two memories of one thing become one: the higher ballot, the newer incarnation, every fence. */
 import { compareBallots, noBallot } from "../ballot.ts";
-import type { KnownHost, Register } from "../words.ts";
+import type { KnownHost, Register } from "../types.ts";
 
 /** What two voters know of one host: nothing that either has fenced is forgotten. */
 export function mergeHost(a: KnownHost | undefined, b: KnownHost): KnownHost {

@@ -1,10 +1,10 @@
 /** A voter's part in deleting registers (protocol, step 18). */
 import { compareBallots } from "../ballot.ts";
-import { markHolder } from "../claimant/marks.ts";
+import { markHolder } from "../claimant/resource-claims.ts";
 import { unfencedOf } from "../claimant/unfenced.ts";
 import { type Collect, type CollectEntry, tombstone } from "../collection/collect-messages.ts";
 import type { Now } from "../time.ts";
-import type { Ballot, ClaimValue, GuestId, Register } from "../words.ts";
+import type { Ballot, ClaimValue, GuestId, Register } from "../types.ts";
 import { fenceStands } from "./lease-view.ts";
 import type { VoterParts } from "./parts.ts";
 import { floorRegister, promisedFor } from "./state.ts";

@@ -1,6 +1,6 @@
 import type { Fence, FenceReply } from "../messages.ts";
 import type { Now } from "../time.ts";
-import type { HostId, KnownHost } from "../words.ts";
+import type { HostId, KnownHost } from "../types.ts";
 import { fenceableInMs, fenceStands, leaseView } from "./lease-view.ts";
 import type { VoterParts } from "./parts.ts";
 

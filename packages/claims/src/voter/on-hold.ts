@@ -3,7 +3,7 @@ import { type Hold, holdMostMs } from "../hold/hold-messages.ts";
 import { ordersText } from "../hold/hold-orders.ts";
 import type { Renew } from "../messages.ts";
 import { after, type Now } from "../time.ts";
-import type { Configuration, HostId } from "../words.ts";
+import type { Configuration, HostId } from "../types.ts";
 import { extendLease } from "./lease-view.ts";
 import type { VoterParts } from "./parts.ts";
 

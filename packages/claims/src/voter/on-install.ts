@@ -4,7 +4,7 @@
  */
 import type { Activate, ActivateReply, Install, InstallReply, SnapshotPage } from "../messages.ts";
 import { after, type Now } from "../time.ts";
-import type { Configuration, GuestId } from "../words.ts";
+import type { Configuration, GuestId } from "../types.ts";
 import { addsTo, mergeHost, mergeRegister } from "./merge.ts";
 import type { VoterParts } from "./parts.ts";
 import { pageKey, type VoterState } from "./state.ts";

@@ -1,6 +1,6 @@
 import type { LateHost, Prepare, PrepareReply } from "../messages.ts";
 import type { Now } from "../time.ts";
-import type { GuestId, HostId } from "../words.ts";
+import type { GuestId, HostId } from "../types.ts";
 import { fenceableInMs, fenceStands } from "./lease-view.ts";
 import type { VoterParts } from "./parts.ts";
 import { promisedFor } from "./state.ts";

@@ -1,6 +1,6 @@
 import type { Renew, RenewReply } from "../messages.ts";
 import { after, type Now } from "../time.ts";
-import type { Configuration, HostId, KnownHost } from "../words.ts";
+import type { Configuration, HostId, KnownHost } from "../types.ts";
 import { noteHeard } from "./hold-down.ts";
 import { extendLease, fenceableInMs, leaseView } from "./lease-view.ts";
 import type { VoterParts } from "./parts.ts";

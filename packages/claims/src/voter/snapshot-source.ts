@@ -7,7 +7,7 @@
  */
 import { guestsPerMessage, type Snapshot, type SnapshotPage, type SnapshotReply } from "../messages.ts";
 import type { Now } from "../time.ts";
-import type { GuestId, Register } from "../words.ts";
+import type { GuestId, Register } from "../types.ts";
 import type { VoterParts } from "./parts.ts";
 import type { VoterState } from "./state.ts";
 

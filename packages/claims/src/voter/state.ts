@@ -10,7 +10,7 @@ import type { SnapshotPage } from "../messages.ts";
 import type { DurableRecord } from "../records.ts";
 import type { Rules } from "../rules.ts";
 import type { Deadline, Now } from "../time.ts";
-import type { Ballot, Configuration, GuestId, HostId, KnownHost, Register, VoterId } from "../words.ts";
+import type { Ballot, Configuration, GuestId, HostId, KnownHost, Register, VoterId } from "../types.ts";
 
 /** The register on which the old voters choose the next configuration (protocol, step 11). */
 export interface NextRegister {

@@ -11,7 +11,7 @@ import type { Message, VoterRequest } from "../messages.ts";
 import { grantMs } from "../profile.ts";
 import type { DurableRecord } from "../records.ts";
 import { after, type Now, voterRemainingMs } from "../time.ts";
-import type { HostId, VoterId } from "../words.ts";
+import type { HostId, VoterId } from "../types.ts";
 import { LateHosts } from "./lease-view.ts";
 import { onAccept } from "./on-accept.ts";
 import { onFence } from "./on-fence.ts";

@@ -1,12 +1,12 @@
 import type { Command } from "commander";
-import { type ActOptions, addActOption, tellActs } from "../act-answer.ts";
+import { type OutcomeOptions, addOutcomeOption, printOutcomes } from "../output/outcomes.ts";
 import { type AgentOptions, addAgentOptions, connect } from "../agent-session.ts";
 import { addConfirmOption, type ConfirmOptions, confirmAct } from "../confirm.ts";
 import { addOperatorOption, operatorName, prepare } from "../operation.ts";
 import type { Session } from "../session.ts";
-import { parseGuest } from "../thing-name.ts";
+import { parseGuest } from "../resource-name.ts";
 
-interface Options extends AgentOptions, ActOptions, ConfirmOptions {
+interface Options extends AgentOptions, OutcomeOptions, ConfirmOptions {
   readonly operator?: string;
   readonly overlay?: boolean;
 }
@@ -15,7 +15,7 @@ export function define(command: Command, session: Session): void {
   command
     .argument("<guest>", "guest/NAME or NAME")
     .option("--overlay", "start from the newer overlay that the refused start reported");
-  addAgentOptions(addActOption(addConfirmOption(addOperatorOption(command))))
+  addAgentOptions(addOutcomeOption(addConfirmOption(addOperatorOption(command))))
     .addHelpText("after", help)
     .action(async (text: string, options: Options) => {
       const guest = parseGuest(text);
@@ -27,7 +27,7 @@ export function define(command: Command, session: Session): void {
       session.note(`${plan.host} may start ${guest} once, within ten minutes, from the data on that host.`);
       const details = { host: plan.host, operator };
       const act = { act: "accept-data", target: `guest/${guest}`, outcome: "asked", details } as const;
-      await tellActs([act], options, session, plan.asSeenBy);
+      await printOutcomes([act], options, session, plan.asSeenBy);
     });
 }
 

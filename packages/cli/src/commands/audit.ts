@@ -1,4 +1,4 @@
-import type { AuditEntry } from "@berth/agent/fleet/audit-trail";
+import type { AuditEntry } from "@berth/agent/membership/audit-trail";
 import type { Command } from "commander";
 import { addFleetOptions, type FleetOptions, stateDirOf } from "../membership/fleet-options.ts";
 import { addOutputOptions, outputChoice } from "../options.ts";
@@ -13,8 +13,8 @@ export function define(command: Command, session: Session): void {
     .option("--since <period>", "only entries within this period, such as 7d")
     .addHelpText("after", help)
     .action(async (options: Options) => {
-      const { readActs } = await import("@berth/agent/fleet/audit-trail");
-      const acts = readActs(await stateDirOf(options, session));
+      const { readActs: readAudit } = await import("@berth/agent/membership/audit-trail");
+      const acts = readAudit(await stateDirOf(options, session));
       const { since } = options;
       const fromMs = since === undefined ? 0 : session.terminal.nowMs() - parsePeriod("--since", since) * 1_000;
       const recent = acts.filter(({ at }) => Date.parse(at) >= fromMs);

@@ -1,18 +1,18 @@
 import type { AgentClient } from "@berth/agent/api/client";
-import { balance } from "@berth/agent/api/views/fleet-plan";
-import type { MovePlan } from "@berth/agent/move/move-calls";
+import { balance } from "@berth/agent/status/views/fleet-plan";
+import type { MovePlan } from "@berth/agent/migration/calls";
 import type { Command } from "commander";
-import { type Act, type ActOptions, addActOption, tellActs, wantsData } from "../act-answer.ts";
+import { type CommandOutcome, type OutcomeOptions, addOutcomeOption, printOutcomes, wantsData } from "../output/outcomes.ts";
 import { type AgentOptions, addAgentOptions, connect } from "../agent-session.ts";
 import { addConfirmOption, type ConfirmOptions, confirmAct, someOf } from "../confirm.ts";
 import { followMoves } from "../move/follow-moves.ts";
 import { addMoveOptions, type MoveOptions, tuningOf } from "../move/move-options.ts";
 import { planMoves, showPlans, startMoves } from "../move/plan-moves.ts";
-import { addOperatorOption, askerName, prepare } from "../operation.ts";
+import { addOperatorOption, requesterName, prepare } from "../operation.ts";
 import { parsePeriod } from "../period.ts";
 import type { Session } from "../session.ts";
 
-interface Options extends AgentOptions, ActOptions, ConfirmOptions, MoveOptions {
+interface Options extends AgentOptions, OutcomeOptions, ConfirmOptions, MoveOptions {
   readonly boot?: true;
   readonly wait: boolean;
   readonly timeout: string;
@@ -24,14 +24,14 @@ export function define(command: Command, session: Session): void {
     .option("--boot", "also move guests that cannot migrate live, by restarting them")
     .option("--no-wait", "return once the moves are requested")
     .option("--timeout <period>", "how long to wait; the moves continue afterwards", "1d");
-  addAgentOptions(addActOption(addOperatorOption(addConfirmOption(addMoveOptions(command)))))
+  addAgentOptions(addOutcomeOption(addOperatorOption(addConfirmOption(addMoveOptions(command)))))
     .addHelpText("after", help)
     .action((options: Options) => evenOut(options, session));
 }
 
 async function evenOut(options: Options, session: Session): Promise<void> {
   const [tuning, timeoutSeconds] = [tuningOf(options), parsePeriod("--timeout", options.timeout)];
-  const { operator = askerName(session), progress } = options;
+  const { operator = requesterName(session), progress } = options;
   const client = await connect(options, session);
   const { asSeenBy } = (await prepare(client, { command: { kind: "plan-balance" }, operator })).plan;
   const { plans, staying, reasons } = await choose(client, options);
@@ -52,14 +52,14 @@ async function evenOut(options: Options, session: Session): Promise<void> {
   }
   const outcome = options.wait ? "done" : "asked";
   const acts = plans.map(
-    ({ guest, from, to, how }): Act => ({
+    ({ guest, from, to, how }): CommandOutcome => ({
       act: "balance",
       target: `guest/${guest}`,
       outcome,
       details: { from, to, how, operator },
     }),
   );
-  await tellActs(acts, options, session, asSeenBy);
+  await printOutcomes(acts, options, session, asSeenBy);
 }
 
 /** A guest that cannot go is pinned, and others are looked for in its place. */

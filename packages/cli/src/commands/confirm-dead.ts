@@ -1,11 +1,11 @@
 import type { Command } from "commander";
-import { type ActOptions, addActOption, tellActs } from "../act-answer.ts";
+import { type OutcomeOptions, addOutcomeOption, printOutcomes } from "../output/outcomes.ts";
 import { type AgentOptions, addAgentOptions, connect } from "../agent-session.ts";
 import { addConfirmOption, type ConfirmOptions, confirmAct, requireFenced, someOf } from "../confirm.ts";
 import { operatorName, prepare } from "../operation.ts";
 import type { Session } from "../session.ts";
 
-interface Options extends AgentOptions, ActOptions, ConfirmOptions {
+interface Options extends AgentOptions, OutcomeOptions, ConfirmOptions {
   readonly iHaveFenced?: string;
   readonly operator?: string;
 }
@@ -16,7 +16,7 @@ export function define(command: Command, session: Session): void {
     .argument("<host>", "the host that is powered off")
     .option("--i-have-fenced <host>", "the host's name again, confirming that you have verified it is off")
     .option("--operator <name>", "who confirms it, for the event log (default: the current user)");
-  addAgentOptions(addActOption(addConfirmOption(command)))
+  addAgentOptions(addOutcomeOption(addConfirmOption(command)))
     .addHelpText("after", help)
     .action(async (host: string, options: Options) => {
       requireFenced(host, [options.iHaveFenced]);
@@ -37,7 +37,7 @@ export function define(command: Command, session: Session): void {
       );
       const details = { operator, guests: owned };
       const act = { act: "confirm-dead", target: `host/${host}`, outcome: "asked", details } as const;
-      await tellActs([act], options, session, plan.asSeenBy);
+      await printOutcomes([act], options, session, plan.asSeenBy);
     });
 }
 

@@ -2,10 +2,10 @@ import { AgentError } from "@berth/runtime/agent-error";
 import type { Command } from "commander";
 import { type AgentOptions, addAgentOptions, connect } from "../agent-session.ts";
 import { CliError } from "../cli-error.ts";
-import { addOperatorOption, askerName, oldAgentError } from "../operation.ts";
+import { addOperatorOption, requesterName, oldAgentError } from "../operation.ts";
 import { parsePeriod } from "../period.ts";
 import type { Session } from "../session.ts";
-import { parseGuest } from "../thing-name.ts";
+import { parseGuest } from "../resource-name.ts";
 
 interface Options extends AgentOptions {
   readonly force?: true;
@@ -30,7 +30,7 @@ export function define(command: Command, session: Session): void {
 }
 
 async function attach(guest: string, options: Options, session: Session): Promise<void> {
-  const { vnc, force, listen, operator = askerName(session) } = options;
+  const { vnc, force, listen, operator = requesterName(session) } = options;
   if (listen !== undefined && !vnc) throw new CliError("USAGE", "--listen needs --vnc");
   if (force && vnc) throw new CliError("USAGE", "--force applies to the serial console, not to --vnc");
   const periods = { lingerMs: periodMs("--linger", options.linger), timeoutMs: periodMs("--timeout", options.timeout) };

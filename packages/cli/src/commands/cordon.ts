@@ -1,5 +1,5 @@
 import { type Command, Option } from "commander";
-import { addActOption } from "../act-answer.ts";
+import { addOutcomeOption } from "../output/outcomes.ts";
 import { addAgentOptions } from "../agent-session.ts";
 import { addOperatorOption } from "../operation.ts";
 import type { Session } from "../session.ts";
@@ -10,7 +10,7 @@ export function define(command: Command, session: Session): void {
     .argument("[host]", "default: this host")
     .option("--anyway", "even if a guest loses its only failover host")
     .addOption(new Option("--force", "same as --anyway").implies({ anyway: true }));
-  addAgentOptions(addActOption(addOperatorOption(command)))
+  addAgentOptions(addOutcomeOption(addOperatorOption(command)))
     .addHelpText("after", help)
     .action((host: string | undefined, options: CordonOptions) => setCordon("cordon", host, options, session));
 }

@@ -8,7 +8,7 @@ import { diskFenceWords } from "@berth/runtime/config/disk-fence";
 import type { FenceParameters } from "@berth/runtime/config/fencing";
 import { readUtf8 } from "@berth/runtime/state/read-file";
 import type { Command } from "commander";
-import { type ActOptions, addActOption, tellActs } from "../act-answer.ts";
+import { type OutcomeOptions, addOutcomeOption, printOutcomes } from "../output/outcomes.ts";
 import { connect } from "../agent-session.ts";
 import { CliError } from "../cli-error.ts";
 import { exitCodes } from "../exit-code.ts";
@@ -18,7 +18,7 @@ import { addFleetOptions, type FleetOptions } from "../membership/fleet-options.
 import type { Session } from "../session.ts";
 import { version } from "../version.ts";
 
-type Options = FleetOptions & ActOptions;
+type Options = FleetOptions & OutcomeOptions;
 
 /** One file of the bundle; what cannot be had says why in its place. */
 interface Part {
@@ -28,7 +28,7 @@ interface Part {
 
 export function define(command: Command, session: Session): void {
   addFleetOptions(
-    addActOption(
+    addOutcomeOption(
       command
         .command("bundle")
         .argument("[file]", "output file (default: berth-debug-HOST-TIME.tar.gz in the current directory)"),
@@ -60,7 +60,7 @@ async function bundle(file: string | undefined, options: Options, session: Sessi
     `${path}: keys, tokens, passwords and guest definitions are excluded. Names and addresses are included.`,
   );
   const act = { act: "debug bundle", target: path, outcome: "done" } as const;
-  await tellActs([act], options, session);
+  await printOutcomes([act], options, session);
 }
 
 async function textOf({ read }: Part): Promise<string> {

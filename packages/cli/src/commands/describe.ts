@@ -4,7 +4,7 @@ import { withKnownNames } from "../known-names.ts";
 import { addOutputOptions, outputChoice } from "../options.ts";
 import type { ListView } from "../output/list-view.ts";
 import type { OutputChoice, Session } from "../session.ts";
-import { parseThing } from "../thing-name.ts";
+import { parseResource } from "../resource-name.ts";
 import { descriptionScreen } from "../views/description-screen.ts";
 import { addWatchOption, show, type WatchOptions } from "../watch.ts";
 
@@ -15,7 +15,7 @@ export function define(command: Command, session: Session): void {
   addWatchOption(addAgentOptions(addOutputOptions(command)))
     .addHelpText("after", help)
     .action(async (text: string, options: AgentOptions & OutputChoice & WatchOptions) => {
-      const { kind, name } = parseThing(text);
+      const { kind, name } = parseResource(text);
       const client = await connect(options, session);
       await show(session, options, async () => {
         const answer = await withKnownNames(client.describe(kind, name), client, { kind, name });

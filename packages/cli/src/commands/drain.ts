@@ -1,9 +1,9 @@
-import type { GuestItem } from "@berth/agent/api/answers";
+import type { GuestItem } from "@berth/agent/status/items/status-items";
 import type { AgentClient } from "@berth/agent/api/client";
-import type { MovePlan } from "@berth/agent/move/move-calls";
+import type { MovePlan } from "@berth/agent/migration/calls";
 import { AgentError } from "@berth/runtime/agent-error";
 import { type Command, Option } from "commander";
-import { type Act, type ActOptions, addActOption, tellActs } from "../act-answer.ts";
+import { type CommandOutcome, type OutcomeOptions, addOutcomeOption, printOutcomes } from "../output/outcomes.ts";
 import { type AgentOptions, addAgentOptions, connect } from "../agent-session.ts";
 import { CliError } from "../cli-error.ts";
 import { addConfirmOption, type ConfirmOptions, confirmAct, someOf } from "../confirm.ts";
@@ -11,13 +11,13 @@ import { readDaemonConfig } from "../host-config.ts";
 import { addMoveOptions, type MoveOptions, tuningOf } from "../move/move-options.ts";
 import { MoveProgress } from "../move/move-progress.ts";
 import { bootPlan, planMoves, showPlans, startMoves } from "../move/plan-moves.ts";
-import { addOperatorOption, askerName, prepare } from "../operation.ts";
+import { addOperatorOption, requesterName, prepare } from "../operation.ts";
 import { formatCount } from "../output/units.ts";
 import { parsePeriod } from "../period.ts";
 import type { Session } from "../session.ts";
 import { type Progress, waitUntil } from "../wait-until.ts";
 
-interface Options extends AgentOptions, ActOptions, ConfirmOptions, MoveOptions {
+interface Options extends AgentOptions, OutcomeOptions, ConfirmOptions, MoveOptions {
   readonly bootAfter?: string;
   readonly wait?: boolean;
   readonly timeout: string;
@@ -37,7 +37,7 @@ export function define(command: Command, session: Session): void {
     )
     .option("--anyway", "drain even if a guest has no other host and will be down")
     .addOption(new Option("--force", "same as --anyway").implies({ anyway: true }));
-  addAgentOptions(addActOption(addOperatorOption(addConfirmOption(addMoveOptions(command)))))
+  addAgentOptions(addOutcomeOption(addOperatorOption(addConfirmOption(addMoveOptions(command)))))
     .addHelpText("after", help)
     .action((host: string | undefined, options: Options) => drain(host, options, session));
 }
@@ -46,14 +46,14 @@ async function drain(named: string | undefined, options: Options, session: Sessi
   const timeoutSeconds = parsePeriod("--timeout", options.timeout);
   const [tuning, bootAfter] = [tuningOf(options), await bootAfterOf(options, session)];
   const client = await connect(options, session);
-  const { anyway, dryRun, operator: asker = askerName(session) } = options;
+  const { anyway, dryRun, operator: asker = requesterName(session) } = options;
   // A dry run shows stranded guests in its table.
   const command = { kind: "drain", allow_stranded: anyway ?? dryRun, skip_held: anyway } as const;
   const { plan, send, remoteOperator: operator } = await prepare(client, { command, host: named, operator: asker });
   const { host, guests: names = [] } = plan;
   if (plan.unchanged) {
     session.note(`${host} is a witness: it has no guests to move.`);
-    return tellActs([drained(host, "unchanged", null)], options, session, plan.asSeenBy);
+    return printOutcomes([drained(host, "unchanged", null)], options, session, plan.asSeenBy);
   }
   const isUp = (await client.list("hosts")).items.some(({ name, state }) => name === host && state === "up");
   if (!isUp && dryRun === true)
@@ -79,7 +79,7 @@ async function drain(named: string | undefined, options: Options, session: Sessi
   await send({ kind: "drain", allow_stranded: true, skip_held: true });
   const undo = host === plan.asSeenBy ? "berth undrain" : `berth undrain ${host}`;
   session.note(`${host} is being drained: it moves its guests away and accepts none until \`${undo}\`.`);
-  if (options.wait !== true) return tellActs([drained(host, "asked", operator)], options, session, plan.asSeenBy);
+  if (options.wait !== true) return printOutcomes([drained(host, "asked", operator)], options, session, plan.asSeenBy);
   const progress = new MoveProgress(client, session, options.progress);
   const look = async (): Promise<Progress> => {
     const owned = await ownedBy(client, host);
@@ -90,7 +90,7 @@ async function drain(named: string | undefined, options: Options, session: Sessi
   const quiet = plans.some(({ how }) => how === "live");
   await waitUntil({ look, timeoutSeconds: timeoutSeconds + (bootAfter ?? 0), what: "the drain", quiet }, session);
   session.note(`${host} no longer owns any guest.`);
-  await tellActs([drained(host, "done", operator)], options, session, plan.asSeenBy);
+  await printOutcomes([drained(host, "done", operator)], options, session, plan.asSeenBy);
 }
 
 /** Seconds for live moves; undefined where they may take their time. */
@@ -126,7 +126,7 @@ function refuseStaying(plans: readonly MovePlan[]): void {
   });
 }
 
-function drained(host: string, outcome: Act["outcome"], operator: string | null): Act {
+function drained(host: string, outcome: CommandOutcome["outcome"], operator: string | null): CommandOutcome {
   return { act: "drain", target: `host/${host}`, outcome, details: { operator } };
 }
 

@@ -1,4 +1,4 @@
-import type { EventItem } from "@berth/agent/api/answers";
+import type { EventItem } from "@berth/agent/status/items/status-items";
 import type { EventFilter } from "@berth/agent/api/client";
 import type { Command } from "commander";
 import { type AgentOptions, addAgentOptions, connect } from "../agent-session.ts";
@@ -8,7 +8,7 @@ import type { ListView } from "../output/list-view.ts";
 import { printable } from "../output/printable.ts";
 import { parseMoment } from "../period.ts";
 import type { OutputChoice, Session } from "../session.ts";
-import { parseGuest } from "../thing-name.ts";
+import { parseGuest } from "../resource-name.ts";
 
 interface Options extends AgentOptions, OutputChoice {
   readonly follow?: true;

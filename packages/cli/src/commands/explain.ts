@@ -1,4 +1,4 @@
-import type { ExplainStep, ExplanationItem } from "@berth/agent/api/answers";
+import type { ExplainStep, ExplanationItem } from "@berth/agent/status/items/status-items";
 import type { AgentClient } from "@berth/agent/api/client";
 import type { Command } from "commander";
 import { type AgentOptions, addAgentOptions, connect } from "../agent-session.ts";
@@ -10,7 +10,7 @@ import type { ListView } from "../output/list-view.ts";
 import { printable } from "../output/printable.ts";
 import { type Column, renderTable } from "../output/table.ts";
 import type { OutputChoice, Session } from "../session.ts";
-import { parseGuest } from "../thing-name.ts";
+import { parseGuest } from "../resource-name.ts";
 import { addWatchOption, show, type WatchOptions } from "../watch.ts";
 
 type Options = AgentOptions & OutputChoice & WatchOptions & { readonly on?: string };

@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { decodeText } from "@berth/runtime/process/decoded-text";
 import { readBytes, readFailure } from "@berth/runtime/state/read-file";
 import type { Command } from "commander";
-import { type ActOptions, addActOption, wantsData } from "../act-answer.ts";
+import { type OutcomeOptions, addOutcomeOption, wantsData } from "../output/outcomes.ts";
 import { CliError } from "../cli-error.ts";
 import { exitCodes } from "../exit-code.ts";
 import { renderFindings } from "../findings.ts";
@@ -11,12 +11,12 @@ import type { ListView } from "../output/list-view.ts";
 import { formatCount } from "../output/units.ts";
 import type { Session } from "../session.ts";
 
-interface Options extends ActOptions {
+interface Options extends OutcomeOptions {
   readonly check?: true;
 }
 
 export function define(command: Command, session: Session): void {
-  addActOption(command)
+  addOutcomeOption(command)
     .argument("<path...>", "policy files, or directories to search for .cf files")
     .option("--check", "write nothing; list the files that would change and exit 1")
     .addHelpText("after", help)

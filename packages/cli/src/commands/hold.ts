@@ -1,18 +1,18 @@
-import type { HoldItem } from "@berth/agent/api/holds/hold-answers";
+import type { HoldItem } from "@berth/agent/status/items/hold-items";
 import { type Command, Option } from "commander";
-import { type ActOptions, addActOption, tellActs, wantsData } from "../act-answer.ts";
+import { type OutcomeOptions, addOutcomeOption, printOutcomes, wantsData } from "../output/outcomes.ts";
 import { type AgentOptions, addAgentOptions, connect } from "../agent-session.ts";
 import { CliError } from "../cli-error.ts";
 import { addConfirmOption, type ConfirmOptions } from "../confirm.ts";
 import { beginHold, endHold, switchOff } from "../hold/hold-acts.ts";
 import { holdView } from "../hold/hold-view.ts";
 import { collect } from "../membership/fleet-options.ts";
-import { addOperatorOption, askerName } from "../operation.ts";
+import { addOperatorOption, requesterName } from "../operation.ts";
 import { parseEnd, parsePeriod } from "../period.ts";
 import type { Session } from "../session.ts";
-import { parseThing } from "../thing-name.ts";
+import { parseResource } from "../resource-name.ts";
 
-interface Options extends AgentOptions, ActOptions, ConfirmOptions {
+interface Options extends AgentOptions, OutcomeOptions, ConfirmOptions {
   readonly for?: string;
   readonly until?: string;
   readonly end?: true;
@@ -36,7 +36,7 @@ export function define(command: Command, session: Session): void {
       ).conflicts(["for", "until", "end", "without"]),
     )
     .option("--timeout <period>", "how long to wait for the hosts to acknowledge", "90s");
-  addAgentOptions(addActOption(addOperatorOption(addConfirmOption(command))))
+  addAgentOptions(addOutcomeOption(addOperatorOption(addConfirmOption(command))))
     .addHelpText("after", help)
     .action((target: string | undefined, options: Options) => hold(target, options, session));
 }
@@ -50,17 +50,17 @@ async function hold(target: string | undefined, options: Options, session: Sessi
   const client = await connect(options, session);
   const scene = { client, session, options, timeoutSeconds };
   const { asSeenBy } = await client.list("hosts");
-  const { without = [], operator = askerName(session) } = options;
+  const { without = [], operator = requesterName(session) } = options;
   const order = seconds === 0 ? endHold : beginHold;
   const act = await (seconds === undefined
     ? switchOff(operator, scene)
     : order({ subject, seconds, without, operator }, scene));
-  await tellActs([act], options, session, asSeenBy);
+  await printOutcomes([act], options, session, asSeenBy);
 }
 
 function subjectOf(target = "fleet"): HoldItem["subject"] {
   if (target === "fleet") return target;
-  const { kind, name } = parseThing(target.includes("/") ? target : `host/${target}`);
+  const { kind, name } = parseResource(target.includes("/") ? target : `host/${target}`);
   if (kind === "network") throw new CliError("USAGE", "a network cannot be held: name a host, guest/NAME or nothing");
   return `${kind}/${name}`;
 }

@@ -1,6 +1,6 @@
 import { nameFinder } from "@berth/agent/api/typed-name";
-import type { HostObservation } from "@berth/agent/pass/converge";
-import type { Existing } from "@berth/agent/pass/imported-policy";
+import type { HostObservation } from "@berth/agent/converge/converge";
+import type { Existing } from "@berth/agent/converge/imported-policy";
 import { isActive, isCloudType, type ObservedDomain } from "@berth/model";
 import type { Command } from "commander";
 import { CliError } from "../cli-error.ts";
@@ -31,9 +31,9 @@ async function writePolicy(typed: readonly string[], options: ImportOptions, ses
   if (bundle !== undefined && !/^[A-Za-z_]\w*$/.test(bundle))
     throw new CliError("USAGE", `--bundle ${bundle}: use letters, digits and underscores, and no digit first`);
   const config = await readHostConfig(options, session);
-  const { BerthHost } = await import("@berth/agent/pass/converge");
+  const { BerthHost } = await import("@berth/agent/converge/converge");
   const { typesToAsk } = await import("@berth/runtime/config/berth-config");
-  const { importGuests } = await import("@berth/agent/pass/import-guests");
+  const { importGuests } = await import("@berth/agent/converge/import-guests");
   await using host = new BerthHost({ config });
   const answers = await host.observations(typesToAsk(config).filter((type) => !isCloudType(type)));
   for (const answer of answers)

@@ -1,7 +1,7 @@
 import type { Command } from "commander";
-import { type ActOptions, addActOption, tellActs } from "../act-answer.ts";
+import { type OutcomeOptions, addOutcomeOption, printOutcomes } from "../output/outcomes.ts";
 import { addConfirmOption, type ConfirmOptions } from "../confirm.ts";
-import { type Insistence, recordDone } from "../membership/fleet-knowledge.ts";
+import { type ForceOptions, recordDone } from "../membership/preconditions.ts";
 import { addFleetOptions, type FleetOptions, stateDirOf } from "../membership/fleet-options.ts";
 import { givenToken } from "../membership/given-token.ts";
 import { defineKeyCopies } from "../membership/key-commands.ts";
@@ -12,7 +12,7 @@ import { parsePeriod } from "../period.ts";
 import type { OutputChoice, Session } from "../session.ts";
 import { version } from "../version.ts";
 
-interface RotateOptions extends FleetOptions, ActOptions {
+interface RotateOptions extends FleetOptions, OutcomeOptions {
   readonly hostKey?: string;
   readonly wait: string;
 }
@@ -22,7 +22,7 @@ export function define(command: Command, session: Session): void {
     .summary("show the keys of this host and its fleet")
     .description("Shows public keys and fingerprints. No secret is printed.")
     .action((options: FleetOptions & OutputChoice) => show(options, session));
-  addFleetOptions(addActOption(command.command("rotate")))
+  addFleetOptions(addOutcomeOption(command.command("rotate")))
     .summary("replace the fleet key")
     .description(
       "Replaces the fleet key. The old key signs the new one, so members accept it. Open tokens are revoked.",
@@ -34,13 +34,13 @@ export function define(command: Command, session: Session): void {
     .option("--wait <time>", "how long to try to reach the host that created the token", "60s")
     .action((options: RotateOptions) => rotate(options, session));
   addFleetOptions(
-    addActOption(addConfirmOption(command.command("revoke").argument("<host>", "the host whose key is compromised"))),
+    addOutcomeOption(addConfirmOption(command.command("revoke").argument("<host>", "the host whose key is compromised"))),
   )
     .summary("remove a host immediately because its key is compromised")
     .description("Removes a host immediately, even if it owns guests: its key can no longer open a connection.")
     .requiredOption("--reason <text>", "reason, for the audit trail")
     .option("--operator <name>", "operator name for the audit trail (default: the current user)")
-    .action((host: string, options: FleetOptions & ActOptions & Insistence & ConfirmOptions) =>
+    .action((host: string, options: FleetOptions & OutcomeOptions & ForceOptions & ConfirmOptions) =>
       removeMember(host, { ...options, force: true, act: "keys revoke" }, session),
     );
   defineKeyCopies(command, session);
@@ -65,9 +65,9 @@ const keyView: ListView<KeyRow> = {
 
 async function show(options: FleetOptions & OutputChoice, session: Session): Promise<void> {
   const stateDir = await stateDirOf(options, session);
-  const { openFleetHome } = await import("@berth/agent/fleet/fleet-home");
-  const { fleetKeyHash, loadFleetKey } = await import("@berth/agent/fleet/fleet-key");
-  const { networkKeyHash } = await import("@berth/agent/fleet/network-key-file");
+  const { openFleetHome } = await import("@berth/agent/membership/fleet-home");
+  const { fleetKeyHash, loadFleetKey } = await import("@berth/agent/membership/fleet-key");
+  const { networkKeyHash } = await import("@berth/agent/membership/network-key-file");
   const { loadHostKey } = await import("@berth/p2p/identity/host-key");
   const { fleet, self, members } = openFleetHome(stateDir);
   const network = networkKeyHash(stateDir);
@@ -94,7 +94,7 @@ async function show(options: FleetOptions & OutputChoice, session: Session): Pro
 async function rotate(options: RotateOptions, session: Session): Promise<void> {
   const stateDir = await stateDirOf(options, session);
   if (options.hostKey !== undefined) {
-    const { rekeyHost } = await import("@berth/agent/fleet/join-fleet");
+    const { rekeyHost } = await import("@berth/agent/membership/join-fleet");
     const { self } = await rekeyHost(stateDir, {
       ...{ token: await givenToken(options.hostKey, session), release: version, nowMs: session.terminal.nowMs },
       waitMs: parsePeriod("--wait", options.wait) * 1_000,
@@ -102,10 +102,10 @@ async function rotate(options: RotateOptions, session: Session): Promise<void> {
     await recordDone("keys rotate --host-key", {}, options, session);
     session.note(`${self} has a new key; the old one is no longer accepted. Start its agent again.`);
     const act = { act: "keys rotate", target: `host/${self}`, outcome: "done" } as const;
-    return tellActs([act], options, session, self);
+    return printOutcomes([act], options, session, self);
   }
-  const { rotateFleetKey } = await import("@berth/agent/fleet/fleet-ledger");
-  const { fleetKeyHash } = await import("@berth/agent/fleet/fleet-key");
+  const { rotateFleetKey } = await import("@berth/agent/membership/fleet-ledger");
+  const { fleetKeyHash } = await import("@berth/agent/membership/fleet-key");
   const { fleet, fleetKey } = await rotateFleetKey(stateDir, session.terminal.nowMs());
   const fingerprint = `sha256:${fleetKeyHash(fleetKey)}`;
   await recordDone("keys rotate", { reason: fingerprint }, options, session);
@@ -113,15 +113,15 @@ async function rotate(options: RotateOptions, session: Session): Promise<void> {
   session.note("Copies of the old key are obsolete: export new ones with `berth fleet key export FILE`.");
   await signPolicyAnew(stateDir, session);
   const act = { act: "keys rotate", target: `fleet/${fleet}`, outcome: "done", details: { fingerprint } } as const;
-  await tellActs([act], options, session);
+  await printOutcomes([act], options, session);
 }
 
 /** A host that comes back later believes no signature of the old key. */
 async function signPolicyAnew(stateDir: string, session: Session): Promise<void> {
-  const { newestDocument, newestForAll } = await import("@berth/agent/rollout/policy-shelf");
+  const { newestDocument, newestForAll } = await import("@berth/agent/policy/rollout/policy-history");
   const newest = newestDocument(stateDir);
   if (newest === undefined) return;
-  const { pushPolicy } = await import("@berth/agent/rollout/policy-push");
+  const { pushPolicy } = await import("@berth/agent/policy/rollout/policy-push");
   const { entry, bundle, digest, first, by } = newest;
   const pusher = { by, nowMs: session.terminal.nowMs() };
   // During a trial the policy for all hosts keeps its number, so that the trial host does not return to it.

@@ -1,7 +1,7 @@
 import type { AgentClient } from "@berth/agent/api/client";
-import type { MovePlan } from "@berth/agent/move/move-calls";
+import type { MovePlan } from "@berth/agent/migration/calls";
 import type { Command } from "commander";
-import { type ActOptions, addActOption, tellActs } from "../act-answer.ts";
+import { type OutcomeOptions, addOutcomeOption, printOutcomes } from "../output/outcomes.ts";
 import { type AgentOptions, addAgentOptions, connect } from "../agent-session.ts";
 import { CliError } from "../cli-error.ts";
 import { addConfirmOption, type ConfirmOptions, confirmAct } from "../confirm.ts";
@@ -9,12 +9,12 @@ import { followMoves } from "../move/follow-moves.ts";
 import { addMoveOptions, type MoveOptions, tuningOf } from "../move/move-options.ts";
 import { moveView } from "../move/move-views.ts";
 import { listMoves, planMoves, showPlans, startMoves, unlessOlder } from "../move/plan-moves.ts";
-import { addOperatorOption, askerName, prepare } from "../operation.ts";
+import { addOperatorOption, requesterName, prepare } from "../operation.ts";
 import { parsePeriod } from "../period.ts";
 import type { Session } from "../session.ts";
-import { parseGuest } from "../thing-name.ts";
+import { parseGuest } from "../resource-name.ts";
 
-interface Options extends AgentOptions, ActOptions, ConfirmOptions, MoveOptions {
+interface Options extends AgentOptions, OutcomeOptions, ConfirmOptions, MoveOptions {
   readonly to?: string;
   readonly boot?: true;
   readonly cancel?: true;
@@ -32,7 +32,7 @@ export function define(command: Command, session: Session): void {
     .option("--wait", "wait for the move (default)")
     .option("--no-wait", "return once the move is requested")
     .option("--timeout <period>", "how long to wait; the move continues afterwards", "1d");
-  addAgentOptions(addActOption(addOperatorOption(addConfirmOption(addMoveOptions(command)))))
+  addAgentOptions(addOutcomeOption(addOperatorOption(addConfirmOption(addMoveOptions(command)))))
     .addHelpText("after", help)
     .action(async (text: string | undefined, options: Options) => {
       if (text === undefined && (options.cancel ?? options.to ?? options.boot) !== undefined)
@@ -46,7 +46,7 @@ export function define(command: Command, session: Session): void {
 
 async function move(guest: string, client: AgentClient, options: Options, session: Session): Promise<void> {
   const [tuning, timeoutSeconds] = [tuningOf(options), parsePeriod("--timeout", options.timeout)];
-  const { to, operator = askerName(session), progress, wait = true } = options;
+  const { to, operator = requesterName(session), progress, wait = true } = options;
   const { host: from, asSeenBy } = (await prepare(client, { command: { kind: "plan-move", guest, to }, operator }))
     .plan;
   const plans = await planMoves(client, [{ guest, from, to }]);
@@ -59,7 +59,7 @@ async function move(guest: string, client: AgentClient, options: Options, sessio
   if (!wait) session.note(`${from} was asked to move ${guest}: \`berth move\` shows the progress.`);
   const details = { from, to: plans[0]?.to, how: plans[0]?.how, stale_disks: end?.stale_disks ?? [], operator };
   const outcome = wait ? "done" : "asked";
-  await tellActs([{ act: "move", target: `guest/${guest}`, outcome, details }], options, session, asSeenBy);
+  await printOutcomes([{ act: "move", target: `guest/${guest}`, outcome, details }], options, session, asSeenBy);
 }
 
 function refuseUnmeant({ guest, how, reason }: MovePlan, { boot }: Options): void {
@@ -71,7 +71,7 @@ function refuseUnmeant({ guest, how, reason }: MovePlan, { boot }: Options): voi
 }
 
 async function cancel(guest: string, client: AgentClient, options: Options, session: Session): Promise<void> {
-  const { operator = askerName(session) } = options;
+  const { operator = requesterName(session) } = options;
   const { host: from, asSeenBy } = (
     await prepare(client, { command: { kind: "cancel-move", guest, operator }, operator })
   ).plan;
@@ -87,7 +87,7 @@ async function cancel(guest: string, client: AgentClient, options: Options, sess
     outcome: "asked",
     details: { from, operator },
   } as const;
-  await tellActs([act], options, session, asSeenBy);
+  await printOutcomes([act], options, session, asSeenBy);
 }
 
 async function list(client: AgentClient, { output }: Options, session: Session): Promise<void> {

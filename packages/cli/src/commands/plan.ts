@@ -1,5 +1,5 @@
-import type { GuestItem } from "@berth/agent/api/answers";
-import type { PromiseReport } from "@berth/agent/pass/pass-report";
+import type { GuestItem } from "@berth/agent/status/items/status-items";
+import type { PromiseReport } from "@berth/agent/converge/pass-report";
 import type { Command } from "commander";
 import { type AgentOptions, addSocketOption, connect, isInFleet } from "../agent-session.ts";
 import { CliError } from "../cli-error.ts";
@@ -83,7 +83,7 @@ async function showFleet(options: Options, session: Session, before = ""): Promi
   const word = without.find((host) => !known.includes(host));
   if (word !== undefined)
     throw new CliError("NOT_FOUND", `the fleet of ${asSeenBy} has no host "${word}"`, { unknown: { word, known } });
-  const { fleetPlan } = await import("@berth/agent/api/views/fleet-plan");
+  const { fleetPlan } = await import("@berth/agent/status/views/fleet-plan");
   const found = fleetPlan(await client.snapshot(), await client.books(), without);
   if (found.guests.length > 0 || options.output !== "table") {
     session.data(before);

@@ -1,10 +1,10 @@
 import { existsSync, mkdtempSync, renameSync, rmSync, statSync } from "node:fs";
 import { basename, join, resolve } from "node:path";
-import type { PolicyContent } from "@berth/agent/rollout/policy-bundle";
-import type { HostRollout } from "@berth/agent/rollout/rollout-states";
+import type { PolicyContent } from "@berth/agent/policy/rollout/policy-bundle";
+import type { HostRollout } from "@berth/agent/policy/rollout/rollout-states";
 import type { PolicyDocument } from "@berth/p2p/pushed-policy";
 import { type Command, Option } from "commander";
-import { type ActOptions, addActOption, tellActs } from "../act-answer.ts";
+import { type OutcomeOptions, addOutcomeOption, printOutcomes } from "../output/outcomes.ts";
 import { connect } from "../agent-session.ts";
 import { CliError } from "../cli-error.ts";
 import { addConfirmOption } from "../confirm.ts";
@@ -12,7 +12,7 @@ import { exitCodes } from "../exit-code.ts";
 import { refuseErrors } from "../findings.ts";
 import { readDaemonConfig } from "../host-config.ts";
 import { addFleetOptions, type FleetOptions, stateDirOf } from "../membership/fleet-options.ts";
-import { askerName } from "../operation.ts";
+import { requesterName } from "../operation.ts";
 import { addOutputOptions, outputChoice } from "../options.ts";
 import type { ListView } from "../output/list-view.ts";
 import { formatCount } from "../output/units.ts";
@@ -21,7 +21,7 @@ import { confirmPush, type PreviewOptions, showPush } from "../push-preview.ts";
 import type { OutputChoice, Session } from "../session.ts";
 import { type Progress, waitUntil } from "../wait-until.ts";
 
-export interface SignOptions extends PreviewOptions, ActOptions {
+export interface SignOptions extends PreviewOptions, OutcomeOptions {
   readonly dryRun?: true;
   readonly wait?: true;
   readonly timeout: string;
@@ -46,10 +46,10 @@ export function define(command: Command, session: Session): void {
     .description("Shows which pushed policy each host follows, and why a host does not follow the newest.")
     .option("--detailed-exitcode", "exit 2 while a host does not follow the newest one")
     .action((options: StatusOptions) => status(options, session));
-  addFleetOptions(addActOption(command.command("pull").argument("<directory>", "a directory that does not exist yet")))
+  addFleetOptions(addOutcomeOption(command.command("pull").argument("<directory>", "a directory that does not exist yet")))
     .summary("copy the newest pushed policy into a directory")
     .description("Copies the newest pushed policy into a directory.")
-    .action((directory: string, options: FleetOptions & ActOptions) => pull(resolve(directory), options, session));
+    .action((directory: string, options: FleetOptions & OutcomeOptions) => pull(resolve(directory), options, session));
   addSignOptions(command.command("rollback"))
     .summary("roll back to an earlier policy")
     .description("Deploys an earlier policy to every host again, under a new number.")
@@ -64,7 +64,7 @@ export function define(command: Command, session: Session): void {
 type StatusOptions = FleetOptions & OutputChoice & { readonly detailedExitcode?: true };
 
 export function addSignOptions(command: Command): Command {
-  return addFleetOptions(addActOption(addConfirmOption(command)))
+  return addFleetOptions(addOutcomeOption(addConfirmOption(command)))
     .option("-n, --dry-run", "only list what would stop, move or be deleted")
     .option("--wait", "return once every reachable host follows it")
     .option("--timeout <period>", "how long --wait waits", "2m")
@@ -85,7 +85,7 @@ async function push(path: string | undefined, options: PushOptions, session: Ses
   const stateDir = await stateDirOf(options, session);
   await requireHost(options.first, stateDir);
   const { content, requireSame } = await packed(path, options, session);
-  const { newestDocument } = await import("@berth/agent/rollout/policy-shelf");
+  const { newestDocument } = await import("@berth/agent/policy/rollout/policy-history");
   const newest = newestDocument(stateDir);
   const typed = { act: "policy push", options } as const;
   if (newest?.digest === content.digest && newest.first === options.first) return unchanged(newest, typed, session);
@@ -94,9 +94,9 @@ async function push(path: string | undefined, options: PushOptions, session: Ses
   await sign(typed, { ...content, first: options.first }, session);
 }
 
-async function pull(directory: string, options: FleetOptions & ActOptions, session: Session): Promise<void> {
-  const { newestDocument } = await import("@berth/agent/rollout/policy-shelf");
-  const { unpackPolicy } = await import("@berth/agent/rollout/policy-bundle");
+async function pull(directory: string, options: FleetOptions & OutcomeOptions, session: Session): Promise<void> {
+  const { newestDocument } = await import("@berth/agent/policy/rollout/policy-history");
+  const { unpackPolicy } = await import("@berth/agent/policy/rollout/policy-bundle");
   const newest = newestDocument(await stateDirOf(options, session));
   if (newest === undefined || newest.entry === null)
     throw new CliError("NOT_FOUND", "no pushed policy is in force: each host reads its own files");
@@ -112,11 +112,11 @@ async function pull(directory: string, options: FleetOptions & ActOptions, sessi
   }
   session.note(`Policy ${newest.number} is in ${join(directory, newest.entry)}.`);
   const details = { number: newest.number, digest: newest.digest };
-  await tellActs([{ act: "policy pull", target: directory, outcome: "done", details }], options, session);
+  await printOutcomes([{ act: "policy pull", target: directory, outcome: "done", details }], options, session);
 }
 
 async function pushRest(options: PushOptions, session: Session): Promise<void> {
-  const { newestDocument } = await import("@berth/agent/rollout/policy-shelf");
+  const { newestDocument } = await import("@berth/agent/policy/rollout/policy-history");
   const stateDir = await stateDirOf(options, session);
   const newest = newestDocument(stateDir);
   if (newest === undefined) throw new CliError("NOT_FOUND", "no policy is waiting on a canary host (--first)");
@@ -131,7 +131,7 @@ async function pushRest(options: PushOptions, session: Session): Promise<void> {
 }
 
 async function rollBack(options: SignOptions & { readonly to?: number }, session: Session): Promise<void> {
-  const { earlierPolicy, withdrawalOf } = await import("@berth/agent/rollout/policy-push");
+  const { earlierPolicy, withdrawalOf } = await import("@berth/agent/policy/rollout/policy-push");
   const stateDir = await stateDirOf(options, session);
   const { number: before, entry, bundle, digest } = earlierPolicy(stateDir, options.to);
   await requirePusher(stateDir);
@@ -148,7 +148,7 @@ async function rollBack(options: SignOptions & { readonly to?: number }, session
 }
 
 async function requirePusher(stateDir: string): Promise<void> {
-  (await import("@berth/agent/rollout/policy-push")).requirePusher(stateDir);
+  (await import("@berth/agent/policy/rollout/policy-push")).requirePusher(stateDir);
 }
 
 async function unchanged(document: PolicyDocument, typed: Typed, session: Session): Promise<void> {
@@ -174,15 +174,15 @@ export async function sign(typed: Typed, wanted: Push, session: Session): Promis
   const { options, act } = typed;
   if (options.dryRun === true) return showPush(wanted, options, session);
   const stateDir = await stateDirOf(options, session);
-  const [{ pushPolicy }, { newestDocument }, { recordAct }] = await Promise.all([
-    import("@berth/agent/rollout/policy-push"),
-    import("@berth/agent/rollout/policy-shelf"),
-    import("@berth/agent/fleet/audit-trail"),
+  const [{ pushPolicy }, { newestDocument }, { recordAct: appendAudit }] = await Promise.all([
+    import("@berth/agent/policy/rollout/policy-push"),
+    import("@berth/agent/policy/rollout/policy-history"),
+    import("@berth/agent/membership/audit-trail"),
   ]);
   const previewed = (wanted.extending ?? newestDocument(stateDir))?.signature;
   const isUnconditional = session.terminal.person === undefined && wanted.extending === undefined;
   await confirmPush(wanted, options, session);
-  const by = options.operator ?? askerName(session);
+  const by = options.operator ?? requesterName(session);
   const document = await pushPolicy(stateDir, { by, nowMs: session.terminal.nowMs() }, (newest) => {
     if (isUnconditional || newest?.signature === previewed) return wanted;
     throw new CliError("REFUSED", `policy ${newest?.number} was pushed in the meantime: nothing was done`, {
@@ -190,7 +190,7 @@ export async function sign(typed: Typed, wanted: Push, session: Session): Promis
     });
   });
   const { at, number: signed, digest } = document;
-  recordAct(stateDir, { at, operator: by, act: `${act} ${signed}`, reason: `digest ${digest.slice(0, 16)}` });
+  appendAudit(stateDir, { at, operator: by, act: `${act} ${signed}`, reason: `digest ${digest.slice(0, 16)}` });
   await tell(document, "asked", typed, session);
 }
 
@@ -210,7 +210,7 @@ async function tell(
   if (options.wait === true) await waitForHosts(document, options, session);
   const details = { number: signed, digest, first };
   const done = options.wait === true && outcome === "asked" ? "done" : outcome;
-  await tellActs([{ act, target: `policy/${signed}`, outcome: done, details }], options, session, from);
+  await printOutcomes([{ act, target: `policy/${signed}`, outcome: done, details }], options, session, from);
 }
 
 /** @throws CliError POLICY_INVALID where a host refuses it, NOT_DONE_YET */
@@ -253,8 +253,8 @@ export async function packed(path: string | undefined, options: PushOptions, ses
   const [{ loadPolicy }, { PolicyMemo }, { filesBelow, packPolicy }, { requireSameUnpacked }] = await Promise.all([
     import("@berth/agent/policy/policy-load"),
     import("@berth/agent/policy/policy-memo"),
-    import("@berth/agent/rollout/policy-bundle"),
-    import("@berth/agent/rollout/unpacked-check"),
+    import("@berth/agent/policy/rollout/policy-bundle"),
+    import("@berth/agent/policy/rollout/unpacked-check"),
   ]);
   const memo = new PolicyMemo();
   const load = await loadPolicy({ files: [entry], config: { ...config, policyPath: entry } }, memo);
@@ -268,7 +268,7 @@ export async function packed(path: string | undefined, options: PushOptions, ses
 
 async function requireHost(host: string | undefined, stateDir: string): Promise<void> {
   if (host === undefined) return;
-  const { openFleetHome } = await import("@berth/agent/fleet/fleet-home");
+  const { openFleetHome } = await import("@berth/agent/membership/fleet-home");
   const { members, fleet } = openFleetHome(stateDir).members;
   const able = members.filter(({ hypervisor, role }) => hypervisor && role !== "observer").map(({ hostId }) => hostId);
   if (able.includes(host)) return;
@@ -321,7 +321,7 @@ async function statesOf(
   options: FleetOptions,
   session: Session,
 ): Promise<{ readonly rows: readonly HostRollout[]; readonly newest: Newest | undefined; readonly self: string }> {
-  const { rolloutStates } = await import("@berth/agent/rollout/rollout-states");
+  const { rolloutStates } = await import("@berth/agent/policy/rollout/rollout-states");
   const { self, members, peers, rollout } = await (await connect(options, session)).snapshot();
   if (rollout === undefined) {
     throw new CliError("NOT_FOUND", `the agent of ${self} is an older release that does not support pushed policy`, {

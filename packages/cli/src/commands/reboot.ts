@@ -1,13 +1,13 @@
-import type { GuestItem } from "@berth/agent/api/answers";
+import type { GuestItem } from "@berth/agent/status/items/status-items";
 import type { Command } from "commander";
-import { tellActs } from "../act-answer.ts";
+import { printOutcomes } from "../output/outcomes.ts";
 import { connect } from "../agent-session.ts";
 import { addConfirmOption, type ConfirmOptions, confirmAct } from "../confirm.ts";
 import { addPowerOptions, awaitGuest, type PowerOptions } from "../guest-power.ts";
-import { askerName, prepare } from "../operation.ts";
+import { requesterName, prepare } from "../operation.ts";
 import { parsePeriod } from "../period.ts";
 import type { Session } from "../session.ts";
-import { parseGuest } from "../thing-name.ts";
+import { parseGuest } from "../resource-name.ts";
 
 interface Options extends PowerOptions, ConfirmOptions {
   readonly force?: true;
@@ -26,7 +26,7 @@ async function reboot(guest: string, options: Options, session: Session): Promis
   const force = options.force === true;
   const request = {
     command: { kind: "reboot", guest, force },
-    operator: options.operator ?? askerName(session),
+    operator: options.operator ?? requesterName(session),
   } as const;
   const { plan, send, remoteOperator: operator } = await prepare(client, request);
   const { host } = plan;
@@ -39,5 +39,5 @@ async function reboot(guest: string, options: Options, session: Session): Promis
   // Only the guest knows whether it follows a request.
   const outcome = force && options.wait ? "done" : "asked";
   const act = { act: "reboot", target: `guest/${guest}`, outcome, details: { host, force, operator } } as const;
-  await tellActs([act], options, session, plan.asSeenBy);
+  await printOutcomes([act], options, session, plan.asSeenBy);
 }

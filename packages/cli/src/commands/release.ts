@@ -1,15 +1,15 @@
 import type { AgentClient } from "@berth/agent/api/client";
 import type { Command } from "commander";
-import { type ActOptions, addActOption, tellActs } from "../act-answer.ts";
+import { type OutcomeOptions, addOutcomeOption, printOutcomes } from "../output/outcomes.ts";
 import { type AgentOptions, addAgentOptions, connect } from "../agent-session.ts";
 import { addConfirmOption, type ConfirmOptions, confirmAct } from "../confirm.ts";
-import { addOperatorOption, askerName, prepare } from "../operation.ts";
+import { addOperatorOption, requesterName, prepare } from "../operation.ts";
 import { parsePeriod } from "../period.ts";
 import type { Session } from "../session.ts";
-import { parseGuest } from "../thing-name.ts";
+import { parseGuest } from "../resource-name.ts";
 import { type Progress, waitUntil } from "../wait-until.ts";
 
-interface Options extends AgentOptions, ActOptions, ConfirmOptions {
+interface Options extends AgentOptions, OutcomeOptions, ConfirmOptions {
   readonly to?: string;
   readonly wait?: true;
   readonly timeout: string;
@@ -22,7 +22,7 @@ export function define(command: Command, session: Session): void {
     .option("--to <host>", "destination host (default: the best other host)")
     .option("--wait", "return once another host runs it")
     .option("--timeout <period>", "how long --wait waits", "5m");
-  addAgentOptions(addActOption(addOperatorOption(addConfirmOption(command))))
+  addAgentOptions(addOutcomeOption(addOperatorOption(addConfirmOption(command))))
     .addHelpText("after", help)
     .action((text: string, options: Options) => release(parseGuest(text), options, session));
 }
@@ -33,7 +33,7 @@ async function release(guest: string, options: Options, session: Session): Promi
   const { to } = options;
   const request = {
     command: { kind: "release", guest, to },
-    operator: options.operator ?? askerName(session),
+    operator: options.operator ?? requesterName(session),
   } as const;
   const { plan, send, remoteOperator: operator } = await prepare(client, request);
   const { host } = plan;
@@ -43,7 +43,7 @@ async function release(guest: string, options: Options, session: Session): Promi
   const act = { act: "release", target: `guest/${guest}`, details: { from: host, to: to ?? null, operator } };
   const where = to === undefined ? "by another host" : `by ${to}`;
   session.note(`${host} was asked to release ${guest}: it will be shut down there, and started ${where}.`);
-  if (options.wait !== true) return tellActs([{ ...act, outcome: "asked" }], options, session, plan.asSeenBy);
+  if (options.wait !== true) return printOutcomes([{ ...act, outcome: "asked" }], options, session, plan.asSeenBy);
   let runsOn = to ?? null;
   const look = async (): Promise<Progress> => {
     const found = await elsewhere({ guest, to, owner: host }, client);
@@ -53,7 +53,7 @@ async function release(guest: string, options: Options, session: Session): Promi
   };
   await waitUntil({ look, timeoutSeconds, what: "the hand-over" }, session);
   const details = { ...act.details, to: runsOn };
-  await tellActs([{ ...act, outcome: "done", details }], options, session, plan.asSeenBy);
+  await printOutcomes([{ ...act, outcome: "done", details }], options, session, plan.asSeenBy);
 }
 
 /** Where the guest runs but at its owner's, and where it stands now, in words. */

@@ -1,8 +1,8 @@
-import type { PolicyItem } from "@berth/agent/api/answers";
+import type { PolicyItem } from "@berth/agent/status/items/status-items";
 import type { Command } from "commander";
 import { type AgentOptions, addAgentOptions, connect } from "../agent-session.ts";
 import { exitCodes } from "../exit-code.ts";
-import { askerName } from "../operation.ts";
+import { requesterName } from "../operation.ts";
 import { addOutputOptions, outputChoice } from "../options.ts";
 import type { ListView } from "../output/list-view.ts";
 import { formatCount } from "../output/units.ts";
@@ -13,7 +13,7 @@ export function define(command: Command, session: Session): void {
     .addHelpText("after", help)
     .action(async (options: AgentOptions & OutputChoice) => {
       const client = await connect(options, session);
-      const policy = await client.reload(askerName(session));
+      const policy = await client.reload(requesterName(session));
       const choice = outputChoice(options);
       if (choice.output === "table" || choice.output === "wide") tell(policy, session);
       else await session.list(policyView, [policy], choice, { asSeenBy: (await client.status()).asSeenBy });

@@ -1,5 +1,5 @@
 import type { Command } from "commander";
-import { type ActOptions, addActOption, tellActs } from "../act-answer.ts";
+import { type OutcomeOptions, addOutcomeOption, printOutcomes } from "../output/outcomes.ts";
 import { type AgentOptions, addAgentOptions, connect } from "../agent-session.ts";
 import { CliError } from "../cli-error.ts";
 import { requireFenced } from "../confirm.ts";
@@ -7,7 +7,7 @@ import { operatorName, prepare } from "../operation.ts";
 import { repeated } from "../options.ts";
 import type { Session } from "../session.ts";
 
-interface Options extends AgentOptions, ActOptions {
+interface Options extends AgentOptions, OutcomeOptions {
   readonly dead?: readonly string[];
   readonly iHaveFenced?: readonly string[];
   readonly operator?: string;
@@ -23,7 +23,7 @@ export function define(command: Command, session: Session): void {
     .option("--operator <name>", "who confirms it, recorded in the voter configuration (default: the current user)")
     .requiredOption("--reason <text>", "reason, recorded in the voter configuration")
     .option("--confirm <text>", "the fleet's name, instead of typing it at the prompt");
-  addAgentOptions(addActOption(command))
+  addAgentOptions(addOutcomeOption(command))
     .addHelpText("after", help)
     .action((options: Options) => reset(options, session));
 }
@@ -46,7 +46,7 @@ async function reset(options: Options, session: Session): Promise<void> {
   session.note("Every remaining host will stop its paused guests and claim them again. See `berth status -w`.");
   const details = { voters: [plan.asSeenBy], dead, operator, reason };
   const act = { act: "reset-quorum", target: `fleet/${name}`, outcome: "asked", details } as const;
-  await tellActs([act], options, session, plan.asSeenBy);
+  await printOutcomes([act], options, session, plan.asSeenBy);
 }
 
 /** @throws CliError REFUSED */

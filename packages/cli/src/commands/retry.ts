@@ -1,27 +1,27 @@
 import type { Command } from "commander";
-import { type ActOptions, addActOption, tellActs } from "../act-answer.ts";
+import { type OutcomeOptions, addOutcomeOption, printOutcomes } from "../output/outcomes.ts";
 import { type AgentOptions, addAgentOptions, connect } from "../agent-session.ts";
-import { addOperatorOption, askerName, prepare } from "../operation.ts";
+import { addOperatorOption, requesterName, prepare } from "../operation.ts";
 import type { Session } from "../session.ts";
-import { parseGuest } from "../thing-name.ts";
+import { parseGuest } from "../resource-name.ts";
 
-interface Options extends AgentOptions, ActOptions {
+interface Options extends AgentOptions, OutcomeOptions {
   readonly operator?: string;
 }
 
 export function define(command: Command, session: Session): void {
   command.argument("<guest>", "guest/NAME or NAME");
-  addAgentOptions(addActOption(addOperatorOption(command)))
+  addAgentOptions(addOutcomeOption(addOperatorOption(command)))
     .addHelpText("after", help)
     .action(async (text: string, options: Options) => {
       const guest = parseGuest(text);
-      const request = { command: { kind: "retry", guest }, operator: options.operator ?? askerName(session) } as const;
+      const request = { command: { kind: "retry", guest }, operator: options.operator ?? requesterName(session) } as const;
       const { plan, send, remoteOperator: operator } = await prepare(await connect(options, session), request);
       const { host } = plan;
       await send();
       session.note(`${host} resets the failure count of ${guest}, and starts it now unless it is running.`);
       const act = { act: "retry", target: `guest/${guest}`, outcome: "asked", details: { host, operator } } as const;
-      await tellActs([act], options, session, plan.asSeenBy);
+      await printOutcomes([act], options, session, plan.asSeenBy);
     });
 }
 

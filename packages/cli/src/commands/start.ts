@@ -1,12 +1,12 @@
-import type { GuestItem } from "@berth/agent/api/answers";
+import type { GuestItem } from "@berth/agent/status/items/status-items";
 import type { Command } from "commander";
-import { type Act, tellActs } from "../act-answer.ts";
+import { type CommandOutcome, printOutcomes } from "../output/outcomes.ts";
 import { connect } from "../agent-session.ts";
 import { addPowerOptions, awaitGuest, copiesOf, type PowerOptions } from "../guest-power.ts";
-import { askerName, prepare } from "../operation.ts";
+import { requesterName, prepare } from "../operation.ts";
 import { parsePeriod } from "../period.ts";
 import type { Session } from "../session.ts";
-import { parseGuest } from "../thing-name.ts";
+import { parseGuest } from "../resource-name.ts";
 
 export function define(command: Command, session: Session): void {
   addPowerOptions(command).action((text: string, options: PowerOptions) => start(parseGuest(text), options, session));
@@ -15,7 +15,7 @@ export function define(command: Command, session: Session): void {
 async function start(guest: string, options: PowerOptions, session: Session): Promise<void> {
   const timeoutSeconds = parsePeriod("--timeout", options.timeout);
   const client = await connect(options, session);
-  const operator = options.operator ?? askerName(session);
+  const operator = options.operator ?? requesterName(session);
   const { plan, send } = await prepare(client, { command: { kind: "start", guest, operator }, operator });
   await send();
   const wasStopped = plan.unchanged !== true;
@@ -32,13 +32,13 @@ async function start(guest: string, options: PowerOptions, session: Session): Pr
   else if (up !== undefined) session.note(`It is ${up.state} on ${up.host}.`);
   else if (!wasStopped) session.note("It does not run; `berth explain` shows why.");
   const outcome = waits || keptDown !== undefined ? "done" : "asked";
-  const act: Act = {
+  const act: CommandOutcome = {
     act: "start",
     target: `guest/${guest}`,
     outcome: wasStopped ? outcome : "unchanged",
     details: { host: up?.host ?? null, kept_down: keptDown ?? null, operator },
   };
-  await tellActs([act], options, session, plan.asSeenBy);
+  await printOutcomes([act], options, session, plan.asSeenBy);
 }
 
 function isUp({ state, promised }: GuestItem): boolean {

@@ -1,4 +1,4 @@
-import type { FindingItem, StatusItem } from "@berth/agent/api/answers";
+import type { FindingItem, StatusItem } from "@berth/agent/status/items/status-items";
 import type { Command } from "commander";
 import { type AgentOptions, addAgentOptions, connect } from "../agent-session.ts";
 import { exitCodes } from "../exit-code.ts";
@@ -34,7 +34,7 @@ export function define(command: Command, session: Session): void {
 
 /** For an agent of an older release, which runs until it is started anew. */
 async function judged(status: StatusItem): Promise<readonly FindingItem[]> {
-  const { findingsOf } = await import("@berth/agent/api/findings/findings");
+  const { findingsOf } = await import("@berth/agent/status/findings/findings");
   return findingsOf({ status, guests: [] });
 }
 

@@ -1,15 +1,15 @@
-import type { GuestItem } from "@berth/agent/api/answers";
-import { startCommand, stoppedText } from "@berth/agent/fleet/stops";
+import type { GuestItem } from "@berth/agent/status/items/status-items";
+import { startCommand, stoppedText } from "@berth/agent/membership/stops";
 import type { Command } from "commander";
-import { tellActs } from "../act-answer.ts";
+import { printOutcomes } from "../output/outcomes.ts";
 import { connect } from "../agent-session.ts";
 import { CliError } from "../cli-error.ts";
 import { addConfirmOption, type ConfirmOptions, confirmAct } from "../confirm.ts";
 import { addPowerOptions, awaitGuest, copiesOf, type PowerOptions } from "../guest-power.ts";
-import { askerName, prepare } from "../operation.ts";
+import { requesterName, prepare } from "../operation.ts";
 import { parsePeriod } from "../period.ts";
 import type { Session } from "../session.ts";
-import { parseGuest } from "../thing-name.ts";
+import { parseGuest } from "../resource-name.ts";
 
 interface Options extends PowerOptions, ConfirmOptions {
   readonly for?: string;
@@ -28,7 +28,7 @@ async function stop(guest: string, options: Options, session: Session): Promise<
   if (seconds !== undefined && (seconds < 1 || seconds > 366 * 86_400))
     throw new CliError("USAGE", `--for: "${options.for}" must be between a second and a year`);
   const client = await connect(options, session);
-  const operator = options.operator ?? askerName(session);
+  const operator = options.operator ?? requesterName(session);
   const { plan, send } = await prepare(client, { command: { kind: "stop", guest, seconds, operator }, operator });
   const end = options.for === undefined ? `until \`${startCommand(guest)}\`` : `for ${options.for}`;
   await confirmAct([`${guest} will be shut down, and stays off on every host ${end}.`], options, session);
@@ -43,7 +43,7 @@ async function stop(guest: string, options: Options, session: Session): Promise<
   }
   const details = { until: stopped?.until ?? null, operator };
   const act = { act: "stop", target: `guest/${guest}`, outcome: options.wait ? "done" : "asked", details } as const;
-  await tellActs([act], options, session, plan.asSeenBy);
+  await printOutcomes([act], options, session, plan.asSeenBy);
 }
 
 function isOver(copies: readonly GuestItem[]): boolean {

@@ -1,12 +1,12 @@
 import type { Command } from "commander";
-import { type ActOptions, addActOption, tellActs } from "../act-answer.ts";
+import { type OutcomeOptions, addOutcomeOption, printOutcomes } from "../output/outcomes.ts";
 import { type AgentOptions, addAgentOptions, connect } from "../agent-session.ts";
 import { addConfirmOption, type ConfirmOptions, confirmAct, requireFenced, someOf } from "../confirm.ts";
 import { operatorName, prepare } from "../operation.ts";
 import type { Session } from "../session.ts";
-import { parseGuest } from "../thing-name.ts";
+import { parseGuest } from "../resource-name.ts";
 
-interface Options extends AgentOptions, ActOptions, ConfirmOptions {
+interface Options extends AgentOptions, OutcomeOptions, ConfirmOptions {
   readonly from: string;
   readonly iHaveFenced?: string;
   readonly operator?: string;
@@ -19,7 +19,7 @@ export function define(command: Command, session: Session): void {
     .requiredOption("--from <host>", "its owner, which is powered off")
     .option("--i-have-fenced <host>", "the host's name again, confirming that you have verified it is off")
     .option("--operator <name>", "who confirms it (default: the current user)");
-  addAgentOptions(addActOption(addConfirmOption(command)))
+  addAgentOptions(addOutcomeOption(addConfirmOption(command)))
     .addHelpText("after", help)
     .action((text: string, options: Options) => takeOver(parseGuest(text), options, session));
 }
@@ -42,7 +42,7 @@ async function takeOver(guest: string, options: Options, session: Session): Prom
     session.note(`Fencing applies to the whole host: ${others.join(", ")} may fail over from ${from} as well.`);
   const details = { from, to: plan.asSeenBy, operator, may_move_too: others };
   const act = { act: "takeover", target: `guest/${guest}`, outcome: "asked", details } as const;
-  await tellActs([act], options, session, plan.asSeenBy);
+  await printOutcomes([act], options, session, plan.asSeenBy);
 }
 
 const help = `

@@ -1,8 +1,8 @@
-import type { TokenRecord, TokenState } from "@berth/agent/fleet/token-book";
+import type { TokenRecord, TokenState } from "@berth/agent/membership/token-store";
 import type { Command } from "commander";
-import { type Act, type ActOptions, addActOption, tellActs } from "../act-answer.ts";
+import { type CommandOutcome, type OutcomeOptions, addOutcomeOption, printOutcomes } from "../output/outcomes.ts";
 import { CliError } from "../cli-error.ts";
-import { recordDone } from "../membership/fleet-knowledge.ts";
+import { recordDone } from "../membership/preconditions.ts";
 import { addFleetOptions, type FleetOptions, stateDirOf } from "../membership/fleet-options.ts";
 import { noteTokens, tokenDetails } from "../membership/token-text.ts";
 import { addOutputOptions, choiceOption, outputChoice } from "../options.ts";
@@ -11,18 +11,18 @@ import { formatDuration } from "../output/units.ts";
 import { parsePeriod } from "../period.ts";
 import type { OutputChoice, Session } from "../session.ts";
 
-interface CreateOptions extends FleetOptions, ActOptions {
+interface CreateOptions extends FleetOptions, OutcomeOptions {
   readonly ttl: string;
   readonly role: TokenRecord["role"];
   readonly for?: string;
 }
 
-interface RevokeOptions extends FleetOptions, ActOptions {
+interface RevokeOptions extends FleetOptions, OutcomeOptions {
   readonly all?: true;
 }
 
 export function define(command: Command, session: Session): void {
-  addFleetOptions(addActOption(command.command("create")))
+  addFleetOptions(addOutcomeOption(command.command("create")))
     .summary("create a join token")
     .description("Creates a join token and prints it. It works once and cannot be shown again.")
     .option("--ttl <time>", "how long the token is valid", "24h")
@@ -37,7 +37,7 @@ export function define(command: Command, session: Session): void {
     .summary("list this host's tokens")
     .description("Lists the tokens that were created on this host, with their state.")
     .action((options: FleetOptions & OutputChoice) => list(options, session));
-  addFleetOptions(addActOption(command.command("revoke").argument("[id]", "token id, as shown by `berth token list`")))
+  addFleetOptions(addOutcomeOption(command.command("revoke").argument("[id]", "token id, as shown by `berth token list`")))
     .summary("revoke a token")
     .description("Revokes a token, or with --all every open token.")
     .option("--all", "all open tokens")
@@ -45,7 +45,7 @@ export function define(command: Command, session: Session): void {
 }
 
 async function create(options: CreateOptions, session: Session): Promise<void> {
-  const { invite } = await import("@berth/agent/fleet/invite");
+  const { invite } = await import("@berth/agent/membership/invite");
   const ttlMs = parsePeriod("--ttl", options.ttl) * 1_000;
   if (ttlMs === 0) throw new CliError("USAGE", `--ttl: a token that is valid for ${options.ttl} cannot be used`);
   const { role, for: forHost } = options;
@@ -60,7 +60,7 @@ async function create(options: CreateOptions, session: Session): Promise<void> {
     outcome: "done",
     details: { ...tokenDetails(made) },
   } as const;
-  await tellActs([act], options, session);
+  await printOutcomes([act], options, session);
 }
 
 interface TokenRow extends TokenRecord {
@@ -88,7 +88,7 @@ const tokenView: ListView<TokenRow> = {
 };
 
 async function list(options: FleetOptions & OutputChoice, session: Session): Promise<void> {
-  const { readTokens, tokenState } = await import("@berth/agent/fleet/token-book");
+  const { readTokens, tokenState } = await import("@berth/agent/membership/token-store");
   const nowMs = session.terminal.nowMs();
   const tokens = readTokens(await stateDirOf(options, session));
   const rows = tokens.map((token) => ({ ...token, nowMs, state: tokenState(token, nowMs) }));
@@ -98,7 +98,7 @@ async function list(options: FleetOptions & OutputChoice, session: Session): Pro
 
 async function revoke(id: string | undefined, options: RevokeOptions, session: Session): Promise<void> {
   if ((id === undefined) !== (options.all === true)) throw new CliError("USAGE", "specify one token, or --all");
-  const { revokeTokens } = await import("@berth/agent/fleet/token-book");
+  const { revokeTokens } = await import("@berth/agent/membership/token-store");
   const nowMs = session.terminal.nowMs();
   const revoked = await revokeTokens(await stateDirOf(options, session), { ...(id !== undefined && { id }), nowMs });
   for (const token of revoked) await recordDone(`token revoke ${token}`, {}, options, session);
@@ -106,11 +106,11 @@ async function revoke(id: string | undefined, options: RevokeOptions, session: S
   session.note(
     count === 0 ? "There were no open tokens." : `${count === 1 ? "1 token was" : `${count} tokens were`} revoked.`,
   );
-  const acts: readonly Act[] =
+  const acts: readonly CommandOutcome[] =
     count === 0 && id !== undefined
       ? [{ act: "token revoke", target: id, outcome: "unchanged" }]
       : revoked.map((target) => ({ act: "token revoke", target, outcome: "done" }));
-  await tellActs(acts, options, session);
+  await printOutcomes(acts, options, session);
 }
 
 function ageText(ms: number): string {

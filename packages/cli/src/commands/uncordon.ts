@@ -1,5 +1,5 @@
 import type { Command } from "commander";
-import { addActOption } from "../act-answer.ts";
+import { addOutcomeOption } from "../output/outcomes.ts";
 import { addAgentOptions } from "../agent-session.ts";
 import { addOperatorOption } from "../operation.ts";
 import type { Session } from "../session.ts";
@@ -7,7 +7,7 @@ import { type CordonOptions, setCordon } from "../set-cordon.ts";
 
 export function define(command: Command, session: Session): void {
   command.argument("[host]", "default: this host");
-  addAgentOptions(addActOption(addOperatorOption(command)))
+  addAgentOptions(addOutcomeOption(addOperatorOption(command)))
     .addHelpText("after", help)
     .action((host: string | undefined, options: CordonOptions) => setCordon("uncordon", host, options, session));
 }

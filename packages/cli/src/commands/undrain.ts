@@ -1,19 +1,19 @@
 import type { Command } from "commander";
-import { type ActOptions, addActOption, tellActs } from "../act-answer.ts";
+import { type OutcomeOptions, addOutcomeOption, printOutcomes } from "../output/outcomes.ts";
 import { type AgentOptions, addAgentOptions, connect } from "../agent-session.ts";
-import { addOperatorOption, askerName, prepare } from "../operation.ts";
+import { addOperatorOption, requesterName, prepare } from "../operation.ts";
 import type { Session } from "../session.ts";
 
-interface Options extends AgentOptions, ActOptions {
+interface Options extends AgentOptions, OutcomeOptions {
   readonly operator?: string;
 }
 
 export function define(command: Command, session: Session): void {
   command.argument("[host]", "the host to undrain (default: this host)");
-  addAgentOptions(addActOption(addOperatorOption(command)))
+  addAgentOptions(addOutcomeOption(addOperatorOption(command)))
     .addHelpText("after", help)
     .action(async (named: string | undefined, options: Options) => {
-      const { operator = askerName(session) } = options;
+      const { operator = requesterName(session) } = options;
       const request = { command: { kind: "undrain" }, host: named, operator } as const;
       const client = await connect(options, session);
       const { plan, send, remoteOperator } = await prepare(client, request);
@@ -30,7 +30,7 @@ export function define(command: Command, session: Session): void {
       }
       const outcome = unchanged ? "unchanged" : "done";
       const details = { operator: unchanged ? null : remoteOperator };
-      await tellActs([{ act: "undrain", target: `host/${host}`, outcome, details }], options, session, plan.asSeenBy);
+      await printOutcomes([{ act: "undrain", target: `host/${host}`, outcome, details }], options, session, plan.asSeenBy);
     });
 }
 

@@ -31,7 +31,7 @@ async function beWitness(token: string | undefined, options: JoinOptions, sessio
 
 /** @throws CliError REFUSED */
 async function requireWitness(stateDir: string, session: Session): Promise<void> {
-  const { openFleetHome } = await import("@berth/agent/fleet/fleet-home");
+  const { openFleetHome } = await import("@berth/agent/membership/fleet-home");
   const { self, fleet, hypervisor } = openFleetHome(stateDir);
   if (hypervisor) {
     throw new CliError("REFUSED", `${self} is a host of fleet ${fleet} that runs guests`, {

@@ -3,7 +3,7 @@ import { once } from "node:events";
 import type { Writable } from "node:stream";
 import { setTimeout as delay } from "node:timers/promises";
 import type { AgentClient } from "@berth/agent/api/client";
-import { type Attachment, type ConsoleEnd, consoleLimits } from "@berth/agent/console/console-calls";
+import { type Attachment, type ConsoleEnd, consoleLimits } from "@berth/agent/guests/console/console-calls";
 import { AgentError } from "@berth/runtime/agent-error";
 import type { InputQueue } from "./input-queue.ts";
 

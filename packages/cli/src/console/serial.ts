@@ -1,7 +1,7 @@
 /** Connects this process's stdin and stdout to a guest's serial console, wherever the guest goes. */
 import { setTimeout as delay } from "node:timers/promises";
 import type { AgentClient } from "@berth/agent/api/client";
-import type { Attachment, ConsoleRequest } from "@berth/agent/console/console-calls";
+import type { Attachment, ConsoleRequest } from "@berth/agent/guests/console/console-calls";
 import { AgentError } from "@berth/runtime/agent-error";
 import { CliError } from "../cli-error.ts";
 import type { Session } from "../session.ts";

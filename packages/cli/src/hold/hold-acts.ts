@@ -1,9 +1,9 @@
 /** Each act returns on the word of the hosts that it concerns: only then may a cable be pulled. */
 
 import type { AgentClient } from "@berth/agent/api/client";
-import type { HoldRequest, HoldTaken } from "@berth/agent/api/holds/hold-answers";
-import { endCommand, subjectText, timeOfDay } from "@berth/agent/fleet/holds";
-import type { Act } from "../act-answer.ts";
+import type { HoldRequest, HoldTaken } from "@berth/agent/status/items/hold-items";
+import { endCommand, subjectText, timeOfDay } from "@berth/agent/membership/holds";
+import type { CommandOutcome } from "../output/outcomes.ts";
 import { CliError } from "../cli-error.ts";
 import { type ConfirmOptions, confirmAct, someOf } from "../confirm.ts";
 import { prepare } from "../operation.ts";
@@ -17,7 +17,7 @@ export interface HoldScene {
   readonly timeoutSeconds: number;
 }
 
-export async function beginHold(request: HoldRequest, scene: HoldScene): Promise<Act> {
+export async function beginHold(request: HoldRequest, scene: HoldScene): Promise<CommandOutcome> {
   const { subject, operator } = request;
   const taken = await scene.client.hold(request);
   const { hosts, left_out, hold } = taken;
@@ -34,7 +34,7 @@ export async function beginHold(request: HoldRequest, scene: HoldScene): Promise
 }
 
 /** Also without a majority, for `reset-quorum` needs that. */
-export async function endHold(request: HoldRequest, scene: HoldScene): Promise<Act> {
+export async function endHold(request: HoldRequest, scene: HoldScene): Promise<CommandOutcome> {
   const { client, session } = scene;
   const { subject, operator } = request;
   const act = { act: "hold --end", target: subject };
@@ -67,7 +67,7 @@ export async function endHold(request: HoldRequest, scene: HoldScene): Promise<A
 }
 
 /** For a host that goes down with guests which no other host may take. @throws AgentError NOT_FOUND where it has none such */
-export async function switchOff(operator: string, scene: HoldScene): Promise<Act> {
+export async function switchOff(operator: string, scene: HoldScene): Promise<CommandOutcome> {
   const { client, session, timeoutSeconds } = scene;
   const { plan, send } = await prepare(client, { command: { kind: "switching-off" }, operator });
   const self = plan.host;

@@ -1,22 +1,22 @@
 import { isAbsolute, join } from "node:path";
 import type { Command } from "commander";
-import { type ActOptions, addActOption, tellActs } from "../act-answer.ts";
+import { type OutcomeOptions, addOutcomeOption, printOutcomes } from "../output/outcomes.ts";
 import type { Session } from "../session.ts";
 import { startAgentUnit } from "./agent-unit.ts";
-import { recordDone } from "./fleet-knowledge.ts";
+import { recordDone } from "./preconditions.ts";
 import { addFleetOptions, type FleetOptions, stateDirOf } from "./fleet-options.ts";
 import { addPassphraseOptions, newPassphrase, oldPassphrase, type PassphraseOptions } from "./passphrase.ts";
 
-type BackupOptions = FleetOptions & ActOptions & PassphraseOptions;
+type BackupOptions = FleetOptions & OutcomeOptions & PassphraseOptions;
 
 export function defineBackupCommands(fleet: Command, session: Session): void {
   const backup = fleet.command("backup").argument("<file>", "a file that does not exist yet");
-  addPassphraseOptions(addFleetOptions(addActOption(backup)))
+  addPassphraseOptions(addFleetOptions(addOutcomeOption(backup)))
     .summary("back up this host's membership to a file")
     .description("Writes this host's keys, member list, pushed policy and audit trail to a file.")
     .addHelpText("after", backupHelp)
     .action((file: string, options: BackupOptions) => backUp(file, options, session));
-  addFleetOptions(addActOption(fleet.command("restore").argument("<file>", "a file written by `berth fleet backup`")))
+  addFleetOptions(addOutcomeOption(fleet.command("restore").argument("<file>", "a file written by `berth fleet backup`")))
     .summary("restore a host's membership from a backup")
     .description(
       "Restores a host's identity and membership on this machine. Its store starts empty, so the restore cannot cause split brain.",
@@ -28,7 +28,7 @@ export function defineBackupCommands(fleet: Command, session: Session): void {
 
 async function backUp(file: string, options: BackupOptions, session: Session): Promise<void> {
   const stateDir = await stateDirOf(options, session);
-  const { backUpHost } = await import("@berth/agent/fleet/host-backup");
+  const { backUpHost } = await import("@berth/agent/membership/host-backup");
   const path = isAbsolute(file) ? file : join(process.cwd(), file);
   const passphrase = await newPassphrase(options, session);
   const { fleet, host } = await backUpHost(stateDir, { file: path, nowMs: session.terminal.nowMs(), passphrase });
@@ -37,18 +37,18 @@ async function backUp(file: string, options: BackupOptions, session: Session): P
     `${path} contains the keys and membership of ${host} in fleet ${fleet}. Store it securely on another machine.`,
   );
   const details = { host, kept_in: path, sealed: passphrase !== undefined };
-  await tellActs([{ act: "fleet backup", target: `fleet/${fleet}`, outcome: "done", details }], options, session, host);
+  await printOutcomes([{ act: "fleet backup", target: `fleet/${fleet}`, outcome: "done", details }], options, session, host);
 }
 
 async function restore(file: string, options: BackupOptions, session: Session): Promise<void> {
   const stateDir = await stateDirOf(options, session);
-  const { restoreHost } = await import("@berth/agent/fleet/host-backup");
+  const { restoreHost } = await import("@berth/agent/membership/host-backup");
   const passphrase = () => oldPassphrase(options, session);
   const { fleet, host, at } = await restoreHost(stateDir, { file, passphrase });
   await recordDone("fleet restore", { reason: `the backup of ${at}` }, options, session);
   session.note(`This machine is ${host} of fleet ${fleet}, as it was at ${at}. Files: ${stateDir}.`);
   const details = { host, state_dir: stateDir, agent: startAgentUnit(stateDir, session) };
-  await tellActs(
+  await printOutcomes(
     [{ act: "fleet restore", target: `fleet/${fleet}`, outcome: "done", details }],
     options,
     session,

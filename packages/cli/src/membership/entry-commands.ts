@@ -1,19 +1,19 @@
 import type { Command } from "commander";
 import { Option } from "commander";
-import { type ActOptions, addActOption, tellActs } from "../act-answer.ts";
+import { type OutcomeOptions, addOutcomeOption, printOutcomes } from "../output/outcomes.ts";
 import { CliError } from "../cli-error.ts";
 import { choiceOption } from "../options.ts";
 import { parsePeriod } from "../period.ts";
 import type { Session } from "../session.ts";
 import { version } from "../version.ts";
 import { startAgentUnit } from "./agent-unit.ts";
-import { recordDone } from "./fleet-knowledge.ts";
+import { recordDone } from "./preconditions.ts";
 import { addFleetOptions, collect, type FleetOptions, stateDirOf } from "./fleet-options.ts";
 import { givenToken, tokenSources } from "./given-token.ts";
 import { profileNames } from "./profile-command.ts";
 import { type MadeToken, noteTokens, tokenDetails } from "./token-text.ts";
 
-interface PlaceOptions extends FleetOptions, ActOptions {
+interface PlaceOptions extends FleetOptions, OutcomeOptions {
   readonly host?: string;
   readonly witness?: true;
   readonly listen?: readonly string[];
@@ -64,7 +64,7 @@ export function defineEntryCommands(fleet: Command, session: Session): void {
 const tokensMost = 64;
 
 function addPlaceOptions(command: Command): Command {
-  return addAddressOptions(addActOption(command)).option(
+  return addAddressOptions(addOutcomeOption(command)).option(
     "--witness",
     "join without a hypervisor: this agent only votes",
   );
@@ -104,8 +104,8 @@ async function placeOf(options: PlaceOptions): Promise<{
 async function initFleet(options: InitOptions, session: Session): Promise<void> {
   const stateDir = await stateDirOf(options, session);
   const ttlMs = parsePeriod("--ttl", options.ttl) * 1_000;
-  const { foundFleet } = await import("@berth/agent/fleet/fleet-home");
-  const { shortHostname } = await import("@berth/agent/fleet/join-fleet");
+  const { foundFleet } = await import("@berth/agent/membership/fleet-home");
+  const { shortHostname } = await import("@berth/agent/membership/join-fleet");
   const { profiles } = await import("@berth/claims");
   const profile = Object.values(profiles).find(({ name }) => name === options.profile);
   const { fleet, host = shortHostname(), witness, networkKey } = options;
@@ -118,7 +118,7 @@ async function initFleet(options: InitOptions, session: Session): Promise<void> 
   session.note(`Peers reach it at ${addressesText(home.members.members[0]?.addresses ?? [])}.`);
   const made: MadeToken[] = [];
   if (options.tokens > 0) {
-    const { invite } = await import("@berth/agent/fleet/invite");
+    const { invite } = await import("@berth/agent/membership/invite");
     const nowMs = session.terminal.nowMs();
     while (made.length < options.tokens) made.push(await invite(stateDir, { ttlMs, nowMs }));
     for (const { record } of made)
@@ -129,14 +129,14 @@ async function initFleet(options: InitOptions, session: Session): Promise<void> 
   session.note(nextSteps);
   const details = { host: home.self, state_dir: stateDir, agent, tokens: made.map(tokenDetails) };
   const act = { act: "fleet init", target: `fleet/${home.fleet}`, outcome: "done", details } as const;
-  await tellActs([act], options, session, home.self);
+  await printOutcomes([act], options, session, home.self);
 }
 
 /** Brings this host into the token's fleet, and starts nothing. @throws as the agent's `joinFleet` */
 export async function enterFleet(typed: string | undefined, options: JoinOptions, session: Session) {
   const token = await givenToken(typed, session);
   const stateDir = await stateDirOf(options, session);
-  const agent = await import("@berth/agent/fleet/join-fleet");
+  const agent = await import("@berth/agent/membership/join-fleet");
   const wanted = options.observer === true ? "observer" : options.member === true ? "member" : undefined;
   let told = "";
   const { self, fleet, members } = await agent.joinFleet(stateDir, {
@@ -168,7 +168,7 @@ async function joinFleet(token: string | undefined, options: JoinOptions, sessio
     outcome: "done",
     details: { ...details, agent: unit },
   } as const;
-  await tellActs([act], options, session, self);
+  await printOutcomes([act], options, session, self);
 }
 
 function addressesText(addresses: readonly string[]): string {

@@ -1,13 +1,13 @@
 /** `berth fleet key export|import`: copies of the fleet key, so that the fleet outlives the disk that it was founded on. */
 import { isAbsolute, join } from "node:path";
 import type { Command } from "commander";
-import { type ActOptions, addActOption, tellActs } from "../act-answer.ts";
+import { type OutcomeOptions, addOutcomeOption, printOutcomes } from "../output/outcomes.ts";
 import type { Session } from "../session.ts";
-import { recordDone } from "./fleet-knowledge.ts";
+import { recordDone } from "./preconditions.ts";
 import { addFleetOptions, type FleetOptions, stateDirOf } from "./fleet-options.ts";
 import { addPassphraseOptions, newPassphrase, oldPassphrase, type PassphraseOptions } from "./passphrase.ts";
 
-type KeyOptions = FleetOptions & ActOptions & PassphraseOptions;
+type KeyOptions = FleetOptions & OutcomeOptions & PassphraseOptions;
 
 export function defineKeyCommands(fleet: Command, session: Session): void {
   const key = fleet
@@ -21,13 +21,13 @@ export function defineKeyCommands(fleet: Command, session: Session): void {
 /** `export` and `import`, below `fleet key` and below `keys`. */
 export function defineKeyCopies(key: Command, session: Session): void {
   addPassphraseOptions(
-    addFleetOptions(addActOption(key.command("export").argument("<file>", "a file that does not exist yet"))),
+    addFleetOptions(addOutcomeOption(key.command("export").argument("<file>", "a file that does not exist yet"))),
   )
     .summary("export the fleet key to a file")
     .description("Writes a copy of the fleet key to a file that only its owner can read.")
     .action((file: string, options: KeyOptions) => exportKey(file, options, session));
   addFleetOptions(
-    addActOption(key.command("import").argument("<file>", "a file written by `export`, or a copy of fleet.key")),
+    addOutcomeOption(key.command("import").argument("<file>", "a file written by `export`, or a copy of fleet.key")),
   )
     .summary("install the fleet key on this host")
     .description("Installs a copy of the fleet key, so that this host can sign for its fleet.")
@@ -37,7 +37,7 @@ export function defineKeyCopies(key: Command, session: Session): void {
 
 async function exportKey(file: string, options: KeyOptions, session: Session): Promise<void> {
   const stateDir = await stateDirOf(options, session);
-  const { exportFleetKey } = await import("@berth/agent/fleet/key-export");
+  const { exportFleetKey } = await import("@berth/agent/membership/key-export");
   const path = isAbsolute(file) ? file : join(process.cwd(), file);
   const passphrase = await newPassphrase(options, session);
   const { fleet, self, fingerprint } = await exportFleetKey(stateDir, {
@@ -48,7 +48,7 @@ async function exportKey(file: string, options: KeyOptions, session: Session): P
     `${path} contains the key of fleet ${fleet}. Store it securely on another machine: its holder controls the membership.`,
   );
   const details = { host: self, kept_in: path, fingerprint, sealed: passphrase !== undefined };
-  await tellActs(
+  await printOutcomes(
     [{ act: "fleet key export", target: `fleet/${fleet}`, outcome: "done", details }],
     options,
     session,
@@ -58,7 +58,7 @@ async function exportKey(file: string, options: KeyOptions, session: Session): P
 
 async function importKey(file: string, options: KeyOptions, session: Session): Promise<void> {
   const stateDir = await stateDirOf(options, session);
-  const { importFleetKey } = await import("@berth/agent/fleet/key-export");
+  const { importFleetKey } = await import("@berth/agent/membership/key-export");
   const passphrase = () => oldPassphrase(options, session);
   const { fleet, self, fingerprint } = await importFleetKey(stateDir, {
     ...{ file, nowMs: session.terminal.nowMs(), passphrase },
@@ -66,7 +66,7 @@ async function importKey(file: string, options: KeyOptions, session: Session): P
   await recordDone("fleet key import", { reason: fingerprint }, options, session);
   session.note(`${self} can now sign for fleet ${fleet}.`);
   const details = { host: self, fingerprint };
-  await tellActs(
+  await printOutcomes(
     [{ act: "fleet key import", target: `fleet/${fleet}`, outcome: "done", details }],
     options,
     session,

@@ -1,7 +1,7 @@
 import { readdirSync } from "node:fs";
 import { join } from "node:path";
 import type { Command } from "commander";
-import { type ActOptions, addActOption, tellActs } from "../act-answer.ts";
+import { type OutcomeOptions, addOutcomeOption, printOutcomes } from "../output/outcomes.ts";
 import { connect } from "../agent-session.ts";
 import { CliError } from "../cli-error.ts";
 import { addConfirmOption, type ConfirmOptions, confirmAct, someOf } from "../confirm.ts";
@@ -9,10 +9,10 @@ import { fleetSign } from "../fleet-sign.ts";
 import { operatorName } from "../operation.ts";
 import type { Session } from "../session.ts";
 import { waitUntil } from "../wait-until.ts";
-import { type Insistence, recordDone, recordInsistence } from "./fleet-knowledge.ts";
+import { type ForceOptions, recordDone, recordInsistence } from "./preconditions.ts";
 import { addFleetOptions, type FleetOptions, stateDirOf } from "./fleet-options.ts";
 
-type LeaveOptions = FleetOptions & ActOptions & ConfirmOptions & Insistence;
+type LeaveOptions = FleetOptions & OutcomeOptions & ConfirmOptions & ForceOptions;
 
 interface Leaver {
   readonly stateDir: string;
@@ -26,7 +26,7 @@ interface Leaver {
 const leaveSeconds = 60;
 
 export function defineLeaveCommand(fleet: Command, session: Session): void {
-  addFleetOptions(addActOption(addConfirmOption(fleet.command("leave"))))
+  addFleetOptions(addOutcomeOption(addConfirmOption(fleet.command("leave"))))
     .summary("take this host out of its fleet")
     .description("Takes this host out of its fleet and moves the fleet's files aside. Its agent must be stopped.")
     .option("--force", "leave even if this host is still on the member list or owns guests")
@@ -38,7 +38,7 @@ export function defineLeaveCommand(fleet: Command, session: Session): void {
 
 async function leave(options: LeaveOptions, session: Session): Promise<void> {
   const stateDir = await stateDirOf(options, session);
-  const { openFleetHome } = await import("@berth/agent/fleet/fleet-home");
+  const { openFleetHome } = await import("@berth/agent/membership/fleet-home");
   const { self, fleet, members } = openFleetHome(stateDir);
   const isListed = members.members.some(({ hostId }) => hostId === self);
   const leaver = { stateDir, self, fleet, isListed, isLast: isListed && members.members.length === 1 };
@@ -52,13 +52,13 @@ async function leave(options: LeaveOptions, session: Session): Promise<void> {
   });
   session.note(`${self} is no longer in a fleet. Its files of ${fleet} were moved to ${folder}.`);
   const details = { host: self, kept_in: folder };
-  await tellActs([{ act: "fleet leave", target: `fleet/${fleet}`, outcome: "done", details }], options, session, self);
+  await printOutcomes([{ act: "fleet leave", target: `fleet/${fleet}`, outcome: "done", details }], options, session, self);
 }
 
 /** @returns where the files lie now. @throws AgentError STORE_LOCKED while the agent runs */
 async function leaveByFiles(leaver: Leaver, options: LeaveOptions, session: Session): Promise<string> {
   const { stateDir, self, fleet, isListed, isLast } = leaver;
-  const { leaveFleet, readDiskView } = await import("@berth/agent/fleet/leave-fleet");
+  const { leaveFleet, readDiskView } = await import("@berth/agent/membership/leave-fleet");
   const { owned } = await readDiskView(stateDir);
   if (options.force === true) {
     const guests =
@@ -100,7 +100,7 @@ async function leaveWithGuests(leaver: Leaver, options: LeaveOptions, session: S
       : ({ done: false, left: "the agent is stopping" } as const);
   await waitUntil({ look, timeoutSeconds: leaveSeconds, what: "leaving the fleet" }, session);
   // The agent holds it until the last of them is there.
-  const { lockFleetFiles } = await import("@berth/agent/fleet/fleet-files");
+  const { lockFleetFiles } = await import("@berth/agent/membership/fleet-files");
   (await lockFleetFiles(stateDir)).release();
   const left = readdirSync(stateDir).filter((name) => name.startsWith(`left-${fleet}-`));
   return join(stateDir, left.sort().at(-1) ?? "");

@@ -1,9 +1,9 @@
 import type { AgentClient } from "@berth/agent/api/client";
 import type { Command } from "commander";
-import { tellActs } from "../act-answer.ts";
+import { printOutcomes } from "../output/outcomes.ts";
 import { type AgentOptions, addAgentOptions, connect } from "../agent-session.ts";
 import { CliError } from "../cli-error.ts";
-import { addOperatorOption, askerName, prepare } from "../operation.ts";
+import { addOperatorOption, requesterName, prepare } from "../operation.ts";
 import { addOutputOptions, choiceArgument, outputChoice } from "../options.ts";
 import type { ListView } from "../output/list-view.ts";
 import { parsePeriod } from "../period.ts";
@@ -74,7 +74,7 @@ async function list(options: Options, session: Session): Promise<void> {
 async function change(profile: ProfileName, options: Options, session: Session): Promise<void> {
   const timeoutSeconds = parsePeriod("--timeout", options.timeout);
   const client = await connect(options, session);
-  const operator = options.operator ?? askerName(session);
+  const operator = options.operator ?? requesterName(session);
   const command = { kind: "change-profile", profile, ignore_watchdog: options.ignoreWatchdog } as const;
   const { plan, send } = await prepare(client, { command, operator });
   const { name: previous } = await currentProfile(client);
@@ -89,7 +89,7 @@ async function change(profile: ProfileName, options: Options, session: Session):
   if (left_out.length > 0) session.note(`Unreachable hosts follow when they return: ${left_out.join(", ")}.`);
   const outcome = unchanged ? "unchanged" : "done";
   const details = { profile, previous, left_out, operator };
-  await tellActs(
+  await printOutcomes(
     [{ act: "fleet profile", target: `fleet/${plan.fleet}`, outcome, details }],
     options,
     session,

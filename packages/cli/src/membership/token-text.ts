@@ -1,5 +1,5 @@
-import type { TokenRecord } from "@berth/agent/fleet/token-book";
-import { type ActOptions, wantsData } from "../act-answer.ts";
+import type { TokenRecord } from "@berth/agent/membership/token-store";
+import { type OutcomeOptions, wantsData } from "../output/outcomes.ts";
 import { formatDuration } from "../output/units.ts";
 import type { Session } from "../session.ts";
 
@@ -14,7 +14,7 @@ export function tokenDetails({ text, record }: MadeToken): object {
 }
 
 /** Prints tokens, one for each line, unless `-o` asks for data, and says on stderr what they are good for. */
-export function noteTokens(tokens: readonly MadeToken[], options: ActOptions, session: Session): void {
+export function noteTokens(tokens: readonly MadeToken[], options: OutcomeOptions, session: Session): void {
   if (!wantsData(options)) for (const { text } of tokens) session.data(`${text}\n`);
   const [first] = tokens;
   if (first === undefined) return;

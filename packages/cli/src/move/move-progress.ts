@@ -1,5 +1,5 @@
 import type { AgentClient } from "@berth/agent/api/client";
-import type { MoveItem, MovePlan } from "@berth/agent/move/move-calls";
+import type { MoveItem, MovePlan } from "@berth/agent/migration/calls";
 import { AgentError } from "@berth/runtime/agent-error";
 import { printable } from "../output/printable.ts";
 import type { Session } from "../session.ts";

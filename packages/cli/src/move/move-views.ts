@@ -1,4 +1,4 @@
-import type { MoveItem, MovePlan } from "@berth/agent/move/move-calls";
+import type { MoveItem, MovePlan } from "@berth/agent/migration/calls";
 import type { ListView } from "../output/list-view.ts";
 import type { Column } from "../output/table.ts";
 import { formatBytes, formatDuration } from "../output/units.ts";

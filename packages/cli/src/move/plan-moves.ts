@@ -1,8 +1,8 @@
 import type { AgentClient } from "@berth/agent/api/client";
-import type { MovePlan, Question } from "@berth/agent/move/move-calls";
+import type { MovePlan, CallRequest } from "@berth/agent/migration/calls";
 import { AgentError } from "@berth/runtime/agent-error";
 import { Semaphore } from "@berth/runtime/process/semaphore";
-import type { ActOptions } from "../act-answer.ts";
+import type { OutcomeOptions } from "../output/outcomes.ts";
 import { painter } from "../output/colour.ts";
 import { renderTable } from "../output/table.ts";
 import type { Session } from "../session.ts";
@@ -55,7 +55,7 @@ export function bootPlan({ guest, from, to }: WantedMove, reason: string, remedy
 /** Of a dry run it is the answer, on stdout; else it is said beside. */
 export async function showPlans(
   plans: readonly MovePlan[],
-  { dryRun, output }: ActOptions & Pick<MoveOptions, "dryRun">,
+  { dryRun, output }: OutcomeOptions & Pick<MoveOptions, "dryRun">,
   session: Session,
 ): Promise<void> {
   if (dryRun === true) return session.list(planView, plans, { output, headers: true });
@@ -68,7 +68,7 @@ export async function showPlans(
 export async function startMoves(
   client: AgentClient,
   plans: readonly MovePlan[],
-  terms: Omit<Question<"start">, "moves">,
+  terms: Omit<CallRequest<"start">, "moves">,
 ): Promise<void> {
   for (const [from, own] of Map.groupBy(plans, (plan) => plan.from)) {
     const moves = own.map(({ guest, to, how }) => ({

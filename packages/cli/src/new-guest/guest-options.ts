@@ -1,7 +1,7 @@
 /** Checks the options of `berth new`, and the files that they name. */
 import { closeSync, openSync, readSync, statSync } from "node:fs";
 import { resolve } from "node:path";
-import type { NewGuest } from "@berth/agent/pass/new-guest-policy";
+import type { NewGuest } from "@berth/agent/converge/new-guest-policy";
 import { isPublicKey, isUserName, parseClassExpression } from "@berth/policy";
 import { readFailure, readUtf8 } from "@berth/runtime/state/read-file";
 import { CliError } from "../cli-error.ts";

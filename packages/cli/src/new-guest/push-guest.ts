@@ -1,13 +1,13 @@
 /** `berth new --push`: appends a guest to the fleet's newest policy. */
 import { existsSync, realpathSync } from "node:fs";
 import { basename, dirname } from "node:path";
-import { type NewGuest, newGuestPolicy, writtenPaths } from "@berth/agent/pass/new-guest-policy";
+import { type NewGuest, newGuestPolicy, writtenPaths } from "@berth/agent/converge/new-guest-policy";
 import { loadPolicy } from "@berth/agent/policy/policy-load";
 import type { PolicyLoad } from "@berth/agent/policy/policy-load-types";
-import { ownFiles, type PolicyContent, withAppended } from "@berth/agent/rollout/policy-bundle";
-import { requirePusher } from "@berth/agent/rollout/policy-push";
-import { keptNumbers, newestDocument, readDocument } from "@berth/agent/rollout/policy-shelf";
-import { withUnpacked } from "@berth/agent/rollout/unpacked-check";
+import { ownFiles, type PolicyContent, withAppended } from "@berth/agent/policy/rollout/policy-bundle";
+import { requirePusher } from "@berth/agent/policy/rollout/policy-push";
+import { keptNumbers, newestDocument, readDocument } from "@berth/agent/policy/rollout/policy-history";
+import { withUnpacked } from "@berth/agent/policy/rollout/unpacked-check";
 import type { GuestPromise } from "@berth/model";
 import { parsePolicy } from "@berth/policy";
 import type { BerthConfig } from "@berth/runtime/config/berth-config";

@@ -5,14 +5,14 @@ import type { Guardian } from "./guardian.ts";
 import { profileOf } from "./host-files.ts";
 import { type Role, SimulatedHost } from "./simulated-host.ts";
 import { placesOf, type SimulationPlan } from "./simulation-plan.ts";
-import type { Story } from "./story.ts";
+import type { Timeline } from "./timeline.ts";
 
 /** How long an agent may take to answer one question before it counts as silent. */
 const answerMs = 1_000;
 
 export interface HostSurroundings {
   readonly guardian: Guardian;
-  readonly story: Story;
+  readonly story: Timeline;
   readonly onWatchdog: (host: string) => void;
 }
 
@@ -33,7 +33,7 @@ function lastLine(log: string): string {
   return readUtf8(log, "state").trimEnd().split("\n").at(-1)?.slice(0, 300) ?? "";
 }
 
-export function agentWatch(host: SimulatedHost, story: Story): AgentWatch {
+export function agentWatch(host: SimulatedHost, story: Timeline): AgentWatch {
   return new AgentWatch({
     client: agentClient({ socketPath: host.places.socketPath, deadlineMs: answerMs }),
     onEvent: (event) => story.told(host.name, event),

@@ -1,6 +1,6 @@
 /** The files that each simulated host has before its first boot: those that a real host would get from its set-up. */
 import { mkdirSync, writeFileSync } from "node:fs";
-import { makeFleet } from "@berth/agent/fleet/make-fleet";
+import { makeFleet } from "@berth/agent/membership/make-fleet";
 import { profiles } from "@berth/claims";
 import { addDefaultNetwork, embeddedOptionsPath, StateStore } from "@berth/drivers/embedded/index";
 import { CliError } from "../cli-error.ts";

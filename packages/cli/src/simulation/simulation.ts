@@ -9,11 +9,11 @@ import { profileOf, writeHostFiles } from "./host-files.ts";
 import { Recorder } from "./recorder.ts";
 import type { SimulatedHost } from "./simulated-host.ts";
 import { SimulatedNetwork } from "./simulated-network.ts";
-import { type ActParts, SimulationActs } from "./simulation-acts.ts";
+import { type ActParts, FaultInjector } from "./fault-injector.ts";
 import { takeFolder } from "./simulation-folder.ts";
 import type { SimulationPlan } from "./simulation-plan.ts";
 import type { AgentWord, GuestState, GuestStatus, SimulationStatus, StoryLine } from "./simulation-status.ts";
-import { Story } from "./story.ts";
+import { Timeline } from "./timeline.ts";
 
 export interface SimulationInit extends Omit<SimulationPlan, "runFolder"> {
   readonly onLine?: (line: StoryLine) => void;
@@ -33,7 +33,7 @@ interface Parts extends ActParts {
 /** One running simulation; {@link Simulation.up} makes it, {@link Simulation.down} ends it. */
 export class Simulation {
   readonly #parts: Parts;
-  readonly #acts: SimulationActs;
+  readonly #acts: FaultInjector;
   readonly #control: ControlServer;
   readonly #timer: NodeJS.Timeout;
   readonly #ended = Promise.withResolvers<void>();
@@ -42,7 +42,7 @@ export class Simulation {
 
   private constructor(parts: Parts) {
     this.#parts = parts;
-    this.#acts = new SimulationActs(parts);
+    this.#acts = new FaultInjector(parts);
     this.#control = new ControlServer({ answer: (request) => this.answer(request) });
     this.#timer = setInterval(() => this.#look(), lookMs);
   }
@@ -52,7 +52,7 @@ export class Simulation {
     const { onLine = () => {}, ...rest } = init;
     const { runFolder, controlSocket } = takeFolder(init.folder);
     const plan: SimulationPlan = { ...rest, runFolder };
-    const story = new Story({ onLine });
+    const story = new Timeline({ onLine });
     const guardian = new Guardian();
     guardian.watchFolder(runFolder);
     const network = await SimulatedNetwork.open(plan.hosts);

@@ -1,4 +1,4 @@
-import type { FleetPlan, PlannedGuest } from "@berth/agent/api/views/fleet-plan";
+import type { FleetPlan, PlannedGuest } from "@berth/agent/status/views/fleet-plan";
 import type { ListView } from "../output/list-view.ts";
 import { formatCount } from "../output/units.ts";
 

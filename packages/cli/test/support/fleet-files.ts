@@ -1,7 +1,7 @@
 import { cpSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { makeFleet } from "@berth/agent/fleet/make-fleet";
+import { makeFleet } from "@berth/agent/membership/make-fleet";
 import { afterAll, beforeAll, beforeEach } from "vitest";
 import { type ShownFleet, showFleet } from "./shown-agent.ts";
 

@@ -5,7 +5,7 @@
  * Source: https://libvirt.org/drvesx.html
  */
 import { sizeKib } from "../memory-size.ts";
-import { mistakeAt, type SpecMistake } from "../spec-mistake.ts";
+import { mistakeAt, type SpecError } from "../spec-error.ts";
 import { normalUuid, uuidElement } from "../uuid.ts";
 import { attributeOf, childNamed, childrenNamed, descend, elementsOf, textOf, type XmlElement } from "../xml-tree.ts";
 import {
@@ -23,7 +23,7 @@ import {
 /** What a definition says, and what is wrong with it. */
 export interface MachineReading {
   readonly machine: Machine;
-  readonly mistakes: readonly SpecMistake[];
+  readonly mistakes: readonly SpecError[];
 }
 
 /** vSphere takes memory in pieces of 4 MiB. */
@@ -56,7 +56,7 @@ const deviceParts: Readonly<Record<string, readonly string[]>> = {
 };
 
 class MachineReader {
-  readonly mistakes: SpecMistake[] = [];
+  readonly mistakes: SpecError[] = [];
 
   read(root: XmlElement): Machine {
     for (const element of elementsOf(root)) this.#checkPart(element);

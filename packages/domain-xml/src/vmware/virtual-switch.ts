@@ -3,7 +3,7 @@
  *
  * Source: https://libvirt.org/formatnetwork.html
  */
-import { mistakeAt, type SpecMistake } from "../spec-mistake.ts";
+import { mistakeAt, type SpecError } from "../spec-error.ts";
 import {
   attributeOf,
   childNamed,
@@ -32,9 +32,9 @@ export interface VirtualSwitch {
 /** Reads `<network>`. What a switch has no place for is a mistake. */
 export function readSwitch(root: XmlElement): {
   readonly virtualSwitch: VirtualSwitch;
-  readonly mistakes: readonly SpecMistake[];
+  readonly mistakes: readonly SpecError[];
 } {
-  const mistakes: SpecMistake[] = [];
+  const mistakes: SpecError[] = [];
   const lacks = (at: XmlElement, message: string, hint?: string) =>
     void mistakes.push(mistakeAt("SPEC_NOT_IN_VSPHERE", message, at, hint));
   for (const part of elementsOf(root)) {

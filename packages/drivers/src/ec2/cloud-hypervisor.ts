@@ -4,7 +4,7 @@ import type { Observation, ObservedDomain } from "@berth/model";
 import { type InstanceRequest, parseRequest, type Step } from "@berth/planner";
 import { AgentError, reasonOf } from "@berth/runtime/agent-error";
 import type { CloudSettings } from "@berth/runtime/config/berth-config";
-import type { Hypervisor, LifecycleEvent, PollOptions, ReadDefinition, XmlAnswers } from "../hypervisor.ts";
+import type { Hypervisor, LifecycleEvent, PollOptions, ReadDefinition, XmlResults } from "../hypervisor.ts";
 import type { CloudClient } from "./cloud-client.ts";
 import { describeInstance } from "./instance-description.ts";
 import { InstanceList, type KnownInstance, listLagMs } from "./instance-list.ts";
@@ -32,7 +32,7 @@ export interface CloudHypervisorInit {
   readonly tokenDirectory?: string;
 }
 
-const nothingTold: XmlAnswers = { texts: new Map(), refused: new Map() };
+const nothingTold: XmlResults = { texts: new Map(), refused: new Map() };
 
 export class CloudHypervisor implements Hypervisor {
   readonly uri: string;
@@ -82,7 +82,7 @@ export class CloudHypervisor implements Hypervisor {
   }
 
   /** Describes an instance as the request that would create it. */
-  async domainXml(names: readonly string[]): Promise<XmlAnswers> {
+  async domainXml(names: readonly string[]): Promise<XmlResults> {
     const texts = new Map<string, string>();
     const refused = new Map<string, string>();
     for (const name of names) {

@@ -10,7 +10,7 @@ import type {
   LifecycleEvent,
   ReadDefinition,
   StepConcurrency,
-  XmlAnswers,
+  XmlResults,
   XmlView,
 } from "../hypervisor.ts";
 import { embeddedCapabilitiesXml } from "./capabilities.ts";
@@ -65,7 +65,7 @@ export class EmbeddedHypervisor implements Hypervisor {
     };
   }
 
-  async domainXml(names: readonly string[], view: XmlView): Promise<XmlAnswers> {
+  async domainXml(names: readonly string[], view: XmlView): Promise<XmlResults> {
     const { domains } = this.#store.read();
     return select(names, (name) => {
       const domain = domains.get(name);
@@ -73,7 +73,7 @@ export class EmbeddedHypervisor implements Hypervisor {
     });
   }
 
-  async networkXml(names: readonly string[], view: XmlView): Promise<XmlAnswers> {
+  async networkXml(names: readonly string[], view: XmlView): Promise<XmlResults> {
     const { networks } = this.#store.read();
     return select(names, (name) => {
       const network = networks.get(name);
@@ -275,7 +275,7 @@ function createVolume(state: EmbeddedState, step: VolumeStep): void {
   });
 }
 
-function select(names: readonly string[], xmlOf: (name: string) => string | undefined): XmlAnswers {
+function select(names: readonly string[], xmlOf: (name: string) => string | undefined): XmlResults {
   const texts = new Map(
     names.flatMap((name) => {
       const xml = xmlOf(name);

@@ -7,7 +7,7 @@ import { pipeline } from "node:stream/promises";
 import { setTimeout as delay } from "node:timers/promises";
 import { AgentError } from "@berth/runtime/agent-error";
 import type {
-  GuestMover,
+  MigrationDriver,
   IncomingMigration,
   MigrationOffer,
   MigrationOptions,
@@ -16,7 +16,7 @@ import type {
   Obstacle,
   OutgoingMigration,
   RunningGuest,
-} from "../guest-mover.ts";
+} from "../migration-driver.ts";
 import type { Hypervisor } from "../hypervisor.ts";
 import { readDomainDefinition } from "./domain-definition.ts";
 
@@ -24,7 +24,7 @@ import { readDomainDefinition } from "./domain-definition.ts";
 const linkSpeed = 1_100;
 const stepMs = 50;
 
-export class EmbeddedMover implements GuestMover {
+export class EmbeddedMover implements MigrationDriver {
   readonly #hypervisor: Hypervisor;
   readonly #runDir: string;
   readonly #step: { readonly domain: string; readonly reason: string; readonly tag: "live" };

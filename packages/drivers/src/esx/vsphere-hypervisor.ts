@@ -12,7 +12,7 @@ import {
 import type { Observation } from "@berth/model";
 import type { DomainStep, Step } from "@berth/planner";
 import { AgentError } from "@berth/runtime/agent-error";
-import type { Hypervisor, PollOptions, ReadDefinition, XmlAnswers, XmlView } from "../hypervisor.ts";
+import type { Hypervisor, PollOptions, ReadDefinition, XmlResults, XmlView } from "../hypervisor.ts";
 import type { ListedGuest } from "./guest-listing.ts";
 import { StartWithHost } from "./start-with-host.ts";
 import { VirtualSwitches } from "./virtual-switches.ts";
@@ -83,14 +83,14 @@ class VsphereHypervisor implements Hypervisor {
   }
 
   /** vSphere has one definition of a guest, which a running one has already. So there is none of what runs beside it. */
-  async domainXml(names: readonly string[], view: XmlView): Promise<XmlAnswers> {
+  async domainXml(names: readonly string[], view: XmlView): Promise<XmlResults> {
     if (view === "active") return { texts: new Map(), refused: new Map() };
     const { machines, refused } = await this.#guests.machines(names);
     const texts = [...machines].map(([name, { machine }]) => [name, writeXml(machineElement(machine))] as const);
     return { texts: new Map(texts), refused };
   }
 
-  async networkXml(names: readonly string[], view: XmlView): Promise<XmlAnswers> {
+  async networkXml(names: readonly string[], view: XmlView): Promise<XmlResults> {
     const found = view === "active" || names.length === 0 ? [] : await this.#switches.list();
     const wanted = found.filter(({ name }) => names.includes(name));
     const texts = wanted.map(

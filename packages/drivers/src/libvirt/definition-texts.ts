@@ -1,7 +1,7 @@
 import { mayHaveSecrets } from "@berth/domain-xml";
 import type { ObservedDomain } from "@berth/model";
 import type { Connection, Domain, Network } from "node-libvirt";
-import type { XmlAnswers, XmlOptions, XmlView } from "../hypervisor.ts";
+import type { XmlResults, XmlOptions, XmlView } from "../hypervisor.ts";
 import type { LibvirtChanges } from "./libvirt-changes.ts";
 import { isAnswer, isLibvirtCode, isUnknownFlag } from "./libvirt-failure.ts";
 import { fingerprintOf } from "./libvirt-observation.ts";
@@ -52,7 +52,7 @@ export class DefinitionTexts {
     this.#parts = parts;
   }
 
-  ofDomains(names: readonly string[], view: XmlView, options: XmlOptions = {}): Promise<XmlAnswers> {
+  ofDomains(names: readonly string[], view: XmlView, options: XmlOptions = {}): Promise<XmlResults> {
     const { last, reads } = this.#parts;
     const { domains, domainHandles } = last();
     return this.#collect(names, view, options, {
@@ -64,7 +64,7 @@ export class DefinitionTexts {
     });
   }
 
-  ofNetworks(names: readonly string[], view: XmlView, options: XmlOptions = {}): Promise<XmlAnswers> {
+  ofNetworks(names: readonly string[], view: XmlView, options: XmlOptions = {}): Promise<XmlResults> {
     const { last, reads } = this.#parts;
     const { networkHandles } = last();
     return this.#collect(names, view, options, {
@@ -116,7 +116,7 @@ export class DefinitionTexts {
     view: XmlView,
     { fresh }: XmlOptions,
     source: XmlSource<Handle>,
-  ): Promise<XmlAnswers> {
+  ): Promise<XmlResults> {
     const read: ReadTexts = { texts: new Map(), refused: new Map(), redacted: new Set() };
     const missing: string[] = [];
     for (const name of names) {

@@ -1,7 +1,7 @@
 import type { Step } from "@berth/planner";
 import { AgentError } from "@berth/runtime/agent-error";
 import { type Connection, connect } from "node-libvirt";
-import { DefinitionReader } from "./definition-reader.ts";
+import { DefinitionNormalizer } from "./definition-normalizer.ts";
 import { DomainPerformer } from "./domain-performer.ts";
 import type { DomainStops } from "./domain-stops.ts";
 import { isAnswer, isLibvirtCode, unreachable } from "./libvirt-failure.ts";
@@ -13,7 +13,7 @@ export interface Performers {
   readonly connection: Connection;
   readonly domains: DomainPerformer;
   readonly volumes: VolumePerformer;
-  readonly reader: DefinitionReader;
+  readonly reader: DefinitionNormalizer;
 }
 
 /** The connections of one URI that may change things, each opened when it is first needed and again after it was lost. */
@@ -84,7 +84,7 @@ export class LibvirtChanges {
       connection,
       domains: new DomainPerformer({ connection, stops: this.#stops }),
       volumes: new VolumePerformer({ connection }),
-      reader: new DefinitionReader({ connection, uri: this.#uri }),
+      reader: new DefinitionNormalizer({ connection, uri: this.#uri }),
     };
   }
 }

@@ -11,7 +11,7 @@ import type {
   PollOptions,
   ReadDefinition,
   StepConcurrency,
-  XmlAnswers,
+  XmlResults,
   XmlOptions,
   XmlView,
 } from "../hypervisor.ts";
@@ -168,11 +168,11 @@ class LibvirtHypervisor implements Hypervisor {
     return { domains: found.domains, networks: this.#networks };
   }
 
-  domainXml(names: readonly string[], view: XmlView, options?: XmlOptions): Promise<XmlAnswers> {
+  domainXml(names: readonly string[], view: XmlView, options?: XmlOptions): Promise<XmlResults> {
     return this.#translated(() => this.#texts.ofDomains(names, view, options));
   }
 
-  networkXml(names: readonly string[], view: XmlView, options?: XmlOptions): Promise<XmlAnswers> {
+  networkXml(names: readonly string[], view: XmlView, options?: XmlOptions): Promise<XmlResults> {
     return this.#translated(() => this.#texts.ofNetworks(names, view, options));
   }
 

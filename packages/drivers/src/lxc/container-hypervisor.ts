@@ -7,7 +7,7 @@ import type { Observation, ObservedDomain } from "@berth/model";
 import type { DomainStep, Step } from "@berth/planner";
 import { AgentError } from "@berth/runtime/agent-error";
 import type { Hypervisor, PollOptions } from "../hypervisor.ts";
-import { BehindLibvirt, refusalOf } from "../libvirt/behind-libvirt.ts";
+import { LibvirtBasedHypervisor, refusalOf } from "../libvirt/libvirt-based-hypervisor.ts";
 import { freeze, thaw } from "./container-freezer.ts";
 import {
   type ContainerGroup,
@@ -31,7 +31,7 @@ export interface ContainerHypervisorComponents extends ContainerPaths {
   readonly libvirt: Hypervisor;
 }
 
-export class ContainerHypervisor extends BehindLibvirt {
+export class ContainerHypervisor extends LibvirtBasedHypervisor {
   readonly #paths: ContainerPaths;
   /** As libvirt last listed them. */
   #domains: readonly ObservedDomain[] = [];

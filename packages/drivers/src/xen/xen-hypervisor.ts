@@ -2,7 +2,7 @@
 import type { GuestMemory, Observation, ObservedDomain } from "@berth/model";
 import type { Step } from "@berth/planner";
 import type { Hypervisor, PollOptions } from "../hypervisor.ts";
-import { BehindLibvirt } from "../libvirt/behind-libvirt.ts";
+import { LibvirtBasedHypervisor } from "../libvirt/libvirt-based-hypervisor.ts";
 import { guestMemory } from "./xen-memory.ts";
 import { XenSteps } from "./xen-steps.ts";
 import { domainOf, type XenDomain, Xl } from "./xl.ts";
@@ -10,7 +10,7 @@ import { domainOf, type XenDomain, Xl } from "./xl.ts";
 /** While the same guests run, what Xen said of its memory is believed so long. */
 const memoryBelievedMs = 30_000;
 
-export class XenHypervisor extends BehindLibvirt {
+export class XenHypervisor extends LibvirtBasedHypervisor {
   readonly #xl: Xl;
   readonly #steps: XenSteps;
   /** Guests of which libvirt knew nothing at the last look. */

@@ -4,7 +4,7 @@ import type { Step } from "@berth/planner";
 import { AgentError } from "@berth/runtime/agent-error";
 import { settledWithin } from "@berth/runtime/process/settled-within";
 import type { Hypervisor } from "../hypervisor.ts";
-import { refusalOf } from "../libvirt/behind-libvirt.ts";
+import { refusalOf } from "../libvirt/libvirt-based-hypervisor.ts";
 import { domainOf, type XenDomain, type Xl } from "./xl.ts";
 
 type StepOf<Kind extends Step["kind"]> = Extract<Step, { readonly kind: Kind }>;

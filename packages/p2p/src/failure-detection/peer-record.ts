@@ -1,15 +1,15 @@
 import type { HostId } from "@berth/claims";
 import { GossipSequence } from "../gossip/gossip-sequence.ts";
 import type { Member, MemberStatus, PeerDown, PeerUp } from "../peer-network.ts";
-import { ByteAllowance, directRate } from "../transport/byte-allowance.ts";
+import { TokenBucket, directRate } from "../transport/token-bucket.ts";
 
 /** What is remembered of one member between its connections. All times are of the awake clock. */
 export class PeerRecord {
   readonly sequence = new GossipSequence();
   /** For gossip. */
-  readonly allowance = new ByteAllowance();
+  readonly allowance = new TokenBucket();
   /** For what comes over its link. */
-  readonly direct = new ByteAllowance(directRate);
+  readonly direct = new TokenBucket(directRate);
   /** When the peer was probed, directly and through others; undefined while it is reachable. */
   suspectedMs: number | undefined;
   /** When the others were asked last. */

@@ -24,9 +24,9 @@ import { loadAugments } from "./policy-augments.ts";
 import { absolutePath, directoryOf } from "./policy-path.ts";
 import type { PolicyWorld } from "./policy-world.ts";
 import { PrintedVariables } from "./printed-variables.ts";
-import { rehearse, rehearseAll } from "./rehearse.ts";
+import { preEvaluate, rehearseAll } from "./pre-evaluate.ts";
 import { nameCalledGuests, runBundle } from "./run-bundle.ts";
-import { steadyWorld } from "./steady-world.ts";
+import { cachedWorld } from "./cached-world.ts";
 
 /** What one evaluation is given. */
 export interface EvaluationRequest {
@@ -101,7 +101,7 @@ export function evaluatePolicy(request: EvaluationRequest): Evaluation {
   };
   const augments = loadAugments(state);
   const loaded = loadPolicy(state, { file: request.entryFile, text: request.text }, (bundles) =>
-    rehearse(state, sink, bundles),
+    preEvaluate(state, sink, bundles),
   );
   const part = state.mayBePart ? (startsSomething(loaded.files) ? "entry" : "library") : undefined;
   for (const diagnostic of [
@@ -176,7 +176,7 @@ function newState(request: EvaluationRequest): EvaluationState {
   const places = { entryDirectory: directoryOf(entryFile), workingDirectory };
   const state = new EvaluationState({
     facts,
-    world: steadyWorld(world, options?.allowCommands ?? false),
+    world: cachedWorld(world, options?.allowCommands ?? false),
     places,
     classes: new ClassTable(classes),
     allowCommands: options?.allowCommands ?? false,

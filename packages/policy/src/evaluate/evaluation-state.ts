@@ -3,7 +3,7 @@ import type { HostFacts } from "../hard-classes/host-facts.ts";
 import type { Body, Bundle, PolicyFile, PolicyPromise } from "../syntax/ast.ts";
 import { CallCache } from "./call-cache.ts";
 import type { ClassScope, ClassTable } from "./class-table.ts";
-import { Doubts } from "./doubts.ts";
+import { Uncertainties } from "./uncertainties.ts";
 import { EvaluationBudget, evaluationLimits } from "./evaluation-budget.ts";
 import { FindingList } from "./finding-list.ts";
 import type { NamedTexts } from "./named-texts.ts";
@@ -45,7 +45,7 @@ export class EvaluationState {
   readonly bodies = new Map<string, Body>();
   /** Those of the namespace `bodydefault`. */
   readonly defaultBodies: Body[] = [];
-  readonly doubts = new Doubts();
+  readonly doubts = new Uncertainties();
   /** What ends the run or a bundle once this class is defined; nothing does before bundles run. */
   aborts: Readonly<Record<"run" | "bundle", (name: string) => string | undefined>> | undefined;
   /** cf-agent would have ended by now. */

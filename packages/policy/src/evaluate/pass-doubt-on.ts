@@ -4,7 +4,7 @@ import type { Diagnostic } from "@berth/model";
 import { canonify } from "../hard-classes/canonify.ts";
 import type { Bundle, PolicyFile, PolicyPromise } from "../syntax/ast.ts";
 import { controlContext } from "./control-context.ts";
-import type { Doubt } from "./doubts.ts";
+import type { Uncertainty } from "./uncertainties.ts";
 import { evaluateValue } from "./evaluate-value.ts";
 import { type EvaluationContext, type EvaluationState, qualifiedName } from "./evaluation-state.ts";
 import { inputBodies } from "./policy-inputs.ts";
@@ -13,7 +13,7 @@ import { runPromise } from "./run-promise.ts";
 import { qualifiedScope } from "./variable-table.ts";
 
 /** Puts what a promise defines in doubt, or warns where guests depend on it. */
-export function passDoubtOn(doubt: Doubt, type: string, promise: PolicyPromise, context: EvaluationContext): void {
+export function passDoubtOn(doubt: Uncertainty, type: string, promise: PolicyPromise, context: EvaluationContext): void {
   const { state, scope, bundle } = context;
   if (type === "classes") {
     for (const name of promisersOf(promise, context)) state.doubts.classes.set(canonify(name), doubt);
@@ -25,7 +25,7 @@ export function passDoubtOn(doubt: Doubt, type: string, promise: PolicyPromise, 
   }
 }
 
-function warnOfDoubt(doubt: Doubt, position: Doubt["position"], { findings }: EvaluationState): void {
+function warnOfDoubt(doubt: Uncertainty, position: Uncertainty["position"], { findings }: EvaluationState): void {
   const message = `this depends on ${doubt.what}${doubt.fault ? "" : ": cf-agent and Berth may disagree on which guests are promised"}`;
   const { code, severity } = doubt.fault ?? { code: "POLICY_OUTCOME_UNKNOWN", severity: "warning" };
   const related = [{ position: doubt.position, message: "what it depends on" }];

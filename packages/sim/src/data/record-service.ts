@@ -1,7 +1,7 @@
 /** What one life of an agent does about state records: it makes, stores, replicates and checks them, and reports readiness. */
 
 import {
-  type Act,
+  type Action,
   compareStateVersions,
   type GuestObservation,
   type Host,
@@ -114,7 +114,7 @@ export class RecordService {
   }
 
   /** Checks the record and restores the definition and the firmware state from it. `next` gets the reason of a refusal. */
-  prepareStart({ guest, requires }: Extract<Act, { kind: "start-paused" }>, next: (refusal?: string) => void): void {
+  prepareStart({ guest, requires }: Extract<Action, { kind: "start-paused" }>, next: (refusal?: string) => void): void {
     const data = this.#ports.data.get(guest);
     if (data === undefined) {
       next();

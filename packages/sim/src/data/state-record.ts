@@ -1,4 +1,4 @@
-/** The simulated state record, the notices that carry it, and the start check. The agent's own are in `packages/agent/src/records`. */
+/** The simulated state record, the notices that carry it, and the start check. The agent's own are in `packages/agent/src/storage/records`. */
 import type { RecordedReplicas, StartObstacle, StateVersion, StoreReport } from "@berth/claims";
 import { chainOf, type Firmware, type GuestData, type Image } from "./guest-data.ts";
 

@@ -1,4 +1,4 @@
-import { type Act, type ActOutcome, type Deadline, eitherPassed, type HostEvent } from "@berth/claims";
+import { type Action, type ActionOutcome, type Deadline, eitherPassed, type HostEvent } from "@berth/claims";
 import type { RecordService } from "../data/record-service.ts";
 import type { HostPorts, ProcessHost } from "./host-ports.ts";
 
@@ -21,10 +21,10 @@ export class ActPerformer {
     this.#onEnd = onEnd;
   }
 
-  perform(act: Act): void {
+  perform(act: Action): void {
     const { hypervisor } = this.#agent.machine;
     const { flaws } = this.#ports;
-    const answered = (answer: ActOutcome | "held"): void => {
+    const answered = (answer: ActionOutcome | "held"): void => {
       if (act.kind === "destroy" && flaws.leavesWrites !== true) this.#agent.machine.storage.sever(act.guest);
       const end: HostEvent =
         answer === "held"
@@ -70,14 +70,14 @@ export class ActPerformer {
     }
   }
 
-  #start(act: Extract<Act, { kind: "start-paused" }>, answered: (answer: ActOutcome | "held") => void): void {
+  #start(act: Extract<Action, { kind: "start-paused" }>, answered: (answer: ActionOutcome | "held") => void): void {
     const { records, machine } = this.#agent;
     const operation = act.restores === true ? "restore" : "start";
     if (records === undefined) {
       machine.hypervisor.call(operation, act.guest, false, answered);
       return;
     }
-    const started = (answer: ActOutcome | "held"): void => {
+    const started = (answer: ActionOutcome | "held"): void => {
       records.replicas.onStartEnded(act.guest, answer === "done");
       if (answer === "done") this.#agent.whenAwake(() => records.onStarted(act.guest, () => answered(answer)));
       else answered(answer);
@@ -93,7 +93,7 @@ export class ActPerformer {
   }
 
   /** The operator's command reaches the storage, and fails where this host does not. */
-  #fenceDisk(act: Extract<Act, { kind: "fence-disk" }>, answered: (answer: ActOutcome) => void): void {
+  #fenceDisk(act: Extract<Action, { kind: "fence-disk" }>, answered: (answer: ActionOutcome) => void): void {
     const { queue, random } = this.#ports;
     queue.after(
       random.between(50, 1_000),
@@ -106,7 +106,7 @@ export class ActPerformer {
     );
   }
 
-  #resume(act: Extract<Act, { kind: "resume" }>, answered: (answer: ActOutcome | "held") => void): void {
+  #resume(act: Extract<Action, { kind: "resume" }>, answered: (answer: ActionOutcome | "held") => void): void {
     const denied = this.#ports.flaws.deniesResume === true;
     const isBegun = !this.#tooLate(act.notAfter);
     if (isBegun) this.#agent.machine.hypervisor.call("resume", act.guest, false, denied ? () => {} : answered);
@@ -118,7 +118,7 @@ export class ActPerformer {
   }
 }
 
-const actWords: Readonly<Record<Act["kind"], string>> = {
+const actWords: Readonly<Record<Action["kind"], string>> = {
   "start-paused": "starts (paused)",
   resume: "resumes",
   move: "moves",

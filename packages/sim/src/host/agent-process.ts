@@ -2,14 +2,14 @@ import {
   commonWake,
   type DeadManFeed,
   type DurableRecord,
-  GossipHold,
+  GossipBatcher,
   type HoldTimer,
   type Host,
   type HostEvent,
   HostLoop,
-  LookOrder,
+  ObservationOrder,
   type LoopPorts,
-  type Note,
+  type LogEvent,
   recordKey,
   withExtension,
 } from "@berth/claims";
@@ -55,9 +55,9 @@ export class AgentProcess {
   #backlog: HostEvent[] = [];
   #held: (() => void)[] = [];
   #wake: Scheduled | undefined;
-  readonly #looks = new LookOrder();
+  readonly #looks = new ObservationOrder();
   readonly #performer: ActPerformer;
-  readonly #gossip: GossipHold;
+  readonly #gossip: GossipBatcher;
   #sinceObserved = 0;
   #sinceHeard = 0;
   #hypervisorUp: boolean | undefined;
@@ -87,7 +87,7 @@ export class AgentProcess {
       ...ports.settings,
       hypervisor: machine.isHypervisor,
     });
-    this.#gossip = new GossipHold((push) => ports.send(machine.node, "*", push), this.#timer());
+    this.#gossip = new GossipBatcher((push) => ports.send(machine.node, "*", push), this.#timer());
     this.#performer = new ActPerformer(this, ports, (end) => this.#actEnded(end));
     this.keeper = new KeeperThread(this, ports);
     this.#loop = new HostLoop({ machine: this.#core, ports: this.#loopPorts() });
@@ -255,7 +255,7 @@ export class AgentProcess {
     else work();
   }
 
-  #note({ code, guest, level, text }: Note): void {
+  #note({ code, guest, level, text }: LogEvent): void {
     if (code === "GUEST_STUCK" && guest !== undefined) this.stuck.add(guest);
     if (this.#ports.verbose) this.#ports.say(this.machine.name, `${level === "alarm" ? "ALARM " : ""}${text}`);
   }

@@ -1,5 +1,5 @@
 import { createDeadMan, createHost, type DeadMan, type Host, type HostInit } from "@berth/claims";
-import { type KeeperPorts, LeaseKeeper } from "@berth/claims/lease-keeper";
+import { type KeeperPorts, LeaseExtender } from "@berth/claims/lease-keeper";
 import { createHostWith, productionRules, type Rules } from "@berth/claims/testing";
 
 /** What the simulator needs of a dead-man: a mutant may be something else altogether. */
@@ -9,7 +9,7 @@ export type DeadManCore = Pick<DeadMan, "step" | "takeReady" | "frozen">;
 export interface Builds {
   readonly host: (init: HostInit) => Host;
   readonly deadMan: () => DeadManCore;
-  readonly keeper: (ports: KeeperPorts) => LeaseKeeper;
+  readonly keeper: (ports: KeeperPorts) => LeaseExtender;
   /** @default the product's */
   readonly replicas?: Rules["replicas"];
 }
@@ -48,7 +48,7 @@ export interface LoopFlaws {
 export const productionBuilds: Builds = {
   host: createHost,
   deadMan: createDeadMan,
-  keeper: (ports) => new LeaseKeeper(ports),
+  keeper: (ports) => new LeaseExtender(ports),
 };
 
 /** Releases up to 0.2.0 know no state version. */

@@ -1,5 +1,5 @@
 import type {
-  Act,
+  Action,
   Configuration,
   DeadManFeed,
   ExtendedLease,
@@ -10,7 +10,7 @@ import type {
   HostInit,
   Message,
   Now,
-  PeerHeard,
+  ReachablePeer,
   PromisedGuest,
 } from "@berth/claims";
 import type { GuestData } from "../data/guest-data.ts";
@@ -93,7 +93,7 @@ export interface HostPorts {
   /** The list of members, as every host has it. */
   members(): readonly FleetHost[];
   /** Peers whose agents answer and can be talked to, both ways. */
-  heardPeers(node: number): readonly PeerHeard[];
+  heardPeers(node: number): readonly ReachablePeer[];
   /** A machine is a member from now on. */
   joined(node: number): void;
   /** An agent receives this event. */
@@ -105,7 +105,7 @@ export interface HostPorts {
   /** The storage shuts a host out of a guest's disk. */
   fenceDisk(host: string, guest: string): void;
   /** Begins a live move from this machine. */
-  move(from: number, act: Extract<Act, { kind: "move" }>, ended: (end: MoveEnd) => void): { cancel(): void };
+  move(from: number, act: Extract<Action, { kind: "move" }>, ended: (end: MoveEnd) => void): { cancel(): void };
   /** What all hosts have in their configuration. */
   readonly settings: Pick<HostInit, "powerUpWaitMs" | "balances" | "retentionMs" | "storeFailoverMs">;
   /** The core threw. */

@@ -1,5 +1,5 @@
-import type { Extension, KeeperOrder, KeeperReport } from "@berth/claims";
-import type { LeaseKeeper } from "@berth/claims/lease-keeper";
+import type { Extension, ExtenderCommand, ExtenderReport } from "@berth/claims";
+import type { LeaseExtender } from "@berth/claims/lease-keeper";
 import type { Scheduled } from "../time/event-queue.ts";
 import type { HostPorts, ProcessHost } from "./host-ports.ts";
 
@@ -20,9 +20,9 @@ const datagramsMost = 250;
 export class KeeperThread {
   readonly #agent: Agent;
   readonly #ports: HostPorts;
-  readonly #keeper: LeaseKeeper;
-  #orders: KeeperOrder[] = [];
-  #reports: KeeperReport[] = [];
+  readonly #keeper: LeaseExtender;
+  #orders: ExtenderCommand[] = [];
+  #reports: ExtenderReport[] = [];
   #datagrams: (readonly [string, Extension])[] = [];
   #timer: Scheduled | undefined;
   #onWake = (): void => {
@@ -49,14 +49,14 @@ export class KeeperThread {
     });
   }
 
-  order(order: KeeperOrder): void {
+  order(order: ExtenderCommand): void {
     if (order.kind === "revoke" && this.#ports.flaws.keepsGrants === true) return;
     this.#orders.push(order);
     // A pending timer takes the order, and so does the next request.
     if (order.kind === "own" && this.#timer?.live !== true) this.#wakeAt(this.#ports.queue.nowMs + handOverMs);
   }
 
-  takeReports(): readonly KeeperReport[] {
+  takeReports(): readonly ExtenderReport[] {
     return this.#reports.length === 0 ? none : this.#reports.splice(0);
   }
 
@@ -82,4 +82,4 @@ export class KeeperThread {
   }
 }
 
-const none: readonly KeeperReport[] = [];
+const none: readonly ExtenderReport[] = [];

@@ -107,10 +107,10 @@ function counted(core: Host, count: IdleCount): Host {
     },
     view: (now) => core.view(now),
     standing: (now) => core.standing(now),
-    books: (now) => core.books(now),
+    placementSnapshot: (now) => core.placementSnapshot(now),
     refusesArrival: (guest, from, now) => core.refusesArrival(guest, from, now),
     guest: (guest) => core.guest(guest),
-    heard: (now) => core.heard(now),
+    gossipEntries: (now) => core.gossipEntries(now),
   };
 }
 

@@ -1,6 +1,6 @@
 import { profiles } from "@berth/claims";
 import type { Fault, FaultBody } from "../faults/faults.ts";
-import { drawFleet, endOfRun } from "../seeds/draw-fleet.ts";
+import { generateFleet, endOfRun } from "../seeds/generate-fleet.ts";
 import { Prng } from "../time/prng.ts";
 import type { FleetSpec, ProfileName } from "../world/fleet-spec.ts";
 import { World } from "../world/world.ts";
@@ -104,7 +104,7 @@ function measureOutside(outside: Outside, seeds: number): OutsideCost {
   const overlapMs: number[] = [];
   for (let seed = 1; seed <= seeds; seed++) {
     const profile = outside.profile ?? "lan";
-    const drawn = drawFleet(seed, { hosts: 3, profile, timing: "ordinary" });
+    const drawn = generateFleet(seed, { hosts: 3, profile, timing: "ordinary" });
     const guests = drawn.guests.map((guest) => {
       const onIsolated = guest.onIsolated.kind === "run" ? ({ kind: "pause" } as const) : guest.onIsolated;
       return { ...guest, mode: "quorum" as const, onIsolated, runsAlreadyOn: [] };

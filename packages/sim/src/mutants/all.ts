@@ -1,6 +1,6 @@
 import { scenarioFolder } from "../scenario/folders.ts";
 import { runScenario } from "../scenario/scenario.ts";
-import { drawFleet } from "../seeds/draw-fleet.ts";
+import { generateFleet } from "../seeds/generate-fleet.ts";
 import { runFleet } from "../seeds/run-fleet.ts";
 import { changeOfMindMutants } from "./change-of-mind.ts";
 import { clockMutants } from "./clock.ts";
@@ -73,7 +73,7 @@ export function runMutant(mutant: Mutant): MutantOutcome {
     if (violation !== undefined) return { caught: true, text: `directed schedule ${index + 1}: ${violation.code}` };
   }
   for (let seed = 1; seed <= mutant.seeds; seed++) {
-    const { violation } = runFleet(drawFleet(seed, mutant.draw), mutant.world);
+    const { violation } = runFleet(generateFleet(seed, mutant.draw), mutant.world);
     if (violation !== undefined) return { caught: true, text: `seed ${seed} of ${mutant.seeds}: ${violation.code}` };
   }
   const directed = mutant.directed.length === 0 ? "" : ` and ${mutant.directed.length} directed schedules`;

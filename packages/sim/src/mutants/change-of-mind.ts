@@ -1,5 +1,5 @@
 import { type Mutant, mutant, withRules } from "./mutant.ts";
-import { anyHost, kernelsDisk, story } from "./story-fleet.ts";
+import { anyHost, kernelsDisk, directedFleet } from "./directed-fleet.ts";
 
 /** Weakenings that show where policy, or a person, changes his mind in the middle of a fault. Each has schedules made for it. */
 export const changeOfMindMutants: readonly Mutant[] = [
@@ -10,7 +10,7 @@ export const changeOfMindMutants: readonly Mutant[] = [
       seeds: 0,
       // The agent is stopped between hearing of the change, within three seconds, and the claim three seconds later.
       directed: [21_500, 22_000, 22_500, 23_000, 23_500, 24_000, 24_500, 25_000].map((atMs) => {
-        const fleet = story([
+        const fleet = directedFleet([
           { atMs: 20_000, kind: "mode", guest: 0, mode: "quorum" },
           { atMs, kind: "agent-stop", host: 0, forMs: 60_000 },
         ]);
@@ -26,7 +26,7 @@ export const changeOfMindMutants: readonly Mutant[] = [
       seeds: 0,
       // The voters accept the claim, and their replies take longer than the lease.
       directed: [4_500, 5_000, 5_500].map((atMs) => {
-        const fleet = story([
+        const fleet = directedFleet([
           ...[1, 2, 3].map((host) => ({ atMs: 3_000, kind: "slow-disk", host, slowMs: 700, forMs: 9_000 }) as const),
           { atMs: atMs + 1_000, kind: "deaf", host: 0, forMs: 20_000 },
         ]);
@@ -41,7 +41,7 @@ export const changeOfMindMutants: readonly Mutant[] = [
       weakens: "a guest that policy no longer names is not resumed when its host has a lease again",
       seeds: 0,
       directed: [
-        story([
+        directedFleet([
           { atMs: 20_000, kind: "promise", guest: 0, promised: false },
           { atMs: 25_000, kind: "partition", side: [0], forMs: 15_000 },
         ]),
@@ -55,7 +55,7 @@ export const changeOfMindMutants: readonly Mutant[] = [
       weakens: "memory that was saved before another host ran the guest is used again",
       seeds: 0,
       directed: [
-        story([
+        directedFleet([
           anyHost,
           { atMs: 20_000, kind: "agent-stop", host: 0, forMs: 20_000 },
           { atMs: 20_500, kind: "hand-save", host: 0, guest: 0 },
@@ -72,7 +72,7 @@ export const changeOfMindMutants: readonly Mutant[] = [
       seeds: 0,
       directed: [
         kernelsDisk(
-          story([
+          directedFleet([
             anyHost,
             { atMs: 20_000, kind: "storage-cut", hosts: [0], forMs: 100_000 },
             { atMs: 21_000, kind: "release", guest: 0, to: 1 },

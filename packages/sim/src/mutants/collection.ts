@@ -2,7 +2,7 @@ import { majority } from "@berth/claims";
 import type { Fault } from "../faults/faults.ts";
 import type { FleetSpec, GuestSpec } from "../world/fleet-spec.ts";
 import { type Mutant, withRules } from "./mutant.ts";
-import { story } from "./story-fleet.ts";
+import { directedFleet } from "./directed-fleet.ts";
 
 /** The guest is shut down at 15 s and leaves policy at 25 s. Its registers can be deleted about ten seconds later. */
 function retired(faults: readonly Fault[], change: Partial<GuestSpec> = {}): FleetSpec {
@@ -11,7 +11,7 @@ function retired(faults: readonly Fault[], change: Partial<GuestSpec> = {}): Fle
 }
 
 function dropped(faults: readonly Fault[], change: Partial<GuestSpec> = {}): FleetSpec {
-  const spec = story([{ atMs: 25_000, kind: "promise", guest: 0, promised: false }, ...faults]);
+  const spec = directedFleet([{ atMs: 25_000, kind: "promise", guest: 0, promised: false }, ...faults]);
   return { ...spec, guests: spec.guests.map((guest) => ({ ...guest, ...change })), settings: { retentionMs: 1_000 } };
 }
 

@@ -3,12 +3,12 @@ import type { DataSpec } from "../data/guest-data.ts";
 import { type Fault, forEverMs } from "../faults/faults.ts";
 import type { FleetSpec } from "../world/fleet-spec.ts";
 import { type Mutant, withRules } from "./mutant.ts";
-import { anyHost, story } from "./story-fleet.ts";
+import { anyHost, directedFleet } from "./directed-fleet.ts";
 
 const { placement } = productionRules;
 
 function withData(storage: DataSpec["storage"], faults: readonly Fault[], tailMs = 25_000): FleetSpec {
-  const fleet = story(faults);
+  const fleet = directedFleet(faults);
   return { ...fleet, guests: fleet.guests.map((guest) => ({ ...guest, data: { storage, firmware: false } })), tailMs };
 }
 

@@ -1,6 +1,6 @@
 import type { Fault } from "../faults/faults.ts";
 import { type Mutant, mutant } from "./mutant.ts";
-import { anyHost, story } from "./story-fleet.ts";
+import { anyHost, directedFleet } from "./directed-fleet.ts";
 
 const ownerStalls: Fault = { atMs: 20_000, kind: "agent-stall", host: 0, forMs: 45_000 };
 
@@ -11,7 +11,7 @@ export const leaseKeeperMutants: readonly Mutant[] = [
       name: "extension-unreported",
       weakens: "a voter fences a host whose lease its keeper is extending",
       seeds: 0,
-      directed: [story([anyHost, ownerStalls])],
+      directed: [directedFleet([anyHost, ownerStalls])],
     },
     { loop: { dropsGrantReports: true } },
   ),
@@ -20,7 +20,7 @@ export const leaseKeeperMutants: readonly Mutant[] = [
       name: "extension-after-seal",
       weakens: "the keeper of a sealed voter goes on extending leases",
       seeds: 0,
-      directed: [story([anyHost, ownerStalls, { atMs: 25_000, kind: "replace-voter", out: 3, by: 4 }])],
+      directed: [directedFleet([anyHost, ownerStalls, { atMs: 25_000, kind: "replace-voter", out: 3, by: 4 }])],
     },
     { loop: { keepsGrants: true } },
   ),

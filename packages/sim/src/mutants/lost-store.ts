@@ -2,10 +2,10 @@ import type { Fault } from "../faults/faults.ts";
 import { storeFailoverMs } from "../faults/lost-stores.ts";
 import type { FleetSpec } from "../world/fleet-spec.ts";
 import { type Mutant, withRules } from "./mutant.ts";
-import { anyHost, fencedDisk, kernelsDisk, story } from "./story-fleet.ts";
+import { anyHost, fencedDisk, kernelsDisk, directedFleet } from "./directed-fleet.ts";
 
 export function probedStory(...faults: readonly Fault[]): FleetSpec {
-  return { ...story([anyHost, ...faults]), settings: { storeFailoverMs } };
+  return { ...directedFleet([anyHost, ...faults]), settings: { storeFailoverMs } };
 }
 
 export function storageCut(hosts: readonly number[], forMs: number): Fault {

@@ -1,7 +1,7 @@
-import { LeaseKeeper } from "@berth/claims/lease-keeper";
+import { LeaseExtender } from "@berth/claims/lease-keeper";
 import { createDeadManWith, createHostWith, productionRules, type Rules } from "@berth/claims/testing";
 import type { Builds } from "../host/builds.ts";
-import type { DrawOptions } from "../seeds/draw-fleet.ts";
+import type { GeneratorOptions } from "../seeds/generate-fleet.ts";
 import type { FleetSpec } from "../world/fleet-spec.ts";
 import type { WorldOptions } from "../world/world-options.ts";
 
@@ -16,7 +16,7 @@ export interface Mutant {
   readonly weakens: string;
   /** The oracle must speak within this many seeds from 1 on; 0 when only the directed fleets are meant. */
   readonly seeds: number;
-  readonly draw: DrawOptions;
+  readonly draw: GeneratorOptions;
   /** Fleets made for this mutant, run first. */
   readonly directed: readonly FleetSpec[];
   readonly world: WorldOptions;
@@ -28,7 +28,7 @@ interface MutantInit {
   readonly name: string;
   readonly weakens: string;
   readonly seeds: number;
-  readonly draw?: DrawOptions;
+  readonly draw?: GeneratorOptions;
   readonly directed?: readonly FleetSpec[];
 }
 
@@ -49,7 +49,7 @@ export function buildsWith(changed: Partial<Rules>): Builds {
   return {
     host: (init) => createHostWith(init, rules),
     deadMan: () => createDeadManWith(rules),
-    keeper: (ports) => new LeaseKeeper(ports, rules),
+    keeper: (ports) => new LeaseExtender(ports, rules),
     replicas: rules.replicas,
   };
 }

@@ -2,7 +2,7 @@ import { productionRules } from "@berth/claims/testing";
 import type { Fault } from "../faults/faults.ts";
 import { productionBuilds } from "../host/builds.ts";
 import { buildsWith, type Mutant, mutant, withRules } from "./mutant.ts";
-import { anyHost, story } from "./story-fleet.ts";
+import { anyHost, directedFleet } from "./directed-fleet.ts";
 
 const outage = (forMs: number): Fault => ({ atMs: 20_000, kind: "outage", forMs });
 
@@ -13,7 +13,7 @@ export const outageMutants: readonly Mutant[] = [
       name: "pauses-early",
       weakens: "a host gives its lease up with half of it left",
       seeds: 0,
-      directed: [story([outage(2_000)])],
+      directed: [directedFleet([outage(2_000)])],
     },
     { holderPassed: (deadline, now) => productionRules.holderPassed(deadline, { ...now, bootMs: now.bootMs + 2_000 }) },
   ),
@@ -22,7 +22,7 @@ export const outageMutants: readonly Mutant[] = [
       name: "needs-every-voter",
       weakens: "a lease takes all voters, so the loss of one pauses every guest",
       seeds: 0,
-      directed: [story([{ atMs: 20_000, kind: "power-loss", host: 3, forMs: 10_000 }])],
+      directed: [directedFleet([{ atMs: 20_000, kind: "power-loss", host: 3, forMs: 10_000 }])],
     },
     { isQuorum: (voters, acks) => voters.every((voter) => [...acks].includes(voter)) },
   ),
@@ -31,7 +31,7 @@ export const outageMutants: readonly Mutant[] = [
       name: "resumes-late",
       weakens: "after an outage, guests stay paused until many renewals have succeeded",
       seeds: 0,
-      directed: [story([outage(6_000)])],
+      directed: [directedFleet([outage(6_000)])],
     },
     { builds: { ...productionBuilds, host: (init) => buildsWith({ mayResume: hesitant(40) }).host(init) } },
   ),
@@ -40,7 +40,7 @@ export const outageMutants: readonly Mutant[] = [
       name: "reset-without-need",
       weakens: "the watchdog device is not fed for a while after a pause, although every guest has stopped",
       seeds: 0,
-      directed: [story([outage(15_000)], "lan-watchdog")],
+      directed: [directedFleet([outage(15_000)], "lan-watchdog")],
     },
     { builds: { ...productionBuilds, deadMan: () => buildsWith({ feedsWatchdog: starving() }).deadMan() } },
   ),
@@ -49,7 +49,7 @@ export const outageMutants: readonly Mutant[] = [
       name: "stall-costs-the-lease",
       weakens: "no lease is extended while the agent's main thread is blocked",
       seeds: 0,
-      directed: [story([{ atMs: 20_000, kind: "agent-stall", host: 0, forMs: 10_000 }])],
+      directed: [directedFleet([{ atMs: 20_000, kind: "agent-stall", host: 0, forMs: 10_000 }])],
     },
     { extendsGrant: () => false },
   ),
@@ -58,7 +58,7 @@ export const outageMutants: readonly Mutant[] = [
       name: "restart-without-long-lease",
       weakens: "an agent that is stopped in order leaves its guests only the rest of the lease",
       seeds: 0,
-      directed: [story([{ atMs: 20_000, kind: "planned-restart", host: 0, forMs: 10_000, graceMs: 60_000 }])],
+      directed: [directedFleet([{ atMs: 20_000, kind: "planned-restart", host: 0, forMs: 10_000, graceMs: 60_000 }])],
     },
     { dropped: ({ kind }) => kind === "hold" },
   ),
@@ -67,7 +67,7 @@ export const outageMutants: readonly Mutant[] = [
       name: "migrated-copy-is-dropped",
       weakens: "a guest boots at the destination of a flawless migration",
       seeds: 0,
-      directed: [story([anyHost, { atMs: 20_000, kind: "move", guest: 0, to: 1 }])].map((spec) => ({
+      directed: [directedFleet([anyHost, { atMs: 20_000, kind: "move", guest: 0, to: 1 }])].map((spec) => ({
         ...spec,
         guests: spec.guests.map((guest) => ({ ...guest, promise: { movable: true } })),
       })),
@@ -80,7 +80,7 @@ export const outageMutants: readonly Mutant[] = [
       weakens: "a drain shuts a guest down although its only destination was lost long ago",
       seeds: 0,
       directed: [
-        story([
+        directedFleet([
           { atMs: 10_000, kind: "class", guest: 0, hosts: [0, 1] },
           { atMs: 30_000, kind: "hold", host: 0, subject: "guest/web1", forMs: 70_000 },
           { atMs: 32_000, kind: "drain", host: 0 },

@@ -1,4 +1,4 @@
-import { drawFleet } from "../seeds/draw-fleet.ts";
+import { generateFleet } from "../seeds/generate-fleet.ts";
 import { type Mutant, mutant, withRules } from "./mutant.ts";
 
 /** Weakenings that only people find: guests under two names, and pauses by hand. */
@@ -44,7 +44,7 @@ export const peopleMutants: readonly Mutant[] = [
       name: "former-name-is-forgotten",
       weakens: "a renamed guest starts before the host that had it under its old name is kept from its disk",
       seeds: 0,
-      directed: [drawFleet(74451, { people: true })],
+      directed: [generateFleet(74451, { people: true })],
     },
     { remembersFormerName: () => false },
   ),
@@ -53,7 +53,7 @@ export const peopleMutants: readonly Mutant[] = [
       name: "stray-runs-on",
       weakens: "a guest that policy dropped, started by hand on a second host, runs there too",
       seeds: 0,
-      directed: [drawFleet(63300, { people: true })],
+      directed: [generateFleet(63300, { people: true })],
     },
     { stopsStray: () => false },
   ),

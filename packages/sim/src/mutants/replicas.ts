@@ -4,11 +4,11 @@ import type { LoopFlaws } from "../host/builds.ts";
 import type { MirrorSpec } from "../replicas/mirror.ts";
 import type { FleetSpec } from "../world/fleet-spec.ts";
 import { buildsWith, type Mutant, mutant } from "./mutant.ts";
-import { story } from "./story-fleet.ts";
+import { directedFleet } from "./directed-fleet.ts";
 
 /** The guest starts on h1, and its other replica is on h2. Both notice a dead link at once, unless `mirror` says otherwise. */
 function mirrored(faults: readonly Fault[], mirror: Partial<MirrorSpec> = {}): FleetSpec {
-  const fleet = story([{ atMs: 10_000, kind: "class", guest: 0, hosts: [0, 1] }, ...faults]);
+  const fleet = directedFleet([{ atMs: 10_000, kind: "class", guest: 0, hosts: [0, 1] }, ...faults]);
   const more = {
     data: { storage: "shared", firmware: false },
     replicas: { nodes: [0, 1], noticeMs: [100, 100], ...mirror },

@@ -2,7 +2,7 @@ import { forEverMs } from "../faults/faults.ts";
 import type { DiskSpec } from "../storage/guest-disk.ts";
 import type { FleetSpec } from "../world/fleet-spec.ts";
 import { type Mutant, mutant, withRules } from "./mutant.ts";
-import { anyHost, inTimings, story } from "./story-fleet.ts";
+import { anyHost, inTimings, directedFleet } from "./directed-fleet.ts";
 
 const cutOff = { kinds: ["partition", "storage-cut", "agent-stop"] as const, storage: true };
 
@@ -15,18 +15,18 @@ const onDisk = (spec: FleetSpec, disk: DiskSpec): FleetSpec => ({
 function isolated(disk: DiskSpec, storageMs: number, peersMs: number): readonly FleetSpec[] {
   const storage = { atMs: 20_000, kind: "storage-cut", hosts: [0], forMs: storageMs } as const;
   const peers = { atMs: 20_000, kind: "partition", side: [0], forMs: peersMs } as const;
-  return inTimings(onDisk(story([anyHost, storage, peers]), disk));
+  return inTimings(onDisk(directedFleet([anyHost, storage, peers]), disk));
 }
 
 function switchOutage(disk: DiskSpec): FleetSpec {
   const storage = { atMs: 20_000, kind: "storage-cut", hosts: [0, 1, 2, 3], forMs: 12_000 } as const;
-  return onDisk(story([anyHost, storage, { atMs: 20_000, kind: "outage", forMs: 12_000 }]), disk);
+  return onDisk(directedFleet([anyHost, storage, { atMs: 20_000, kind: "outage", forMs: 12_000 }]), disk);
 }
 
 /** No suspend returns on h1, which then loses its peers. Its storage responds. */
 function suspendHangs(peersMs: number): FleetSpec {
   const hang = { atMs: 19_000, kind: "hang", operation: "suspend", host: 0, forMs: peersMs } as const;
-  return story([anyHost, hang, { atMs: 20_000, kind: "partition", side: [0], forMs: peersMs }]);
+  return directedFleet([anyHost, hang, { atMs: 20_000, kind: "partition", side: [0], forMs: peersMs }]);
 }
 
 const freezeMutants: readonly Mutant[] = [
@@ -126,7 +126,7 @@ export const storageMutants: readonly Mutant[] = [
       seeds: 0,
       // The storage takes the lock away from a lost host after 14 s. Soon after that the guest has to run.
       directed: [20_000, 20_500].map((atMs) => {
-        const fleet = story([anyHost, { atMs, kind: "power-loss", host: 0, forMs: forEverMs }]);
+        const fleet = directedFleet([anyHost, { atMs, kind: "power-loss", host: 0, forMs: forEverMs }]);
         const disk = { kind: "locks", client: "process", leaseMs: 14_000 } as const;
         return { ...fleet, guests: fleet.guests.map((guest) => ({ ...guest, disk })), tailMs: 18_500 };
       }),

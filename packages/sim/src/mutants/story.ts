@@ -1,9 +1,9 @@
-import { drawFleet } from "../seeds/draw-fleet.ts";
+import { generateFleet } from "../seeds/generate-fleet.ts";
 import { buildsWith, type Mutant, mutant, withRules } from "./mutant.ts";
-import { anyHost, fencedDisk, inTimings, story } from "./story-fleet.ts";
+import { anyHost, fencedDisk, inTimings, directedFleet } from "./directed-fleet.ts";
 
 /** A resume is under way while the guest is given up, and the agent can see nothing of how it ends. */
-const resumeHangs = story([
+const resumeHangs = directedFleet([
   { atMs: 1000, kind: "hang", host: 0, operation: "resume", forMs: 30_000 },
   { ...anyHost, atMs: 7000 },
   { atMs: 8000, kind: "agent-stop", host: 0, forMs: 60_000 },
@@ -22,7 +22,7 @@ export const storyMutants: readonly Mutant[] = [
       // h2 takes over without reaching the storage, so it can neither fence nor start; then h3 does.
       directed: [20_000, 20_030, 20_060, 20_090].map((atMs) =>
         fencedDisk(
-          story([
+          directedFleet([
             { atMs: 10_000, kind: "class", guest: 0, hosts: [0, 1] },
             { atMs: 19_000, kind: "storage-cut", hosts: [1], forMs: 60_000 },
             { atMs, kind: "storage-cut", hosts: [0], forMs: 30_000 },
@@ -40,7 +40,7 @@ export const storyMutants: readonly Mutant[] = [
       name: "advance-over-live",
       weakens: "a newer incarnation is granted while the older one's lease is live",
       seeds: 0,
-      directed: [story([{ atMs: 20_000, kind: "clone", host: 4, of: 0 }])],
+      directed: [directedFleet([{ atMs: 20_000, kind: "clone", host: 4, of: 0 }])],
     },
     { mayAdvance: () => true },
   ),
@@ -49,7 +49,7 @@ export const storyMutants: readonly Mutant[] = [
       name: "clone-is-granted",
       weakens: "another machine with the same identity and incarnation gets the lease",
       seeds: 0,
-      directed: [story([anyHost, { atMs: 20_000, kind: "clone", host: 4, of: 0, blank: true }])],
+      directed: [directedFleet([anyHost, { atMs: 20_000, kind: "clone", host: 4, of: 0, blank: true }])],
     },
     { isClone: () => false },
   ),
@@ -59,7 +59,7 @@ export const storyMutants: readonly Mutant[] = [
       weakens: "answers to an earlier life are accepted",
       seeds: 0,
       directed: [
-        story([
+        directedFleet([
           anyHost,
           { atMs: 20_000, kind: "delay", host: 0, outMs: 0, inMs: 3500, forMs: 20_000 },
           { atMs: 22_000, kind: "agent-restart", host: 0 },
@@ -76,7 +76,7 @@ export const storyMutants: readonly Mutant[] = [
       weakens: "a release is told to the voters before it is durably forgotten",
       seeds: 0,
       directed: [25_000, 25_500, 24_500].map((atMs) =>
-        story([
+        directedFleet([
           anyHost,
           { atMs: 19_900, kind: "delay", host: 0, outMs: 0, inMs: 2500, forMs: 12_000 },
           { atMs: 20_000, kind: "release", guest: 0, to: 1 },
@@ -101,7 +101,7 @@ export const storyMutants: readonly Mutant[] = [
       weakens: "an incarnation older than the known one is granted a lease where it was not fenced by name",
       seeds: 0,
       // A copied disk is cut off from one voter after the other: that voter has let in incarnation 3 and never heard of 2.
-      directed: inTimings(drawFleet(561, { rare: true })),
+      directed: inTimings(generateFleet(561, { rare: true })),
     },
     { refusesRenewal: (known, inc) => inc <= known.fenced },
   ),
@@ -112,7 +112,7 @@ export const storyMutants: readonly Mutant[] = [
       seeds: 0,
       // The resume waits behind a slow sync of something else, and the agent is stopped before that is over.
       directed: [24_100, 24_150].map((atMs) =>
-        story([
+        directedFleet([
           anyHost,
           { atMs: 19_000, kind: "slow-disk", host: 0, slowMs: 4000, forMs: 20_000 },
           { atMs: 20_000, kind: "mute", host: 0, forMs: 4300 },
@@ -139,7 +139,7 @@ export const storyMutants: readonly Mutant[] = [
       weakens: "acts are begun before the dead-man's file says that a resume is under way",
       seeds: 0,
       directed: [
-        story([
+        directedFleet([
           { atMs: 1000, kind: "hang", host: 0, operation: "resume", forMs: 30_000 },
           { atMs: 4600, kind: "agent-stop", host: 0, forMs: 60_000 },
           { ...anyHost, atMs: 7000 },
@@ -154,7 +154,7 @@ export const storyMutants: readonly Mutant[] = [
       weakens: "answers leave before their records are on the disk",
       seeds: 0,
       directed: [
-        story([1, 2, 3].map((host) => ({ atMs: 3500, kind: "slow-disk", host, slowMs: 1500, forMs: 20_000 }))),
+        directedFleet([1, 2, 3].map((host) => ({ atMs: 3500, kind: "slow-disk", host, slowMs: 1500, forMs: 20_000 }))),
       ],
     },
     { loop: { sendsBeforePersist: true } },
@@ -165,7 +165,7 @@ export const storyMutants: readonly Mutant[] = [
       weakens: "a voter whose disk was wiped answers under its old identity",
       seeds: 0,
       directed: [
-        story([
+        directedFleet([
           anyHost,
           { atMs: 20_000, kind: "wipe-disk", host: 1, forMs: 1000 },
           { atMs: 26_000, kind: "wipe-disk", host: 2, forMs: 1000 },
@@ -182,7 +182,7 @@ export const storyMutants: readonly Mutant[] = [
       weakens: "a host's clock runs at less than half its speed",
       seeds: 0,
       directed: [
-        story([
+        directedFleet([
           anyHost,
           { atMs: 15_000, kind: "drift", host: 0, rate: 0.4 },
           { atMs: 20_000, kind: "partition", side: [0], forMs: 60_000 },
@@ -197,7 +197,7 @@ export const storyMutants: readonly Mutant[] = [
       weakens: "D_A leaves out the time that the watchdog device needs",
       seeds: 0,
       directed: [
-        story(
+        directedFleet(
           [
             anyHost,
             { atMs: 20_000, kind: "unkillable", host: 0, guest: 0 },

@@ -1,7 +1,7 @@
-import { drawFleet } from "../seeds/draw-fleet.ts";
+import { generateFleet } from "../seeds/generate-fleet.ts";
 import type { FleetSpec, GuestSpec } from "../world/fleet-spec.ts";
 import { type Mutant, withRules } from "./mutant.ts";
-import { inTimings, story } from "./story-fleet.ts";
+import { inTimings, directedFleet } from "./directed-fleet.ts";
 
 /**
  * A change of voters in the moment after one voter alone has fenced a host.
@@ -56,7 +56,7 @@ const outageAfterChange: FleetSpec = {
 
 /** The voter that carries a change out has missed a claim, and the others answer slowly; then the other voter that knows it is lost, and its owner too. */
 const changedByLaggard: FleetSpec = {
-  ...story([
+  ...directedFleet([
     { atMs: 0, kind: "partition", side: [0], forMs: 15_000 },
     ...[1, 2].map((host) => ({ atMs: 15_500, kind: "delay", host, outMs: 1_300, inMs: 0, forMs: 8_000 }) as const),
     { atMs: 16_000, kind: "replace-voter", out: 1, by: 4 },
@@ -69,7 +69,7 @@ const changedByLaggard: FleetSpec = {
 
 /** The new voter is cut off while the registers are copied, and the guest is first claimed meanwhile. Its owner is lost right after the change. */
 const claimedDuringCopy: FleetSpec = {
-  ...story([
+  ...directedFleet([
     { atMs: 0, kind: "policy", guest: 0, wanted: "down" },
     { atMs: 14_000, kind: "partition", side: [3], forMs: 6_000 },
     { atMs: 15_000, kind: "replace-voter", out: 0, by: 3 },
@@ -82,7 +82,7 @@ const claimedDuringCopy: FleetSpec = {
 
 /** The only old voter runs the guest. It is cut off after its last page has left, and never learns that the change is complete. */
 const cutOffWhenSealed: FleetSpec = {
-  ...story([
+  ...directedFleet([
     { atMs: 10_000, kind: "class", guest: 0, hosts: [1, 2] },
     { atMs: 14_000, kind: "delay", host: 1, outMs: 400, inMs: 0, forMs: 4_000 },
     { atMs: 15_000, kind: "replace-voter", out: 1, by: 2 },
@@ -94,7 +94,7 @@ const cutOffWhenSealed: FleetSpec = {
 
 /** The founder has missed high ballots that the other surviving voter has accepted. The new set chooses without that one, and then needs it. */
 const resetByLaggard: FleetSpec = {
-  ...story([
+  ...directedFleet([
     { atMs: 8_000, kind: "partition", side: [0], forMs: 32_000 },
     ...[3, 2, 3, 2].map((to, at) => ({ atMs: 10_000 + 7_000 * at, kind: "class", guest: 0, hosts: [to] }) as const),
     ...[2, 3, 4].map((host) => ({ atMs: 39_000, kind: "host-lost", host }) as const),
@@ -158,7 +158,7 @@ export const voterSetMutants: readonly Mutant[] = [
       name: "reset-fences-the-dead-only",
       weakens: "a reset-quorum lets the surviving hosts go on under claims that its founder may not know",
       seeds: 0,
-      directed: [drawFleet(1387, { rare: true }), drawFleet(1740, { rare: true })],
+      directed: [generateFleet(1387, { rare: true }), generateFleet(1740, { rare: true })],
     },
     { fencesAtReset: (isDead) => isDead },
   ),

@@ -2,7 +2,7 @@
 
 import { grantMs, profiles } from "@berth/claims";
 import type { Fault } from "../faults/faults.ts";
-import { boundMs } from "../seeds/draw-fleet.ts";
+import { boundMs } from "../seeds/generate-fleet.ts";
 import {
   type FleetSpec,
   type GuestSpec,

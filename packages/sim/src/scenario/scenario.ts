@@ -5,7 +5,7 @@
 
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { whatIsMissing } from "../oracle/wholeness.ts";
+import { livenessViolation } from "../oracle/liveness.ts";
 import { Journal } from "../time/journal.ts";
 import { World } from "../world/world.ts";
 import type { WorldOptions } from "../world/world-options.ts";
@@ -73,7 +73,7 @@ function judge(world: World, expectation: Expectation): string | undefined {
     case "violation":
       return undefined;
     case "whole": {
-      const missing = whatIsMissing(world);
+      const missing = livenessViolation(world);
       return missing.length === 0 ? undefined : `the fleet is not whole: ${missing.join("; ")}`;
     }
     case "on": {

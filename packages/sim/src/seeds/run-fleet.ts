@@ -1,11 +1,11 @@
 import type { DataFigures } from "../oracle/data.ts";
 import { inTimeMs, whatIsLate } from "../oracle/in-time.ts";
 import type { Violation, ViolationCode } from "../oracle/violation.ts";
-import { whatIsMissing } from "../oracle/wholeness.ts";
+import { livenessViolation } from "../oracle/liveness.ts";
 import type { FleetSpec } from "../world/fleet-spec.ts";
 import { World } from "../world/world.ts";
 import type { WorldOptions } from "../world/world-options.ts";
-import { endOfRun } from "./draw-fleet.ts";
+import { endOfRun } from "./generate-fleet.ts";
 
 /** What became of one fleet. */
 export interface FleetResult {
@@ -58,7 +58,7 @@ export function runFleet(spec: FleetSpec, options: WorldOptions = {}): FleetResu
   const world = new World(spec, options);
   const untilMs = endOfRun(spec);
   runUntil(world, untilMs);
-  const violation = firstViolation(world, () => whatIsMissing(world), "NOT_RECOVERED") ?? lastBlow(world, spec);
+  const violation = firstViolation(world, () => livenessViolation(world), "NOT_RECOVERED") ?? lastBlow(world, spec);
   if (violation !== undefined) world.say("fleet", `VIOLATION ${violation.code}: ${violation.text}`);
   return {
     violation,

@@ -3,7 +3,7 @@ import type { Violation } from "../oracle/violation.ts";
 import { Journal, renderLine } from "../time/journal.ts";
 import type { FleetSpec } from "../world/fleet-spec.ts";
 import type { WorldOptions } from "../world/world-options.ts";
-import { type DrawOptions, drawFleet } from "./draw-fleet.ts";
+import { type GeneratorOptions, generateFleet } from "./generate-fleet.ts";
 import { runFleet } from "./run-fleet.ts";
 import { shrink } from "./shrink.ts";
 
@@ -16,8 +16,8 @@ export interface SeedFailure {
 }
 
 /** Runs the fleet of one seed. Undefined when the promise held. */
-export function runSeed(seed: number, draw: DrawOptions = {}, world: WorldOptions = {}): SeedFailure | undefined {
-  const spec = drawFleet(seed, draw);
+export function runSeed(seed: number, draw: GeneratorOptions = {}, world: WorldOptions = {}): SeedFailure | undefined {
+  const spec = generateFleet(seed, draw);
   const { violation } = runFleet(spec, world);
   return violation === undefined ? undefined : { seed, violation, shortest: spec };
 }

@@ -2,7 +2,7 @@
 import { parentPort, workerData } from "node:worker_threads";
 import type { DataFigures } from "../oracle/data.ts";
 import type { Violation } from "../oracle/violation.ts";
-import { type DrawOptions, drawFleet } from "./draw-fleet.ts";
+import { type GeneratorOptions, generateFleet } from "./generate-fleet.ts";
 import { runFleet } from "./run-fleet.ts";
 
 export interface SeedBlock {
@@ -23,7 +23,7 @@ export interface SeedSums {
 
 /** What every block of a run has in common. */
 export interface SeedWorkerData {
-  readonly draw: DrawOptions;
+  readonly draw: GeneratorOptions;
   /** Continues after a violation. */
   readonly keepGoing: boolean;
 }
@@ -49,9 +49,9 @@ export function runBlock({ first, count }: SeedBlock, { draw, keepGoing }: SeedW
   return sums;
 }
 
-function sumsOf(seed: number, draw: DrawOptions): SeedSums {
+function sumsOf(seed: number, draw: GeneratorOptions): SeedSums {
   try {
-    const { violation, ...result } = runFleet(drawFleet(seed, draw));
+    const { violation, ...result } = runFleet(generateFleet(seed, draw));
     return { ...result, ran: 1, failures: violation === undefined ? [] : [{ seed, violation }] };
   } catch (error) {
     const violation = { code: "CORE_THREW", atMs: 0, text: `the simulator threw: ${String(error)}` } as const;

@@ -5,7 +5,7 @@ import type { MirrorSpec } from "../replicas/mirror.ts";
 import type { DiskSpec } from "../storage/guest-disk.ts";
 
 /**
- * One fleet, as data: everything that a run depends on besides the code. `drawFleet` makes one from a seed, a scenario
+ * One fleet, as data: everything that a run depends on besides the code. `generateFleet` makes one from a seed, a scenario
  * writes one by hand, and shrinking takes faults out of one.
  */
 export interface FleetSpec {

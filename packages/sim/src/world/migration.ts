@@ -1,4 +1,4 @@
-import type { Act } from "@berth/claims";
+import type { Action } from "@berth/claims";
 import type { GuestData } from "../data/guest-data.ts";
 import type { AgentProcess } from "../host/agent-process.ts";
 import type { GuestProcess } from "../host/guest-process.ts";
@@ -31,7 +31,7 @@ const lookMs = 50;
 export class Migration {
   readonly #fleet: Fleet;
   readonly #random: Prng;
-  readonly #act: Extract<Act, { kind: "move" }>;
+  readonly #act: Extract<Action, { kind: "move" }>;
   readonly #from: Machine;
   readonly #to: Machine;
   readonly #agents: readonly (AgentProcess | undefined)[];
@@ -49,7 +49,7 @@ export class Migration {
     fleet: Fleet,
     random: Prng,
     from: Machine,
-    act: Extract<Act, { kind: "move" }>,
+    act: Extract<Action, { kind: "move" }>,
     ended: (end: MoveEnd) => void,
   ) {
     this.#fleet = fleet;

@@ -9,7 +9,7 @@ import type { Prng } from "../time/prng.ts";
  * under way when the cable was pulled is gone. Weather (loss, doubling, delay) is for the whole network at a time, and
  * each host may have its own extra delay each way, which is how answers are held until they hurt.
  */
-export interface Weather {
+export interface LinkQuality {
   /** Probability that a message is lost. */
   readonly loss: number;
   /** Probability that a message arrives a second time, later. */
@@ -24,7 +24,7 @@ export interface Weather {
 }
 
 /** A quiet local network: 0.2 to 2 ms, nothing lost. */
-export const fairWeather: Weather = { loss: 0, duplicate: 0, delayLowMs: 0.2, delayHighMs: 2, late: 0, lateMs: 0 };
+export const fairWeather: LinkQuality = { loss: 0, duplicate: 0, delayLowMs: 0.2, delayHighMs: 2, late: 0, lateMs: 0 };
 
 /** A message on its way. */
 export interface Envelope<M> {
@@ -45,7 +45,7 @@ export interface NetworkCounts {
 /** The links between all machines. */
 export class Network<M> {
   readonly counts: NetworkCounts = { sent: 0, delivered: 0, lost: 0, doubled: 0 };
-  weather: Weather = fairWeather;
+  weather: LinkQuality = fairWeather;
   #cuts: Uint8Array;
   #streamCuts: Uint8Array;
   #holdOut: Float64Array;

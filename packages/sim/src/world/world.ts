@@ -3,7 +3,7 @@ import {
   type DurableRecord,
   type Extension,
   type Message,
-  type PeerHeard,
+  type ReachablePeer,
   type Profile,
   type PromisedGuest,
   profiles,
@@ -195,7 +195,7 @@ export class World implements Fleet {
   }
 
   /** What the links' heartbeats tell: who answers now. */
-  #heardPeers(machine: Machine): PeerHeard[] {
+  #heardPeers(machine: Machine): ReachablePeer[] {
     const { network } = this;
     const heard = this.members().filter(
       ({ node, identity, answering }) =>

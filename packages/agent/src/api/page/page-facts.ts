@@ -1,7 +1,7 @@
 /** What the page is made of, and what several of its parts need, worked out once. */
 import type { DeferredChange } from "@berth/p2p/agent-notice";
-import type { ExplanationItem, FindingItem, GuestItem, PeerItem } from "../answers.ts";
-import type { JudgedStatus } from "../views/status-item.ts";
+import type { ExplanationItem, FindingItem, GuestItem, PeerItem } from "../../status/items/status-items.ts";
+import type { JudgedStatus } from "../../status/views/status-item.ts";
 import type { StoryEntry } from "./outages.ts";
 
 /** One agent's answers at one moment. */

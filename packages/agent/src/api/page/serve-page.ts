@@ -1,13 +1,13 @@
 /** The page over HTTP: made from one snapshot at each request, and from nothing else. */
 import { hash } from "node:crypto";
 import type { ServerResponse } from "node:http";
-import type { AgentSnapshot } from "../agent-snapshot.ts";
+import type { AgentSnapshot } from "../../status/agent-snapshot.ts";
 import { agentStatus } from "../agent-status.ts";
 import type { RunningAgent } from "../running-agent.ts";
-import { explainGuest } from "../views/explain-guest.ts";
-import { guestItems, guestItemsByName } from "../views/fleet-guests.ts";
-import { peerItems } from "../views/fleet-hosts.ts";
-import { changesElsewhere } from "../views/waiting-changes.ts";
+import { explainGuest } from "../../status/views/explain-guest.ts";
+import { guestItems, guestItemsByName } from "../../status/views/fleet-guests.ts";
+import { peerItems } from "../../status/views/fleet-hosts.ts";
+import { changesElsewhere } from "../../status/views/waiting-changes.ts";
 import { type StoryEntry, storyCodes } from "./outages.ts";
 import { pageScript, pageStyle } from "./page-assets.ts";
 import type { PageInput } from "./page-facts.ts";

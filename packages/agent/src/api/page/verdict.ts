@@ -1,5 +1,5 @@
 /** Does this need me now? The band on top answers that, and the lines below it what else there is. */
-import type { FindingItem } from "../answers.ts";
+import type { FindingItem } from "../../status/items/status-items.ts";
 import { counted, html, icon, type Markup, prose, span } from "./markup.ts";
 import type { PageFacts } from "./page-facts.ts";
 

@@ -1,5 +1,5 @@
 import * as z from "zod";
-import { guestHold } from "../../fleet/holds.ts";
+import { guestHold } from "../../membership/holds.ts";
 import { obstacleOn, requireGuest } from "../guest-checks.ts";
 import { refusal } from "../host-checks.ts";
 import { name, operation } from "../operation.ts";

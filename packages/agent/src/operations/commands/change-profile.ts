@@ -1,8 +1,8 @@
 import { type Profile, profiles } from "@berth/claims";
 import { AgentError } from "@berth/runtime/agent-error";
 import * as z from "zod";
-import type { AgentSnapshot } from "../../api/agent-snapshot.ts";
-import { type Hearing, hearings } from "../../api/views/hearing.ts";
+import type { AgentSnapshot } from "../../status/agent-snapshot.ts";
+import { type Reachability, reachabilityByHost } from "../../status/views/reachability.ts";
 import { refusal } from "../host-checks.ts";
 import { operation } from "../operation.ts";
 
@@ -16,7 +16,7 @@ export const changeProfile = operation({
   detail: ({ ignore_watchdog }) => (ignore_watchdog === true ? "ignoring watchdog devices" : undefined),
   validate({ kind, profile: name, ignore_watchdog }, { snapshot }) {
     const profile = profiles[name];
-    const members = [...hearings(snapshot).values()].filter(({ member }) => member && member.role !== "observer");
+    const members = [...reachabilityByHost(snapshot).values()].filter(({ member }) => member && member.role !== "observer");
     if (!members.some(({ self }) => self))
       throw new AgentError("NOT_AUTHORISED", `${snapshot.self} is an observer or no longer a member`, {
         remedy: "Change the profile on a host whose role is voter or member.",
@@ -32,7 +32,7 @@ export const changeProfile = operation({
 /** A voter that misses the change stops voting until it gets its copy. */
 function requireVoters(snapshot: AgentSnapshot): void {
   const hosts = snapshot.claims.config.voters.map(({ host }) => host);
-  const absent = hosts.filter((host) => hearings(snapshot).get(host)?.heard !== true);
+  const absent = hosts.filter((host) => reachabilityByHost(snapshot).get(host)?.heard !== true);
   if (absent.length === 0) return;
   throw refusal(
     `the profile can change only while every voter is reachable; unreachable: ${absent.join(", ")}`,
@@ -41,8 +41,8 @@ function requireVoters(snapshot: AgentSnapshot): void {
 }
 
 /** Releases up to 0.2.0 follow a new profile, but could pause their guests, and their voters do not protect the old leases. */
-function requireUpgraded(members: readonly Hearing[], { watchdogs }: AgentSnapshot): void {
-  const isOld = ({ self, heard, peer }: Hearing) =>
+function requireUpgraded(members: readonly Reachability[], { watchdogs }: AgentSnapshot): void {
+  const isOld = ({ self, heard, peer }: Reachability) =>
     self ? watchdogs === undefined : heard && peer?.features.includes("profiles") !== true;
   const old = members.filter(isOld).map(({ host }) => host);
   if (old.length === 0) return;
@@ -52,7 +52,7 @@ function requireUpgraded(members: readonly Hearing[], { watchdogs }: AgentSnapsh
   );
 }
 
-function requireWatchdogs(profile: Profile, members: readonly Hearing[], snapshot: AgentSnapshot): void {
+function requireWatchdogs(profile: Profile, members: readonly Reachability[], snapshot: AgentSnapshot): void {
   if (profile.watchdogMs === 0 && snapshot.claims.config.profile.watchdogMs === 0) return;
   const hypervisors = members.filter(({ member }) => member?.hypervisor === true);
   const problems = hypervisors.flatMap((host) => watchdogProblem(profile, host, snapshot) ?? []);
@@ -67,7 +67,7 @@ function requireWatchdogs(profile: Profile, members: readonly Hearing[], snapsho
   );
 }
 
-function watchdogProblem({ watchdogMs }: Profile, { host, heard }: Hearing, { watchdogs }: AgentSnapshot) {
+function watchdogProblem({ watchdogMs }: Profile, { host, heard }: Reachability, { watchdogs }: AgentSnapshot) {
   const report = heard ? watchdogs?.get(host) : undefined;
   if (report === undefined) return `the device of ${host} is unknown`;
   if (watchdogMs === 0) return report.state === "absent" ? undefined : `${host} has one`;

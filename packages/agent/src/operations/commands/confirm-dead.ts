@@ -1,7 +1,7 @@
 import type { HostId } from "@berth/claims";
 import * as z from "zod";
-import type { AgentSnapshot } from "../../api/agent-snapshot.ts";
-import { hearings } from "../../api/views/hearing.ts";
+import type { AgentSnapshot } from "../../status/agent-snapshot.ts";
+import { reachabilityByHost } from "../../status/views/reachability.ts";
 import { guestsClaimedBy } from "../guest-checks.ts";
 import { requireQuorum, requireUnreachable } from "../host-checks.ts";
 import { name, operation, text } from "../operation.ts";
@@ -22,7 +22,7 @@ export const confirmDead = operation({
 /** The host crashed during a hold, which may have ended since. It is back without a lease, and its present incarnation owns nothing. */
 function awaitsPreviousBoot(host: HostId, snapshot: AgentSnapshot): boolean {
   const { claims } = snapshot;
-  const status = hearings(snapshot).get(host);
+  const status = reachabilityByHost(snapshot).get(host);
   if (claims.holds === undefined || !status?.heard || status.member?.hypervisor === false) return false;
   const present = status.self ? { inc: claims.inc, leased: claims.leaseRemainingMs > 0 } : status.advert;
   if (present?.leased !== false) return false;

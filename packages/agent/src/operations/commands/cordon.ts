@@ -1,12 +1,12 @@
 import type { GuestId, HostId } from "@berth/claims";
 import * as z from "zod";
-import type { AgentSnapshot } from "../../api/agent-snapshot.ts";
-import { listed } from "../../api/findings/finding.ts";
-import { failoverOf } from "../../api/views/failover.ts";
-import { knownGuests } from "../../api/views/fleet-guests.ts";
-import { freeMemory } from "../../api/views/free-memory.ts";
-import { hearings } from "../../api/views/hearing.ts";
-import { promisedMemoryKib } from "../../policy/guest-means.ts";
+import type { AgentSnapshot } from "../../status/agent-snapshot.ts";
+import { listed } from "../../status/findings/finding.ts";
+import { failoverOf } from "../../status/views/failover.ts";
+import { knownGuests } from "../../status/views/fleet-guests.ts";
+import { freeMemory } from "../../status/views/free-memory.ts";
+import { reachabilityByHost } from "../../status/views/reachability.ts";
+import { promisedMemoryKib } from "../../policy/start-resources.ts";
 import { isForWitness, refusal } from "../host-checks.ts";
 import { operation } from "../operation.ts";
 
@@ -35,7 +35,7 @@ export const uncordon = operation({
 });
 
 function relyingOn(host: HostId, snapshot: AgentSnapshot): GuestId[] {
-  const rooms = new Map([...hearings(snapshot)].map(([name, on]) => [name, freeMemory(on)]));
+  const rooms = new Map([...reachabilityByHost(snapshot)].map(([name, on]) => [name, freeMemory(on)]));
   return [...knownGuests(snapshot).values()].flatMap((known) => {
     const needsKib = (known.promise?.kind === "guest" ? promisedMemoryKib(known.promise) : undefined) ?? 0;
     const hasRoom = (candidate: HostId) => {

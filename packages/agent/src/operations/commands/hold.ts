@@ -2,10 +2,10 @@ import { type HostId, holdMostMs, holdsMost } from "@berth/claims";
 import { holdSubject } from "@berth/p2p/schemas/common-schema";
 import { AgentError } from "@berth/runtime/agent-error";
 import * as z from "zod";
-import type { AgentSnapshot } from "../../api/agent-snapshot.ts";
-import type { HoldRequest } from "../../api/holds/hold-answers.ts";
-import { knownGuests } from "../../api/views/fleet-guests.ts";
-import { type Hearing, hearings } from "../../api/views/hearing.ts";
+import type { AgentSnapshot } from "../../status/agent-snapshot.ts";
+import type { HoldRequest } from "../../status/items/hold-items.ts";
+import { knownGuests } from "../../status/views/fleet-guests.ts";
+import { type Reachability, reachabilityByHost } from "../../status/views/reachability.ts";
 import { hasQuorum, refusal } from "../host-checks.ts";
 import { name, operation, text } from "../operation.ts";
 
@@ -22,7 +22,7 @@ export const hold = operation({
   detail: ({ without = [] }) => (without.length === 0 ? undefined : `without ${without.join(", ")}`),
   validate(command, { snapshot }) {
     const { kind, subject, seconds, without = [] } = command;
-    const members = [...hearings(snapshot).values()].filter(({ member }) => member && member.role !== "observer");
+    const members = [...reachabilityByHost(snapshot).values()].filter(({ member }) => member && member.role !== "observer");
     if (!members.some(({ self }) => self))
       throw new AgentError(
         "NOT_AUTHORISED",
@@ -33,7 +33,7 @@ export const hold = operation({
       refuseBeyondLimits(command, snapshot);
       refuseUnfit(members, without, requiredHost(command, members, snapshot), snapshot);
     }
-    const isLeftOut = (on: Hearing) => without.includes(on.host) || whyUnfit(on, snapshot) !== undefined;
+    const isLeftOut = (on: Reachability) => without.includes(on.host) || whyUnfit(on, snapshot) !== undefined;
     const concerned = members.filter(({ member, self }) => self || member?.hypervisor === true);
     return {
       steps: [{ kind, subject, forMs: seconds * 1_000, stamp: snapshot.wallClockMs }],
@@ -58,7 +58,7 @@ function refuseBeyondLimits({ subject, seconds }: HoldRequest, { claims }: Agent
 /** The host that the hold cannot do without. */
 function requiredHost(
   { subject }: HoldRequest,
-  members: readonly Hearing[],
+  members: readonly Reachability[],
   snapshot: AgentSnapshot,
 ): HostId | undefined {
   if (subject === "fleet") return undefined;
@@ -75,7 +75,7 @@ function requiredHost(
 }
 
 function refuseUnfit(
-  members: readonly Hearing[],
+  members: readonly Reachability[],
   without: readonly HostId[],
   required: HostId | undefined,
   snapshot: AgentSnapshot,
@@ -98,19 +98,19 @@ function refuseUnfit(
   );
 }
 
-function whyAbsent({ host, self, heard, silence, peer }: Hearing): string | undefined {
+function whyAbsent({ host, self, heard, silence, peer }: Reachability): string | undefined {
   if (!heard) return silence;
   return self || peer?.features.includes("holds") === true
     ? undefined
     : `the release on ${host} does not support holds`;
 }
 
-function whyUnfit(on: Hearing, { claims }: AgentSnapshot): string | undefined {
+function whyUnfit(on: Reachability, { claims }: AgentSnapshot): string | undefined {
   const isLeased = on.self ? claims.leaseRemainingMs > 0 : on.advert?.leased !== false;
   return whyAbsent(on) ?? (isLeased || on.member?.hypervisor === false ? undefined : `${on.host} has no lease`);
 }
 
-function memberNamed(name: string, members: readonly Hearing[]): Hearing {
+function memberNamed(name: string, members: readonly Reachability[]): Reachability {
   const found = members.find(({ host }) => host === name);
   if (found !== undefined) return found;
   throw new AgentError("NOT_FOUND", `the fleet has no member "${name}"`, {

@@ -1,5 +1,5 @@
 import * as z from "zod";
-import { refuseHeld } from "../../fleet/holds.ts";
+import { refuseHeld } from "../../membership/holds.ts";
 import { operation, voters } from "../operation.ts";
 
 export const changeVoters = operation({

@@ -1,7 +1,7 @@
 import { AgentError } from "@berth/runtime/agent-error";
 import * as z from "zod";
-import { holdAgainst, refuseHeld } from "../../fleet/holds.ts";
-import { operatorCalls } from "../../move/move-calls.ts";
+import { holdAgainst, refuseHeld } from "../../membership/holds.ts";
+import { operatorCalls } from "../../migration/calls.ts";
 import { requireDestination, requireOwnedHere, requireOwner } from "../guest-checks.ts";
 import { requireNotHeld, requireReachable } from "../host-checks.ts";
 import { name, operation } from "../operation.ts";

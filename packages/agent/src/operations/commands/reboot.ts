@@ -1,9 +1,9 @@
 import { guestWord, isManagedType } from "@berth/model";
 import * as z from "zod";
-import { itemsOf } from "../../api/views/fleet-guests.ts";
-import { hearings } from "../../api/views/hearing.ts";
-import { guestHold, refuseHeld } from "../../fleet/holds.ts";
-import { startCommand, stoppedOf, stoppedText } from "../../fleet/stops.ts";
+import { itemsOf } from "../../status/views/fleet-guests.ts";
+import { reachabilityByHost } from "../../status/views/reachability.ts";
+import { guestHold, refuseHeld } from "../../membership/holds.ts";
+import { startCommand, stoppedOf, stoppedText } from "../../membership/stops.ts";
 import { requireGuest, requireOwnedHere, requireOwner } from "../guest-checks.ts";
 import { refusal } from "../host-checks.ts";
 import { name, operation } from "../operation.ts";
@@ -28,7 +28,7 @@ export const reboot = operation({
       );
     refuseHeld(guestHold(snapshot.claims, guest));
     const remedy = `\`berth explain ${guestWord(guest)}\` has the details.`;
-    const heard = hearings(snapshot);
+    const heard = reachabilityByHost(snapshot);
     const state = itemsOf(known, snapshot, heard).find((copy) => copy.host === host)?.state ?? "off";
     // Sending reports an unreachable owner.
     if (state !== "running" && heard.get(host)?.heard === true)

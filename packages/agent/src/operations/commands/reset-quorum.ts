@@ -1,7 +1,7 @@
 import type { HostId, Voter } from "@berth/claims";
 import * as z from "zod";
-import type { AgentSnapshot } from "../../api/agent-snapshot.ts";
-import { hearings } from "../../api/views/hearing.ts";
+import type { AgentSnapshot } from "../../status/agent-snapshot.ts";
+import { reachabilityByHost } from "../../status/views/reachability.ts";
 import { deadOptions, refusal, requireNotHeld, requireUnreachable, unreachableHosts } from "../host-checks.ts";
 import { name, operation, text, voters } from "../operation.ts";
 
@@ -24,7 +24,7 @@ export const resetQuorum = operation({
         `${unnamed.join(", ")}: unreachable and not named by --dead; a quorum may exist there`,
         `Verify that it is powered off, and add: ${deadOptions(unnamed)}`,
       );
-    const survivors = strict ? [...hearings(snapshot).keys()].filter((host) => !deadHosts.includes(host)) : [self];
+    const survivors = strict ? [...reachabilityByHost(snapshot).keys()].filter((host) => !deadHosts.includes(host)) : [self];
     requireNotHeld(
       snapshot,
       survivors.map((host) => `host/${host}`),

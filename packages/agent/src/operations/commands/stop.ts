@@ -2,9 +2,9 @@ import { fitsOneMessage, type GuestId } from "@berth/claims";
 import { isManagedType } from "@berth/model";
 import { AgentError } from "@berth/runtime/agent-error";
 import * as z from "zod";
-import type { AgentSnapshot } from "../../api/agent-snapshot.ts";
-import { type Hearing, hearings } from "../../api/views/hearing.ts";
-import { stoppedOf, stopsInForce } from "../../fleet/stops.ts";
+import type { AgentSnapshot } from "../../status/agent-snapshot.ts";
+import { type Reachability, reachabilityByHost } from "../../status/views/reachability.ts";
+import { stoppedOf, stopsInForce } from "../../membership/stops.ts";
 import { requireGuest } from "../guest-checks.ts";
 import { hasQuorum, refusal } from "../host-checks.ts";
 import { name, operation, text } from "../operation.ts";
@@ -63,7 +63,7 @@ function requireStoppable(guest: GuestId, snapshot: AgentSnapshot): void {
 
 function requireVoters(act: "stop" | "start", snapshot: AgentSnapshot): void {
   const { self } = snapshot;
-  const own = hearings(snapshot).get(self)?.member;
+  const own = reachabilityByHost(snapshot).get(self)?.member;
   if (own === undefined || own.role === "observer")
     throw new AgentError("NOT_AUTHORISED", `${self} is an observer or no longer a member: it cannot ${act} guests`, {
       remedy: "run it on a host whose role is voter or member",
@@ -76,13 +76,13 @@ function requireVoters(act: "stop" | "start", snapshot: AgentSnapshot): void {
 
 /** A member that was never reached cannot win the guest either, because the voters refuse its claim. */
 function refuseOlderMembers(guest: GuestId, snapshot: AgentSnapshot): void {
-  const isOlder = ({ self, member, peer }: Hearing) =>
+  const isOlder = ({ self, member, peer }: Reachability) =>
     !self &&
     member !== undefined &&
     member.role !== "observer" &&
     peer !== undefined &&
     (peer.state === "incompatible" || (peer.features.length > 0 && !peer.features.includes("guest-power")));
-  const older = [...hearings(snapshot).values()].filter(isOlder).map(({ host }) => host);
+  const older = [...reachabilityByHost(snapshot).values()].filter(isOlder).map(({ host }) => host);
   if (older.length === 0) return;
   throw refusal(
     `the release on ${older.join(", ")} does not support stops, and could start ${guest} again`,
@@ -91,7 +91,7 @@ function refuseOlderMembers(guest: GuestId, snapshot: AgentSnapshot): void {
 }
 
 function requireReachableOwner(guest: GuestId, snapshot: AgentSnapshot): void {
-  const owner = hearings(snapshot).get(requireGuest(guest, snapshot).claim?.claim.owner ?? "");
+  const owner = reachabilityByHost(snapshot).get(requireGuest(guest, snapshot).claim?.claim.owner ?? "");
   if (owner === undefined || owner.heard) return;
   const [other] = owner.heardBy;
   throw new AgentError("AGENT_UNREACHABLE", `${guest} cannot be shut down on its owner: ${owner.silence}`, {

@@ -1,6 +1,6 @@
 import { AgentError } from "@berth/runtime/agent-error";
 import * as z from "zod";
-import { guestHold, hostHold } from "../../fleet/holds.ts";
+import { guestHold, hostHold } from "../../membership/holds.ts";
 import { operation } from "../operation.ts";
 
 export const switchingOff = operation({

@@ -2,7 +2,7 @@
 import { childNamed, childrenNamed, withChild, type XmlElement } from "@berth/domain-xml";
 import { diskHost } from "@berth/storage";
 import type { Connection } from "node-libvirt";
-import type { Obstacle } from "../../guest-mover.ts";
+import type { Obstacle } from "../../migration-driver.ts";
 import { isAnswer } from "../libvirt-failure.ts";
 import { findShortfalls } from "../libvirt-host-fit.ts";
 import { hostRequirements, machineOf } from "../requirements.ts";

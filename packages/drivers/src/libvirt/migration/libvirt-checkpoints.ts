@@ -1,5 +1,5 @@
 import type { Checkpoint, Connection, Domain } from "node-libvirt";
-import type { GuestCheckpoints } from "../../guest-mover.ts";
+import type { GuestCheckpoints } from "../../migration-driver.ts";
 import { isLibvirtCode } from "../libvirt-failure.ts";
 
 export function libvirtCheckpoints({ checkpoints }: Connection, domain: () => Promise<Domain>): GuestCheckpoints {

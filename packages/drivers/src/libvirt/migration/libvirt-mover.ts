@@ -6,7 +6,7 @@ import { type Connection, connect, type Domain, type MigrationFlags, type Migrat
 import type {
   DirectEndpoint,
   GuestCheckpoints,
-  GuestMover,
+  MigrationDriver,
   IncomingMigration,
   MigrationOffer,
   MigrationOptions,
@@ -16,7 +16,7 @@ import type {
   OutgoingMigration,
   RunningDisk,
   RunningGuest,
-} from "../../guest-mover.ts";
+} from "../../migration-driver.ts";
 import { isLibvirtCode, unreachable } from "../libvirt-failure.ts";
 import { listActivatedVolumes } from "../logical-pools.ts";
 import { defineDomain } from "../older-libvirt.ts";
@@ -31,14 +31,14 @@ const endless = { deadlineMs: Number.POSITIVE_INFINITY };
 const migrationOut = 5;
 
 /** Over a connection of its own: libvirt clears a migration away when that ends. @throws AgentError HYPERVISOR_UNREACHABLE */
-export async function openLibvirtMover(uri: string, guest: string): Promise<GuestMover> {
+export async function openLibvirtMover(uri: string, guest: string): Promise<MigrationDriver> {
   const connection = await connect(uri).catch((error: unknown) => {
     throw unreachable(uri, error);
   });
   return new LibvirtMover(connection, guest);
 }
 
-class LibvirtMover implements GuestMover {
+class LibvirtMover implements MigrationDriver {
   readonly checkpoints: GuestCheckpoints;
   readonly #libvirt: Connection;
   readonly #guest: string;

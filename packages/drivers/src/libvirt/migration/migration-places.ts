@@ -5,7 +5,7 @@ import { basename, dirname, join } from "node:path";
 import { descend, newElement, textOf, writeXml } from "@berth/domain-xml";
 import { Semaphore } from "@berth/runtime/process/semaphore";
 import type { Connection, StoragePool } from "node-libvirt";
-import type { MigrationSockets, RunningDisk } from "../../guest-mover.ts";
+import type { MigrationSockets, RunningDisk } from "../../migration-driver.ts";
 import { rootOf } from "./running-disks.ts";
 
 /** libvirt's AppArmor profile lets a guest's QEMU, and no other, use `*.tunnelmigrate.dest.NAME` in folders below /run/libvirt. */

@@ -11,7 +11,7 @@ import {
 } from "@berth/domain-xml";
 import { AgentError } from "@berth/runtime/agent-error";
 import type { Connection, Domain } from "node-libvirt";
-import type { RunningDisk } from "../../guest-mover.ts";
+import type { RunningDisk } from "../../migration-driver.ts";
 
 /** @throws AgentError XML_INVALID */
 export function rootOf(xml: string): XmlElement {

@@ -1,0 +1,120 @@
+import { setTimeout as delay } from "node:timers/promises";
+import type { GuestId } from "@berth/claims";
+import { reasonOf } from "@berth/runtime/agent-error";
+import { DiskAccessError, diskHost, unfinishedCopyProblem } from "@berth/storage";
+import type { HookVerdict } from "../running-agent.ts";
+import type { OwnStarts } from "../../guests/own-starts.ts";
+import type { HostContext } from "../../core/host-context.ts";
+import type { MigrationService } from "../../migration/migration-service.ts";
+import { disksOf, type StartCheck } from "../../storage/records/start-check.ts";
+import type { AcquireDisks, DiskAccess } from "../../storage/disk-access.ts";
+import type { ReplicaController } from "../../storage/replica-controller.ts";
+import { identityConflict, startIdentity } from "./hook-identity.ts";
+import { hookVerdict } from "./hook-verdict.ts";
+
+interface HookKnowledge extends Pick<HostContext, "home" | "policy" | "ownership"> {
+  readonly startCheck: StartCheck;
+  readonly diskAccess: Pick<DiskAccess, "use">;
+  readonly replicas: Pick<ReplicaController, "guard">;
+  readonly ownStarts: Pick<OwnStarts, "has">;
+  readonly moves: Pick<MigrationService, "arrivals" | "doubtsDisks">;
+  /** By the policy of the agent's previous run. */
+  readonly promisedBefore: ReadonlySet<GuestId>;
+}
+
+/** The hook waits 3 s for the whole answer. */
+const acquireMs = 2_000;
+
+/** libvirt asks twice about a guest that migrates here: at `migrate` its owner is asked, and that answer stands for the start of its process. */
+export async function judgeHook(
+  knowledge: HookKnowledge,
+  guest: GuestId,
+  operation: string,
+  xml: string,
+): Promise<HookVerdict> {
+  const { ownership, home, diskAccess } = knowledge;
+  const { arrivals } = knowledge.moves;
+  if (operation === "prepare" && arrivals.takeStart(guest)) return { kind: "allowed" };
+  const verdict = judgeStart(knowledge, guest, xml);
+  const owner = ownership.guest(guest)?.claim?.owner ?? home.self;
+  const isByHand = verdict.kind === "allowed" && ownership.owns(guest) && !knowledge.ownStarts.has(guest);
+  if (isByHand && (operation === "prepare" || operation === "restore"))
+    return diskAccess.use(guest, "start", (acquire) =>
+      judgeData(knowledge, guest, xml, inTime(knowledge.replicas.guard(guest, acquire))),
+    );
+  if (operation !== "migrate" || verdict.kind === "allowed" || owner === home.self) return verdict;
+  try {
+    await arrivals.byHand(guest, owner, () => diskAccess.use(guest, "migration", (acquire) => inTime(acquire)(xml)));
+    return { kind: "allowed" };
+  } catch (error) {
+    return { kind: "refused", sentence: `${guest} stays on ${owner}: ${reasonOf(error)}` };
+  }
+}
+
+function inTime(acquire: AcquireDisks): AcquireDisks {
+  const late = delay(acquireMs, undefined, { ref: false });
+  const refuse = () => {
+    const remedy = "let Berth start or move it (`berth hold --end`, `berth move`)";
+    throw new DiskAccessError(
+      "ABORTED",
+      `its disks were not ready within the ${acquireMs / 1_000} s that libvirt's hook allows; ${remedy}`,
+    );
+  };
+  return (xml) => Promise.race([acquire(xml), late.then(refuse)]);
+}
+
+async function judgeData(
+  { startCheck, ownership, policy }: HookKnowledge,
+  guest: GuestId,
+  xml: string,
+  acquire: AcquireDisks,
+): Promise<HookVerdict> {
+  const required = ownership.guest(guest)?.record?.version;
+  try {
+    const sources = disksOf(xml).map(({ source }) => source);
+    const unfinished = await unfinishedCopyProblem(sources, diskHost(policy.resolveVolume));
+    if (unfinished !== undefined) return { kind: "refused", sentence: unfinished };
+    const { obstacle } = await startCheck.checkData(guest, required, xml || undefined, acquire);
+    const unrestored = startCheck.awaitsRestore(guest, required)
+      ? `its definition and firmware state from ${startCheck.recordOf(guest)?.host} are restored only when Berth starts it`
+      : undefined;
+    startCheck.enforce(guest, { obstacle: obstacle ?? unrestored });
+    await acquire(xml);
+    startCheck.enforce(guest, await startCheck.checkChain(guest, xml));
+    startCheck.onStarted(guest);
+    return { kind: "allowed" };
+  } catch (error) {
+    const what = error instanceof DiskAccessError ? "cannot start" : "would not start from the state it last wrote";
+    return { kind: "refused", sentence: `${guest} ${what}: ${reasonOf(error)}` };
+  }
+}
+
+/** First the guest's name decides, then its UUID and disks: another name may stand for a guest that another host owns. */
+function judgeStart(knowledge: HookKnowledge, guest: GuestId, xml: string): HookVerdict {
+  const { home, policy, ownership, ownStarts, moves, promisedBefore } = knowledge;
+  const isOwnStart = ownStarts.has(guest);
+  const verdict = hookVerdict({
+    guest,
+    self: home.self,
+    promise: policy.promises.get(guest),
+    isGuarded: !policy.promises.has(guest) && policy.guests.has(guest),
+    view: ownership.guest(guest),
+    isOwnStart,
+    leased: policy.modeOf(guest) === "gossip" || ownership.standing().leaseRemainingMs > 0,
+    policyKnown: policy.inForce.generation > 0,
+    promisedBefore: promisedBefore.has(guest),
+  });
+  if (isOwnStart || verdict.kind === "refused") return verdict;
+  if (moves.doubtsDisks(guest))
+    return {
+      kind: "refused",
+      sentence: `a migration of ${guest} is unresolved: its disks here may be incomplete or stale`,
+    };
+  const sentence = identityConflict({
+    ...{ guest, self: home.self, ...startIdentity(xml, diskHost(policy.resolveVolume)) },
+    promised: [...policy.guests.values()],
+    ownerOf: (other) => ownership.guest(other)?.claim?.owner ?? undefined,
+    gossip: ownership.gossip().map(({ entry }) => entry),
+  });
+  return sentence === undefined ? verdict : { kind: "refused", sentence };
+}

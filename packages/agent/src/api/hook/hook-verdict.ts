@@ -1,0 +1,65 @@
+/**
+ * Decides whether a guest may start here; libvirt asks before every start, including Berth's own. A protected guest
+ * may be started by hand only on its owner, while the lease runs. Anywhere else it could be a second copy, so the
+ * start is refused with the owner's name and a remedy.
+ */
+
+import type { GuestId, GuestView, HostId } from "@berth/claims";
+import type { GuestPromise } from "@berth/model";
+import { guestWord } from "@berth/model";
+import type { HookVerdict } from "../running-agent.ts";
+import { startCommand } from "../../membership/stops.ts";
+
+export interface HookQuestion {
+  readonly guest: GuestId;
+  readonly self: HostId;
+  /** Absent where policy in force does not promise it. */
+  readonly promise: GuestPromise | undefined;
+  /** Policy in force promises it on other hosts only. */
+  readonly isGuarded: boolean;
+  readonly view: GuestView | undefined;
+  /** This agent is starting it, paused. */
+  readonly isOwnStart: boolean;
+  /** The lease runs, or the guest needs none: gossip mode. */
+  readonly leased: boolean;
+  /** False until this run has loaded a valid policy; until then the promises of earlier runs count. */
+  readonly policyKnown: boolean;
+  readonly promisedBefore: boolean;
+}
+
+const allowed: HookVerdict = { kind: "allowed" };
+
+export function hookVerdict(question: HookQuestion): HookVerdict {
+  const { promise, isGuarded, view, isOwnStart, leased, policyKnown, promisedBefore } = question;
+  if (isOwnStart && leased) return allowed;
+  const isPromised = promise !== undefined && promise.action.policy === "fix";
+  const isProtected = isPromised || isGuarded || view?.owned === true || (!policyKnown && promisedBefore);
+  return isProtected ? protectedVerdict(question) : allowed;
+}
+
+function protectedVerdict({ guest, self, promise, isGuarded, view, leased, policyKnown }: HookQuestion): HookVerdict {
+  if (view?.stoppedBy !== undefined)
+    return refused(`${guest} is stopped by ${view.stoppedBy}: start it with \`${startCommand(guest)}\``);
+  const owner = view?.claim?.owner ?? undefined;
+  if (owner !== undefined && owner !== self) {
+    const move = `berth move ${guestWord(guest)} --to ${self}`;
+    return refused(`${guest} is owned by ${owner}, not by ${self}: start it there, or move it here with \`${move}\``);
+  }
+  if (view?.owned !== true && isGuarded) {
+    const remedy = `make its class guard or condition true on ${self}, or remove its promise from the policy`;
+    return refused(`${guest} is promised on other hosts only, and none is known to own it: ${remedy}`);
+  }
+  if (view?.owned !== true) {
+    const until = policyKnown ? "Berth starts it where policy wants it" : "no policy is in force here";
+    return refused(`${guest} is promised and no host is known to own it: ${until}`);
+  }
+  if (!leased) return refused(`${self} owns ${guest} but has lost its lease: the guest may fail over at any time`);
+  if (view.phase === "unknown") return refused(`${guest} may be running already, because ${view.reason}`);
+  if (promise !== undefined && (promise.state === "down" || promise.state === "delete"))
+    return refused(`policy wants ${guest} ${promise.state === "down" ? "down" : "deleted"}`);
+  return allowed;
+}
+
+function refused(sentence: string): HookVerdict {
+  return { kind: "refused", sentence };
+}

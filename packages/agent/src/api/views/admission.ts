@@ -1,9 +1,0 @@
-import { isCordoned, isDraining } from "@berth/claims";
-import type { AgentSnapshot } from "../agent-snapshot.ts";
-import type { Hearing } from "./hearing.ts";
-
-/** Why a host admits no new guests: this host by its own state, another by its last report. Undefined without a report. */
-export function admissionOf({ self, advert }: Hearing, snapshot: AgentSnapshot) {
-  if (self) return { draining: snapshot.draining, cordoned: snapshot.claims.cordoned === true };
-  return advert && { draining: isDraining(advert), cordoned: isCordoned(advert) };
-}

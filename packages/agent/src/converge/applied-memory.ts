@@ -1,0 +1,118 @@
+/** After a pass: reads back what was defined, and remembers it with the text of policy that it was made of. */
+
+import type { Hypervisor } from "@berth/drivers/hypervisor";
+import { isActive, type Observation, type ObservedDomain, type ObservedNetwork } from "@berth/model";
+import {
+  type AppliedDefinition,
+  appliedAfter,
+  type DefinitionKnowledge,
+  type PromisePlan,
+  withSync,
+} from "@berth/planner";
+import type { AppliedDefinitions } from "../guests/definitions/applied-definitions.ts";
+import type { ItemResult } from "./plan-execution.ts";
+
+export interface AppliedRequest {
+  readonly hypervisor: Hypervisor;
+  readonly applied: AppliedDefinitions;
+  readonly items: readonly PromisePlan[];
+  readonly results: ReadonlyMap<PromisePlan, ItemResult>;
+  /** Names of guests whose passwords were not told: their definitions are not what is there. */
+  readonly redacted: ReadonlySet<string>;
+  readonly observation: Observation;
+  readonly definitions: { readonly domains: DefinitionKnowledge; readonly networks: DefinitionKnowledge };
+  /** Definitions for the next start, from before the pass. */
+  readonly guest: ReadonlyMap<string, string>;
+  readonly network: ReadonlyMap<string, string>;
+}
+
+/** @throws AgentError STATE_FILE_UNAVAILABLE, or where the hypervisor is lost */
+export async function rememberApplied(request: AppliedRequest): Promise<void> {
+  const { applied, items, observation } = request;
+  const domains = new Map(observation.domains.map((domain) => [domain.name, domain]));
+  const networks = new Map(observation.networks.map((network) => [network.name, network]));
+  const restless = items.filter((item) => !isQuiet(item, request));
+  for (const { goal, promise } of restless) {
+    const gone = goal === "deleted" ? (promise.kind === "guest" ? domains : networks).get(promise.name) : undefined;
+    if (gone !== undefined) applied.forget(gone.uuid);
+  }
+  const settled = restless.filter((item) => isSettled(item, request));
+  for (let first = 0; first < settled.length; first += atOnce) {
+    await rememberSome(request, settled.slice(first, first + atOnce), { domains, networks });
+  }
+}
+
+/** Definitions that are read back together. @default 256: the texts of a whole new fleet are never in memory at the same moment */
+const atOnce = 256;
+
+interface Observed {
+  readonly domains: ReadonlyMap<string, ObservedDomain>;
+  readonly networks: ReadonlyMap<string, ObservedNetwork>;
+}
+
+async function rememberSome(
+  request: AppliedRequest,
+  settled: readonly PromisePlan[],
+  { domains, networks }: Observed,
+): Promise<void> {
+  const fresh = await readBack(request, settled);
+  for (const item of settled) {
+    const { kind, name } = item.promise;
+    const before = request[kind].get(name);
+    const now = fresh.get(item) ?? (isDefined(item, request) ? undefined : before);
+    const uuid = /<uuid>\s*([^<\s]+)/.exec(now ?? "")?.[1];
+    if (now === undefined || uuid === undefined) continue;
+    const domain = kind === "guest" ? domains.get(name) : undefined;
+    const runs = domain === undefined ? networks.get(name)?.active === true : isActive(domain.state);
+    const result = request.results.get(item);
+    const done = new Set(result?.steps.flatMap(({ step, result: end }) => (end === "done" ? [step.kind] : [])));
+    const run = runs ? (domain?.run ?? -1) : undefined;
+    const known = knownOf(request, item);
+    const next = appliedAfter({ item, done, known, before, now, run, asked: result?.asked ?? {} });
+    if (next !== undefined) request.applied.put(uuid, withSync(item.promise, uuid, next));
+  }
+}
+
+/** Nearly always: nothing was done, and both texts are those that are remembered. */
+function isQuiet(item: PromisePlan, request: AppliedRequest): boolean {
+  if (item.steps.length > 0) return false;
+  if (item.inForce === undefined) return true;
+  const known = knownOf(request, item);
+  const { kind, name } = item.promise;
+  return known?.stated === item.inForce && known.applied === request[kind].get(name) && known.running === undefined;
+}
+
+function knownOf({ definitions }: AppliedRequest, { promise }: PromisePlan): AppliedDefinition | undefined {
+  return (promise.kind === "guest" ? definitions.domains : definitions.networks).applied.get(promise.name);
+}
+
+/** Whether the definition is what the plan wanted. A guest that does not start has its new definition all the same. */
+function isSettled(item: PromisePlan, { results, redacted }: AppliedRequest): boolean {
+  const result = results.get(item);
+  if (item.inForce === undefined || item.withheld !== undefined || item.failure !== undefined) return false;
+  if (redacted.has(item.promise.name) || (item.steps.length > 0 && result === undefined)) return false;
+  const done = new Set(result?.steps.flatMap(({ step, result: end }) => (end === "done" ? [step] : [])));
+  return item.steps.every((step) => !step.kind.startsWith("define-") || done.has(step));
+}
+
+function isDefined(item: PromisePlan, { results }: AppliedRequest): boolean {
+  return results.get(item)?.steps.some(({ step }) => step.kind.startsWith("define-")) === true;
+}
+
+async function readBack(request: AppliedRequest, settled: readonly PromisePlan[]) {
+  const { hypervisor } = request;
+  const defined = settled.filter((item) => isDefined(item, request));
+  const namesOf = (kind: "guest" | "network") =>
+    defined.flatMap(({ promise }) => (promise.kind === kind ? [promise.name] : []));
+  const [guests, networks] = await Promise.all([
+    hypervisor.domainXml(namesOf("guest"), "inactive"),
+    hypervisor.networkXml(namesOf("network"), "inactive"),
+  ]);
+  return new Map(
+    defined.flatMap((item) => {
+      const { texts, redacted } = item.promise.kind === "guest" ? guests : networks;
+      const xml = redacted?.has(item.promise.name) === true ? undefined : texts.get(item.promise.name);
+      return xml === undefined ? [] : [[item, xml] as const];
+    }),
+  );
+}

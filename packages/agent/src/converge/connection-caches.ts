@@ -1,0 +1,21 @@
+import { ComparisonCache } from "@berth/domain-xml";
+import { AppliedDefinitions } from "../guests/definitions/applied-definitions.ts";
+
+/** What is remembered between the passes of one process: comparisons, per connection, and what was applied last. */
+export class ConnectionCaches {
+  readonly applied: AppliedDefinitions;
+  readonly #byUri = new Map<string, ComparisonCache>();
+
+  constructor(components: { readonly stateDir: string }) {
+    this.applied = new AppliedDefinitions(components);
+  }
+
+  of(uri: string): ComparisonCache {
+    let cache = this.#byUri.get(uri);
+    if (cache === undefined) {
+      cache = new ComparisonCache();
+      this.#byUri.set(uri, cache);
+    }
+    return cache;
+  }
+}

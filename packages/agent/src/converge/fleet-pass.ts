@@ -1,0 +1,260 @@
+/**
+ * The planner's part in a fleet: networks, disks, definitions, pending changes, undefine. Power is the protocol's, so every
+ * step that starts, stops, suspends or resumes is left out of what is performed; the plan is checked as a whole before.
+ */
+
+import { join } from "node:path";
+import type { GuestId, GuestView, HostView } from "@berth/claims";
+import type { HypervisorConnections } from "@berth/drivers/hypervisor-connections";
+import { type EnvironmentPromise, hypervisorOf, isManagedType, type Outcome, type Ownership } from "@berth/model";
+import type { PromisePlan, Step } from "@berth/planner";
+import { dependenciesOf } from "@berth/policy";
+import { AgentError } from "@berth/runtime/agent-error";
+import { guestHold } from "../membership/holds.ts";
+import type { HostContext } from "../core/host-context.ts";
+import type { PolicyInForce } from "../core/policy-in-force.ts";
+import type { StartCheck } from "../storage/records/start-check.ts";
+import { ConnectionCaches } from "./connection-caches.ts";
+import type { ManagedPass } from "./managed-pass.ts";
+import { networksInUse } from "./networks-in-use.ts";
+import { Pass } from "./pass.ts";
+import type { PassReport, PromiseReport } from "./pass-report.ts";
+import { PromiseLocks } from "./promise-locks.ts";
+import { reportUnplanned } from "./promise-outcome.ts";
+import { PromiseRounds } from "./promise-rounds.ts";
+
+interface Dependencies extends Pick<HostContext, "config" | "policy" | "domains"> {
+  readonly ownership: Pick<HostContext["ownership"], "view" | "guest" | "owns">;
+  readonly hypervisors: { readonly connections: HypervisorConnections };
+  readonly startCheck: Pick<StartCheck, "recordOf" | "waiver" | "awaitsRestore">;
+  /** Guests that live on no host. */
+  readonly managed: Pick<ManagedPass, "run">;
+}
+
+const powerSteps: ReadonlySet<Step["kind"]> = new Set([
+  "start-domain",
+  "resume-domain",
+  "wake-domain",
+  "suspend-domain",
+  "shutdown-domain",
+  "destroy-domain",
+]);
+
+interface PreparedBatch {
+  readonly guests: Set<GuestId>;
+  readonly reports: Promise<ReadonlyMap<GuestId, PromiseReport>>;
+}
+
+export class FleetPass {
+  readonly #deps: Dependencies;
+  readonly #locks: PromiseLocks;
+  readonly #caches: ConnectionCaches;
+  /** Of their own: a plan for a few guests would forget what is remembered of all the others. */
+  readonly #preparedCaches: ConnectionCaches;
+  #waiting: PreparedBatch | undefined;
+  #preparing: Promise<void> = Promise.resolve();
+
+  constructor(dependencies: Dependencies) {
+    const path = join(dependencies.config.stateDir, "promise-locks.json");
+    this.#deps = dependencies;
+    this.#caches = new ConnectionCaches(dependencies.config);
+    this.#preparedCaches = new ConnectionCaches(dependencies.config);
+    this.#locks = new PromiseLocks(path, () => Math.floor(Date.now() / 1000));
+  }
+
+  /** Everything that policy promises; failures are in the report. */
+  async run(): Promise<PassReport> {
+    const policy = this.#deps.policy.inForce;
+    const startedAt = new Date();
+    const began = performance.now();
+    const view = this.#deps.ownership.view();
+    const views = new Map(view.guests.map((guest) => [guest.guest, guest]));
+    const ownership = (name: GuestId) => this.#ownershipOf(views.get(name), view.leaseRemainingMs);
+    const inUse = await networksInUse(policy.promises, this.#deps.hypervisors.connections);
+    const { domains = [], networks = [] } = this.#deps.domains.observation?.what ?? {};
+    const defined = new Set([...domains, ...networks].map(({ uuid }) => uuid));
+    for (const { applied } of [this.#caches, this.#preparedCaches]) applied.retain(defined);
+    const pass = this.#pass(this.#caches, ownership, this.#networksLast(inUse));
+    const rounds = new PromiseRounds(
+      { run: (ready) => this.#runUnheld(pass, ready, view) },
+      this.#locks,
+      this.#awaited(policy),
+    );
+    await rounds.run(policy.promises);
+    const promises = rounds.reports.map((report) => withReason(report, views.get(report.name)));
+    return {
+      startedAt: startedAt.toISOString(),
+      durationSeconds: (performance.now() - began) / 1000,
+      dryRun: false,
+      interrupted: false,
+      diagnostics: policy.diagnostics,
+      reports: [],
+      promises,
+      hypervisors: pass.hypervisors,
+      counts: countOutcomes(promises),
+    };
+  }
+
+  #ownershipOf(known: GuestView | undefined, leaseRemainingMs: number): Ownership {
+    if (known === undefined) return { kind: "elsewhere", reason: "its claim is not known yet" };
+    const { guest, claim, owned, reason, record } = known;
+    // Policy is applied on top of the recorded definition, so that one has to be in place first.
+    if (owned && !this.#deps.startCheck.awaitsRestore(guest, record?.version))
+      return this.#holds(guest, claim?.epoch ?? 0, leaseRemainingMs);
+    const owner = owned ? undefined : (claim?.owner ?? undefined);
+    return { kind: "elsewhere", reason, ...(owner === undefined ? {} : { owner }) };
+  }
+
+  #holds(guest: GuestId, epoch: number, validUntilMs: number): Ownership {
+    const { startCheck } = this.#deps;
+    const hasRun = epoch > 1 || (startCheck.recordOf(guest)?.disks.length ?? 0) > 0;
+    return { kind: "holds", epoch, validUntilMs, mayHaveData: hasRun && startCheck.waiver(guest) === undefined };
+  }
+
+  /** A pass waits only for what a pass of this host brings about. The order in which guests start is the protocol's. */
+  #awaited({ promises }: PolicyInForce): (promise: EnvironmentPromise) => readonly string[] {
+    const isOurs = ({ kind, type, name }: EnvironmentPromise) =>
+      kind === "network" || (isManagedType(type) && this.#deps.ownership.owns(name));
+    const heeded = dependenciesOf(promises).filter(
+      ({ on, isCircle }) => !isCircle && on.length > 0 && on.every(isOurs),
+    );
+    const byPromise = Map.groupBy(heeded, ({ promise }) => promise);
+    return (promise) => byPromise.get(promise)?.map(({ handle }) => handle) ?? [];
+  }
+
+  /** Disks and definition of a held guest are its operator's. */
+  async #runUnheld(pass: Pass, promises: readonly EnvironmentPromise[], view: HostView) {
+    const held = promises.filter((promise) => isGuest(promise) && guestHold(view, promise.name) !== undefined);
+    const reports = new Map(
+      await this.#runEach(
+        pass,
+        promises.filter((promise) => !held.includes(promise)),
+      ),
+    );
+    for (const promise of held) reports.set(promise, reportUnplanned(promise, "skipped", "it is held"));
+    return reports;
+  }
+
+  async #runEach(pass: Pass, promises: readonly EnvironmentPromise[]) {
+    const managed = promises.filter(({ type }) => isManagedType(hypervisorOf(type)));
+    if (managed.length === 0) return pass.run(promises);
+    const local = promises.filter(({ type }) => !isManagedType(hypervisorOf(type)));
+    const [here, there] = await Promise.all([pass.run(local), this.#deps.managed.run(managed)]);
+    return new Map([...here, ...there]);
+  }
+
+  /**
+   * Makes sure that everything is there which the start of a guest needs. Guests that ask while others are being prepared
+   * are prepared together afterwards. @throws AgentError OPERATION_FAILED with the reason
+   */
+  async prepare(guest: GuestId): Promise<void> {
+    this.#waiting ??= this.#nextBatch();
+    const { guests, reports } = this.#waiting;
+    guests.add(guest);
+    const report = (await reports).get(guest);
+    if (report === undefined || (report.outcome !== "failed" && report.outcome !== "denied")) return;
+    throw new AgentError("OPERATION_FAILED", report.reason);
+  }
+
+  /** A batch takes guests until the one before it is through. */
+  #nextBatch(): PreparedBatch {
+    const guests = new Set<GuestId>();
+    const reports = this.#preparing.then(async () => {
+      this.#waiting = undefined;
+      return this.#prepareAll(guests);
+    });
+    this.#preparing = reports.then(
+      () => undefined,
+      () => undefined,
+    );
+    return { guests, reports };
+  }
+
+  /** Only what the guests need: themselves, and the networks of their hypervisors. */
+  async #prepareAll(guests: ReadonlySet<GuestId>): Promise<ReadonlyMap<GuestId, PromiseReport>> {
+    const { promises } = this.#deps.policy.inForce;
+    const wanted = promises.filter(({ kind, name }) => kind === "guest" && guests.has(name));
+    const types = new Set(wanted.map(({ type }) => hypervisorOf(type)));
+    const networks = promises.filter(({ kind, type }) => kind === "network" && types.has(hypervisorOf(type)));
+    const ownership = (name: GuestId): Ownership =>
+      guests.has(name)
+        ? this.#holds(name, this.#deps.ownership.guest(name)?.claim?.epoch ?? 0, 0)
+        : { kind: "elsewhere", reason: "not asked for" };
+    // A start needs networks that come up; those that go are the whole pass's, which looks who is on them.
+    const pass = this.#pass(this.#preparedCaches, ownership, (item) =>
+      item.promise.kind === "network" && item.goal !== "active" ? { ...item, steps: [] } : this.#withoutPower(item),
+    );
+    const reports = await pass.run([...networks, ...wanted]);
+    return new Map([...reports.values()].filter(({ kind }) => kind === "guest").map((report) => [report.name, report]));
+  }
+
+  #pass(
+    caches: ConnectionCaches,
+    ownership: (guest: GuestId) => Ownership,
+    restrict: (item: PromisePlan) => PromisePlan,
+  ): Pass {
+    const { config, hypervisors } = this.#deps;
+    return new Pass(
+      { config, connections: hypervisors.connections, caches },
+      {
+        dryRun: false,
+        explain: false,
+        onEvent: () => {},
+        look: { skipMonitor: true },
+        ownership: (promises) => new Map(promises.filter(isGuest).map(({ name }) => [name, ownership(name)])),
+        restrict,
+      },
+    );
+  }
+
+  /**
+   * The plan lets guests stop before their network goes. Here the protocol stops them, after this pass, so the network waits for
+   * them: one that is promised to be down while any guest has still to stop, one that is to be deleted for all guests on it.
+   *
+   * @param inUse what is on the networks that go
+   */
+  #networksLast(inUse: ReadonlyMap<EnvironmentPromise, string>): (item: PromisePlan) => PromisePlan {
+    let stopping = false;
+    return (item) => {
+      const { promise, stage, steps, here } = item;
+      if (promise.kind === "guest") {
+        stopping ||= stage === 1 && steps.some(({ kind }) => powerSteps.has(kind));
+        return this.#withoutPower(item);
+      }
+      const what = inUse.get(promise);
+      if (what === undefined || steps.length === 0 || !(stopping || promise.state === "delete")) return item;
+      const wanted = `${here} wanted, ${what}`;
+      const pending = { what: wanted, why: "guests that have not left yet would lose it", tag: "network cut" } as const;
+      return { ...item, steps: [], pending: [pending] };
+    };
+  }
+
+  /** A guest is undefined only where it is off already, and where the protocol has let go of it. */
+  #withoutPower(item: PromisePlan): PromisePlan {
+    const isOff = item.steps.every(({ kind }) => !powerSteps.has(kind));
+    const mayUndefine = isOff && !this.#deps.ownership.owns(item.promise.name);
+    const steps = item.steps.filter(({ kind }) => !powerSteps.has(kind) && (kind !== "undefine-domain" || mayUndefine));
+    return steps.length === item.steps.length ? item : { ...item, steps };
+  }
+}
+
+function isGuest({ kind }: EnvironmentPromise): boolean {
+  return kind === "guest";
+}
+
+/**
+ * An outcome that says nothing by itself gets the protocol's sentence: why the guest is here, or is not. A guest that does not run although it
+ * should is no kept promise, whether or not a pass could do anything about it.
+ */
+function withReason(report: PromiseReport, view: GuestView | undefined): PromiseReport {
+  const trouble = report.kind === "guest" && report.outcome === "kept" ? view?.trouble : undefined;
+  if (trouble !== undefined) return { ...report, outcome: "failed", reason: trouble };
+  const needsNone = report.kind === "network" || report.reason !== "" || view === undefined;
+  return needsNone ? report : { ...report, reason: view.reason };
+}
+
+function countOutcomes(reports: readonly PromiseReport[]): Record<Outcome, number> {
+  const counts = { kept: 0, repaired: 0, failed: 0, denied: 0, skipped: 0 };
+  for (const { outcome } of reports) counts[outcome] += 1;
+  return counts;
+}

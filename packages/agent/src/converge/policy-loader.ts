@@ -1,0 +1,67 @@
+import { createHash } from "node:crypto";
+import { dirname, relative } from "node:path";
+import { isDeepStrictEqual } from "node:util";
+import type { BerthConfig } from "@berth/runtime/config/berth-config";
+import { readKnownTypes } from "../guests/known-types.ts";
+import type { PolicyInForce } from "../core/policy-in-force.ts";
+import { hasErrors, loadPolicy } from "../policy/policy-load.ts";
+import type { PolicyLoad } from "../policy/policy-load-types.ts";
+import { PolicyMemo } from "../policy/policy-memo.ts";
+import { withFollowedPolicy } from "../policy/rollout/followed-policy.ts";
+
+/**
+ * Loads the policy and detects changes to its files. It polls them, because editors write a file in several steps or
+ * replace it, and network file systems send no events.
+ */
+export class PolicyLoader {
+  readonly #config: BerthConfig;
+  readonly #memo: PolicyMemo;
+  #lastLoad: PolicyLoad | undefined;
+  #lastStamp = "";
+
+  constructor(config: BerthConfig) {
+    this.#config = config;
+    // A hypervisor that was used before counts as present, even if its daemon is down at this start.
+    this.#memo = new PolicyMemo({ hypervisors: readKnownTypes(config.stateDir) });
+  }
+
+  /** True when the files differ from the last load and were the same in two consecutive polls. */
+  hasChanged(): boolean {
+    if (this.#memo.isCurrent) return false;
+    const { stamp } = this.#memo;
+    const isSettled = stamp === this.#lastStamp;
+    this.#lastStamp = stamp;
+    return isSettled;
+  }
+
+  /** What is in force after `current`: a policy with errors contributes only its diagnostics. Undefined when nothing changed. */
+  async load(current: PolicyInForce): Promise<PolicyInForce | undefined> {
+    const config = withFollowedPolicy(this.#config);
+    const load = await loadPolicy({ files: [], config, othersWait: true }, this.#memo);
+    if (load === this.#lastLoad) return undefined;
+    this.#lastLoad = load;
+    const { diagnostics, promises, guarded, classes } = load;
+    if (hasErrors(diagnostics)) return { ...current, diagnostics, bad: true };
+    const digest = digestOf(load, dirname(config.policyPath));
+    const isSameText = digest === current.digest && current.generation > 0;
+    // A policy that runs commands is evaluated each time, and mostly yields the same promises.
+    const isSame = isSameText && isDeepStrictEqual([promises, guarded], [current.promises, current.guarded]);
+    return {
+      generation: current.generation + (isSame ? 0 : 1),
+      digest,
+      files: [...load.sources.keys()],
+      since: (isSameText && current.since) || new Date().toISOString(),
+      promises,
+      guarded,
+      classes,
+      diagnostics,
+      bad: false,
+    };
+  }
+}
+
+/** Names are relative to the policy's directory, so that hosts can compare digests. */
+function digestOf({ sources }: PolicyLoad, directory: string): string {
+  const named = [...sources].map(([file, text]) => `${relative(directory, file)}\0${text}\0`);
+  return createHash("sha256").update(named.sort().join("")).digest("hex");
+}

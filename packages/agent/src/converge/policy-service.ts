@@ -1,0 +1,262 @@
+import { existsSync } from "node:fs";
+import type { PromisedGuest } from "@berth/claims";
+import { poolVolumes } from "@berth/drivers/driver-table";
+import { type Diagnostic, formatPosition, hypervisorOf } from "@berth/model";
+import { reasonOf } from "@berth/runtime/agent-error";
+import { managedGuestUuid } from "@berth/runtime/config/managed-place";
+import { mapInSlices } from "@berth/runtime/process/time-slices";
+import { settledWithin } from "@berth/runtime/process/settled-within";
+import { diskHost, findInactiveVolumes, listedGroups, mayBeVolume } from "@berth/storage";
+import { fleetFindingCodes, fleetFindings } from "../membership/fleet-findings.ts";
+import type { HostHypervisors } from "../guests/host-hypervisors.ts";
+import type { PolicyState } from "../core/current-policy.ts";
+import type { HostContext } from "../core/host-context.ts";
+import { type PolicyInForce, policyProblem } from "../core/policy-in-force.ts";
+import type { ProtocolLoop } from "../core/protocol-loop.ts";
+import type { Service } from "../core/service.ts";
+import { isMovable } from "../migration/context.ts";
+import type { ManagedPass } from "./managed-pass.ts";
+import { startResources, type MeansContext } from "../policy/start-resources.ts";
+import { identityFindingCodes, identityFindings } from "../policy/identity-findings.ts";
+import { promisedDefinition } from "../policy/promised-definition.ts";
+import { promisedGuests } from "../policy/promised-guests.ts";
+import { storageFindingCodes, storageFindings } from "../policy/storage-findings.ts";
+import type { StateRecordStore } from "../storage/records/state-record-store.ts";
+import { writePromisedGuests } from "../store/promised-guests-file.ts";
+import { PolicyLoader } from "./policy-loader.ts";
+
+/** Submissions are batched for this long, and on a slow host for longer, so that they take at most a twentieth of the time. */
+const batchMs = { min: 100, max: 10_000 };
+
+/** Findings about how a fleet protects the promised guests, which are recomputed at each submission. */
+const fleetCodes = new Set([
+  "META_RULE_INVALID",
+  ...fleetFindingCodes,
+  ...identityFindingCodes,
+  ...storageFindingCodes,
+]);
+
+interface Dependencies extends Pick<HostContext, "config" | "agent" | "home" | "eventLog" | "events" | "domains"> {
+  readonly policy: PolicyState;
+  readonly protocol: Pick<ProtocolLoop, "handle">;
+  readonly hypervisors: Pick<HostHypervisors, "use">;
+  readonly managed: Pick<ManagedPass, "prepare">;
+  readonly records: Pick<StateRecordStore, "get">;
+}
+
+/**
+ * Keeps the newest valid policy in force, and submits the promised guests to the protocol whenever the policy or this host's
+ * ability to run them changes. Until a policy was valid in this run of the agent, nothing is submitted.
+ */
+export class PolicyService implements Service {
+  readonly tickMs = 500;
+  readonly #deps: Dependencies;
+  readonly #loader: PolicyLoader;
+  readonly #pools: ReturnType<typeof poolVolumes>;
+  #volumeGroups = listedGroups();
+  #submitted = "";
+  /** The names on disk; undefined at first, because an earlier run may have left others. */
+  #persistedNames: string | undefined;
+  #problem = "";
+  #loggedFindings: ReadonlySet<string> = new Set();
+  #conflicts: { readonly promises: PolicyInForce["promises"]; readonly findings: readonly Diagnostic[] } | undefined;
+  /** A submission failed; the next reload repeats it. */
+  #needsRetry = false;
+  #batchMs = batchMs.min;
+  #loading: Promise<PolicyInForce> | undefined;
+  #timer: NodeJS.Timeout | undefined;
+
+  constructor(dependencies: Dependencies) {
+    this.#deps = dependencies;
+    this.#loader = new PolicyLoader(dependencies.config);
+    this.#pools = poolVolumes(dependencies.config);
+  }
+
+  async start(): Promise<void> {
+    const { home, config } = this.#deps;
+    // A witness needs no policy.
+    if (home.hypervisor || existsSync(config.policyPath)) await this.tryReload();
+  }
+
+  tick(): void {
+    if (this.#loader.hasChanged()) void this.tryReload();
+  }
+
+  stop(): void {
+    clearTimeout(this.#timer);
+    this.#pools.close();
+  }
+
+  /** Loads the policy if any of its inputs has changed. Concurrent calls share one load. */
+  reload(): Promise<PolicyInForce> {
+    this.#loading ??= this.#reload();
+    return this.#loading;
+  }
+
+  /** Logs a failure instead of rejecting. */
+  async tryReload(): Promise<void> {
+    await this.reload().catch((error: unknown) => this.#failed(error));
+  }
+
+  submit(): void {
+    const { config, agent, policy, hypervisors, managed, protocol, events } = this.#deps;
+    const { promises, guarded, generation } = policy.inForce;
+    if (generation === 0) return;
+    this.#needsRetry = false;
+    policy.promises = new Map(promises.flatMap((each) => (each.kind === "guest" ? [[each.name, each]] : [])));
+    const types = promises.filter(({ hostHolds }) => hostHolds).map(({ type }) => hypervisorOf(type));
+    // No guest may be promised on a hypervisor that the next run of the agent would not poll.
+    if (!this.#persist(() => hypervisors.use(types))) return;
+    void managed.prepare(types);
+    const context = this.#context();
+    const rules = { ...agent, shutdownTimeoutMs: config.shutdownTimeoutMs };
+    const { guests, diagnostics } = promisedGuests({ promises, guarded }, rules, (p) => startResources(p, context));
+    this.#report([...diagnostics, ...fleetFindings(promises, config), ...this.#conflictsOf(promises)]);
+    this.#persist(() => this.#writeNames(guests));
+    const text = JSON.stringify(guests);
+    if (text === this.#submitted) return;
+    this.#submitted = text;
+    policy.guests = new Map(guests.map((each) => [each.guest, each]));
+    events.emit("promised-guests-changed");
+    const movable = (each: PromisedGuest) => ({ ...each, movable: isMovable(policy.promises.get(each.guest), config) });
+    protocol.handle({ kind: "policy", guests: guests.map(movable) });
+  }
+
+  async refreshPools(): Promise<void> {
+    if (await this.#refreshPools()) this.submit();
+  }
+
+  /** One submission for all calls within a short time. */
+  submitSoon(): void {
+    this.#timer ??= setTimeout(() => {
+      this.#timer = undefined;
+      const beganMs = performance.now();
+      this.submit();
+      this.#batchMs = Math.min(batchMs.max, Math.max(batchMs.min, 20 * (performance.now() - beganMs)));
+    }, this.#batchMs);
+  }
+
+  async #reload(): Promise<PolicyInForce> {
+    const { policy, events } = this.#deps;
+    const before = policy.inForce;
+    const loaded = await this.#loader.load(before).finally(() => {
+      this.#loading = undefined;
+    });
+    if (loaded !== undefined) {
+      policy.inForce = loaded;
+      this.#logChange(before, loaded);
+      await this.#refreshPools();
+      await this.#warmCaches(loaded);
+      this.submit();
+      if (loaded.generation !== before.generation) events.emit("policy-changed");
+    } else if ((await this.#refreshPools()) || this.#needsRetry) this.submit();
+    return policy.inForce;
+  }
+
+  /** Disk identities and findings depend on the storage pools and on LVM's volumes too. Returns whether those have changed. */
+  async #refreshPools(): Promise<boolean> {
+    const { policy } = this.#deps;
+    const usesKvm = [...policy.inForce.promises, ...policy.inForce.guarded].some(({ type }) => type === "kvm");
+    const poolsChanged = usesKvm && (await this.#pools.refresh());
+    policy.resolveVolume = this.#pools.resolver;
+    await this.#findVolumes();
+    if (!poolsChanged && this.#volumeGroups === listedGroups()) return false;
+    this.#volumeGroups = listedGroups();
+    this.#conflicts = undefined;
+    return true;
+  }
+
+  /** A listing that takes longer counts at the next reload. */
+  async #findVolumes(): Promise<void> {
+    const { home, policy } = this.#deps;
+    if (!home.hypervisor) return;
+    const disks = await mapInSlices(policy.inForce.promises, (promise) =>
+      promise.kind === "guest" ? promisedDefinition(promise).disks.filter(mayBeVolume) : [],
+    );
+    if (disks.every(({ length }) => length === 0)) return;
+    await settledWithin(2_000, findInactiveVolumes(disks.flat(), diskHost(this.#pools.resolver), 30_000));
+  }
+
+  /** Spread over many turns: in one stretch this takes a slow host longer than its lease. */
+  async #warmCaches({ promises, guarded }: PolicyInForce): Promise<void> {
+    const context = this.#context();
+    const steps = [...promises, ...guarded].map(
+      (promise) => () => promise.kind === "guest" && startResources(promise, context),
+    );
+    await mapInSlices([...steps, () => this.#conflictsOf(promises)], (step) => step());
+  }
+
+  #context(): MeansContext {
+    const { config, home, domains, records } = this.#deps;
+    return {
+      hypervisorUp: home.hypervisor && domains.isReachable,
+      looked: !home.hypervisor || domains.observation !== undefined,
+      domains: domains.byName,
+      travelled: (guest) => records.get(guest),
+      disks: diskHost(this.#pools.resolver),
+      identitySeed: config.identitySeed,
+      managedUuid: (guest) => managedGuestUuid(guest, config),
+    };
+  }
+
+  #writeNames(guests: readonly PromisedGuest[]): void {
+    const names = guests.map(({ guest }) => guest);
+    if (names.join("\n") === this.#persistedNames) return;
+    writePromisedGuests(this.#deps.config.stateDir, names);
+    this.#persistedNames = names.join("\n");
+  }
+
+  /** Errors for a pushed policy, but only warnings for one in force: the claims keep the second guest from starting. */
+  #conflictsOf(promises: PolicyInForce["promises"]): readonly Diagnostic[] {
+    if (this.#conflicts?.promises !== promises) {
+      const { agent, home } = this.#deps;
+      const host = diskHost(this.#pools.resolver);
+      const findings = [
+        ...identityFindings(promises, host),
+        ...storageFindings(promises, { ...agent, ...(home.hypervisor && { self: home.self }) }, true, host),
+      ];
+      this.#conflicts = { promises, findings: findings.map((finding) => ({ ...finding, severity: "warning" })) };
+    }
+    return this.#conflicts.findings;
+  }
+
+  /** Shows the findings in status beside the policy's own, and logs each new one. */
+  #report(findings: readonly Diagnostic[]): void {
+    const { policy, eventLog } = this.#deps;
+    const own = policy.inForce.diagnostics.filter(({ code }) => !fleetCodes.has(code));
+    policy.inForce = { ...policy.inForce, diagnostics: [...own, ...findings] };
+    const lines = findings.map(({ position, message }) => `${formatPosition(position)}: ${message}`);
+    for (const text of lines.filter((line) => !this.#loggedFindings.has(line)))
+      eventLog.write({ level: "warning", code: "POLICY_FINDING", text });
+    this.#loggedFindings = new Set(lines);
+  }
+
+  #persist(write: () => void): boolean {
+    try {
+      write();
+      return true;
+    } catch (error) {
+      this.#failed(error);
+      return false;
+    }
+  }
+
+  #failed(error: unknown): void {
+    this.#needsRetry = true;
+    const text = `the policy could not be loaded or applied in full: ${reasonOf(error)}`;
+    this.#deps.eventLog.write({ level: "warning", code: "POLICY_PROBLEM", text });
+  }
+
+  #logChange(before: PolicyInForce, loaded: PolicyInForce): void {
+    const { eventLog } = this.#deps;
+    const { bad, generation, digest } = loaded;
+    const problem = policyProblem(loaded) ?? "";
+    if (bad && problem !== this.#problem) {
+      const rest = generation === 0 ? "no policy is in force" : "the last valid policy stays in force";
+      eventLog.write({ level: "warning", code: "POLICY_BAD", text: `the policy has errors, ${rest}: ${problem}` });
+    } else if (!bad && digest !== before.digest) {
+      eventLog.write({ level: "info", code: "POLICY_IN_FORCE", text: `policy ${digest.slice(0, 12)} is in force` });
+    }
+    this.#problem = problem;
+  }
+}

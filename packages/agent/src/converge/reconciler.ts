@@ -1,0 +1,64 @@
+import { reasonOf } from "@berth/runtime/agent-error";
+import type { HostContext } from "../core/host-context.ts";
+import type { Service } from "../core/service.ts";
+import type { FleetPass } from "./fleet-pass.ts";
+import type { PassReport } from "./pass-report.ts";
+import type { PolicyService } from "./policy-service.ts";
+
+interface Dependencies extends Pick<HostContext, "agent" | "home" | "eventLog"> {
+  readonly policyService: Pick<PolicyService, "reload">;
+  readonly passes: Pick<FleetPass, "run">;
+}
+
+/** Runs one reconciliation at a time, periodically and on request. A request during a run causes one more. */
+export class Reconciler implements Service {
+  lastReport: PassReport | undefined;
+  running: Promise<void> | undefined;
+  readonly #deps: Dependencies;
+  #again = false;
+  #timer: NodeJS.Timeout | undefined;
+  #isStopped = false;
+  #isLoadingPolicy = false;
+
+  constructor(dependencies: Dependencies) {
+    this.#deps = dependencies;
+  }
+
+  request(): void {
+    if (this.#isStopped) return;
+    clearTimeout(this.#timer);
+    this.#again = this.running !== undefined;
+    if (this.#again) return;
+    this.running = this.#run().finally(() => {
+      this.running = undefined;
+      if (this.#again) this.request();
+      else if (!this.#isStopped)
+        this.#timer = setTimeout(() => this.request(), this.#deps.agent.passPeriodSeconds * 1000);
+    });
+  }
+
+  /** A run applies the policy that it loads itself. Requesting another would never end for a policy that evaluates differently each time. */
+  onPolicyChanged(): void {
+    if (!this.#isLoadingPolicy) this.request();
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+    clearTimeout(this.#timer);
+  }
+
+  async #run(): Promise<void> {
+    const { home, policyService, passes, eventLog } = this.#deps;
+    if (!home.hypervisor) return;
+    try {
+      this.#isLoadingPolicy = true;
+      const { generation } = await policyService.reload().finally(() => {
+        this.#isLoadingPolicy = false;
+      });
+      if (generation > 0) this.lastReport = await passes.run();
+    } catch (error) {
+      // The protocol continues, and the next run retries.
+      eventLog.write({ level: "warning", code: "PASS_FAILED", text: reasonOf(error) });
+    }
+  }
+}

@@ -1,0 +1,117 @@
+import type { LogEvent } from "@berth/claims";
+import { redact } from "@berth/model";
+import { reasonOf } from "@berth/runtime/agent-error";
+import type { AgentEvent } from "./event-file.ts";
+import { EventFile, type KeptEvent } from "./event-file.ts";
+import type { Logger } from "./logger.ts";
+
+/** Events kept in memory. @default 10,000: days of an ordinary fleet, about 3 MB */
+const keptMax = 10_000;
+/** A run's ids begin at the next multiple: events lost in a crash had ids that a reader may have seen. */
+const idStep = 1_000;
+
+export interface EventLogInit {
+  readonly log: Logger;
+  readonly path: string;
+  readonly bootId: string;
+  readonly bootMs: () => number;
+  readonly wallMs: () => number;
+}
+
+/** Holds the event in its public form, so that readers need no copies. */
+interface Entry {
+  readonly event: AgentEvent;
+  readonly isOfThisBoot: boolean;
+  /** Of the boot clock within this boot, else of the wall clock. */
+  readonly ms: number;
+}
+
+export class EventLog {
+  readonly #init: EventLogInit;
+  readonly #file: EventFile;
+  readonly #listeners = new Set<(event: AgentEvent) => void>();
+  readonly #run: number;
+  readonly #firstId: number;
+  #events: Entry[] = [];
+  /** Loaded on first request, to keep startup fast. */
+  #earlier: readonly Entry[] | undefined;
+  #lastId: number;
+
+  /** Reads only the end of the file. */
+  constructor(init: EventLogInit) {
+    this.#init = init;
+    const { log, path } = init;
+    const onProblem = (error: unknown, dropped: number) =>
+      log.warn("EVENTS_NOT_KEPT", `the event log cannot be written, ${dropped} entries so far: ${reasonOf(error)}`);
+    this.#file = new EventFile({ path, onProblem });
+    const { lastId, lastLife, isTorn } = this.#file.end();
+    this.#run = lastLife + 1;
+    this.#lastId = lastId === 0 ? 0 : Math.ceil((lastId + 1) / idStep) * idStep;
+    this.#firstId = this.#lastId + 1;
+    if (isTorn) {
+      const text = "the last entry of the previous agent run was incomplete after a crash, and was skipped";
+      this.write({ level: "warning", code: "JOURNAL_TORN", text });
+    }
+  }
+
+  write(given: LogEvent): void {
+    const note = { ...given, text: redact(given.text) };
+    this.#lastId += 1;
+    const { bootId: boot, log } = this.#init;
+    const at = new Date(this.#init.wallMs()).toISOString();
+    const event: KeptEvent = { ...note, id: this.#lastId, life: this.#run, at, boot, bootMs: this.#init.bootMs() };
+    const entry = this.#entryOf(event);
+    this.#events.push(entry);
+    // Cut in blocks: one array copy per hundred events.
+    if (this.#events.length > keptMax + 100) this.#events = this.#events.slice(-keptMax);
+    this.#file.append(event);
+    const { level, code, text, guest, host } = note;
+    const fields = { ...(guest === undefined ? {} : { guest }), ...(host === undefined ? {} : { host }) };
+    if (level === "info") log.info(code, text, fields);
+    else if (level === "warning") log.warn(code, text, fields);
+    else log.error(code, text, fields);
+    for (const listener of this.#listeners) listener(entry.event);
+  }
+
+  /**
+   * Events after `id` and not older than `sinceMs` on the current wall clock, oldest first. Within this boot ages come
+   * from the boot clock, so a step of the wall clock does not change the result.
+   */
+  since(id: number, sinceMs = Number.NEGATIVE_INFINITY): readonly AgentEvent[] {
+    const { bootMs, wallMs } = this.#init;
+    const earlier = id + 1 >= this.#firstId ? [] : this.#readEarlier();
+    const bootedMs = wallMs() - bootMs();
+    return earlier
+      .concat(this.#events)
+      .slice(-keptMax)
+      .filter(({ event, ms, isOfThisBoot }) => event.id > id && (isOfThisBoot ? bootedMs + ms : ms) >= sinceMs)
+      .map(({ event }) => event);
+  }
+
+  listen(listener: (event: AgentEvent) => void): () => void {
+    this.#listeners.add(listener);
+    return () => this.#listeners.delete(listener);
+  }
+
+  /** Resolves when what was written is on its way to the disk. */
+  async close(): Promise<void> {
+    await this.#file.flush();
+  }
+
+  #entryOf({ boot, bootMs, ...event }: KeptEvent): Entry {
+    const isOfThisBoot = boot === this.#init.bootId;
+    return { event, isOfThisBoot, ms: isOfThisBoot ? bootMs : Date.parse(event.at) };
+  }
+
+  #readEarlier(): readonly Entry[] {
+    if (this.#earlier !== undefined) return this.#earlier;
+    const { events, damaged } = this.#file.read();
+    this.#earlier = events.filter(({ id }) => id < this.#firstId).map((event) => this.#entryOf(event));
+    if (damaged > 0) {
+      const lines = damaged === 1 ? "1 entry of the event log is" : `${damaged} entries of the event log are`;
+      const text = `${lines} damaged on disk and skipped: ${this.#init.path}`;
+      this.write({ level: "info", code: "JOURNAL_DAMAGED", text });
+    }
+    return this.#earlier;
+  }
+}

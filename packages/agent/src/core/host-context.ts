@@ -1,0 +1,66 @@
+import type { EventEmitter } from "node:events";
+import type { Action, DurableRecord, GuestId, LogEvent, OperatorCommand, StartObstacle } from "@berth/claims";
+import type { GuestSignal } from "@berth/drivers/guest-probes";
+import type { LifecycleEvent } from "@berth/drivers/hypervisor";
+import type { NoticeChannel } from "@berth/p2p/agent-notice";
+import type { FleetHome, MemberDocument } from "@berth/p2p/member-document";
+import type { PeerNetwork } from "@berth/p2p/peer-network";
+import type { HostClock } from "@berth/runtime/clock/host-clock";
+import type { AgentConfig } from "@berth/runtime/config/agent-config";
+import type { BerthConfig } from "@berth/runtime/config/berth-config";
+import type { EventLog } from "./events/event-log.ts";
+import type { CurrentPolicy } from "./current-policy.ts";
+import type { ObservedDomains } from "./observed-domains.ts";
+import type { Ownership } from "./ownership.ts";
+
+/** What a service reports to those above it. Delivery is synchronous; all subscriptions are in `daemon/services.ts`. */
+export interface HostEvents {
+  /** The protocol orders an action. Its end must reach the protocol in a later turn. */
+  action: [Action];
+  "protocol-note": [LogEvent];
+  persisted: [readonly DurableRecord[]];
+  /** The agent cannot continue. */
+  fatal: [unknown];
+  "domain-event": [LifecycleEvent];
+  "guest-signal": [GuestId, GuestSignal];
+  /** A domain's definition may have changed. */
+  "domain-changed": [GuestId];
+  /** The protocol has seen the result of a poll. */
+  "domains-polled": [];
+  /** The dead-man has frozen or thawed a guest: all that are frozen now. */
+  "frozen-guests-changed": [readonly GuestId[]];
+  /** A guest has a new state record here, or an operator has accepted other data for it. */
+  "record-changed": [GuestId];
+  /** The hypervisors were polled for the first time, or became reachable or unreachable. */
+  "hypervisors-changed": [];
+  "hypervisors-reachable": [];
+  /** Domains were defined or undefined here. May come by the thousand. */
+  "definitions-changed": [];
+  /** A command that the agent issues itself, such as a change of voters. */
+  "internal-command": [OperatorCommand];
+  /** All guests that this host could not start because a store does not respond. */
+  "store-obstacles": [readonly StartObstacle[]];
+  "policy-changed": [];
+  "promised-guests-changed": [];
+}
+
+/** What every service may depend on. Each one picks the members that it uses. */
+export interface HostContext {
+  readonly config: BerthConfig;
+  readonly agent: AgentConfig;
+  readonly home: FleetHome;
+  readonly clock: HostClock;
+  readonly network: PeerNetwork & NoticeChannel;
+  readonly eventLog: Pick<EventLog, "write">;
+  readonly events: Pick<EventEmitter<HostEvents>, "emit">;
+  readonly policy: CurrentPolicy;
+  readonly domains: ObservedDomains;
+  readonly ownership: Ownership;
+}
+
+/** The signed member list in force. */
+export interface Membership {
+  readonly members: MemberDocument;
+  /** This host is no longer on the list. */
+  readonly isRemoved: boolean;
+}

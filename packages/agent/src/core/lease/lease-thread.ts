@@ -1,0 +1,57 @@
+/**
+ * The entry of the lease thread. Once started it touches no file system but the run directory, and shares neither a heap nor
+ * libuv's thread pool with the rest of the agent. `test/e2e/lease-thread.system.test.ts` traces it.
+ */
+import { parentPort, receiveMessageOnPort, workerData } from "node:worker_threads";
+import type { Extension, HostId, ExtenderCommand } from "@berth/claims";
+import { LeaseExtender } from "@berth/claims/lease-keeper";
+import { LeaseChannel } from "@berth/p2p/lease-channel/lease-channel";
+import { kernelReadings } from "@berth/runtime/clock/kernel-clocks";
+import { replaceTmpfsFile } from "../../dead-man/tmpfs-file.ts";
+import type { ChannelEvent, ChannelSettings, ThreadData } from "./thread-messages.ts";
+
+const { identity, leasePath, port } = workerData as ThreadData;
+const notify = (event: ChannelEvent) => parentPort?.postMessage(event);
+let orders: ExtenderCommand[] = [];
+let timer: NodeJS.Timeout | undefined;
+
+const keeper = new LeaseExtender({
+  now: () => ({ bootMs: kernelReadings.bootMs(), monoMs: kernelReadings.monoMs() }),
+  wakeAt: (bootMs, now) => {
+    clearTimeout(timer);
+    // Boot time advances in ticks of 10 ms.
+    timer = setTimeout(() => keeper.wake(), bootMs - now.bootMs + 10);
+  },
+  takeOrders: () => {
+    for (let next = receiveMessageOnPort(port); next; next = receiveMessageOnPort(port)) orders.push(next.message);
+    const taken = orders;
+    orders = [];
+    return taken;
+  },
+  report: (report) => port.postMessage(report),
+  publish: (lease) => replaceTmpfsFile(leasePath, lease),
+  send: (to, request) =>
+    to === identity.self ? void setImmediate(askOwnVoter, to, request) : channel.send(to, request),
+});
+
+const channel = new LeaseChannel(identity, {
+  receive: (from, message) => keeper.receive(from, message),
+  onProbed: (host) => notify({ kind: "probed", host }),
+  onListenFailed: (endpoint, code) => notify({ kind: "listen-failed", endpoint, code }),
+});
+
+function askOwnVoter(self: HostId, request: Extension): void {
+  const reply = keeper.receive(self, request);
+  if (reply !== undefined) keeper.receive(self, reply);
+}
+
+port.on("message", (order: ExtenderCommand) => {
+  orders.push(order);
+  keeper.wake();
+});
+
+parentPort?.on("message", ({ peers, listen, probe }: ChannelSettings) => {
+  if (peers !== undefined) channel.setPeers(peers);
+  channel.listen(listen);
+  channel.probe(probe);
+});

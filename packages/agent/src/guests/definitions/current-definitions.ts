@@ -1,0 +1,62 @@
+/**
+ * Definitions for the next start. A hypervisor may keep their texts between two looks, and others may have changed one without a sign: that is
+ * found out later. But where something is to be changed the text is read anew, or what others did meanwhile would be written over.
+ */
+
+import type { Hypervisor, XmlResults } from "@berth/drivers/hypervisor";
+import type { EnvironmentPromise, Observation } from "@berth/model";
+import { statedText } from "@berth/planner";
+import type { AppliedDefinitions } from "./applied-definitions.ts";
+
+/** Where to look. */
+export interface DefinitionPlaces {
+  readonly hypervisor: Hypervisor;
+  readonly applied: AppliedDefinitions;
+  readonly promises: readonly EnvironmentPromise[];
+  readonly observation: Observation;
+}
+
+/** What was read, and what of it is to be changed. */
+export interface CurrentDefinitions extends XmlResults {
+  readonly changing: ReadonlySet<string>;
+}
+
+/** @throws AgentError where the hypervisor is lost */
+export async function readDefinitions(
+  { hypervisor, applied, promises, observation }: DefinitionPlaces,
+  kind: EnvironmentPromise["kind"],
+  names: readonly string[],
+): Promise<CurrentDefinitions> {
+  const read: Hypervisor["domainXml"] = (...request) =>
+    kind === "guest" ? hypervisor.domainXml(...request) : hypervisor.networkXml(...request);
+  const seen = kind === "guest" ? observation.domains : observation.networks;
+  const uuids = new Map(seen.map(({ name, uuid }) => [name, uuid]));
+  const asked = new Set(names);
+  const compared = promises.filter((promise) => promise.kind === kind && asked.has(promise.name));
+  const [kept] = await Promise.all([read(names, "inactive"), readAhead(applied, compared, uuids)]);
+  const changing = new Set(
+    compared.flatMap((promise) => {
+      const [uuid, text] = [uuids.get(promise.name), kept.texts.get(promise.name)];
+      if (uuid === undefined || text === undefined) return [];
+      return applied.isInForce(uuid, statedText(promise), text) ? [] : [promise.name];
+    }),
+  );
+  return { ...(changing.size === 0 ? kept : await read(names, "inactive", { fresh: changing })), changing };
+}
+
+/** Few enough that the hypervisor never runs out of requests. */
+const filesPerTurn = 4;
+
+/** Uses the time in which the hypervisor writes its answers. */
+async function readAhead(
+  applied: AppliedDefinitions,
+  promises: readonly EnvironmentPromise[],
+  uuids: ReadonlyMap<string, string>,
+): Promise<void> {
+  let files = 0;
+  for (const promise of promises) {
+    const uuid = uuids.get(promise.name);
+    if (uuid === undefined || !applied.readAhead(uuid, statedText(promise))) continue;
+    if (++files % filesPerTurn === 0) await new Promise(setImmediate);
+  }
+}

@@ -1,0 +1,92 @@
+/**
+ * What the planner is told of definitions beside what the hypervisor has: what was applied last, and how the hypervisor reads the texts of
+ * policy that are new to it. Only what is new is asked for; in a quiet pass that is nothing.
+ */
+import { parseXml, withChosenParts, withGuestIdentity, withStopOnError, writeXml } from "@berth/domain-xml";
+import type { Hypervisor } from "@berth/drivers/hypervisor";
+import type { EnvironmentPromise, Observation } from "@berth/model";
+import {
+  type AppliedDefinition,
+  type DefinitionKnowledge,
+  type DefinitionReading,
+  specRoot,
+  statedText,
+} from "@berth/planner";
+import type { AppliedDefinitions } from "./applied-definitions.ts";
+
+/** Where to look. */
+export interface KnowledgeRequest {
+  readonly hypervisor: Hypervisor;
+  readonly applied: AppliedDefinitions;
+  readonly promises: readonly EnvironmentPromise[];
+  readonly observation: Observation;
+  /** Definitions for the next start, of those that are compared. */
+  readonly inactive: Readonly<Record<EnvironmentPromise["kind"], ReadonlyMap<string, string>>>;
+  readonly identitySeed: string;
+  /** In a dry run nothing may be changed, and to have a text read is a change, if only for a moment. */
+  readonly mayAsk: boolean;
+}
+
+/** What is known, and the guests of which nothing else has to be looked at. */
+export interface FoundKnowledge {
+  readonly domains: DefinitionKnowledge;
+  readonly networks: DefinitionKnowledge;
+  readonly quiet: ReadonlySet<string>;
+}
+
+/** @throws AgentError where the hypervisor is lost */
+export async function findKnowledge(request: KnowledgeRequest): Promise<FoundKnowledge> {
+  const uuids = {
+    guest: new Map(request.observation.domains.map(({ name, uuid }) => [name, uuid])),
+    network: new Map(request.observation.networks.map(({ name, uuid }) => [name, uuid])),
+  };
+  const found = { guest: new Found(), network: new Found() };
+  const quiet = new Set<string>();
+  const asked: Promise<void>[] = [];
+  for (const promise of request.promises) {
+    const { kind, name } = promise;
+    const [uuid, inactive] = [uuids[kind].get(name), request.inactive[kind].get(name)];
+    if (uuid === undefined || inactive === undefined) continue;
+    const stated = statedText(promise);
+    const unchanged = request.applied.quiet(uuid, stated, inactive);
+    if (unchanged !== undefined) {
+      found[kind].applied.set(name, unchanged);
+      if (kind === "guest") quiet.add(name);
+      continue;
+    }
+    const applied = request.applied.get(uuid);
+    if (applied !== undefined) found[kind].applied.set(name, applied);
+    if (!request.mayAsk || promise.resources.spec === undefined || applied?.stated === stated) continue;
+    const reading = readingOf(request, promise, inactive, applied);
+    asked.push(reading.then((read) => void (read !== undefined && found[kind].readings.set(name, read))));
+  }
+  await Promise.all(asked);
+  return { domains: found.guest, networks: found.network, quiet };
+}
+
+class Found implements DefinitionKnowledge {
+  readonly applied = new Map<string, AppliedDefinition>();
+  readonly readings = new Map<string, DefinitionReading>();
+}
+
+async function readingOf(
+  { hypervisor, identitySeed }: KnowledgeRequest,
+  promise: EnvironmentPromise,
+  inactive: string,
+  applied: AppliedDefinition | undefined,
+): Promise<DefinitionReading | undefined> {
+  const wanted = specRoot(promise);
+  const observed = parseXml(inactive);
+  if ("code" in wanted || !observed.ok) return undefined;
+  const earlier = applied === undefined ? undefined : parseXml(applied.stated);
+  const before = earlier?.ok === true && earlier.root.name === wanted.name ? earlier.root : undefined;
+  const chosen = withChosenParts(wanted, observed.root, before);
+  const named =
+    wanted.name === "domain" ? withStopOnError(withGuestIdentity(chosen, promise.name, identitySeed)) : chosen;
+  const [now, then] = await Promise.all([
+    hypervisor.readDefinition(writeXml(named)),
+    before === undefined ? undefined : hypervisor.readDefinition(writeXml(withChosenParts(before, observed.root))),
+  ]);
+  if ("refused" in now) return now;
+  return { now: now.xml, ...(then !== undefined && "xml" in then && { before: then.xml }) };
+}

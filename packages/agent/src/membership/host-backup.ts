@@ -1,0 +1,148 @@
+/**
+ * What makes a host a member of its fleet, in one file: its keys, the signed list, the fleet key where it has that, pushed policy, tokens, audit trail.
+ *
+ * The store of the protocol is left out on purpose. What a voter promised and who owned what is true at one moment only: put back later,
+ * it could make a guest run twice. A host that is restored begins with an empty store, under a new id of its disk, as after the loss of its disk.
+ */
+
+import { existsSync, mkdirSync, readdirSync, renameSync, rmSync, statSync, writeFileSync } from "node:fs";
+import { dirname, join } from "node:path";
+import { operands } from "@berth/model";
+import { hostKeyFile } from "@berth/p2p/identity/host-key";
+import { AgentError, reasonOf } from "@berth/runtime/agent-error";
+import { readBytes } from "@berth/runtime/state/read-file";
+import { z } from "zod";
+import { auditFile } from "./audit-trail.ts";
+import { fleetPaths, lockFleetFiles, readJson } from "./fleet-files.ts";
+import { openFleetHome, recordVoter, refuseSecondFleet } from "./fleet-home.ts";
+import { fleetKeyFile } from "./fleet-key.ts";
+import { keyCopiesPath } from "./key-copies.ts";
+import { pushedPolicyPath } from "./pushed-policy-path.ts";
+import { openSealed, type Passphrase, sealBytes, sealedSchema } from "./sealed-bytes.ts";
+import { revokeAllTokens } from "./token-store.ts";
+
+const backupSchema = z.object({
+  format: z.literal("berth-host-backup"),
+  version: z.literal(1),
+  fleet: z.string(),
+  host: z.string(),
+  at: z.string(),
+  files: z.record(z.string(), z.string()).exactOptional(),
+  sealed: sealedSchema.exactOptional(),
+});
+
+export interface HostBackup {
+  readonly fleet: string;
+  readonly host: string;
+  /** RFC 3339. */
+  readonly at: string;
+}
+
+export interface BackupInit {
+  /** A file that is not there yet. */
+  readonly file: string;
+  readonly nowMs: number;
+  /** @default the file's mode alone keeps others from the keys in it */
+  readonly passphrase?: string | undefined;
+}
+
+/** Writes a backup; the agent may run. @throws AgentError FLEET_ABSENT, FLEET_INVALID, OPERATION_FAILED */
+export async function backUpHost(stateDir: string, { file, nowMs, passphrase }: BackupInit): Promise<HostBackup> {
+  const lock = await lockFleetFiles(stateDir);
+  try {
+    const { fleet, self: host } = openFleetHome(stateDir);
+    const at = new Date(nowMs).toISOString();
+    const head = { format: "berth-host-backup", version: 1, fleet, host, at } as const;
+    const files = Object.fromEntries(partsOf(stateDir).map((name) => [name, read(join(stateDir, name))]));
+    const secret =
+      passphrase === undefined
+        ? { files }
+        : { sealed: await sealBytes(Buffer.from(JSON.stringify(files)), [fleet, host, at], passphrase) };
+    writeFileSync(file, `${JSON.stringify({ ...head, ...secret })}\n`, { mode: 0o600, flag: "wx", flush: true });
+    return { fleet, host, at };
+  } catch (error) {
+    if (error instanceof AgentError) throw error;
+    throw new AgentError("OPERATION_FAILED", `${file} cannot be written: ${reasonOf(error)}`, {
+      cause: error,
+      remedy: "specify a new file in an existing directory",
+    });
+  } finally {
+    lock.release();
+  }
+}
+
+/**
+ * Makes this machine the host of a backup, with an empty store and no open tokens.
+ *
+ * @throws AgentError FLEET_EXISTS where a fleet is; FLEET_INVALID for what is no backup, or one that others may have read; NOT_AUTHORISED
+ */
+export async function restoreHost(
+  stateDir: string,
+  { file, passphrase }: { readonly file: string; readonly passphrase: () => Promise<Passphrase> },
+): Promise<HostBackup> {
+  refuseSecondFleet(stateDir);
+  const { fleet, host, at, files } = await readBackup(file, passphrase);
+  const paths = fleetPaths(stateDir);
+  if (existsSync(paths.store)) {
+    throw new AgentError("FLEET_EXISTS", `${paths.store} already exists: this host has its own state`, {
+      remedy: "move the state directory away, and restore into an empty one",
+    });
+  }
+  mkdirSync(stateDir, { recursive: true, mode: 0o700 });
+  const lock = await lockFleetFiles(stateDir);
+  try {
+    await recordVoter(stateDir, {});
+    // Last the file that makes it a member: after a crash in between nothing has begun, and it can be done again.
+    const home = paths.fleet.slice(stateDir.length + 1);
+    const { [home]: membership, ...others } = files;
+    for (const [name, text] of Object.entries(others)) write(join(stateDir, name), text);
+    revokeAllTokens(stateDir, Date.now());
+    if (membership !== undefined) write(paths.fleet, membership);
+    openFleetHome(stateDir);
+    return { fleet, host, at };
+  } finally {
+    lock.release();
+  }
+}
+
+function partsOf(stateDir: string): readonly string[] {
+  const { fleet, members, tokens, networkKey, removalNotices } = fleetPaths(stateDir);
+  const named = [fleet, members, tokens, networkKey, removalNotices, keyCopiesPath(stateDir)];
+  const kept = [join(stateDir, hostKeyFile), join(stateDir, fleetKeyFile), join(stateDir, auditFile)];
+  const policy = join(pushedPolicyPath(stateDir), "documents");
+  const pushed = existsSync(policy) ? readdirSync(policy).map((name) => join(policy, name)) : [];
+  return [...named, ...kept, ...pushed].filter(existsSync).map((path) => path.slice(stateDir.length + 1));
+}
+
+async function readBackup(file: string, passphrase: () => Promise<Passphrase>) {
+  const found = readJson(file, backupSchema, "use a file written by `berth fleet backup`", { allowPipe: true });
+  if (found === undefined) throw new AgentError("NOT_FOUND", `${file} does not exist`);
+  const { fleet, host, at, sealed } = found;
+  if (sealed === undefined && (statSync(file).mode & 0o077) !== 0) {
+    throw new AgentError("FLEET_INVALID", `${file} is readable by other users, and contains the keys of ${host}`, {
+      remedy: `run chmod 0600 ${operands(file)} if no other user has read it; otherwise replace the host's key (\`berth keys rotate --host-key\`)`,
+    });
+  }
+  const text =
+    sealed === undefined ? found.files : unsealed(await openSealed(sealed, [fleet, host, at], await passphrase()));
+  const files = text ?? {};
+  const wrong = Object.keys(files).find((name) => name.startsWith("/") || name.split("/").includes(".."));
+  if (wrong !== undefined)
+    throw new AgentError("FLEET_INVALID", `${file} is not a valid backup: it would write ${wrong}`);
+  return { fleet, host, at, files };
+}
+
+function unsealed(bytes: Uint8Array): Record<string, string> {
+  return z.record(z.string(), z.string()).parse(JSON.parse(Buffer.from(bytes).toString()));
+}
+
+function read(path: string): string {
+  return readBytes(path, "state").toString("base64");
+}
+
+function write(path: string, text: string): void {
+  mkdirSync(dirname(path), { recursive: true, mode: 0o700 });
+  rmSync(`${path}.new`, { force: true });
+  writeFileSync(`${path}.new`, Buffer.from(text, "base64"), { mode: 0o600, flush: true });
+  renameSync(`${path}.new`, path);
+}

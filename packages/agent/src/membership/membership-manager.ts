@@ -1,0 +1,278 @@
+/**
+ * Keeps one running agent's idea of who belongs to the fleet.
+ *
+ * The signed list is on the disk before it is used. A newer one comes from another host or from a command on this one; it is verified,
+ * saved, given to the peer network, and its number told to every host: one that is behind asks for the whole. The host with the
+ * fleet key also runs the join listener and sees to the number of voters.
+ */
+import { existsSync } from "node:fs";
+import { join } from "node:path";
+import type { Configuration, HostId, OperatorCommand, VoterId } from "@berth/claims";
+import type { AgentNotice, NoticeChannel } from "@berth/p2p/agent-notice";
+import type { HostKey } from "@berth/p2p/identity/host-key";
+import type { FleetHome, MemberDocument } from "@berth/p2p/member-document";
+import type { Member, PeerNetwork } from "@berth/p2p/peer-network";
+import { AgentError, reasonOf } from "@berth/runtime/agent-error";
+import { WallTicks } from "@berth/runtime/clock/wall-ticks";
+import { FileWatch } from "./file-watch.ts";
+import { fleetPaths, lockFleetFiles } from "./fleet-files.ts";
+import { openFleetHome, saveMembers } from "./fleet-home.ts";
+import { fleetKeyFile } from "./fleet-key.ts";
+import { changeMembers } from "./fleet-ledger.ts";
+import { JoinService } from "./join-service.ts";
+import { ListNumbers } from "./list-numbers.ts";
+import { withSelfReport } from "./member-changes.ts";
+import { changeOfSelf, changesOf, peersOf, type SelfReport, selfReport } from "./member-readings.ts";
+import { RemovalNotifier } from "./removal-notifier.ts";
+import { VoterManager } from "./voter-manager.ts";
+
+/** Short enough that an operator does not notice the delay after a command. */
+const tickMs = 500;
+/** Lets the new list reach a removed host before it is disconnected. */
+const disconnectDelayMs = 200;
+/** Between two changes of the list that one member asks for by what it says of itself. Milliseconds. */
+const selfReportMs = 10_000;
+
+export interface KeeperLog {
+  info(code: string, text: string): void;
+  warn(code: string, text: string): void;
+  error(code: string, text: string): void;
+}
+
+export interface FleetKeeperParts {
+  readonly home: FleetHome;
+  readonly key: HostKey;
+  /** `RecordStore.diskId`: when the list says another one, this disk is new and wants to be known. */
+  readonly disk: VoterId;
+  readonly network: PeerNetwork & NoticeChannel;
+  /** In force now. */
+  readonly config: () => Configuration;
+  readonly operate: (command: OperatorCommand) => void;
+  /** The voters stay as they are while anything is. @default never */
+  readonly isHeld?: () => boolean;
+  readonly log: KeeperLog;
+  /** Where to dial a member in place of what the list says. */
+  readonly peerAddresses?: Readonly<Record<HostId, readonly string[]>>;
+  /** Text of the private-network key in use, for hosts that join. */
+  readonly networkKey?: string;
+}
+
+export class MembershipManager {
+  readonly #parts: FleetKeeperParts;
+  readonly #listeners = new Set<(document: MemberDocument) => void>();
+  readonly #ends: (() => void)[] = [];
+  readonly #watch: FileWatch;
+  readonly #joins: JoinService;
+  readonly #voters: VoterManager;
+  readonly #removals: RemovalNotifier;
+  readonly #numbers: ListNumbers;
+  readonly #reportedMs = new Map<HostId, number>();
+  #members: MemberDocument;
+  #ticks: WallTicks | undefined;
+  #disconnect: NodeJS.Timeout | undefined;
+  #saving: Promise<void> = Promise.resolve();
+
+  constructor(parts: FleetKeeperParts) {
+    const { home, log, config, operate, network, key, networkKey } = parts;
+    const { stateDir, fleet } = home;
+    this.#parts = parts;
+    this.#members = home.members;
+    this.#watch = new FileWatch(fleetPaths(stateDir).members);
+    this.#joins = new JoinService({
+      ...{ stateDir, fleet, key, listen: home.join.listen, config },
+      ...(networkKey !== undefined && { networkKey }),
+      fleetKey: () => this.#members.fleetKey,
+      onJoined: (document) => this.#apply(document),
+      report: (counter, text) => network.report(counter, text),
+      onProblem: (text) => log.warn("JOIN_DOOR", text),
+      onState: (isOpen) => log.info("JOIN_DOOR", isOpen ? "join listener started" : "join listener stopped"),
+    });
+    this.#removals = new RemovalNotifier({
+      ...{ path: fleetPaths(stateDir).removalNotices, key, log, members: () => this.#members },
+      ...(networkKey !== undefined && { networkKey: Buffer.from(networkKey.trimEnd()) }),
+    });
+    this.#numbers = new ListNumbers({ network, members: () => this.#members });
+    this.#voters = new VoterManager({
+      members: () => this.#members,
+      config,
+      operate,
+      up: () => this.#up(),
+      onWish: (text) => log.info("VOTERS_CHANGE", text),
+    });
+  }
+
+  get members(): MemberDocument {
+    return this.#members;
+  }
+
+  /** Whether this host is no longer on the list: it renews nothing and is heard by no other host. */
+  get isRemoved(): boolean {
+    return this.#members.members.every(({ peerId }) => peerId !== this.#parts.key.peerId);
+  }
+
+  /** Empty while the join listener is stopped. */
+  get joinAddresses(): readonly string[] {
+    return this.#joins.addresses;
+  }
+
+  /**
+   * The list as the peer network wants it. While it has an old address of this host no host can dial here, so this host counts
+   * as one without an address, which dials all others.
+   */
+  get peers(): readonly Member[] {
+    const peers = peersOf(this.#members.members, this.#parts.peerAddresses);
+    const { home, key } = this.#parts;
+    if (home.advertise === undefined || this.#selfReport() === undefined) return peers;
+    return peers.map((peer) => (peer.peerId === key.peerId ? { ...peer, addresses: [] } : peer));
+  }
+
+  start(): void {
+    const { network } = this.#parts;
+    this.#ends.push(
+      network.onNotice((from, notice) => this.#onNotice(from, notice)),
+      network.onPeerUp(({ host, isSameLink }) => isSameLink || this.#greet(host)),
+    );
+    network.replaceMembers(this.peers);
+    this.#sayIfRemoved();
+    this.#ticks = new WallTicks(tickMs, () => this.#tick());
+    this.#tick();
+  }
+
+  async stop(): Promise<void> {
+    this.#ticks?.stop();
+    clearTimeout(this.#disconnect);
+    for (const end of this.#ends) end();
+    await Promise.all([this.#joins.stop(), this.#removals.stop()]);
+    await this.#saving;
+  }
+
+  /** Calls back with each newer list; returns the function that ends it. */
+  onMembers(listener: (document: MemberDocument) => void): () => void {
+    const own = (document: MemberDocument) => listener(document);
+    this.#listeners.add(own);
+    return () => {
+      this.#listeners.delete(own);
+    };
+  }
+
+  #tick(): void {
+    if (this.#watch.hasChanged()) this.#readFile();
+    this.#numbers.look();
+    const canSign = !this.isRemoved && existsSync(join(this.#parts.home.stateDir, fleetKeyFile));
+    this.#joins.tick(canSign);
+    if (!canSign) return;
+    const report = this.#selfReport();
+    if (report !== undefined) this.#onSelfReport(this.#parts.home.self, report);
+    if (this.#parts.isHeld?.() !== true) this.#voters.look(performance.now());
+    this.#removals.tick(performance.now());
+  }
+
+  /** A command on this host may have signed a new list. */
+  #readFile(): void {
+    const { home, log } = this.#parts;
+    try {
+      this.#apply(openFleetHome(home.stateDir).members);
+    } catch (error) {
+      log.warn("FLEET_INVALID", `the member list on disk was rejected: ${reasonOf(error)}`);
+    }
+  }
+
+  /** `document` is verified and on the disk. */
+  #apply(document: MemberDocument): void {
+    if (document.number <= this.#members.number) return;
+    const { network, log, home } = this.#parts;
+    const before = this.#members;
+    this.#members = document;
+    log.info("FLEET_MEMBERS", `member list ${document.number} is in force: ${changesOf(before, document)}`);
+    const isSigner = existsSync(join(home.stateDir, fleetKeyFile));
+    if (isSigner) this.#queueRemovalNotices(before, document);
+    network.broadcastNotice(isSigner ? { kind: "members", document } : this.#numbers.own);
+    clearTimeout(this.#disconnect);
+    const isSomebodyGone = before.members.some(({ peerId }) => !document.members.some((one) => one.peerId === peerId));
+    // A removed host is told so by the host that signed; every other one cuts it at once.
+    if (isSigner && isSomebodyGone)
+      this.#disconnect = setTimeout(() => network.replaceMembers(this.peers), disconnectDelayMs);
+    else network.replaceMembers(this.isRemoved ? [] : this.peers);
+    this.#sayIfRemoved();
+    for (const listener of this.#listeners) listener(document);
+  }
+
+  #queueRemovalNotices(before: MemberDocument, after: MemberDocument): void {
+    const up = this.#up();
+    this.#removals.changed(before, after, (host) => up.has(host));
+  }
+
+  #sayIfRemoved(): void {
+    if (!this.isRemoved) return;
+    const { home, log } = this.#parts;
+    const text = `${home.self} was removed from fleet ${home.fleet}: it no longer gets a lease, and its guests pause`;
+    log.error("FLEET_REMOVED", text);
+  }
+
+  #greet(host: HostId): void {
+    const { network } = this.#parts;
+    network.sendNotice(host, this.#numbers.own);
+    const report = this.#selfReport();
+    if (report !== undefined) network.sendNotice(host, { kind: "self", ...report });
+  }
+
+  #selfReport(): SelfReport | undefined {
+    const { disk, key, home } = this.#parts;
+    return selfReport(this.#members, key.peerId, { disk, addresses: home.advertise });
+  }
+
+  #onNotice(from: HostId, notice: AgentNotice): void {
+    if (notice.kind === "members") this.#onDocument(from, notice.document);
+    else if (notice.kind === "members-number") this.#numbers.heard(from, notice.number);
+    else if (notice.kind === "self") this.#onSelfReport(from, notice);
+  }
+
+  #onDocument(from: HostId, document: MemberDocument): void {
+    const { network, home } = this.#parts;
+    if (document.number <= this.#members.number) {
+      if (document.number === this.#members.number && document.signature === this.#members.signature) return;
+      network.report("replayed", `${from} sent member list ${document.number}, which is not newer`, from);
+      return;
+    }
+    // Under the lock: a command may be writing the list at this moment.
+    this.#saving = this.#saving.then(async () => {
+      const lock = await lockFleetFiles(home.stateDir);
+      try {
+        if (document.number > this.#members.number) this.#apply(saveMembers(home.stateDir, document));
+      } finally {
+        lock.release();
+      }
+    });
+    this.#saving = this.#saving.catch((error: unknown) => {
+      const isRefused = error instanceof AgentError && error.code === "FLEET_INVALID";
+      network.report(isRefused ? "bad-proof" : "malformed", `member list from ${from}: ${reasonOf(error)}`, from);
+    });
+  }
+
+  /** A member has another disk or another address than the list says: signed anew where the fleet key is. */
+  #onSelfReport(from: HostId, report: SelfReport): void {
+    const { home, log } = this.#parts;
+    if (!existsSync(join(home.stateDir, fleetKeyFile))) return;
+    const now = performance.now();
+    if (now - (this.#reportedMs.get(from) ?? Number.NEGATIVE_INFINITY) < selfReportMs) return;
+    this.#reportedMs.set(from, now);
+    this.#saving = this.#saving
+      .then(async () => {
+        const { disk, addresses } = report;
+        const wish = await changeMembers(home.stateDir, Date.now(), (body) =>
+          withSelfReport(body, from, { disk, addresses }),
+        );
+        if (wish.kind === "changed") {
+          log.warn("MEMBER_CHANGED", changeOfSelf(from, this.#members, report));
+          this.#apply(wish.document);
+        } else if (wish.kind === "refused") log.warn("MEMBER_REFUSED", wish.why);
+      })
+      .catch((error: unknown) => log.warn("FLEET_INVALID", `${from} cannot be re-signed: ${reasonOf(error)}`));
+  }
+
+  #up(): ReadonlySet<HostId> {
+    const { network } = this.#parts;
+    const up = network.members().filter(({ state }) => state === "up");
+    return new Set([network.self, ...up.map(({ member }) => member.hostId)]);
+  }
+}

@@ -1,0 +1,45 @@
+/** Guests that are kept off by `berth stop`. */
+import type { GuestId, HostSummary } from "@berth/claims";
+import { guestWord } from "@berth/model";
+
+type Standing = Pick<HostSummary, "stops">;
+export type KnownStop = NonNullable<HostSummary["stops"]>[number];
+
+/** As the API shows it. */
+export interface Stopped {
+  readonly by: string;
+  /** By the answering host's clock; null until `berth start`. */
+  readonly until: string | null;
+}
+
+/** The latest order about the guest, also one that lifts a stop. */
+export function lastStopOrder({ stops }: Standing, guest: GuestId): KnownStop | undefined {
+  return stops?.find((order) => order.guest === guest);
+}
+
+export function stopsInForce({ stops = [] }: Standing): KnownStop[] {
+  return stops.filter(({ remainingMs }) => remainingMs !== 0);
+}
+
+export function stoppedOf(
+  { claims, wallClockMs }: { readonly claims: Standing; readonly wallClockMs: number },
+  guest: GuestId,
+): Stopped | undefined {
+  const order = lastStopOrder(claims, guest);
+  if (order === undefined || order.remainingMs === 0) return undefined;
+  const { by, remainingMs } = order;
+  if (remainingMs === undefined) return { by, until: null };
+  return { by, until: new Date(Math.round((wallClockMs + remainingMs) / 1_000) * 1_000).toISOString() };
+}
+
+/** `stopped by ann until 2027-01-05 04:00`, in local time. */
+export function stoppedText({ by, until }: Stopped): string {
+  if (until === null) return `stopped by ${by} until it is started`;
+  const end = new Date(until);
+  const local = new Date(end.getTime() - end.getTimezoneOffset() * 60_000);
+  return `stopped by ${by} until ${local.toISOString().slice(0, 16).replace("T", " ")}`;
+}
+
+export function startCommand(guest: GuestId): string {
+  return `berth start ${guestWord(guest)}`;
+}

@@ -1,0 +1,58 @@
+import type { GuestId, HostId } from "@berth/claims";
+import { driverOf, openGuestMover } from "@berth/drivers/driver-table";
+import type { MigrationDriver } from "@berth/drivers/migration-driver";
+import { type GuestPromise, isManagedType } from "@berth/model";
+import type { BerthConfig } from "@berth/runtime/config/berth-config";
+import type { HostHypervisors } from "../guests/host-hypervisors.ts";
+import type { OwnStarts } from "../guests/own-starts.ts";
+import type { HostContext } from "../core/host-context.ts";
+import type { ProtocolLoop } from "../core/protocol-loop.ts";
+import type { Readiness } from "../readiness/readiness.ts";
+import type { StartCheck } from "../storage/records/start-check.ts";
+import type { DiskAccess } from "../storage/disk-access.ts";
+import type { DiskLedger } from "./disks/disk-ledger.ts";
+import type { FleetLinks } from "./link/fleet-links.ts";
+import type { MigrationList } from "./migration-list.ts";
+import type { MigrationRpc } from "./migration-rpc.ts";
+
+/** What live migration needs of the rest of the agent. */
+export interface MigrationDependencies
+  extends Pick<HostContext, "config" | "agent" | "clock" | "eventLog" | "policy" | "domains" | "ownership"> {
+  readonly protocol: Pick<ProtocolLoop, "handle">;
+  readonly hypervisors: Pick<HostHypervisors, "of">;
+  readonly readiness: Pick<Readiness, "obstacleOn" | "hasReported" | "refresh">;
+  readonly startCheck: Pick<StartCheck, "recordOf" | "waiver">;
+  readonly diskAccess: Pick<DiskAccess, "use">;
+  readonly ownStarts: Pick<OwnStarts, "during">;
+}
+
+export interface MigrationContext extends MigrationDependencies {
+  readonly self: HostId;
+  readonly exchange: MigrationRpc;
+  readonly links: FleetLinks;
+  readonly ledger: DiskLedger;
+  readonly board: MigrationList;
+}
+
+/** Whether the promise's hypervisor supports live migration. */
+export function isMovable(promise: GuestPromise | undefined, config: BerthConfig): boolean {
+  return promise !== undefined && !isManagedType(promise.type) && driverOf(promise.type, config).migrate !== undefined;
+}
+
+export async function openMover({ config, hypervisors, agent }: MigrationDependencies, guest: GuestId): Promise<MigrationDriver> {
+  return openGuestMover(await hypervisors.of(guest), guest, agent.runDir, config);
+}
+
+/** Does `work` with a mover that lasts as long. */
+export async function withMover<Result>(
+  parts: MigrationDependencies,
+  guest: GuestId,
+  work: (mover: MigrationDriver) => Promise<Result>,
+): Promise<Result> {
+  const mover = await openMover(parts, guest);
+  try {
+    return await work(mover);
+  } finally {
+    await mover.close();
+  }
+}

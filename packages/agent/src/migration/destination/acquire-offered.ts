@@ -1,0 +1,24 @@
+import { AgentError } from "@berth/runtime/agent-error";
+import { classifyDisk, diskHost } from "@berth/storage";
+import type { AcquireDisks } from "../../storage/disk-access.ts";
+import { imageAt } from "../disks/disk-images.ts";
+import { diskWay } from "../disks/disk-way.ts";
+import type { OfferedDisk, CallRequest } from "../calls.ts";
+
+/** A shared device that is acquired here may not exist before that. */
+export function awaitsAcquire({ access, path, top }: OfferedDisk): boolean {
+  if (access !== "write" || top.isFile || top.local) return false;
+  return classifyDisk({ type: "block", place: path, servers: [] }, diskHost()).backend.acquire !== undefined;
+}
+
+/** Acquires the guest's disks, and checks those that could not be examined before. @throws AgentError */
+export async function acquireOffered({ xml, disks }: CallRequest<"prepare">, acquire: AcquireDisks): Promise<void> {
+  const unchecked = disks.filter(awaitsAcquire);
+  await acquire(xml);
+  for (const disk of unchecked) {
+    const paths = [disk.top, ...disk.below].map(({ path }) => path);
+    const here = new Map(await Promise.all(paths.map(async (path) => [path, await imageAt(path)] as const)));
+    const way = diskWay(disk, (path) => here.get(path));
+    if (typeof way !== "string") throw new AgentError("OPERATION_INVALID", `${way.why}; ${way.remedy}`);
+  }
+}

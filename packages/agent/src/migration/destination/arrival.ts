@@ -1,0 +1,175 @@
+import type { GuestId, HostId } from "@berth/claims";
+import type { MigrationDriver, IncomingMigration } from "@berth/drivers/migration-driver";
+import { AgentError, reasonOf } from "@berth/runtime/agent-error";
+import { settledWithin } from "@berth/runtime/process/settled-within";
+import { markUnfinished } from "@berth/storage";
+import { AppliedDefinitions } from "../../guests/definitions/applied-definitions.ts";
+import { imageAt } from "../disks/disk-images.ts";
+import { removeCopies, syncFolderOf } from "../disks/disk-ledger.ts";
+import type { CallResponse, OfferedDisk, CallRequest } from "../calls.ts";
+import { type MigrationContext, openMover } from "../context.ts";
+import { acquireOffered } from "./acquire-offered.ts";
+import { refusalOf } from "./examine.ts";
+
+/** A resume in post-copy has no answer of its own: after this long the protocol may look. */
+const resumeMs = 100;
+
+/** One guest on its way here. Whether the copy ever executes is the protocol's to say. */
+export class Arrival {
+  readonly id: string;
+  readonly guest: GuestId;
+  readonly from: HostId;
+  readonly ticket: string;
+  /** The hypervisor's last word, once the copy is whole. */
+  cookie: string | undefined;
+  readonly #parts: MigrationContext;
+  readonly #made: string[] = [];
+  #mover: MigrationDriver | undefined;
+  #receiving: IncomingMigration | undefined;
+  #preparing: Promise<unknown> | undefined;
+  #postCopy: { readonly cookie: string; landing?: Promise<void> } | undefined;
+  #ending: Promise<void> | undefined;
+  #isOver = false;
+
+  /** Has the protocol expect the guest. @throws AgentError OPERATION_INVALID where it will not */
+  constructor(parts: MigrationContext, { id, guest, from }: Pick<Arrival, "id" | "guest" | "from">, pausedByHand: boolean) {
+    const refusal = refusalOf(parts, guest, from);
+    if (refusal !== undefined) throw new AgentError("OPERATION_INVALID", refusal);
+    parts.protocol.handle({ kind: "arrival", guest, from, ...(pausedByHand && { pausedByHand }) });
+    const ticket = parts.ownership.guest(guest)?.arrival?.ticket;
+    if (ticket === undefined) throw new AgentError("OPERATION_INVALID", `${parts.self} cannot accept it now`);
+    this.#parts = parts;
+    this.id = id;
+    this.guest = guest;
+    this.from = from;
+    this.ticket = ticket;
+  }
+
+  get isOver(): boolean {
+    return this.#isOver;
+  }
+
+  /** Its memory is still at the source, and only {@link land} resumes it. */
+  get isPostCopy(): boolean {
+    return this.#postCopy !== undefined && this.cookie === undefined && !this.#isOver;
+  }
+
+  prepare(question: CallRequest<"prepare">): Promise<CallResponse<"prepare">> {
+    const preparing = this.#parts.diskAccess.use(this.guest, "migration", async (acquire) => {
+      await acquireOffered(question, acquire);
+      return this.#prepare(question);
+    });
+    this.#preparing = preparing.catch(() => void this.end(true));
+    return preparing;
+  }
+
+  async finish({ cookie, postCopy }: CallRequest<"finish">): Promise<CallResponse<"finish">> {
+    if (postCopy) this.#postCopy = { cookie };
+    else await this.#finish(cookie, false);
+    this.#tellOver(false);
+    return { cookie: this.cookie ?? "" };
+  }
+
+  /** The protocol's resume, in post-copy. */
+  async land(): Promise<void> {
+    const postCopy = this.#postCopy;
+    if (postCopy === undefined) return;
+    postCopy.landing ??= this.#finish(postCopy.cookie, true)
+      .catch(() => {})
+      .then(() => this.end(false));
+    await settledWithin(resumeMs, postCopy.landing);
+  }
+
+  /** About once a second: the source's last word may be lost, or its agent may have begun anew. */
+  async look(): Promise<void> {
+    const { ownership, links, exchange } = this.#parts;
+    const view = ownership.guest(this.guest);
+    const isWanted = view?.arrival?.ticket === this.ticket || (this.isPostCopy && view?.owned === true);
+    if (!isWanted || !links.isUp(this.from)) return this.end(false);
+    const outcome = await exchange.ask(this.from, "outcome", { id: this.id }).catch(() => undefined);
+    if (outcome !== undefined && outcome.guest !== "moving") await this.end(false);
+  }
+
+  /** Never rejects. @param failed the source is known to keep the guest */
+  end(failed: boolean): Promise<void> {
+    if (failed) this.#tellOver(true);
+    this.#ending ??= this.#end()
+      .catch((error: unknown) =>
+        this.#warn(`the incoming copy of ${this.guest} could not be removed: ${reasonOf(error)}`),
+      )
+      .finally(() => {
+        this.#isOver = true;
+      });
+    return this.#ending;
+  }
+
+  async #prepare({ terms, disks, ...offer }: CallRequest<"prepare">): Promise<CallResponse<"prepare">> {
+    const { config, links, ownStarts } = this.#parts;
+    const mover = await openMover(this.#parts, this.guest);
+    this.#mover = mover;
+    await this.#makeDisks(
+      mover,
+      disks.filter(({ target }) => terms.copied.includes(target)),
+    );
+    const door = await links.admit(this.id, this.from, await mover.sockets());
+    const direct = terms.direct && (await links.direct.reserve(this.id));
+    this.#requireOpen();
+    // The memory of its last stay here would make a policy change that the source has long applied look new, and move its disks back.
+    const [, uuid] = /<uuid>\s*([^<\s]+)/.exec(offer.definition ?? "") ?? [];
+    if (uuid !== undefined) new AppliedDefinitions(config).forget(uuid);
+    this.#receiving = await ownStarts.during(this.guest, () => mover.prepare(terms, offer, direct));
+    return { ticket: this.ticket, cookie: this.#receiving.cookie, door, direct };
+  }
+
+  async #makeDisks(mover: MigrationDriver, disks: readonly OfferedDisk[]): Promise<void> {
+    if (disks.length === 0) return;
+    const paths = disks.map(({ path }) => path);
+    for (const path of paths)
+      if (await imageAt(path)) throw new AgentError("OPERATION_INVALID", `${path} already exists`);
+    const { id, guest, ticket, from: peer } = this;
+    await this.#parts.ledger.put({ id, guest, peer, ticket, paths, side: "arriving", at: new Date().toISOString() });
+    for (const disk of disks) {
+      await markUnfinished(disk.path, `Unfinished copy of a disk of ${guest}. The original is on ${peer}.`);
+      await mover.makeDisk({ ...disk, backing: [] });
+      this.#made.push(disk.path);
+      await syncFolderOf(disk.path);
+    }
+  }
+
+  async #finish(cookie: string, run: boolean): Promise<void> {
+    this.#requireOpen();
+    if (this.#receiving === undefined)
+      throw new AgentError("OPERATION_INVALID", "no incoming migration is waiting for the guest");
+    const last = await this.#receiving.finish(cookie, run);
+    // An end that has begun removes the disks: the source must not hear that they are whole.
+    this.#requireOpen();
+    this.cookie = last;
+  }
+
+  async #end(): Promise<void> {
+    const { links } = this.#parts;
+    await this.#preparing;
+    await links.close(this.id);
+    const isBroken = this.#mover !== undefined && this.cookie === undefined;
+    if (this.isPostCopy) this.#warn(`${this.guest} lost the rest of its memory in post-copy, and restarts`);
+    this.#tellOver(isBroken);
+    try {
+      if (isBroken && this.#receiving !== undefined) await this.#mover?.destroy();
+    } finally {
+      await this.#mover?.close();
+    }
+    if (isBroken) await removeCopies(this.#made);
+  }
+
+  #requireOpen(): void {
+    if (this.#ending !== undefined) throw new AgentError("ABORTED", "the guest is no longer expected");
+  }
+
+  #tellOver(failed: boolean): void {
+    this.#parts.protocol.handle({ kind: "arrival-over", guest: this.guest, ticket: this.ticket, failed });
+  }
+
+  #warn(text: string): void {
+    this.#parts.eventLog.write({ level: "warning", code: "MOVE_FAILED", guest: this.guest, text });
+  }
+}

@@ -1,0 +1,103 @@
+import type { GuestId, HostId } from "@berth/claims";
+import type { GuestCheckpoints } from "@berth/drivers/migration-driver";
+import { randomId } from "@berth/p2p/requests";
+import { AgentError } from "@berth/runtime/agent-error";
+import type { CallResponse, CallRequest } from "../calls.ts";
+import { type MigrationContext, withMover } from "../context.ts";
+import { Arrival } from "./arrival.ts";
+
+/** Finished arrivals are dropped, oldest first, beyond this many. */
+const keptMost = 1_000;
+
+/** The guests that come to this host. The last arrival of each is kept, for its source may still ask. */
+export class Arrivals {
+  readonly #parts: MigrationContext;
+  readonly #last = new Map<GuestId, Arrival>();
+  /** Come by hand, and libvirt has not yet asked whether their process may start. */
+  readonly #unstarted = new WeakSet<Arrival>();
+
+  constructor(parts: MigrationContext) {
+    this.#parts = parts;
+  }
+
+  /** While it is not over. */
+  of(guest: GuestId): Arrival | undefined {
+    const arrival = this.#last.get(guest);
+    return arrival?.isOver === false ? arrival : undefined;
+  }
+
+  async prepare(from: HostId, question: CallRequest<"prepare">): Promise<CallResponse<"prepare">> {
+    return (await this.#expect(question.id, question.guest, from, question.pausedByHand)).prepare(question);
+  }
+
+  finish(from: HostId, question: CallRequest<"finish">): Promise<CallResponse<"finish">> {
+    const arrival = this.#find(from, question.id);
+    if (arrival === undefined) throw new AgentError("NOT_FOUND", "the guest is no longer expected");
+    return arrival.finish(question);
+  }
+
+  landed(from: HostId, id: string): CallResponse<"landed"> {
+    const arrival = this.#find(from, id);
+    return { over: arrival?.isOver ?? true, cookie: arrival?.cookie };
+  }
+
+  /** Only the source of a guest's last migration may change its checkpoints here. */
+  async withCheckpoints<Result>(
+    from: HostId,
+    id: string,
+    work: (checkpoints: GuestCheckpoints) => Promise<Result>,
+  ): Promise<Result> {
+    const arrival = this.#find(from, id);
+    if (arrival === undefined) throw new AgentError("NOT_FOUND", "the migration is no longer known");
+    return withMover(this.#parts, arrival.guest, ({ checkpoints }) => {
+      if (checkpoints === undefined)
+        throw new AgentError("OPERATION_INVALID", "its hypervisor does not support checkpoints");
+      return work(checkpoints);
+    });
+  }
+
+  /** Of a move, or of a trial of the link. */
+  drop(from: HostId, id: string): Promise<void> {
+    return this.#find(from, id)?.end(true) ?? this.#parts.links.close(id);
+  }
+
+  /** libvirt asks whether a guest may migrate here that no agent sends. Throws why not. */
+  async byHand(guest: GuestId, owner: HostId, acquireDisks: () => Promise<void>): Promise<void> {
+    const arrival = await this.#expect(randomId(), guest, owner);
+    try {
+      await this.#parts.exchange.ask(owner, "follow", { id: arrival.id, guest, ticket: arrival.ticket });
+      await acquireDisks();
+      this.#unstarted.add(arrival);
+    } catch (error) {
+      await arrival.end(true);
+      throw error;
+    }
+  }
+
+  /** True once after {@link byHand}. */
+  takeStart(guest: GuestId): boolean {
+    const arrival = this.of(guest);
+    return arrival !== undefined && this.#unstarted.delete(arrival);
+  }
+
+  tick(): void {
+    for (const arrival of this.#last.values()) if (!arrival.isOver) void arrival.look();
+  }
+
+  async stop(): Promise<void> {
+    await Promise.all([...this.#last.values()].map((arrival) => arrival.end(false)));
+  }
+
+  async #expect(id: string, guest: GuestId, from: HostId, pausedByHand = false): Promise<Arrival> {
+    await this.of(guest)?.look();
+    const arrival = new Arrival(this.#parts, { id, guest, from }, pausedByHand);
+    this.#last.delete(guest);
+    for (const [name, { isOver }] of this.#last) if (isOver && this.#last.size >= keptMost) this.#last.delete(name);
+    this.#last.set(guest, arrival);
+    return arrival;
+  }
+
+  #find(from: HostId, id: string): Arrival | undefined {
+    return [...this.#last.values()].find((arrival) => arrival.id === id && arrival.from === from);
+  }
+}

@@ -1,0 +1,61 @@
+/** The destination's part of the check. It changes nothing. */
+
+import type { HostId } from "@berth/claims";
+import { isSeedPath } from "@berth/domain-xml";
+import { unfinishedMarkPath } from "@berth/storage";
+import { folderObstacle, imageAt, roomObstacle } from "../disks/disk-images.ts";
+import { diskWay } from "../disks/disk-way.ts";
+import { directOffer } from "../link/transport.ts";
+import type { CallResponse, CallRequest } from "../calls.ts";
+import { type MigrationContext, withMover } from "../context.ts";
+import { awaitsAcquire } from "./acquire-offered.ts";
+
+/** Without `xml` only the disks are looked at, and no hypervisor is asked. */
+export async function examine(
+  parts: MigrationContext,
+  from: HostId,
+  { guest, xml, disks }: CallRequest<"examine">,
+): Promise<CallResponse<"examine">> {
+  const refusal = xml === undefined ? undefined : refusalOf(parts, guest, from);
+  if (refusal !== undefined) return { refusal, copied: [], lacksDisk: false };
+  // The source decides by this whether the guest may boot here, and the result reaches it before this answer.
+  if (xml !== undefined) await parts.readiness.refresh(guest);
+  const paths = disks.flatMap(({ top, below }) => [top, ...below].map(({ path }) => path));
+  const here = new Map(await Promise.all(paths.map(async (path) => [path, await imageAt(path)] as const)));
+  for (const disk of disks)
+    if (!here.get(disk.path) && (awaitsAcquire(disk) || isSeedPath(disk.path))) here.set(disk.path, disk.top);
+  const ways = disks.map((disk) => diskWay(disk, (path) => here.get(path)));
+  for (const [index, { path }] of disks.entries()) {
+    // A shared file that the guest runs from is complete, even while its mark is still there.
+    if (ways[index] === "there" || !here.get(path) || !(await imageAt(unfinishedMarkPath(path)))) continue;
+    const remedy = `remove it and ${unfinishedMarkPath(path)} there`;
+    const obstacle = { why: `${path} is an unfinished copy from an earlier migration`, remedy };
+    return { obstacle, copied: [], lacksDisk: true, hasImages: false };
+  }
+  const copied = disks.filter((_, index) => ways[index] === "copy");
+  const obstacle =
+    ways.find((way) => typeof way !== "string") ??
+    (await folderObstacle(copied)) ??
+    (await roomObstacle(copied)) ??
+    (xml === undefined ? undefined : await withMover(parts, guest, (mover) => mover.destinationObstacle(xml)));
+  // A local file of the same name is not the guest's disk.
+  const lacksDisk = disks.some(
+    ({ access, top }, index) => access !== "read" && ways[index] !== "there" && (top.local || !here.get(top.path)),
+  );
+  const hasImages = disks.every(({ access, top }) => access === "read" || here.get(top.path) !== undefined);
+  const direct = xml === undefined ? undefined : await incomingOffer(parts, guest);
+  return { obstacle, copied: copied.map(({ target }) => target), lacksDisk, hasImages, direct };
+}
+
+async function incomingOffer(parts: MigrationContext, guest: string): Promise<CallResponse<"examine">["direct"]> {
+  const { direct, address } = parts.agent.moves;
+  const offer = direct ? await withMover(parts, guest, (mover) => directOffer(parts, mover)) : undefined;
+  return offer && address === "" ? { ...offer, obstacle: "has no moves.address" } : offer;
+}
+
+/** Why this host does not take the guest at this moment. */
+export function refusalOf({ ownership, ledger, self }: MigrationContext, guest: string, from: HostId): string | undefined {
+  if (ledger.open.some((entry) => entry.guest === guest))
+    return `${self} is still processing the disks of an earlier migration`;
+  return ownership.refusesArrival(guest, from);
+}

@@ -1,0 +1,91 @@
+/** What this host's file system says of a guest's images. */
+import { access, constants, stat, statfs } from "node:fs/promises";
+import { dirname } from "node:path";
+import type { Obstacle, RunningDisk } from "@berth/drivers/migration-driver";
+import { AgentError } from "@berth/runtime/agent-error";
+import { classifyProbed, diskHost, type PathStatus, type PresentPath, statPaths } from "@berth/storage";
+import type { Image, OfferedDisk } from "../calls.ts";
+
+/** Undefined where nothing is there. @throws AgentError OPERATION_FAILED if that is not known, as on a mount that hangs */
+export async function imageAt(path: string): Promise<Image | undefined> {
+  const entry = await probe(path, false);
+  const status = entry && hasType(entry, constants.S_IFLNK) ? await probe(path, true) : entry;
+  if (entry === undefined || status === undefined) return undefined;
+  const type = hasType(status, constants.S_IFBLK) ? "block" : "file";
+  const { identity, backend } = classifyProbed({ type, place: path, servers: [] }, status, diskHost());
+  const { inode, bytes, usedBytes } = status;
+  const isFile = hasType(entry, constants.S_IFREG);
+  return { path, name: identity, local: !backend.shared, isFile, inode, bytes, usedBytes };
+}
+
+async function probe(path: string, followLinks: boolean): Promise<PresentPath | undefined> {
+  return known(path, (await statPaths([path], diskHost(), { followLinks })).get(path));
+}
+
+/** @throws AgentError OPERATION_FAILED if it is not known of all whether they exist */
+export async function existing(paths: readonly string[]): Promise<ReadonlySet<string>> {
+  const statuses = await statPaths(paths, diskHost());
+  return new Set(paths.filter((path) => known(path, statuses.get(path)) !== undefined));
+}
+
+function known(path: string, status: PathStatus | undefined): PresentPath | undefined {
+  if (status?.is === "present") return status;
+  if (status?.is === "missing") return undefined;
+  const why = status?.is === "unknown" ? status.why : "permission denied";
+  throw new AgentError("OPERATION_FAILED", `${path} cannot be inspected: ${why}`);
+}
+
+function hasType({ mode }: PresentPath, type: number): boolean {
+  return (mode & constants.S_IFMT) === type;
+}
+
+/** @throws AgentError NOT_FOUND where an image was removed under the guest */
+export function offeredDisks(disks: readonly RunningDisk[]): Promise<OfferedDisk[]> {
+  const present = async (path: string) => {
+    const image = await imageAt(path);
+    if (image === undefined) throw new AgentError("NOT_FOUND", `the agent cannot find ${path}, which the guest uses`);
+    return image;
+  };
+  return Promise.all(
+    disks.map(async ({ backing, ...disk }) => ({
+      ...disk,
+      top: await present(disk.path),
+      below: await Promise.all(backing.map(present)),
+    })),
+  );
+}
+
+/** What the copy of a disk takes: QEMU writes out the zeros of a raw image. */
+export function copyBytes({ format, capacityBytes, top, below }: OfferedDisk): number {
+  const used = [top, ...below].reduce((sum, { usedBytes }) => sum + usedBytes, 0);
+  return format === "raw" ? capacityBytes : Math.min(capacityBytes, used);
+}
+
+/** Both agents must be able to rename a disk that is copied. */
+export async function folderObstacle(disks: readonly OfferedDisk[]): Promise<Obstacle | undefined> {
+  for (const folder of disks.map(({ path }) => dirname(path))) {
+    const code = await access(folder, constants.W_OK).catch((error: NodeJS.ErrnoException) => error.code);
+    if (code === "ENOENT")
+      return { why: `directory ${folder} does not exist`, remedy: "create it, or mount the storage" };
+    if (code === undefined) continue;
+    const remedy =
+      code === "EROFS" ? `add ReadWritePaths=${folder} with \`systemctl edit berth-agent\`` : "make root its owner";
+    return { why: `the agent cannot write to ${folder}`, remedy };
+  }
+  return undefined;
+}
+
+/** Disks on one file system count together. */
+export async function roomObstacle(disks: readonly OfferedDisk[]): Promise<Obstacle | undefined> {
+  const needed = new Map<number, number>();
+  for (const disk of disks) {
+    const folder = dirname(disk.path);
+    const [{ dev }, { bavail, bsize }] = await Promise.all([stat(folder), statfs(folder)]);
+    const bytes = (needed.get(dev) ?? 0) + copyBytes(disk);
+    needed.set(dev, bytes);
+    const lacksMib = Math.ceil((bytes - bavail * bsize) / 2 ** 20);
+    if (lacksMib > 0)
+      return { why: `${folder} needs ${lacksMib} MiB more free space for its disks`, remedy: "free space there" };
+  }
+  return undefined;
+}

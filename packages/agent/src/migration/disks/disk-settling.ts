@@ -1,0 +1,44 @@
+/** Ends what the ledger has open, after a move as after a crash. */
+
+import { AgentError } from "@berth/runtime/agent-error";
+import { unfinishedMarkPath, unmarkUnfinished } from "@berth/storage";
+import { type MigrationContext, withMover } from "../context.ts";
+import { existing } from "./disk-images.ts";
+import { type DiskEntry, isDecided, setAside } from "./disk-ledger.ts";
+
+/** Throws while it cannot be settled. The move itself must be over on this host. */
+export function settleDisks(parts: MigrationContext, entry: DiskEntry): Promise<void> {
+  return entry.side === "arriving" ? settleCopies(parts, entry) : settleOriginals(parts, entry);
+}
+
+async function settleOriginals(parts: MigrationContext, entry: DiskEntry): Promise<void> {
+  const { guest, peer, id } = entry;
+  if (!(await isDecided(entry))) return parts.ledger.remove(id);
+  await withMover(parts, guest, (mover) => mover.destroy());
+  const stale = await setAside(entry);
+  await parts.ledger.put({ ...entry, side: "left" });
+  const text = `the disks of ${guest} are now on ${peer}. ${parts.self} keeps the old copies until you remove them: rm ${stale.join(" ")}`;
+  parts.eventLog.write({ level: "info", code: "DISK_STALE", guest, text });
+}
+
+async function settleCopies(
+  { exchange, ledger, ownership, eventLog, self }: MigrationContext,
+  entry: DiskEntry,
+): Promise<void> {
+  const { guest, peer, id, ticket } = entry;
+  // The marks go first: only the ledger's entry brings a crashed agent back to them.
+  const close = async () => {
+    const marks = await existing(entry.paths.map(unfinishedMarkPath));
+    for (const path of entry.paths) if (marks.has(unfinishedMarkPath(path))) await unmarkUnfinished(path);
+    await ledger.remove(id);
+  };
+  const isVouched = ticket !== undefined && ownership.guest(guest)?.claim?.runId.startsWith(ticket);
+  if (isVouched || (await existing(entry.paths)).size === 0) return close();
+  const outcome = await exchange.ask(peer, "outcome", { id });
+  if (outcome.guest === "moving") throw new AgentError("OPERATION_INVALID", `${peer} is still sending them`);
+  const unfinished = outcome.guest === "stayed" ? await setAside(entry) : [];
+  await close();
+  if (unfinished.length === 0) return;
+  const text = `the disks of ${guest} are still on ${peer}. Remove the incomplete copies on ${self}: rm ${unfinished.join(" ")}`;
+  eventLog.write({ level: "warning", code: "DISK_STALE", guest, text });
+}

@@ -1,0 +1,140 @@
+/**
+ * The direct transport: one hypervisor streams memory to the other over plain TCP. No agent is in that path, so a stream that hangs is ended
+ * by having the kernel destroy its connections.
+ */
+import { once } from "node:events";
+import { mkdirSync, readdirSync, rmSync, writeFileSync } from "node:fs";
+import { connect, createServer, isIPv6, type Server } from "node:net";
+import { join } from "node:path";
+import { AgentError, reasonOf } from "@berth/runtime/agent-error";
+import { directPorts, type MoveSettings } from "@berth/runtime/config/move-settings";
+import { destroyConnectionsAt, probeConnectionDestroy } from "@berth/storage";
+import type { MigrationEndpoint } from "../calls.ts";
+
+const connectMs = 4_000;
+
+export class DirectStreams {
+  readonly #settings: MoveSettings;
+  /** Has a file for each outgoing stream, which would otherwise outlive a killed agent. */
+  readonly #directory: string;
+  readonly #incoming = new Map<string, MigrationEndpoint>();
+  readonly #outgoing = new Map<string, string>();
+  readonly #trials = new Map<string, Server>();
+  #turn = 0;
+  #canCut = false;
+
+  constructor(settings: MoveSettings, runDir: string) {
+    this.#settings = settings;
+    this.#directory = join(runDir, "direct-streams");
+  }
+
+  /** Why this host could not end a stream that hangs. */
+  async obstacle(): Promise<string | undefined> {
+    const why = this.#canCut ? undefined : await probeConnectionDestroy();
+    this.#canCut = why === undefined;
+    return why && `cannot end TCP connections (${why})`;
+  }
+
+  /** At the destination: a port for the hypervisor, until `close`. @throws AgentError */
+  async reserve(id: string): Promise<MigrationEndpoint> {
+    const door = await this.admitTrial(id);
+    await this.#endTrial(id);
+    return door;
+  }
+
+  /** The same, with a listener that accepts connections and reads nothing. */
+  async admitTrial(id: string): Promise<MigrationEndpoint> {
+    const { direct, address } = this.#settings;
+    if (!direct || address === "") throw new AgentError("OPERATION_INVALID", "it does not accept direct migrations");
+    const ports = directPorts(this.#settings);
+    let failure = "all are in use";
+    for (const _attempt of ports) {
+      // In rotation, so that a late connection of a cancelled migration does not reach the next guest.
+      const door = { address, port: ports[this.#turn++ % ports.length] ?? 0 };
+      if ([...this.#incoming.values()].some(({ port }) => port === door.port)) continue;
+      const server = createServer((socket) => socket.on("error", () => {}).destroy());
+      this.#incoming.set(id, door);
+      try {
+        await once(server.listen({ host: address, port: door.port }), "listening");
+        this.#trials.set(id, server);
+        return door;
+      } catch (error) {
+        this.#incoming.delete(id);
+        failure = reasonOf(error);
+      }
+    }
+    throw new AgentError("OPERATION_FAILED", `no port from ${ports[0]} to ${ports.at(-1)} is available: ${failure}`);
+  }
+
+  /** At the source. @throws Error where the port of a trial is unreachable */
+  async probe({ address, port }: MigrationEndpoint): Promise<void> {
+    const socket = connect({ host: address, port, timeout: connectMs });
+    socket.on("error", () => {}).on("timeout", () => socket.destroy(new AgentError("OPERATION_FAILED", "no response")));
+    await once(socket, "connect").finally(() => socket.destroy());
+  }
+
+  /** At the source, before its hypervisor connects. */
+  track(id: string, door: MigrationEndpoint): void {
+    const endpoint = endpointOf(door);
+    // The destination has reused the port, so closing the earlier migration must not cut this one.
+    for (const [earlier, its] of this.#outgoing) if (its === endpoint) this.#outgoing.delete(earlier);
+    mkdirSync(this.#directory, { recursive: true });
+    writeFileSync(join(this.#directory, endpoint), "");
+    this.#outgoing.set(id, endpoint);
+  }
+
+  /** Ends the connections that exist now. Never rejects. */
+  async cut(id: string): Promise<void> {
+    const [here, there] = [this.#incoming.get(id), this.#outgoing.get(id)];
+    if (here !== undefined) await destroyConnectionsAt("local", endpointOf(here));
+    if (there !== undefined) await destroyConnectionsAt("remote", there);
+  }
+
+  /** Never rejects. */
+  async close(id: string): Promise<void> {
+    await (this.#trials.has(id) ? this.#endTrial(id) : this.cut(id));
+    const endpoint = this.#outgoing.get(id);
+    this.#incoming.delete(id);
+    this.#outgoing.delete(id);
+    if (endpoint !== undefined) this.#forget(endpoint);
+  }
+
+  async closeAll(): Promise<void> {
+    await Promise.all([...this.#incoming.keys(), ...this.#outgoing.keys()].map((id) => this.close(id)));
+  }
+
+  /** Ends the streams of an earlier agent. Never rejects. */
+  async cutLeftovers(): Promise<void> {
+    for (const endpoint of this.#recorded()) {
+      if ([...this.#outgoing.values()].includes(endpoint)) continue;
+      this.#forget(endpoint);
+      await destroyConnectionsAt("remote", endpoint);
+    }
+  }
+
+  #recorded(): string[] {
+    try {
+      return readdirSync(this.#directory);
+    } catch {
+      return [];
+    }
+  }
+
+  #forget(endpoint: string): void {
+    try {
+      rmSync(join(this.#directory, endpoint));
+    } catch {
+      // The next agent then looks for connections that no longer exist.
+    }
+  }
+
+  async #endTrial(id: string): Promise<void> {
+    const server = this.#trials.get(id);
+    this.#trials.delete(id);
+    if (server !== undefined) await once(server.close(), "close");
+  }
+}
+
+function endpointOf({ address, port }: MigrationEndpoint): string {
+  return `${isIPv6(address) ? `[${address}]` : address}:${port}`;
+}

@@ -1,0 +1,151 @@
+import type { KeyObject } from "node:crypto";
+import type { HostId } from "@berth/claims";
+import type { Obstacle } from "@berth/drivers/migration-driver";
+import { usableAddresses } from "@berth/p2p/discovery/usable-addresses";
+import { publicKeyOfPeer } from "@berth/p2p/identity/host-key";
+import type { MemberStatus, PeerNetwork } from "@berth/p2p/peer-network";
+import { randomId } from "@berth/p2p/requests";
+import { AgentError, reasonOf } from "@berth/runtime/agent-error";
+import type { MoveSettings } from "@berth/runtime/config/move-settings";
+import { openingAdvice } from "../../core/host-facts/port-diagnosis.ts";
+import type { MigrationEndpoint } from "../calls.ts";
+import type { MigrationRpc } from "../migration-rpc.ts";
+import { DirectStreams } from "./direct-streams.ts";
+import type { Passage } from "./link-ends.ts";
+import { MoveLink } from "./move-link.ts";
+
+/** What links are made of. */
+export interface FleetLinksInit {
+  readonly network: Pick<PeerNetwork, "members">;
+  readonly key: KeyObject;
+  /** Multiaddrs on which this host listens for peers. */
+  readonly listen: readonly string[];
+  readonly settings: MoveSettings;
+  readonly runDir: string;
+}
+
+/** So long a trial keeps the port open at most, and so long its result stands for the other guests of a drain. */
+const trialMs = 10_000;
+
+/** Links by the names of hosts: keys and addresses are those of the member list. */
+export class FleetLinks {
+  readonly direct: DirectStreams;
+  readonly #init: FleetLinksInit;
+  readonly #link: MoveLink;
+  readonly #trials = new Map<HostId, Promise<Obstacle | undefined>>();
+  readonly #directTrials = new Map<HostId, Promise<string | undefined>>();
+
+  constructor(init: FleetLinksInit) {
+    this.#init = init;
+    this.#link = new MoveLink(init.key);
+    this.direct = new DirectStreams(init.settings, init.runDir);
+  }
+
+  isUp(host: HostId): boolean {
+    return this.#peer(host)?.state === "up";
+  }
+
+  knowsMoves(host: HostId): boolean {
+    return this.#peer(host)?.features.includes("moves") === true;
+  }
+
+  async admit(id: string, from: HostId, sockets: Passage["sockets"]): Promise<MigrationEndpoint> {
+    const { address, port } = this.#init.settings;
+    const addresses = address === "" ? hostsOf(await usableAddresses(this.#init.listen)) : [address];
+    return { address, port: await this.#link.admit({ id, key: this.#keyOf(from), sockets }, { addresses, port }) };
+  }
+
+  dial(id: string, to: HostId, { address, port }: MigrationEndpoint, sockets: Passage["sockets"]): Promise<void> {
+    const addresses = address === "" ? hostsOf(this.#peer(to)?.member.addresses ?? []) : [address];
+    return this.#link.dial({ id, key: this.#keyOf(to), sockets }, { addresses, port });
+  }
+
+  /** For a handshake that leads to no socket. */
+  admitTrial(id: string, from: HostId): Promise<MigrationEndpoint> {
+    setTimeout(() => void this.close(id), trialMs).unref();
+    return this.admit(id, from, {});
+  }
+
+  admitDirectTrial(id: string): Promise<MigrationEndpoint> {
+    setTimeout(() => void this.close(id), trialMs).unref();
+    return this.direct.admitTrial(id);
+  }
+
+  /** Finds a firewall before any guest is touched. */
+  tryOut(to: HostId, exchange: MigrationRpc): Promise<Obstacle | undefined> {
+    return remembered(this.#trials, to, () => this.#try(to, exchange));
+  }
+
+  /** The same for the direct transport. @returns why it cannot be used */
+  tryDirect(to: HostId, exchange: MigrationRpc): Promise<string | undefined> {
+    return remembered(this.#directTrials, to, () => this.#tryDirect(to, exchange));
+  }
+
+  /** Ends a migration's streams. It can be repeated, as the hypervisor may open a direct one afterwards. Never rejects. */
+  async cut(id: string): Promise<void> {
+    await Promise.all([this.#link.close(id), this.direct.cut(id)]);
+  }
+
+  async close(id: string): Promise<void> {
+    await Promise.all([this.#link.close(id), this.direct.close(id)]);
+  }
+
+  stop(): void {
+    this.#link.stop();
+    void this.direct.closeAll();
+  }
+
+  async #tryDirect(to: HostId, exchange: MigrationRpc): Promise<string | undefined> {
+    const id = randomId();
+    const door = await exchange.ask(to, "knockDirect", { id }).catch(reasonOf);
+    if (typeof door === "string") return door;
+    const failure = await this.direct.probe(door).then(() => undefined, reasonOf);
+    await exchange.ask(to, "drop", { id });
+    return (
+      failure && `port ${door.port} of ${to} is unreachable (${failure}): allow the firewall service berth-direct there`
+    );
+  }
+
+  async #try(to: HostId, exchange: MigrationRpc): Promise<Obstacle | undefined> {
+    const id = randomId();
+    const door = await exchange.ask(to, "knock", { id });
+    const failure = await this.dial(id, to, door, {}).then(() => undefined, reasonOf);
+    await this.close(id);
+    // Throws where the whole host is away: that is no reason to boot a guest.
+    await exchange.ask(to, "drop", { id });
+    if (failure === undefined) return undefined;
+    return {
+      why: `port ${door.port} of ${to} is unreachable (${failure})`,
+      remedy: `allow TCP port ${door.port} between the hosts: ${openingAdvice(to, { purpose: "migration", port: door.port })}`,
+    };
+  }
+
+  #peer(host: HostId): MemberStatus | undefined {
+    return this.#init.network.members().find(({ member }) => member.hostId === host);
+  }
+
+  #keyOf(host: HostId): KeyObject {
+    const peer = this.#peer(host);
+    const key = peer && publicKeyOfPeer(peer.member.peerId);
+    if (key === undefined) throw new AgentError("NOT_AUTHORISED", `${host} is not on the member list`);
+    return key;
+  }
+}
+
+function remembered<Result>(
+  trials: Map<HostId, Promise<Result>>,
+  to: HostId,
+  run: () => Promise<Result>,
+): Promise<Result> {
+  const known = trials.get(to);
+  if (known !== undefined) return known;
+  const trial = run();
+  const forget = () => trials.delete(to);
+  trial.then(() => setTimeout(forget, trialMs).unref(), forget);
+  trials.set(to, trial);
+  return trial;
+}
+
+function hostsOf(multiaddrs: readonly string[]): string[] {
+  return [...new Set(multiaddrs.flatMap((address) => /([^/]+)\/tcp\//.exec(address)?.[1] ?? []))];
+}

@@ -1,0 +1,47 @@
+/** Whether a guest's memory goes through the agents' encrypted relay, or directly between the hypervisors. */
+
+import { availableParallelism } from "node:os";
+import type { HostId } from "@berth/claims";
+import type { MigrationDriver } from "@berth/drivers/migration-driver";
+import type { MoveTuning } from "@berth/runtime/config/move-settings";
+import type { DirectOffer } from "../calls.ts";
+import type { MigrationContext } from "../context.ts";
+
+export type Transport =
+  /** `why`: both hosts have opted in to the direct transport, but it cannot be used. */
+  | { readonly kind: "relay"; readonly why?: string }
+  | { readonly kind: "direct"; readonly here: DirectOffer; readonly there: DirectOffer };
+
+/** A channel is a thread at each end. */
+const channelsMost = 4;
+
+/** Undefined unless this host has opted in, and its hypervisor has the transport. */
+export async function directOffer({ agent, links }: MigrationContext, mover: MigrationDriver): Promise<DirectOffer | undefined> {
+  if (!agent.moves.direct || mover.directVersion === undefined) return undefined;
+  const obstacle = await links.direct.obstacle();
+  return { version: await mover.directVersion(), cpus: availableParallelism(), obstacle };
+}
+
+export async function chooseTransport(
+  { links, exchange, self }: MigrationContext,
+  to: HostId,
+  { here, there }: Readonly<Record<"here" | "there", DirectOffer | undefined>>,
+): Promise<Transport> {
+  if (here === undefined || there === undefined) return { kind: "relay" };
+  if (here.obstacle !== undefined) return { kind: "relay", why: `${self} ${here.obstacle}` };
+  if (there.obstacle !== undefined) return { kind: "relay", why: `${to} ${there.obstacle}` };
+  const why = await links.tryDirect(to, exchange);
+  return why === undefined ? { kind: "direct", here, there } : { kind: "relay", why };
+}
+
+/**
+ * More than one means QEMU's multifd. That excludes post-copy before QEMU 10.1, has failed between different QEMU versions, and gains
+ * nothing under a bandwidth limit.
+ */
+export function channelCount(
+  { here, there }: Readonly<Record<"here" | "there", DirectOffer>>,
+  { postCopy, bandwidth }: Pick<MoveTuning, "bandwidth"> & { readonly postCopy: boolean },
+): number {
+  if (postCopy || bandwidth > 0 || here.version !== there.version) return 1;
+  return Math.min(channelsMost, here.cpus, there.cpus);
+}

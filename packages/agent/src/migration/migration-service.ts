@@ -1,0 +1,166 @@
+/** Live migration. The protocol decides when a guest migrates and when its copy may execute; this directory transfers it. */
+
+import { type Action, eitherPassed, type GuestId, type LogEvent } from "@berth/claims";
+import type { HostKey } from "@berth/p2p/identity/host-key";
+import { reasonOf } from "@berth/runtime/agent-error";
+import { unfinishedMarkPath } from "@berth/storage";
+import type { ActionResult } from "../guests/action-executor.ts";
+import type { HostContext } from "../core/host-context.ts";
+import type { NoticeHandlers, Service } from "../core/service.ts";
+import { Arrivals } from "./destination/arrivals.ts";
+import { examine } from "./destination/examine.ts";
+import { type DiskEntry, DiskLedger } from "./disks/disk-ledger.ts";
+import { settleDisks } from "./disks/disk-settling.ts";
+import { FleetLinks } from "./link/fleet-links.ts";
+import { MigrationList } from "./migration-list.ts";
+import { type CallHandlers, MigrationRpc } from "./migration-rpc.ts";
+import type { MigrationContext, MigrationDependencies } from "./context.ts";
+import { Departures } from "./source/departures.ts";
+import { planMove } from "./source/plan-move.ts";
+
+interface Dependencies extends MigrationDependencies, Pick<HostContext, "home" | "network"> {
+  readonly key: HostKey;
+}
+
+export class MigrationService implements Service {
+  readonly handlers: NoticeHandlers = {
+    "move-call": (from, notice) => this.exchange.take(from, notice),
+    "move-answer": (from, notice) => this.exchange.take(from, notice),
+  };
+  readonly exchange: MigrationRpc;
+  readonly arrivals: Arrivals;
+  readonly departures: Departures;
+  readonly #parts: MigrationContext;
+  readonly #commands = Promise.withResolvers<Pick<CallHandlers, "start" | "cancel">>();
+  readonly #portChecks = Promise.withResolvers<CallHandlers["probePorts"]>();
+  readonly #settling = new Map<string, Promise<string | undefined>>();
+
+  /** @throws AgentError STATE_FILE_CORRUPT */
+  constructor(dependencies: Dependencies) {
+    const { config, agent, home, network, key } = dependencies;
+    const listen = agent.listen.length > 0 ? agent.listen : home.listen;
+    this.exchange = new MigrationRpc(network, this.#answerers());
+    this.#parts = {
+      ...dependencies,
+      self: home.self,
+      exchange: this.exchange,
+      links: new FleetLinks({ network, key: key.signer, listen, settings: agent.moves, runDir: agent.runDir }),
+      ledger: new DiskLedger(config.stateDir),
+      board: new MigrationList(home.self),
+    };
+    this.arrivals = new Arrivals(this.#parts);
+    this.departures = new Departures(this.#parts);
+  }
+
+  /** Registers who authorises and audits operators' commands from other hosts. */
+  handleCommands(handlers: Pick<CallHandlers, "start" | "cancel">): void {
+    this.#commands.resolve(handlers);
+  }
+
+  handlePortChecks(handler: CallHandlers["probePorts"]): void {
+    this.#portChecks.resolve(handler);
+  }
+
+  /** Every act of the protocol passes here; `plainly` carries it out where no move has a say. Never rejects. */
+  async perform(act: Action, plainly: () => Promise<ActionResult>): Promise<ActionResult> {
+    const { guest } = act;
+    if (act.kind === "cancel-move") {
+      this.departures.of(guest)?.cancel(act.why);
+      return { outcome: "done" };
+    }
+    if (act.kind !== "move" && act.kind !== "start-paused" && act.kind !== "resume") return plainly();
+    const arrival = this.arrivals.of(guest);
+    if (act.kind === "resume" && arrival !== undefined) {
+      if (!arrival.isPostCopy) return plainly();
+      if (eitherPassed(act.notAfter, this.#parts.clock.now())) return { outcome: "too-late" };
+      await arrival.land();
+      return { outcome: "done" };
+    }
+    if (act.kind === "move" && arrival?.isPostCopy === true)
+      return { outcome: "failed", reason: "it is still arriving" };
+    await arrival?.end(false);
+    const reason = await this.#clear(guest);
+    if (reason !== undefined) return { outcome: "failed", reason };
+    return act.kind === "move" ? this.departures.move(act) : plainly();
+  }
+
+  /** Its process here will never execute again, and ends in a moment. */
+  hasLeft(guest: GuestId): boolean {
+    return this.departures.of(guest)?.hasLeft === true;
+  }
+
+  /** Whether it is open on which host the guest's local disks are the current ones. */
+  doubtsDisks(guest: GuestId): boolean {
+    return this.#parts.ledger.open.some((entry) => entry.guest === guest);
+  }
+
+  /** To be called with each note of the protocol. */
+  noted({ code, guest, text }: LogEvent): void {
+    if (code === "MOVE_FAILED" && guest !== undefined) this.departures.requests.failed(guest, text);
+  }
+
+  start(): void {
+    void this.#parts.links.direct.cutLeftovers();
+    this.departures.requests.resumeDrain();
+  }
+
+  tick(): void {
+    this.arrivals.tick();
+    this.departures.requests.tick();
+    for (const entry of this.#parts.ledger.open) void this.#settle(entry);
+  }
+
+  async stop(): Promise<void> {
+    const ended = Promise.all([this.departures.stop(), this.arrivals.stop()]);
+    this.#parts.links.stop();
+    await ended;
+    this.#parts.links.stop();
+  }
+
+  /** Waits for what is left of the guest's last move. @returns why its disks here must not be used */
+  async #clear(guest: GuestId): Promise<string | undefined> {
+    if (this.hasLeft(guest)) await this.departures.of(guest)?.over;
+    const open = this.#parts.ledger.open.filter((entry) => entry.guest === guest);
+    return (await Promise.all(open.map((entry) => this.#settle(entry)))).find((reason) => reason !== undefined);
+  }
+
+  async #settle(entry: DiskEntry): Promise<string | undefined> {
+    const { id, guest, peer } = entry;
+    if (this.departures.of(guest)?.id === id || this.arrivals.of(guest)?.id === id) return undefined;
+    const marks = entry.side === "arriving" ? entry.paths.map(unfinishedMarkPath) : [];
+    const doubt = (error: unknown) =>
+      `a migration was interrupted, and its disks here may be incomplete or older than those on ${peer} (${reasonOf(error)}); ` +
+      `to use them anyway, remove ${[this.#parts.ledger.fileOf(id), ...marks].join(" ")}`;
+    const settling =
+      this.#settling.get(id) ??
+      settleDisks(this.#parts, entry)
+        .then(() => undefined, doubt)
+        .finally(() => this.#settling.delete(id));
+    this.#settling.set(id, settling);
+    return settling;
+  }
+
+  #answerers(): CallHandlers {
+    const taken = () => ({});
+    return {
+      plan: (_from, question) => planMove(this.#parts, question),
+      start: (from, question) => this.#commands.promise.then(({ start }) => start(from, question)),
+      cancel: (from, question) => this.#commands.promise.then(({ cancel }) => cancel(from, question)),
+      list: () => ({ items: this.#parts.board.items }),
+      examine: (from, question) => this.#clear(question.guest).then(() => examine(this.#parts, from, question)),
+      probePorts: async (from, question) => (await this.#portChecks.promise)(from, question),
+      knock: (from, { id }) => this.#parts.links.admitTrial(id, from),
+      knockDirect: (_from, { id }) => this.#parts.links.admitDirectTrial(id),
+      prepare: (from, question) => this.arrivals.prepare(from, question),
+      finish: (from, question) => this.arrivals.finish(from, question),
+      landed: (from, { id }) => this.arrivals.landed(from, id),
+      drop: (from, { id }) => this.arrivals.drop(from, id).then(taken),
+      forgetCheckpoints: (from, { id }) => this.arrivals.withCheckpoints(from, id, (each) => each.forget()).then(taken),
+      defineCheckpoint: async (from, { id, xml, validate }) => ({
+        intact: await this.arrivals.withCheckpoints(from, id, (each) => each.redefine(xml, validate)),
+      }),
+      outcome: (_from, { id }) => this.departures.outcome(id),
+      follow: (from, question) => this.departures.follow(from, question).then(taken),
+    };
+  }
+}

@@ -1,0 +1,18 @@
+import type { GuestId, HostId } from "@berth/claims";
+import type { Obstacle } from "@berth/drivers/migration-driver";
+import type { MigrationContext } from "../context.ts";
+
+/** Why the guest would not boot on `to`, by that host's readiness check. */
+export function reportedObstacle({ readiness }: MigrationContext, guest: GuestId, to: HostId): Obstacle | undefined {
+  const obstacle = readiness.obstacleOn(to, guest);
+  return obstacle && { why: `on ${to}: ${obstacle.why}`, remedy: `provide that on ${to}` };
+}
+
+/** The same where the destination is not asked. One of an older release checks nothing, and would boot without the data. */
+export function bootObstacle(parts: MigrationContext, guest: GuestId, to: HostId): Obstacle | undefined {
+  const { readiness, startCheck, self } = parts;
+  if (readiness.hasReported(to)) return reportedObstacle(parts, guest, to);
+  const local = startCheck.recordOf(guest)?.disks.find(({ shared }) => !shared);
+  if (local === undefined || startCheck.waiver(guest) !== undefined) return undefined;
+  return { why: `its disk ${local.source.place} is only on ${self}`, remedy: `upgrade Berth on ${to}` };
+}

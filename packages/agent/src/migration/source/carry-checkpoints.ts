@@ -1,0 +1,48 @@
+/** libvirt migrates the bitmaps of backup checkpoints but not their metadata, without which the next incremental backup fails. */
+import type { MigrationDriver } from "@berth/drivers/migration-driver";
+import { reasonOf } from "@berth/runtime/agent-error";
+import type { Departure } from "./departure.ts";
+
+/**
+ * Reads the checkpoints while the migration keeps them from changing. Neither this nor the returned function rejects.
+ *
+ * @param validate whether the destination can check the bitmaps at once: those of a shared disk are loaded only when the guest resumes
+ * @returns the function that carries them over once the guest has left
+ */
+export async function readCheckpoints(
+  { parts, id, guest, to }: Pick<Departure, "parts" | "id" | "guest" | "to">,
+  { checkpoints }: Pick<MigrationDriver, "checkpoints">,
+  validate: boolean,
+): Promise<() => Promise<void>> {
+  if (checkpoints === undefined) return async () => {};
+  const warn = (text: string) => parts.eventLog.write({ level: "warning", code: "CHECKPOINTS_LOST", guest, text });
+  const notCarried = (error: unknown) =>
+    warn(
+      `the backup checkpoints of ${guest} were not transferred to ${to} (${reasonOf(error)}): make the next backup a full one`,
+    );
+  let texts: readonly string[];
+  try {
+    texts = await checkpoints.read();
+  } catch (error) {
+    return async () => notCarried(error);
+  }
+  return async () => {
+    let broken = 0;
+    try {
+      // Also for a guest without any: those from its last stay there may have been deleted since.
+      await parts.exchange.ask(to, "forgetCheckpoints", { id });
+      for (const xml of texts)
+        if (!(await parts.exchange.ask(to, "defineCheckpoint", { id, xml, validate })).intact) broken += 1;
+    } catch (error) {
+      // They stay here, to be redefined by hand.
+      if (texts.length > 0) notCarried(error);
+      return;
+    }
+    if (broken > 0)
+      warn(
+        `${broken} of ${texts.length} backup checkpoints of ${guest} have no bitmap on ${to}: make the next backup a full one`,
+      );
+    // Leftovers only hinder `virsh undefine`, and are replaced when the guest returns.
+    if (texts.length > 0) await checkpoints.forget().catch(() => {});
+  };
+}

@@ -1,0 +1,43 @@
+/** A migration that an operator began with `virsh` or virt-manager: libvirt carries it, and the claim follows. */
+
+import { setTimeout as delay } from "node:timers/promises";
+import type { MigrationDriver } from "@berth/drivers/migration-driver";
+import { guestWord } from "@berth/model";
+import { AgentError } from "@berth/runtime/agent-error";
+import { offeredDisks } from "../disks/disk-images.ts";
+import { readCheckpoints } from "./carry-checkpoints.ts";
+import type { Departure } from "./departure.ts";
+import { Pace } from "./pace.ts";
+
+/** Short, for the guest may stand still until its end here is seen. */
+const lookMs = 40;
+
+/** @param ready called once the migration may go on */
+export async function followManualMigration(
+  departure: Departure,
+  mover: MigrationDriver,
+  ticket: string,
+  ready: () => void,
+): Promise<void> {
+  const { parts, guest, to, signal } = departure;
+  const disks = await offeredDisks((await mover.describe()).disks);
+  // After a failure no host could tell which of two files is the disk.
+  if ((await parts.exchange.ask(to, "examine", { guest, disks }, signal)).lacksDisk)
+    throw new AgentError(
+      "OPERATION_INVALID",
+      `its disks are not shared: \`berth move ${guestWord(guest)} --to ${to}\` copies them`,
+    );
+  const carryCheckpoints = await readCheckpoints(departure, mover, false);
+  ready();
+  const pace = new Pace();
+  for (let progress = await mover.progress(); progress !== undefined; await delay(lookMs)) {
+    departure.show(pace.read(progress, performance.now()).item);
+    if (signal.aborted) await mover.abort();
+    // QEMU may end in the middle of the question.
+    progress = await mover.progress().catch(() => mover.progress());
+    if (progress === undefined) break;
+  }
+  if (!(await mover.hasLeft())) throw new AgentError("OPERATION_FAILED", "the manual migration did not complete");
+  await departure.handOver(ticket);
+  await carryCheckpoints();
+}

@@ -1,0 +1,69 @@
+/** The check before a move: live, or why not. It changes nothing, and is the same for a plan and for the move itself. */
+
+import type { GuestId, HostId } from "@berth/claims";
+import type { MigrationDriver, Obstacle, RunningGuest } from "@berth/drivers/migration-driver";
+import { AgentError } from "@berth/runtime/agent-error";
+import { folderObstacle, offeredDisks } from "../disks/disk-images.ts";
+import { chooseTransport, directOffer, type Transport } from "../link/transport.ts";
+import type { OfferedDisk } from "../calls.ts";
+import type { MigrationContext } from "../context.ts";
+import { bootObstacle, reportedObstacle } from "./boot-obstacle.ts";
+
+/** All that a live move needs to know. */
+export interface LiveWay {
+  readonly how: "live";
+  readonly running: RunningGuest;
+  readonly disks: OfferedDisk[];
+  readonly copied: readonly OfferedDisk[];
+  readonly transport: Transport;
+}
+
+/** `stay`: it would not boot there either. */
+export type MigrationMethod = LiveWay | ({ readonly how: "boot" | "stay" } & Obstacle);
+
+/** Throws where the destination does not take the guest at this moment. */
+export async function preflight(parts: MigrationContext, mover: MigrationDriver, guest: GuestId, to: HostId): Promise<MigrationMethod> {
+  const { links, exchange, self } = parts;
+  if (!links.isUp(to)) throw new AgentError("AGENT_UNREACHABLE", `${to} is unreachable`);
+  const isOlder = !links.knowsMoves(to);
+  // Storage that hangs at the destination is not touched again.
+  const known = isOlder || kindOn(parts, guest, to) === "unknown" ? bootObstacle(parts, guest, to) : undefined;
+  if (known !== undefined) return { how: "stay", ...known };
+  if (isOlder)
+    return {
+      how: "boot",
+      why: `the release on ${to} does not support live migration`,
+      remedy: `upgrade Berth on ${to}`,
+    };
+  const running = await mover.describe();
+  const disks = await offeredDisks(running.disks);
+  const there = await exchange.ask(to, "examine", { guest, xml: running.xml, disks });
+  if (there.refusal !== undefined) throw new AgentError("OPERATION_INVALID", there.refusal);
+  const copied = disks.filter(({ target }) => there.copied.includes(target));
+  // libvirt would let the next question wait for that one.
+  if (await mover.progress()) throw new AgentError("OPERATION_INVALID", "it is already migrating");
+  const reported = reportedObstacle(parts, guest, to);
+  if (reported !== undefined && (kindOn(parts, guest, to) ?? "unknown") === "unknown")
+    return { how: "stay", ...reported, ...(there.obstacle && { remedy: there.obstacle.remedy }) };
+  const obstacle =
+    (await mover.sourceObstacle()) ??
+    on(to, there.obstacle) ??
+    on(self, await folderObstacle(copied)) ??
+    (await links.tryOut(to, exchange));
+  if (obstacle === undefined) {
+    const offers = { here: await directOffer(parts, mover), there: there.direct };
+    return { how: "live", running, disks, copied, transport: await chooseTransport(parts, to, offers) };
+  }
+  const lacksData = there.lacksDisk && parts.startCheck.waiver(guest) === undefined;
+  // An older release does not tell what prevents only a live migration from what prevents a boot too.
+  const isDoubtful = !parts.readiness.hasReported(to) && (there.obstacle !== undefined || there.lacksDisk);
+  return { how: reported !== undefined || lacksData || isDoubtful ? "stay" : "boot", ...obstacle };
+}
+
+function kindOn({ readiness }: MigrationContext, guest: GuestId, to: HostId) {
+  return readiness.obstacleOn(to, guest)?.kind;
+}
+
+function on(host: HostId, obstacle: Obstacle | undefined): Obstacle | undefined {
+  return obstacle && { ...obstacle, why: `on ${host}: ${obstacle.why}` };
+}

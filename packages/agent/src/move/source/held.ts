@@ -1,9 +1,0 @@
-import type { GuestId } from "@berth/claims";
-import { heldText, holdAgainst } from "../../fleet/holds.ts";
-import type { MoveParts } from "../move-parts.ts";
-
-/** The hold under which the protocol does not let this guest go, in words. */
-export function whyHeld({ ownership, self }: MoveParts, guest: GuestId): string | undefined {
-  const hold = holdAgainst({ kind: "move", guest, boots: false }, self, ownership.standing());
-  return hold && heldText(hold);
-}

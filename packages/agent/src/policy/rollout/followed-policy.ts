@@ -1,0 +1,56 @@
+/** Which policy a host follows: its own files, or what was pushed to the fleet. Loads nothing, for every command asks. */
+import { rmSync } from "node:fs";
+import { join } from "node:path";
+import type { BerthConfig } from "@berth/runtime/config/berth-config";
+import { writeFileAtomically } from "@berth/runtime/state/atomic-file";
+import { readUtf8 } from "@berth/runtime/state/read-file";
+import { pushedPolicyPath } from "../../membership/pushed-policy-path.ts";
+
+export interface FollowedPolicy {
+  readonly number: number;
+  readonly digest: string;
+  /** The policy file to begin with; null where the push says that each host reads its own files. */
+  readonly path: string | null;
+}
+
+/** Undefined where nothing was ever taken, or what this user may not see. */
+export function readFollowed(stateDir: string): FollowedPolicy | undefined {
+  try {
+    const { format, number, digest, path } = JSON.parse(readUtf8(markOf(stateDir), "state"));
+    const isKnown = format === 1 && typeof number === "number" && typeof digest === "string";
+    if (!isKnown || (path !== null && typeof path !== "string")) return undefined;
+    return { number, digest, path: path === null ? null : relocated(path, stateDir, digest) };
+  } catch {
+    return undefined;
+  }
+}
+
+/** From the next load on this one counts; undefined: the host's own files. Throws what the file system throws. */
+export function follow(stateDir: string, followed: FollowedPolicy | undefined): void {
+  if (followed === undefined) rmSync(markOf(stateDir), { force: true });
+  else writeFileAtomically(markOf(stateDir), `${JSON.stringify({ format: 1, ...followed })}\n`);
+}
+
+export function withFollowedPolicy(config: BerthConfig): BerthConfig {
+  const path = readFollowed(config.stateDir)?.path ?? config.policyPath;
+  return path === config.policyPath ? config : { ...config, policyPath: path };
+}
+
+/** The directory of all unpacked policies. */
+export function treesPath(stateDir: string): string {
+  return join(pushedPolicyPath(stateDir), "files");
+}
+
+export function treeName(digest: string): string {
+  return digest.slice(0, 16);
+}
+
+/** The stored path is absolute, as release 0.2.0 needs it, but the state directory may have moved since. */
+function relocated(path: string, stateDir: string, digest: string): string {
+  const at = path.indexOf(`/${treeName(digest)}/`);
+  return at < 0 ? path : join(treesPath(stateDir), path.slice(at));
+}
+
+function markOf(stateDir: string): string {
+  return join(pushedPolicyPath(stateDir), "followed.json");
+}

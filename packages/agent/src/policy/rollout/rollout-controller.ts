@@ -1,0 +1,267 @@
+/**
+ * Keeps one host at the policy that was pushed to its fleet.
+ *
+ * A newer one comes from a command on this host or from any other host that has it; hosts tell each other where they stand, and one that
+ * is behind is sent the whole. Each host reads and checks it as its own before it follows it: with an error it stays at the
+ * one before and says why, whatever the others do. During a trial on one host, the newest policy for all hosts is passed on too.
+ */
+
+import { existsSync } from "node:fs";
+import type { HostId } from "@berth/claims";
+import { formatPosition } from "@berth/model";
+import type { AgentNotice } from "@berth/p2p/agent-notice";
+import type { PolicyDocument, RolloutStatus, RolloutView } from "@berth/p2p/pushed-policy";
+import { reasonOf } from "@berth/runtime/agent-error";
+import { FileWatch } from "../../membership/file-watch.ts";
+import { lockFleetFiles } from "../../membership/fleet-files.ts";
+import type { HostContext, Membership } from "../../core/host-context.ts";
+import { type NoticeHandlers, retainMembers, type Service } from "../../core/service.ts";
+import { diskHostFor } from "../disk-host.ts";
+import { identityFindings } from "../identity-findings.ts";
+import { loadPolicy } from "../policy-load.ts";
+import { storageFindings } from "../storage-findings.ts";
+import { type FollowedPolicy, follow, readFollowed } from "./followed-policy.ts";
+import { compareStandings, isPolicyOf, placeOf } from "./policy-push.ts";
+import { documentsPath, keepDocument, layOut, newestDocument, newestForAll, tidyTrees } from "./policy-history.ts";
+
+/** Ticks between two status notices to a random peer, which make up for lost ones. */
+const ticksPerResend = 8;
+/** Between two questions for a newer policy: many peers have it at once, one answer is enough. Milliseconds. */
+const askMs = 1_000;
+/** A policy that was refused may be right later: a file that it names is there then, or a daemon answers. Milliseconds. */
+const againMs = 60_000;
+
+export interface RolloutDependencies extends Pick<HostContext, "config" | "agent" | "network" | "eventLog"> {
+  /** A witness keeps the policy for others and follows none. */
+  readonly home: { readonly hypervisor: boolean };
+  readonly membership: Pick<Membership, "members">;
+  readonly policyService: { tryReload(): Promise<void> };
+}
+
+export class RolloutController implements Service {
+  readonly tickMs = 500;
+  readonly handlers: NoticeHandlers = {
+    "policy-standing": (from, { standing }) => this.#compare(from, standing),
+    policy: (from, { document }) => this.#arrived(from, document),
+  };
+  readonly #deps: RolloutDependencies;
+  readonly #watch: FileWatch;
+  readonly #peers = new Map<HostId, RolloutStatus>();
+  #newest: PolicyDocument | undefined;
+  #forAll: PolicyDocument | undefined;
+  /** When `#forAll` was last sent to each peer during a trial. */
+  readonly #forAllSentMs = new Map<HostId, number>();
+  #followed: FollowedPolicy | undefined;
+  #refusal: { readonly mark: string; readonly why: string; readonly untilMs: number } | undefined;
+  #settling: Promise<void> | undefined;
+  #ticks = 0;
+  #askedMs = Number.NEGATIVE_INFINITY;
+
+  constructor(dependencies: RolloutDependencies) {
+    this.#deps = dependencies;
+    this.#watch = new FileWatch(documentsPath(dependencies.config.stateDir));
+    const followed = readFollowed(dependencies.config.stateDir);
+    // Files that were lost are unpacked again.
+    this.#followed = followed?.path == null || existsSync(followed.path) ? followed : undefined;
+  }
+
+  get view(): RolloutView {
+    const { network } = this.#deps;
+    const hosts = new Map([[network.self, this.#standing()], ...this.#peers]);
+    if (this.#newest === undefined) return { hosts };
+    const { bundle: _, signature: __, ...newest } = this.#newest;
+    return { newest, hosts };
+  }
+
+  /** Takes up a policy that was pushed on this host. */
+  refresh(): void {
+    if (this.#watch.hasChanged()) this.#readShelf();
+    this.#settle();
+  }
+
+  tick(): void {
+    this.refresh();
+    this.#ticks += 1;
+    if (this.#ticks % ticksPerResend !== 0) return;
+    const { network } = this.#deps;
+    const up = network.members().filter(({ state, member }) => state === "up" && member.hostId !== network.self);
+    const host = up[Math.floor(Math.random() * up.length)]?.member.hostId;
+    if (host !== undefined) network.sendNotice(host, this.#statusNotice());
+  }
+
+  /** A peer that has just come up may have been away for long. */
+  onPeerUp(host: HostId): void {
+    this.#forAllSentMs.delete(host);
+    this.#deps.network.sendNotice(host, this.#statusNotice());
+  }
+
+  onMembersChanged(members: ReadonlySet<HostId>): void {
+    retainMembers(this.#peers, members);
+    retainMembers(this.#forAllSentMs, members);
+  }
+
+  /** Resolves when what was begun has ended. */
+  async stop(): Promise<void> {
+    await this.#settling;
+  }
+
+  #standing(): RolloutStatus {
+    const refusal = this.#refusal?.mark === this.#newest?.signature ? this.#refusal?.why : undefined;
+    return {
+      ...placeOf(this.#newest),
+      inForce: this.#followed?.number ?? 0,
+      ...(refusal === undefined ? {} : { refusal }),
+    };
+  }
+
+  #statusNotice(): AgentNotice {
+    return { kind: "policy-standing", standing: this.#standing() };
+  }
+
+  #compare(from: HostId, standing: RolloutStatus): void {
+    const { network, membership } = this.#deps;
+    this.#peers.set(from, standing);
+    const order = compareStandings(placeOf(this.#newest), standing);
+    const isTrial = order > 0 ? this.#newest?.first !== undefined : standing.isFirst;
+    if (isTrial) this.#offerForAll(from, standing);
+    if (order > 0 && this.#newest?.fleetKey === membership.members.fleetKey) {
+      network.sendNotice(from, { kind: "policy", document: this.#newest });
+    } else if (order < 0 && performance.now() - this.#askedMs > askMs) {
+      this.#askedMs = performance.now();
+      // A host that hears of an older one than its own sends the whole.
+      network.sendNotice(from, this.#statusNotice());
+    }
+  }
+
+  /** A status does not show whether a peer has a policy that it does not follow, as a witness does: hence the interval. */
+  #offerForAll(peer: HostId, { inForce, mark }: RolloutStatus): void {
+    const { network, membership } = this.#deps;
+    const document = this.#forAll;
+    if (document?.fleetKey !== membership.members.fleetKey) return;
+    if (inForce >= document.number || mark === document.signature) return;
+    if (performance.now() - (this.#forAllSentMs.get(peer) ?? Number.NEGATIVE_INFINITY) < againMs) return;
+    this.#forAllSentMs.set(peer, performance.now());
+    network.sendNotice(peer, { kind: "policy", document });
+  }
+
+  #arrived(from: HostId, document: PolicyDocument): void {
+    const { network, membership, config } = this.#deps;
+    const known = document.first === undefined ? this.#forAll : this.#newest;
+    if (compareStandings(placeOf(document), placeOf(known)) <= 0) return;
+    // After a rotation of the key the list that says so may come later: then this is sent again.
+    if (document.fleetKey !== membership.members.fleetKey) return;
+    if (!isPolicyOf(document, membership.members)) {
+      network.report("bad-proof", `policy ${document.number} of ${from} is not signed by the fleet key`, from);
+      return;
+    }
+    void this.#keep(document).catch((error: unknown) => {
+      const text = `policy ${document.number} cannot be stored in ${documentsPath(config.stateDir)}: ${reasonOf(error)}`;
+      this.#log("warning", "POLICY_PUSH", text);
+    });
+  }
+
+  /** Under the lock: a command may be signing the next one at this moment. */
+  async #keep(document: PolicyDocument): Promise<void> {
+    const { stateDir } = this.#deps.config;
+    const lock = await lockFleetFiles(stateDir);
+    try {
+      const known = document.first === undefined ? newestForAll(stateDir) : newestDocument(stateDir);
+      if (compareStandings(placeOf(document), placeOf(known)) > 0) keepDocument(stateDir, document);
+    } finally {
+      lock.release();
+    }
+    this.#readShelf();
+    this.#settle();
+  }
+
+  #readShelf(): void {
+    let newest: PolicyDocument | undefined;
+    try {
+      newest = newestDocument(this.#deps.config.stateDir);
+    } catch (error) {
+      this.#log("warning", "POLICY_PUSH", `the newest pushed policy is not used: ${reasonOf(error)}`);
+      return;
+    }
+    this.#forAll = newest?.first === undefined ? newest : newestForAll(this.#deps.config.stateDir);
+    if (newest === undefined || newest.signature === this.#newest?.signature) return;
+    const isNews = this.#newest !== undefined || newest.number !== this.#followed?.number;
+    this.#newest = newest;
+    if (isNews) this.#log("info", "POLICY_PUSH", `${pushText(newest)} was received`);
+    this.#broadcast();
+  }
+
+  #log(level: "info" | "warning", code: string, text: string): void {
+    this.#deps.eventLog.write({ level, code, text });
+  }
+
+  #broadcast(): void {
+    this.#deps.network.broadcastNotice(this.#statusNotice());
+  }
+
+  /** The newest policy for this host. One that follows an earlier trial does not go back when another host's trial begins. */
+  #target(): PolicyDocument | undefined {
+    const first = this.#newest?.first;
+    if (first === undefined || first === this.#deps.network.self) return this.#newest;
+    return (this.#forAll?.number ?? 0) >= (this.#followed?.number ?? 0) ? this.#forAll : undefined;
+  }
+
+  /** Follows the target, if it holds here. */
+  #settle(): void {
+    const target = this.#target();
+    if (target === undefined || !this.#deps.home.hypervisor || this.#settling !== undefined) return;
+    if (target.number === this.#followed?.number && target.digest === this.#followed.digest) return;
+    if (this.#refusal?.mark === target.signature && performance.now() < this.#refusal.untilMs) return;
+    this.#settling = this.#tryOut(target).finally(() => {
+      this.#settling = undefined;
+      if (this.#target()?.signature !== target.signature) this.#settle();
+    });
+  }
+
+  async #tryOut(document: PolicyDocument): Promise<void> {
+    const { config, policyService } = this.#deps;
+    const { number, digest, entry } = document;
+    let why: string | undefined;
+    try {
+      const path = entry === null ? null : await layOut(config.stateDir, { ...document, entry });
+      why = await this.#problemOf(path ?? config.policyPath);
+      // Unpacking takes seconds on a slow disk: a policy that was withdrawn meanwhile must not come into force.
+      if (this.#target()?.signature !== document.signature) return;
+      if (why === undefined) {
+        const followed = { number, digest, path };
+        follow(config.stateDir, followed);
+        this.#followed = followed;
+      }
+    } catch (error) {
+      why = reasonOf(error);
+    }
+    const isKnown = this.#refusal?.mark === document.signature && this.#refusal.why === why;
+    this.#refusal =
+      why === undefined
+        ? undefined
+        : { mark: document.signature, why: why.slice(0, 1_000), untilMs: performance.now() + againMs };
+    if (why === undefined) {
+      this.#log("info", "POLICY_PUSH", `${pushText(document)} is now in force`);
+      await policyService.tryReload();
+      await tidyTrees(config.stateDir).catch((error: unknown) =>
+        this.#log("warning", "POLICY_PUSH", `the files of earlier policies cannot be removed: ${reasonOf(error)}`),
+      );
+    } else if (!isKnown) this.#log("warning", "POLICY_REFUSED", `${pushText(document)} was not applied here: ${why}`);
+    if (!isKnown) this.#broadcast();
+  }
+
+  async #problemOf(policyPath: string): Promise<string | undefined> {
+    const { config, agent } = this.#deps;
+    const load = await loadPolicy({ files: [], config: { ...config, policyPath }, othersWait: true });
+    const disks = await diskHostFor(load.promises, config);
+    const shared = [...identityFindings(load.promises, disks), ...storageFindings(load.promises, agent, true, disks)];
+    const error = [...load.diagnostics, ...shared].find(
+      ({ severity, harms }) => severity === "error" && harms !== "promise",
+    );
+    return error === undefined ? undefined : `${formatPosition(error.position)}: ${error.message}`;
+  }
+}
+
+function pushText({ number, by, from, entry, first }: PolicyDocument): string {
+  const what = entry === null ? " (each host's own files)" : "";
+  return `policy ${number}${what}, pushed by ${by} on ${from}${first === undefined ? "" : ` for ${first} first`},`;
+}

@@ -1,0 +1,352 @@
+/**
+ * The one place where the fleet's health is judged: `berth status`, its exit code, metrics, alert rules and the status page read these rows.
+ *
+ * A row says how pressing it is, what it is about and what to do; its rule says whether it is so. The order is that of attention. What to do
+ * never loses anything: `confirm-dead`, `reset-quorum` and the like are for a person who knows why.
+ */
+
+import type { FindingItem } from "../items/status-items.ts";
+import { noFailover } from "./failover-findings.ts";
+import type { FindingRule, FindingInput } from "./finding.ts";
+import * as guests from "./guest-findings.ts";
+import * as holds from "./hold-findings.ts";
+import * as hosts from "./host-findings.ts";
+import { leaseChannelBlocked } from "./lease-findings.ts";
+import * as memory from "./memory-findings.ts";
+import * as network from "./network-findings.ts";
+import * as policy from "./policy-findings.ts";
+import { blockedPorts } from "./port-findings.ts";
+import * as replication from "./replication-findings.ts";
+import { stoppedGuests } from "./stop-findings.ts";
+import * as stores from "./store-findings.ts";
+
+/** All there are, the most pressing first. */
+export const findingRules = {
+  GUEST_TWICE: {
+    level: "now",
+    alert: { of: "fleet", after: "30s" },
+    title: "Split brain",
+    whatToDo: "Both copies write to the same disks. Run `virsh suspend NAME` on the host that does not own the guest.",
+    find: guests.runsTwice,
+  },
+  UUID_TWICE: {
+    level: "now",
+    alert: { of: "fleet", after: "5m" },
+    title: "Duplicate guest UUID",
+    whatToDo:
+      "A definition was probably copied. Compare the disks with `virsh domblklist NAME`, and redefine the copy without its <uuid>.",
+    find: guests.sharesUuid,
+  },
+  NO_LEASE: {
+    level: "now",
+    alert: { of: "host", after: "1m" },
+    title: "No lease",
+    whatToDo: "Check the network between this host and the voters. Guests resume automatically when quorum returns.",
+    find: hosts.noLease,
+  },
+  GUEST_NOWHERE: {
+    level: "now",
+    alert: { of: "fleet", after: "2m" },
+    title: "Guests not running on any host",
+    whatToDo: "Run `berth explain guest/NAME` to see why each host does not start the guest.",
+    find: guests.runsNowhere,
+  },
+  GUEST_UNSEEN: {
+    level: "now",
+    alert: { of: "fleet", after: "2m" },
+    title: "Guests in an unknown state",
+    whatToDo:
+      "Bring the unreachable host back, or check the guests on it. `berth explain guest/NAME` shows what failover is waiting for.",
+    find: guests.mayRunNowhere,
+  },
+  GUEST_STATE_UNKNOWN: {
+    level: "now",
+    alert: { of: "fleet", after: "2m" },
+    title: "Guest state cannot be read",
+    whatToDo:
+      "Fix what each line names. Until then the guest keeps its claim, and is neither started, stopped nor changed.",
+    find: guests.hasUnknownState,
+  },
+  GUEST_CRASHING: {
+    level: "now",
+    alert: { of: "fleet", after: "2m" },
+    title: "Guests in a crash loop",
+    whatToDo:
+      "Check the guest's console and log. After the fix, `berth retry GUEST` starts it without the back-off delay.",
+    find: guests.crashes,
+  },
+  GUEST_STORAGE_LOST: {
+    level: "now",
+    alert: { of: "fleet", after: "30s" },
+    title: "Guests without their storage",
+    whatToDo:
+      "Restore the host's path to the storage. Each line says whether the guest fails over by itself, or why it stays.",
+    find: stores.guestsWithoutStore,
+  },
+  GUEST_IO_ERROR: {
+    level: "now",
+    alert: { of: "fleet", after: "1m" },
+    title: "Paused by an I/O error",
+    whatToDo:
+      "Free space on the guest's storage, or restore access to it. The guest keeps its memory and resumes automatically.",
+    find: guests.lacksDisk,
+  },
+  GUEST_UPLINK_DOWN: {
+    level: "now",
+    alert: { of: "fleet", after: "1m" },
+    title: "Guests without a network uplink",
+    whatToDo: "Check the NIC, its cable and its switch port, or migrate the guest with `berth move GUEST`.",
+    find: guests.lacksUplink,
+  },
+  HOLD_ENDS_UNHEARD: {
+    level: "now",
+    alert: { of: "fleet", after: "30s" },
+    title: "Hold expiring while hosts are unreachable",
+    whatToDo: "Restore the network before the hold expires: extending a hold requires quorum.",
+    find: holds.endsUnheard,
+  },
+  HELD_HOST_AWAY: {
+    level: "now",
+    alert: { of: "fleet", after: "15m" },
+    title: "Held host unavailable",
+    whatToDo:
+      "Wait if the host is only partitioned or rebooting. If you have verified that it crashed, `berth confirm-dead HOST` lets its guests fail over.",
+    find: holds.waitsForHeldHost,
+  },
+  HYPERVISOR_SILENT: {
+    level: "now",
+    alert: { of: "fleet", after: "2m" },
+    title: "Hypervisor not responding",
+    whatToDo:
+      "Restart libvirt on that host (libvirtd, or virtqemud with modular daemons). Its guests keep running, but none can be started or stopped.",
+    find: hosts.silentHypervisors,
+  },
+  DEAD_MAN: {
+    level: "now",
+    alert: { of: "host", after: "1m" },
+    title: "Dead-man not ready",
+    whatToDo:
+      "Run `systemctl restart berth-dead-man`. Guests keep running, but none is started on this host until the dead-man responds.",
+    find: hosts.deadMan,
+  },
+  NO_SPARE_VOTER: {
+    level: "today",
+    alert: { of: "fleet", after: "5m" },
+    title: "Quorum at risk",
+    whatToDo:
+      "Bring the unreachable voter back. If it is permanently lost, `berth fleet remove HOST` gives its vote to another host.",
+    find: hosts.noSpareVoter,
+  },
+  STORE_UNREACHABLE: {
+    level: "today",
+    alert: { of: "fleet", after: "5m" },
+    title: "Storage that a host cannot reach",
+    whatToDo:
+      "Restore the path, or provide the mount, pool or secret. Until then that host starts no guest on this storage.",
+    find: stores.unreachedStores,
+  },
+  ONE_REPLICA: {
+    level: "today",
+    alert: { of: "fleet", after: "5m" },
+    title: "Guests with only one current replica",
+    whatToDo:
+      "Bring the other host, its disk or the replication link back. The resync starts by itself; until it ends, the guest cannot fail over.",
+    find: replication.oneReplica,
+  },
+  REPLICA_UNMANAGED: {
+    level: "today",
+    alert: { of: "fleet", after: "1h" },
+    title: "DRBD resources not managed by Berth",
+    whatToDo: "Correct what each line names on both hosts, and run `drbdadm adjust RESOURCE`.",
+    find: replication.unmanaged,
+  },
+  NO_FAILOVER: {
+    level: "today",
+    alert: { of: "fleet", after: "15m" },
+    title: "Guests without a failover host",
+    whatToDo:
+      "Provide what each line names, and put local disks on shared storage. Or restrict the guest to its host with `environment_host`, or allow a fresh image with meta `data=disposable`.",
+    find: noFailover,
+  },
+  NO_SPARE_ROOM: {
+    level: "today",
+    alert: { of: "fleet", after: "1h" },
+    title: "Not enough memory for failover",
+    whatToDo: "Add memory or a host, or give expendable guests `priority=0`.",
+    find: memory.noSpareRoom,
+  },
+  MEMORY_PROMISED_TWICE: {
+    level: "today",
+    alert: { of: "fleet", after: "15m" },
+    title: "Memory overcommitted",
+    whatToDo: "Migrate guests away before they use the memory, or set `memory_overcommit` if this is intended.",
+    find: memory.promisedTwice,
+  },
+  PROMISE_NOT_KEPT: {
+    level: "today",
+    alert: { of: "fleet", after: "15m" },
+    title: "Promises not kept",
+    whatToDo: "Run `berth plan` to see the pending changes and their errors.",
+    find: policy.notKept,
+  },
+  GUEST_MISPLACED: {
+    level: "today",
+    alert: { of: "fleet", after: "15m" },
+    title: "Guests outside their host class",
+    whatToDo: "Free memory on a host of the guest's class, or bring one back. Until then the guest has no failover.",
+    find: guests.runsForWantOfAnother,
+  },
+  HOST_TROUBLE: {
+    level: "today",
+    alert: { of: "fleet", after: "15m" },
+    title: "Host problems",
+    whatToDo: "Apply the remedy given in each line.",
+    find: hosts.troubledHosts,
+  },
+  FLEET_KEY_ALONE: {
+    level: "today",
+    alert: { of: "fleet", after: "1d" },
+    title: "Fleet key not backed up",
+    whatToDo: "Run `berth fleet key export FILE` on that host. Without the key, no host can join or leave.",
+    find: hosts.fleetKeyAlone,
+  },
+  PORT_BLOCKED: {
+    level: "today",
+    title: "A firewall blocks a port",
+    whatToDo: "Open the port on that host, and in any firewall between the hosts.",
+    find: blockedPorts,
+  },
+  HOST_SILENT: {
+    level: "today",
+    alert: { of: "fleet", after: "5m" },
+    title: "Unreachable hosts",
+    whatToDo:
+      "Check the host's power, network, firewall and agent (`systemctl status berth-agent`). It rejoins automatically.",
+    find: hosts.silentHosts,
+  },
+  LINK_CUT: {
+    level: "today",
+    alert: { of: "fleet", after: "5m" },
+    title: "Broken links between hosts",
+    whatToDo: "Check the network and firewalls between the two hosts. Other hosts reach both, so no guest fails over.",
+    find: hosts.cutLinks,
+  },
+  MTU_BLACK_HOLE: {
+    level: "today",
+    alert: { of: "fleet", after: "5m" },
+    title: "Large packets are lost",
+    whatToDo:
+      "Set the same MTU on both hosts and on every switch and tunnel between them. Migrations and storage traffic can hang on this path.",
+    find: network.mtuBlackHoles,
+  },
+  NETWORK_LOST: {
+    level: "today",
+    alert: { of: "fleet", after: "5m" },
+    title: "A redundant network is down",
+    whatToDo:
+      "Check the cable, switch, interface and firewall of that network. It is used again as soon as it returns.",
+    find: network.lostNetworks,
+  },
+  LINK_FLAPPING: {
+    level: "today",
+    alert: { of: "fleet", after: "5m" },
+    title: "A link keeps failing",
+    whatToDo: "Check the cable, switch port and interface for errors. A longer interruption can pause guests.",
+    find: network.flappingLinks,
+  },
+  CLOCK_SKEW: {
+    level: "today",
+    alert: { of: "fleet", after: "15m" },
+    title: "Clocks differ",
+    whatToDo: "Synchronize the clocks with NTP. Leases do not depend on them; join tokens and event times do.",
+    find: network.skewedClocks,
+  },
+  PROMISE_WEAKENED: {
+    level: "note",
+    title: "Split-brain protection weakened",
+    whatToDo: "See docs/troubleshooting.md for the remedy for each reason.",
+    find: hosts.weakenedPromise,
+  },
+  POLICY_FINDINGS: {
+    level: "today",
+    title: "Policy warnings or errors",
+    whatToDo: "Run `berth check FILE` to see them with their line numbers. A policy with errors is not applied.",
+    find: policy.policyFindings,
+  },
+  POLICY_DRIFTED: {
+    level: "today",
+    title: "Policy has drifted from the disks in use",
+    whatToDo: "The guests keep their current images. Update the policy as each line says; no restart is needed.",
+    find: policy.policyDrifted,
+  },
+  NO_POLICY: {
+    level: "today",
+    alert: { of: "host", after: "15m" },
+    title: "No policy is in force",
+    whatToDo:
+      "Write or fix a policy (`berth import --all` generates one from existing guests), then run `berth policy push FILE`.",
+    find: policy.noPolicy,
+  },
+  POLICIES_DIFFER: {
+    level: "today",
+    alert: { of: "fleet", after: "30m" },
+    title: "Policies differ",
+    whatToDo: "Distribute the newest policy to all hosts: each host follows its own copy.",
+    find: policy.policiesDiffer,
+  },
+  DRAINING: {
+    level: "itself",
+    title: "Draining",
+    whatToDo: "No action needed: an operator is draining the host. `berth undrain HOST` ends the drain.",
+    find: hosts.draining,
+  },
+  CORDONED: {
+    level: "note",
+    title: "Cordoned",
+    whatToDo: "No action needed: `berth uncordon HOST` ends the cordon.",
+    find: hosts.cordoned,
+  },
+  HELD: {
+    level: "note",
+    title: "Held",
+    whatToDo: "No action needed: the hold expires automatically.",
+    find: holds.held,
+  },
+  GUEST_STOPPED: {
+    level: "note",
+    title: "Stopped",
+    whatToDo: "No action needed: `berth start GUEST` lifts the stop.",
+    find: stoppedGuests,
+  },
+  LEASE_CHANNEL_BLOCKED: {
+    level: "note",
+    title: "The lease thread cannot reach the voters",
+    whatToDo: "Allow UDP between all hosts on the agent's port (7946 unless configured otherwise), as for TCP.",
+    find: leaseChannelBlocked,
+  },
+  RECENT_ALARMS: {
+    level: "note",
+    title: "Alarms in the last hour",
+    whatToDo: "Run `berth events --since 1h` to see them in context.",
+    find: policy.recentAlarms,
+  },
+} as const satisfies Readonly<Record<string, FindingRule>>;
+
+/** Code of a row. */
+export type FindingCode = keyof typeof findingRules;
+
+/** The section of the manual that explains a finding, relative to the installation. */
+export function manualSection(code: string): string {
+  return `docs/troubleshooting.md#${code.toLowerCase()}`;
+}
+
+/** Everything that is not as it should be, in the order of the table. */
+export function findingsOf(look: FindingInput): FindingItem[] {
+  return Object.entries<FindingRule>(findingRules).flatMap(([code, { level, title, whatToDo, find }]) => {
+    const found = find(look);
+    if (found === undefined) return [];
+    const { isQuiet = false, headline, lines, guests: about = [], ...own } = found;
+    const row = { code, level, title, what_to_do: whatToDo, manual: manualSection(code) };
+    return [{ ...row, ...own, headline, lines, guests: about, needs_look: !isQuiet }];
+  });
+}

@@ -1,0 +1,204 @@
+/** What can be wrong with guests: twice, nowhere, or where they should not be. */
+
+import { operands, shellWord } from "@berth/model";
+import type { GuestItem } from "../items/status-items.ts";
+import { isBlocked } from "../views/failover-text.ts";
+import { atMost, type FindingInput, type FindingResult, listed, plural, verb } from "./finding.ts";
+import { awaitingHold } from "./hold-findings.ts";
+
+/** A guest whose UUID executes on several hosts under its own name. */
+export function runsTwice({ status, guests }: FindingInput): FindingResult | undefined {
+  const names = status.guests.duplicates;
+  if (names.length === 0) return undefined;
+  const twice = Map.groupBy(
+    guests.filter(({ duplicate }) => duplicate),
+    ({ name }) => name,
+  );
+  const copies = names.map((name) => twice.get(name) ?? []);
+  const lines = copies.map((same, index) => `${names[index]}${same.length === 0 ? "" : `: ${whereText(same)}`}`);
+  const [first = []] = copies;
+  const stray = first.find(({ host, owner }) => host !== owner);
+  const where = names.length === 1 && first.length > 0 ? `: on ${listed(first.map(({ host }) => host ?? ""))}` : "";
+  // Gossip mode promises that there is a copy, and ends the second one by itself.
+  const endsItself = copies.every((same) => same.length > 0 && same.every(({ mode }) => mode === "gossip"));
+  return {
+    headline: `${listed(names)} ${verb(names, "runs", "run")} on more than one host${where}`,
+    lines: atMost(lines),
+    guests: names,
+    ...(endsItself
+      ? {
+          level: "itself" as const,
+          what_to_do: "No action needed: in gossip mode one of the copies stops automatically.",
+        }
+      : stray !== undefined &&
+        stray.host !== null && { on: stray.host, command: `virsh suspend ${operands(stray.name)}` }),
+  };
+}
+
+function whereText(copies: readonly GuestItem[]): string {
+  const owner = copies[0]?.owner ?? null;
+  const owned = owner === null ? "no host owns it" : `${owner} owns it`;
+  return `on ${listed(copies.map(({ host }) => host ?? ""))}; ${owned}`;
+}
+
+/** Two names with one UUID, as a definition has that was copied by hand: they may well share a disk. */
+export function sharesUuid({ guests }: FindingInput): FindingResult | undefined {
+  const running = guests.filter(({ state, uuid }) => state === "running" && uuid !== "");
+  const named = new Map<string, string>();
+  for (const { uuid, name } of running) named.set(uuid, name);
+  const shared = new Set(running.filter(({ uuid, name }) => named.get(uuid) !== name).map(({ uuid }) => uuid));
+  const groups = [
+    ...Map.groupBy(
+      running.filter(({ uuid }) => shared.has(uuid)),
+      ({ uuid }) => uuid,
+    ),
+  ];
+  if (groups.length === 0) return undefined;
+  const lines = groups.map(([uuid, same]) => {
+    return `${uuid}: ${listed(same.map(({ name, host }) => `${name} on ${host}`))}`;
+  });
+  const names = groups.flatMap(([, same]) => same.map(({ name }) => name));
+  return {
+    headline: `${listed(names)} have the same UUID`,
+    lines: atMost(lines),
+    guests: names,
+  };
+}
+
+/** It ends soon after each start, or is kept as it crashed. */
+export function crashes({ guests }: FindingInput): FindingResult | undefined {
+  return ailing(
+    guests.filter(({ condition }) => condition === "crashing" || condition === "crashed"),
+    ["keeps crashing", "keep crashing"],
+  );
+}
+
+/** Its hypervisor has paused it. */
+export function lacksDisk({ guests }: FindingInput): FindingResult | undefined {
+  return ailing(
+    guests.filter(({ condition }) => condition === "io-error"),
+    ["is paused by an I/O error", "are paused by I/O errors"],
+  );
+}
+
+export function lacksUplink({ guests }: FindingInput): FindingResult | undefined {
+  return ailing(
+    guests.flatMap((copy) => (copy.dead_uplink === undefined ? [] : { ...copy, condition_reason: copy.dead_uplink })),
+    ["has lost its network uplink", "have lost their network uplink"],
+  );
+}
+
+/** Its hypervisor responds, but cannot tell its state. */
+export function hasUnknownState({ guests }: FindingInput): FindingResult | undefined {
+  const found = ailing(
+    guests.filter((copy) => copy.condition === "state-unknown" && copy.protected),
+    ["is in an unknown state", "are in an unknown state"],
+  );
+  return found && { ...found, command: `berth explain guest/${found.guests?.[0]}` };
+}
+
+function ailing(copies: readonly GuestItem[], words: readonly [one: string, several: string]): FindingResult | undefined {
+  if (copies.length === 0) return undefined;
+  const names = copies.map(({ name }) => name);
+  return {
+    headline: `${listed(names)} ${verb(names, ...words)}`,
+    lines: atMost(copies.map(({ name, host, condition_reason: why }) => `${name} on ${host}: ${why}`)),
+    guests: names,
+    command: `berth events ${shellWord(`guest/${names[0]}`)}`,
+  };
+}
+
+/** Those that do not run, and of which no other finding says why. */
+function unexplained(look: FindingInput): readonly NotRunning[] {
+  const told = new Set([
+    ...awaitingHold(look).keys(),
+    ...look.guests.filter(({ condition }) => condition).map(({ name }) => name),
+  ]);
+  return look.status.guests.not_running.filter(({ name }) => !told.has(name));
+}
+
+/** Seconds after a host fell silent within which its guests are on their way to others. */
+const moving = ({ status: { lease } }: FindingInput): number => (lease.free_after_seconds ?? 5) + 15;
+
+/** Whether a host fell silent so lately that nothing has to be done about its guests yet. */
+function isTakeoverDue(look: FindingInput): boolean {
+  if (look.status.lease.voters_heard < look.status.lease.voters_needed) return false;
+  const silent = look.status.hosts.filter(({ state, hypervisor }) => state !== "up" && hypervisor);
+  return silent.some(({ age_seconds: age }) => age !== null && age < moving(look));
+}
+
+/** Claimed by the host where it is to run, and not up yet. */
+export function isStarting({ state, host, owner, condition, held_until }: GuestItem): boolean {
+  return state === "off" && host !== null && host === owner && (condition ?? held_until) === undefined;
+}
+
+/** Promised to run, and every host that could have it has said that it does not run there. */
+export function runsNowhere(look: FindingInput): FindingResult | undefined {
+  const { guests } = look;
+  const stuck = unexplained(look).filter(isNowhere);
+  if (stuck.length === 0) return undefined;
+  const names = stuck.map(({ name }) => name);
+  const starting = new Set(guests.filter(isStarting).map(({ name }) => name));
+  const isUnderWay = isTakeoverDue(look) && names.every((name) => starting.has(name));
+  return {
+    headline: `${listed(names)} ${verb(names, "runs", "run")} on no host`,
+    lines: atMost(stuck.map(notRunningText)),
+    guests: names,
+    ...(isUnderWay
+      ? {
+          level: "itself" as const,
+          headline: `${listed(names)} ${verb(names, "starts", "start")} on another host`,
+          what_to_do: "No action needed: the guests of the unreachable host are failing over.",
+        }
+      : { command: `berth explain ${shellWord(`guest/${names[0]}`)}` }),
+  };
+}
+
+/** Promised to run, and a host that may have it cannot be asked. */
+export function mayRunNowhere(look: FindingInput): FindingResult | undefined {
+  const unsure = unexplained(look).filter((one) => !isNowhere(one));
+  if (unsure.length === 0) return undefined;
+  const names = unsure.map(({ name }) => name);
+  const { free_after_seconds: freeS = 5 } = look.status.lease;
+  const staysOff = look.guests.some(({ name, failover }) => isBlocked(failover) && names.includes(name));
+  return {
+    headline: `${plural(names.length, "guest")} of unreachable hosts may be down`,
+    lines: atMost(unsure.map(notRunningText)),
+    guests: names,
+    ...(isTakeoverDue(look) && !staysOff
+      ? {
+          level: "itself" as const,
+          headline: `${listed(names)} ${verb(names, "is", "are")} failing over to other hosts`,
+          what_to_do: `No action needed: they start elsewhere once their host can be fenced, ${Math.ceil(freeS)} s after it became unreachable.`,
+        }
+      : { command: `berth explain ${shellWord(`guest/${names[0]}`)}` }),
+  };
+}
+
+type NotRunning = FindingInput["status"]["guests"]["not_running"][number];
+
+/** An agent of an older release says it in words only. */
+function isNowhere({ is_nowhere: said, state }: NotRunning): boolean {
+  return said ?? !state.startsWith("unknown");
+}
+
+function notRunningText({ name, state, reason }: NotRunning): string {
+  return `${name}: ${state}${reason === "" ? "" : `; here: ${reason}`}`;
+}
+
+/** Better on the wrong host than on none: what would happen if that host failed, the operator should know before. */
+export function runsForWantOfAnother({ status }: FindingInput): FindingResult | undefined {
+  const found = status.guests.misplaced ?? [];
+  if (found.length === 0) return undefined;
+  const names = found.map(({ name }) => name);
+  return {
+    headline: `${listed(names)} ${verb(names, "stays", "stay")} outside ${verb(names, "its", "their")} host class: no other host could take ${verb(names, "it", "them")}`,
+    lines: atMost(
+      found.map(({ name, host, class: hostClass }) => {
+        return `${name}: class ${hostClass} is not defined on ${host}, and no other reachable host could take it`;
+      }),
+    ),
+    guests: names,
+    command: `berth explain ${shellWord(`guest/${names[0]}`)}`,
+  };
+}

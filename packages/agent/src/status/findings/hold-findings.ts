@@ -1,0 +1,73 @@
+/** What is held, and what waits because of it. */
+import { endCommand, subjectText, timeOfDay } from "../../membership/holds.ts";
+import type { HostItem } from "../items/status-items.ts";
+import { shortDuration } from "../views/reachability.ts";
+import { atMost, type FindingInput, type FindingResult, listed, verb } from "./finding.ts";
+
+/** Time enough to plug a cable back in. */
+const warnedMs = 600_000;
+
+/** As an operator wants it, so it leaves the fleet well. */
+export function held({ status: { holds = [] } }: FindingInput): FindingResult | undefined {
+  if (holds.length === 0) return undefined;
+  return {
+    headline: `Held: ${listed(holds.map(({ subject, until }) => `${subjectText(subject)} until ${timeOfDay(until)}`))}`,
+    lines: atMost(
+      holds.map(({ subject, until, remaining_seconds: left }) => {
+        return `${subjectText(subject)} until ${timeOfDay(until)}, ${shortDuration(left * 1_000)} from now; \`${endCommand(subject)}\` ends it`;
+      }),
+    ),
+    isQuiet: true,
+  };
+}
+
+/** The hold is all that keeps the guests of a silent host running, if it lives. */
+export function endsUnheard({ status }: FindingInput): FindingResult | undefined {
+  const soonMs = Date.parse(status.at) + warnedMs;
+  const { voters_heard: heard, voters_needed: needed } = status.lease;
+  const isUnheard = ({ self, state }: HostItem) => (self ? heard < needed : state !== "up");
+  const due = status.hosts.filter(
+    (host) => host.hypervisor && isUnheard(host) && Date.parse(host.held_until ?? "") <= soonMs,
+  );
+  if (due.length === 0) return undefined;
+  return {
+    headline: `The hold ends soon, and ${listed(due.map(({ name }) => name))} ${verb(due, "is", "are")} unreachable`,
+    lines: atMost(
+      due.map(
+        ({ name, held_until: until = "" }) =>
+          `at ${timeOfDay(until)} the guests of ${name} pause and fail over to hosts that have quorum`,
+      ),
+    ),
+  };
+}
+
+/** Guests that are not seen running, by their owner that is held and silent, or back without a lease. */
+export function awaitingHold({ status, guests }: FindingInput): ReadonlyMap<string, HostItem> {
+  const away = status.hosts.filter(
+    ({ held_until, state, leased }) => held_until !== undefined && (state !== "up" || leased === false),
+  );
+  if (away.length === 0) return new Map();
+  const hosts = new Map(away.map((host) => [host.name, host]));
+  const missed = new Set(status.guests.not_running.map(({ name }) => name));
+  return new Map(
+    guests.flatMap(({ name, owner }) => {
+      const host = hosts.get(owner ?? "");
+      return host !== undefined && missed.has(name) ? [[name, host] as const] : [];
+    }),
+  );
+}
+
+/** From here a host that is cut off looks like a dead one. */
+export function waitsForHeldHost(look: FindingInput): FindingResult | undefined {
+  const waiting = awaitingHold(look);
+  if (waiting.size === 0) return undefined;
+  const hosts = [...new Set(waiting.values())];
+  const guests = Map.groupBy(waiting.keys(), (guest) => waiting.get(guest));
+  const lines = hosts.map((host) => {
+    const names = guests.get(host) ?? [];
+    const how = host.state === "up" ? `${host.name} is back without a lease:` : `if ${host.name} is dead,`;
+    return `${how} ${listed(names)} ${verb(names, "waits", "wait")} until ${timeOfDay(host.held_until ?? "")}`;
+  });
+  const headline = `Guests of ${listed(hosts.map(({ name }) => name))} may be down, and the hold prevents failover`;
+  return { headline, lines: atMost(lines), guests: [...waiting.keys()] };
+}

@@ -1,0 +1,262 @@
+/** What can be wrong with hosts and with what lies between them. */
+import type { HostItem } from "../items/status-items.ts";
+import { atMost, type FindingInput, type FindingResult, listed, plural, verb } from "./finding.ts";
+import { doubtfulPorts } from "./port-findings.ts";
+import { deadManText, leaseText } from "./lease-text.ts";
+
+/** An agent that has just started has not had the time to hear another host. */
+const aloneSeconds = 15;
+/** Hosts pass on every ten seconds whom they hear: a younger silence does not prove that a link is cut. */
+const hearsaySeconds = 15;
+/** Names the procedure instead of its command, which is unsafe while the lost voters may be running. */
+const lostQuorumRemedy = "If the other voters are permanently lost, follow docs/failures.md#quorum-is-lost.";
+
+/** This host may run nothing, and what it had is paused. */
+export function noLease({ status }: FindingInput): FindingResult | undefined {
+  if (status.lease.held || !status.hypervisor_host) return undefined;
+  const { host, lease } = status;
+  const hasQuorum = lease.voters_heard >= lease.voters_needed;
+  const quarantine = lease.voter?.quarantine_seconds ?? 0;
+  if (hasQuorum && quarantine > 0)
+    return {
+      headline: `${host} has no lease yet`,
+      lines: [leaseText(status)],
+      what_to_do: `Wait ${quarantine} s: a voter that has just started or was reset grants no lease until older ones have expired.`,
+    };
+  if (hasQuorum && status.holds !== undefined)
+    return {
+      headline: `${host} has no lease, although the voters are reachable`,
+      lines: [leaseText(status)],
+      what_to_do: `If ${host} crashed during a hold, the extended lease of its previous incarnation is still valid. \`berth confirm-dead ${host}\` ends it.`,
+    };
+  return {
+    headline: `${host} has no lease; its guests are paused`,
+    lines: [leaseText(status), "protected guests on this host stay paused until quorum returns"],
+    what_to_do: `${host} reaches ${lease.voters_heard} of ${plural(lease.voters_total, "voter")}: check the network between them. These guests may already have failed over.${hasQuorum ? "" : ` ${lostQuorumRemedy}`}`,
+  };
+}
+
+/** Voters that are left, where one more must not be lost. */
+export function noSpareVoter({ status }: FindingInput): FindingResult | undefined {
+  const { voters = [], voters_needed: needed } = status.lease;
+  const lost = status.hosts
+    .filter(({ name, state }) => voters.includes(name) && state !== "up")
+    .map(({ name }) => name);
+  const heard = voters.length - lost.length;
+  if (lost.length === 0) return oneVoter({ status, guests: [] });
+  if (heard > needed) return undefined;
+  const count = `${listed(lost)} ${verb(lost, "is", "are")} unreachable: ${heard} of ${plural(voters.length, "voter")} ${heard === 1 ? "is" : "are"} left, and ${needed} are needed`;
+  if (heard < needed && status.holds?.some(({ subject }) => subject === "fleet") === true)
+    return { headline: "No quorum: guests run until the hold ends", lines: [count] };
+  // Without a majority the hosts have no lease, and say so; a witness needs none, and says it here.
+  if (heard < needed)
+    return status.hypervisor_host
+      ? undefined
+      : {
+          headline: "No quorum: guests are paused",
+          lines: [count],
+          level: "now",
+          what_to_do: `Bring a voter back. ${lostQuorumRemedy}`,
+        };
+  return { headline: "One more voter failure would lose quorum", lines: [count] };
+}
+
+/** Two hosts alone have one voter between them: always so, and so never alarming. */
+function oneVoter({ status }: FindingInput): FindingResult | undefined {
+  const [voter] = status.lease.voters ?? [];
+  const runsGuests = status.hosts.filter(({ hypervisor }) => hypervisor);
+  const others = runsGuests.filter(({ name }) => name !== voter).map(({ name }) => name);
+  if (status.lease.voters_total !== 1 || status.hosts.length !== 2 || others.length !== 1) return undefined;
+  return {
+    headline: `If ${voter} fails, the guests of ${others[0]} pause too`,
+    lines: [`${voter} is the only voter`],
+    what_to_do: "Add a witness on any third machine: run `berth token create`, then `berth witness` on that machine.",
+    level: "note",
+    isQuiet: true,
+  };
+}
+
+const isSilent = ({ state }: HostItem): boolean => state !== "up";
+/** Others hear it, and have done so for long enough to be believed. */
+const isCutFrom = (host: HostItem): boolean =>
+  isSilent(host) && host.heard_by.length > 0 && (host.age_seconds ?? 0) >= hearsaySeconds;
+
+/** Hosts that no other host can reach. */
+export function silentHosts({ status }: FindingInput): FindingResult | undefined {
+  const gone = status.hosts.filter((host) => isSilent(host) && !isCutFrom(host));
+  const cut = new Set(status.hosts.filter(isCutFrom).map(({ name }) => name));
+  // Those reports date from before it became unreachable.
+  const unheard = status.unheard
+    .filter(({ host }) => !cut.has(host))
+    .map(({ reason }) => reason.replace(/, reachable from .*$/, ""));
+  const lines = [...unheard, ...alone(status)];
+  if (lines.length === 0) return undefined;
+  const names = gone.map(({ name }) => name);
+  const [first] = gone;
+  return {
+    headline:
+      names.length === 0
+        ? `${status.host} cannot reach any other host`
+        : `${listed(names)} ${verb(names, "is", "are")} unreachable`,
+    lines: [...lines, ...doubtfulPorts(status, names)],
+    ...(names.length > 1 && {
+      what_to_do: "Several hosts are unreachable: check the network and firewalls first. They rejoin automatically.",
+    }),
+    ...(first !== undefined && { command: reachCommand(first) }),
+  };
+}
+
+/** The quickest way to tell a dead host from a dead agent. */
+function reachCommand({ name, addresses }: HostItem): string {
+  const address = /^\/(?:ip[46]|dns[46]?)\/([\w.:-]+)/.exec(addresses[0] ?? "")?.[1];
+  return address === undefined ? `berth describe host/${name}` : `ping -c 3 ${address}`;
+}
+
+/** Links that are cut while both ends live: no guest moves for that. */
+export function cutLinks({ status }: FindingInput): FindingResult | undefined {
+  const cut = status.hosts.filter(isCutFrom);
+  if (cut.length === 0) return undefined;
+  const names = cut.map(({ name }) => name);
+  return {
+    headline: `${status.host} and ${listed(names)} cannot reach each other`,
+    lines: [...cut.map(({ state_reason: reason, name }) => reason ?? name), ...doubtfulPorts(status, names)],
+    command: `berth peers`,
+  };
+}
+
+/**
+ * A host that was removed while it was away is refused by all others, who tell strangers nothing. From here that looks like a network that is cut,
+ * so what tells the two apart is said.
+ */
+function alone({ host, peers, fleet, up_seconds }: FindingInput["status"]): readonly string[] {
+  if (peers.total === 0 || peers.up > 0 || up_seconds < aloneSeconds) return [];
+  return [
+    `no other host is reachable: ${host} is partitioned, the hosts have new addresses, another machine uses its key, or it was removed from fleet ${fleet}`,
+    "if addresses changed, set `peer_addresses` on each host to the address of the host with the fleet key; the agents discover the others",
+    `run \`berth fleet members\` on another host to check whether ${host} is still a member before you leave the fleet`,
+  ];
+}
+
+/** How the host with the key begins its complaint. */
+const keyIsAlone = "the fleet key is on this disk only";
+
+/** With the last copy of the key the membership would be frozen for good. */
+export function fleetKeyAlone({ status: { troubles = [] } }: FindingInput): FindingResult | undefined {
+  const [owner] = troubles.filter(({ text }) => text.startsWith(keyIsAlone));
+  if (owner === undefined) return undefined;
+  return {
+    headline: `The fleet key is on the disk of ${owner.host} only`,
+    lines: [`${owner.host} has the only copy`],
+    on: owner.host,
+    command: "berth fleet key export FILE",
+  };
+}
+
+/** What hosts complain of; what several say alike is said once. An agent of an older release says nothing of the kind. */
+export function troubledHosts({ status: { troubles = [] } }: FindingInput): FindingResult | undefined {
+  const others = troubles.filter(({ text }) => !text.startsWith(keyIsAlone));
+  if (others.length === 0) return undefined;
+  const names = [...new Set(others.map(({ host }) => host))];
+  return {
+    headline: `${listed(names)} ${verb(names, "reports", "report")} a problem`,
+    lines: [...Map.groupBy(others, ({ text }) => text)].map(([text, group]) => {
+      return `${group.map(({ host }) => host).join(", ")}: ${text}`;
+    }),
+  };
+}
+
+/** Reasons of this host and, by their own word, of those that are heard; one that several have is said once. */
+export function weakenedPromise({ status }: FindingInput): FindingResult | undefined {
+  const pairs = status.hosts
+    .filter(({ state }) => state === "up")
+    .flatMap(({ name, degraded }) => degraded.map((reason) => ({ name, reason })));
+  const reasons = [...Map.groupBy(pairs, ({ reason }) => reason)].map(([reason, group]) => {
+    return `${group.map(({ name }) => name).join(", ")}: ${reason}`;
+  });
+  const lines = [...reasons, ...gossipSides(status)];
+  if (lines.length === 0) return undefined;
+  const names = [...new Set(pairs.map(({ name }) => name))];
+  const where = names.length === 0 ? "" : ` on ${listed(names)}`;
+  return { headline: `Split-brain protection is weakened${where}`, lines };
+}
+
+/** In gossip mode a side that is not heard may run its own copy. */
+function gossipSides({ guests, hosts }: FindingInput["status"]): readonly string[] {
+  const silent = hosts.filter(({ state, hypervisor }) => state !== "up" && hypervisor).map(({ name }) => name);
+  if (silent.length === 0) return [];
+  return atMost(guests.gossip_mode.map((guest) => `${guest}: gossip mode, so ${silent.join(", ")} may run it as well`));
+}
+
+/** Here, and where other hosts say so of themselves. */
+export function silentHypervisors({ status }: FindingInput): FindingResult | undefined {
+  const { hypervisor, host, hypervisor_host: runsGuests } = status;
+  const others = status.hosts.filter(({ self, hypervisor_up: up, state }) => !self && state === "up" && up === false);
+  const isSilentHere = runsGuests && !hypervisor.up;
+  const names = [...(isSilentHere ? [host] : []), ...others.map(({ name }) => name)];
+  const [first] = names;
+  if (first === undefined) return undefined;
+  return {
+    headline: `The hypervisor of ${listed(names)} is not responding`,
+    lines: [
+      ...(isSilentHere ? [hypervisor.problem ?? "reason unknown"] : []),
+      ...others.map(({ name }) => `reported by ${name}`),
+    ],
+    on: first,
+    command: "berth doctor",
+  };
+}
+
+/** The process that stops guests when the agent cannot. */
+export function deadMan({ status }: FindingInput): FindingResult | undefined {
+  const { dead_man: sign, lease, hypervisor_host: runsGuests, host } = status;
+  // Before the first policy it is given no deadline, and has nothing to stop.
+  const isOverdue = lease.held && sign.expired === true && status.policy.generation > 0;
+  if (!runsGuests || (sign.sign === "alive" && !isOverdue)) return undefined;
+  return {
+    headline: `The dead-man of ${host} ${sign.sign === "alive" ? "is stopping its guests" : `is ${sign.sign}`}`,
+    lines: [deadManText(status)],
+    on: host,
+    command: "systemctl status berth-dead-man",
+  };
+}
+
+export function cordoned({ status }: FindingInput): FindingResult | undefined {
+  const names = status.hosts.filter((host) => host.cordoned).map(({ name }) => name);
+  if (names.length === 0) return undefined;
+  return {
+    headline: `${listed(names)} ${verb(names, "is", "are")} cordoned`,
+    lines: names.map((name) => `${name} keeps its guests and accepts no new ones until \`berth uncordon ${name}\``),
+    isQuiet: true,
+  };
+}
+
+/** Hosts that give their guests up. One that has done so is as its operator wants it. */
+export function draining({ status, guests: items }: FindingInput): FindingResult | undefined {
+  const busy = status.hosts.filter(
+    ({ draining: drains, guests, self }) => !self && drains === true && (guests ?? 0) > 0,
+  );
+  const here = status.draining
+    ? ["this host is moving its guests away and accepts none; `berth undrain` ends the drain"]
+    : [];
+  const lines = [...here, ...busy.map(({ name, guests }) => `${name} is draining; ${guests} left`)];
+  if (lines.length === 0) return undefined;
+  const waiting = new Map(items.flatMap(({ name, here }) => (here?.drain_waits ? [[name, here.drain_waits]] : [])));
+  if (status.draining && waiting.size > 0)
+    return {
+      headline: `the drain of ${status.host} waits for ${listed([...waiting.keys()])}`,
+      lines: [...[...waiting].map(([name, why]) => `${name} stays here: ${why}`), ...lines],
+      guests: [...waiting.keys()],
+      level: "today",
+      what_to_do:
+        "It continues when a host can take them. `berth release GUEST` restarts one elsewhere, `berth drain --anyway` accepts that they are down, and `berth undrain` keeps them.",
+    };
+  const left = status.hosts.find(({ self }) => self)?.guests ?? 0;
+  const names = [...(status.draining ? [status.host] : []), ...busy.map(({ name }) => name)];
+  const isBusy = busy.length > 0 || left > 0;
+  return {
+    headline: isBusy ? `${listed(names)} ${verb(names, "is", "are")} draining` : `${listed(names)} is drained`,
+    lines,
+    level: isBusy ? "itself" : "note",
+    isQuiet: !status.draining,
+  };
+}

@@ -1,0 +1,31 @@
+/** Lease and dead-man of the answering host in one line each, for findings and for the screen of `berth status`. */
+import type { StatusItem } from "../items/status-items.ts";
+import { shortDuration } from "../views/reachability.ts";
+
+/** Whether this host has a lease, and who grants it. */
+export function leaseText({ lease }: Pick<StatusItem, "lease">): string {
+  const { held, remaining_seconds: left, incarnation, voters_heard, voters_needed, voters_total } = lease;
+  const all = `${voters_total} voter${voters_total === 1 ? "" : "s"}`;
+  const voters = `${voters_heard} of ${all} reachable, ${voters_needed} needed`;
+  return held
+    ? `held, ${leaseLeftText(left)} left, incarnation ${incarnation}; ${voters}`
+    : `none, incarnation ${incarnation}; ${voters}`;
+}
+
+/** Seconds as a rule, hours in a hold. */
+export function leaseLeftText(seconds: number): string {
+  return seconds < 120 ? `${seconds} s` : shortDuration(seconds * 1_000);
+}
+
+/** Whether the dead-man watches, and by which means. */
+export function deadManText({ dead_man: deadMan }: Pick<StatusItem, "dead_man">): string {
+  const { sign, expired, watchdog, hypervisor_up } = deadMan;
+  if (sign !== "alive")
+    return `${sign}: no guest is started or resumed here until it responds (systemctl status berth-dead-man)`;
+  const notes = [
+    ...(expired === true ? ["its deadline has passed: it is stopping protected guests"] : []),
+    watchdog === "absent" ? "no watchdog device" : `watchdog ${watchdog ?? "unknown"}`,
+    ...(hypervisor_up === false ? ["no hypervisor connection, so it can only kill guests"] : []),
+  ];
+  return `alive, ${notes.join(", ")}`;
+}

@@ -1,0 +1,39 @@
+/** Memory that is short now, or would be after the next failure, by each host's own word. */
+import { atMost, type FindingInput, type FindingResult, listed, verb } from "./finding.ts";
+
+/** The plan finds no place for a guest of a host that is lost. */
+export function noSpareRoom({ status }: FindingInput): FindingResult | undefined {
+  const short = status.hosts.flatMap(({ name, no_room_for: lack }) => (lack === undefined ? [] : [{ name, ...lack }]));
+  const lines = short.map(({ name, guests, largest, largest_bytes: bytes }) => {
+    return `if ${name} fails, ${largest} (${sizeText(bytes)}) ${guests === 1 ? "fits" : `and ${guests - 1} more fit`} on no other host`;
+  });
+  const [first] = short;
+  return (
+    first && {
+      headline: `Not enough memory: ${lines[0]}`,
+      lines: atMost(lines),
+      command: `berth plan --without ${first.name}`,
+    }
+  );
+}
+
+/** When all guests use what they were promised, the kernel kills one. */
+export function promisedTwice({ status }: FindingInput): FindingResult | undefined {
+  const over = status.hosts.flatMap(({ name, overbooked }) =>
+    overbooked === undefined ? [] : [{ name, ...overbooked }],
+  );
+  if (over.length === 0) return undefined;
+  return {
+    headline: `${listed(over.map(({ name }) => name))} ${verb(over, "has", "have")} overcommitted memory`,
+    lines: atMost(
+      over.map(({ name, promised_bytes: promised, capacity_bytes: capacity }) => {
+        return `${name}: guests are assigned ${sizeText(promised)}, but its capacity is ${sizeText(capacity)}`;
+      }),
+    ),
+    command: "berth balance --dry-run",
+  };
+}
+
+function sizeText(bytes: number): string {
+  return bytes < 2 ** 30 ? `${Math.round(bytes / 2 ** 20)} MiB` : `${Number((bytes / 2 ** 30).toFixed(1))} GiB`;
+}

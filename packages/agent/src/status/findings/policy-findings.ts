@@ -1,0 +1,88 @@
+/** What can be wrong with policy and promises, and what went wrong lately. */
+import { operands } from "@berth/model";
+import { shortDuration } from "../views/reachability.ts";
+import { atMost, type FindingInput, type FindingResult, listed, plural, remark, verb } from "./finding.ts";
+
+/** The newest policy was refused, or has something in it that a person should know. */
+export function policyFindings({ status: { policy, host } }: FindingInput): FindingResult | undefined {
+  if (policy.generation === 0 || (!policy.bad && policy.findings.length === 0)) return undefined;
+  const lines = findingLines(policy);
+  const [file] = policy.files;
+  const title = policy.bad
+    ? "The newest policy has errors; the previous policy stays in force"
+    : "The policy has warnings or errors";
+  return {
+    title,
+    headline: title,
+    lines: atMost(lines.length === 0 ? ["the policy could not be loaded"] : lines),
+    on: host,
+    ...(!policy.bad && { level: "note" as const }),
+    ...(file !== undefined && { command: `berth check ${operands(file)}` }),
+  };
+}
+
+/** A host that promises nothing takes no guest. */
+export function noPolicy({ status: { policy, hypervisor_host: runsGuests, host } }: FindingInput): FindingResult | undefined {
+  if (policy.generation > 0 || !(runsGuests || policy.bad)) return undefined;
+  return {
+    headline: `No policy is in force on ${host}`,
+    lines: atMost(["this host starts and stops no guests", ...findingLines(policy)]),
+  };
+}
+
+function findingLines({ findings }: FindingInput["status"]["policy"]): readonly string[] {
+  return findings.map(({ place, severity, message }) => `${place}: ${severity}: ${message}`);
+}
+
+/** Hosts with another policy than this one, or with one that is refused. */
+export function policiesDiffer({ status: { hosts, policy } }: FindingInput): FindingResult | undefined {
+  if (policy.generation === 0) return undefined;
+  const lines = hosts.flatMap(({ name, self, policy_digest: digest, policy_problem: problem, hypervisor, state }) => {
+    if (self || !hypervisor || state !== "up" || digest === null) return [];
+    if (problem !== undefined) return [`${name}: ${problem}`];
+    if (digest === policy.digest) return [];
+    const here = policy.digest.slice(0, 8);
+    return [digest === "" ? `${name} has no policy in force` : `${name} has ${digest.slice(0, 8)}, this host ${here}`];
+  });
+  return lines.length === 0 ? undefined : { headline: "Hosts have different policies", lines };
+}
+
+export function policyDrifted({ status: { drifted = [] } }: FindingInput): FindingResult | undefined {
+  const names = [...new Set(drifted.map(({ name }) => name))];
+  if (names.length === 0) return undefined;
+  return {
+    headline: `Policy no longer describes the disks of ${listed(names)}`,
+    lines: atMost(drifted.map(({ name, host, what, remedy }) => `${name} on ${host}: ${what}; ${remedy}`)),
+    guests: names,
+  };
+}
+
+/** What went wrong lately, also where it is over. */
+export function recentAlarms({ status: { alarms, at } }: FindingInput): FindingResult | undefined {
+  if (alarms.length === 0) return undefined;
+  const nowMs = Date.parse(at);
+  const total = alarms.reduce((sum, { times }) => sum + times, 0);
+  return {
+    headline: `${plural(total, "alarm")} in the last hour`,
+    lines: alarms.map(({ at: when, code, text, times }) => {
+      const often = times === 1 ? "" : `  (${times} times)`;
+      return `${shortDuration(nowMs - Date.parse(when))} ago  ${code}  ${text}${often}`;
+    }),
+  };
+}
+
+/** Promises that the last reconciliation of any reachable host did not keep. */
+export function notKept({ status }: FindingInput): FindingResult | undefined {
+  const own = status.not_kept.map((promise) => ({ ...promise, host: status.host }));
+  const failures = [...own, ...(status.not_kept_elsewhere ?? [])];
+  const [first] = failures;
+  if (first === undefined) return undefined;
+  const names = [...new Set(failures.map(({ name }) => name))];
+  const alike = Map.groupBy(failures, ({ name, outcome, reason }) => `${name}: ${outcome}\0${remark(reason)}`);
+  return {
+    headline: `${plural(names.length, "promise")} ${verb(names, "is", "are")} not kept: ${listed(names)}`,
+    lines: atMost([...alike].map(([line, on]) => line.replace("\0", ` on ${listed(on.map(({ host }) => host))}`))),
+    on: first.host,
+    command: "berth plan",
+  };
+}

@@ -1,0 +1,27 @@
+import { openingAdvice } from "../../core/host-facts/port-diagnosis.ts";
+import type { PortFaultItem } from "../items/status-items.ts";
+import { atMost, type FindingInput, type FindingResult, listed } from "./finding.ts";
+
+/** The faults, and how to open each port that a firewall may block. */
+export function portLines(faults: readonly PortFaultItem[]): readonly string[] {
+  const closed = faults.filter(({ text }) => text.includes("firewall"));
+  return atMost([
+    ...faults.map(({ text }) => text),
+    ...new Set(closed.map((fault) => openingAdvice(fault.host, fault))),
+  ]);
+}
+
+/** Peer ports that cannot be reached for a reason that is not certainly a firewall. */
+export function doubtfulPorts({ network }: FindingInput["status"], hosts: readonly string[]): readonly string[] {
+  const faults = (network?.ports ?? []).filter(({ firewall, purpose }) => !firewall && purpose === "peers");
+  return portLines(faults.filter(({ host, from }) => hosts.includes(host) || hosts.includes(from)));
+}
+
+export function blockedPorts({ status: { network } }: FindingInput): FindingResult | undefined {
+  const blocked = (network?.ports ?? []).filter(({ firewall }) => firewall);
+  if (blocked.length === 0) return undefined;
+  const headline = `A firewall blocks ports of ${listed([...new Set(blocked.map(({ host }) => host))])}`;
+  // A fleet that never migrates a guest is healthy without that port.
+  const isQuiet = blocked.every(({ purpose }) => purpose === "migration");
+  return { headline, lines: portLines(blocked), isQuiet, ...(isQuiet && { level: "note" }) };
+}

@@ -1,0 +1,36 @@
+import { shellWord } from "@berth/model";
+import type { ReplicationItem } from "../items/status-items.ts";
+import { replicationText } from "../views/replication.ts";
+import { atMost, type FindingInput, type FindingResult, listed, verb } from "./finding.ts";
+
+/** A state that cannot be read counts too: nothing then shows that there are two. */
+export function oneReplica({ status: { replication = [] } }: FindingInput): FindingResult | undefined {
+  const items = replication.filter(({ state }) => state !== "in-sync");
+  const isUnsure = items.some(({ state }) => state === "unknown");
+  const have = (names: readonly string[]) => (isUnsure ? "may have" : verb(names, "has", "have"));
+  return found(items, replicationText, (names) => `${have(names)} only one current replica`);
+}
+
+export function unmanaged({ status: { replication = [] } }: FindingInput): FindingResult | undefined {
+  const items = replication.filter((item) => item.unmanaged !== undefined);
+  return found(
+    items,
+    (item) => item.unmanaged ?? "",
+    (names) => `${verb(names, "is", "are")} on DRBD that Berth does not manage`,
+  );
+}
+
+function found(
+  items: readonly ReplicationItem[],
+  line: (item: ReplicationItem) => string,
+  predicate: (names: readonly string[]) => string,
+): FindingResult | undefined {
+  const guests = [...new Set(items.map(({ guest }) => guest))];
+  if (guests.length === 0) return undefined;
+  return {
+    headline: `${listed(guests)} ${predicate(guests)}`,
+    lines: atMost(items.map((item) => `${item.guest}: ${line(item)}`)),
+    guests,
+    command: `berth describe ${shellWord(`guest/${guests[0]}`)}`,
+  };
+}

@@ -1,0 +1,16 @@
+import { startCommand, stoppedText } from "../../membership/stops.ts";
+import { atMost, type FindingInput, type FindingResult, listed } from "./finding.ts";
+
+/** An operator wants them off, so the fleet is healthy. */
+export function stoppedGuests({ status }: FindingInput): FindingResult | undefined {
+  const { stopped = [] } = status.guests;
+  const [first] = stopped;
+  if (first === undefined) return undefined;
+  const names = stopped.map(({ name }) => name);
+  return {
+    headline: stopped.length === 1 ? `${first.name} is ${stoppedText(first)}` : `Stopped: ${listed(names)}`,
+    lines: atMost(stopped.map((one) => `${one.name}: ${stoppedText(one)}; \`${startCommand(one.name)}\` starts it`)),
+    guests: names,
+    isQuiet: true,
+  };
+}

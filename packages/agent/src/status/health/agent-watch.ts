@@ -1,0 +1,122 @@
+/** Pings the agents of guests with the tag `agent_timeout`, and reports to the protocol those that `agent-silence.ts` gives up on. */
+import type { GuestId } from "@berth/claims";
+import { guestHold, hostHold } from "../../membership/holds.ts";
+import type { HostGuests } from "../../guests/host-guests.ts";
+import type { HostHypervisors } from "../../guests/host-hypervisors.ts";
+import type { HostContext } from "../../core/host-context.ts";
+import type { ProtocolLoop } from "../../core/protocol-loop.ts";
+import type { Service } from "../../core/service.ts";
+import { type Excuses, judgeSilence, noSilence, type Ping, type Silence } from "./agent-silence.ts";
+
+interface Dependencies extends Pick<HostContext, "home" | "clock" | "policy" | "domains" | "ownership"> {
+  readonly hypervisors: Pick<HostHypervisors, "of">;
+  readonly guests: Pick<HostGuests, "acts">;
+  readonly protocol: Pick<ProtocolLoop, "handle">;
+}
+
+interface Watched {
+  readonly run: number | undefined;
+  silence: Silence;
+  ping?: Ping | undefined;
+  dueMs: number;
+  wasInterrupted: boolean;
+}
+
+/** Each holds one of libvirtd's 20 workers for up to 5 s. */
+const pingsMax = 4;
+/** Per timeout, while the agent answers. */
+const pingsPerTimeout = 4;
+
+export class AgentWatch implements Service {
+  readonly #deps: Dependencies;
+  readonly #watched = new Map<GuestId, Watched>();
+  readonly #pinging = new Set<GuestId>();
+  readonly #waiting = new Set<GuestId>();
+
+  constructor(dependencies: Dependencies) {
+    this.#deps = dependencies;
+  }
+
+  onPolled(): void {
+    const { domains, clock } = this.#deps;
+    for (const [guest, { run }] of this.#watched)
+      if (domains.byName.get(guest)?.run !== run) this.#watched.delete(guest);
+    for (const { name, run, state } of domains.byName.values())
+      if (state === "running" && this.#timeoutMs(name) !== undefined && !this.#watched.has(name))
+        this.#watched.set(name, { run, silence: noSilence(clock.now().bootMs), dueMs: 0, wasInterrupted: false });
+  }
+
+  /** A pause may be over before a poll sees it. */
+  onInterrupted(guest: GuestId): void {
+    const watched = this.#watched.get(guest);
+    if (watched !== undefined) watched.wasInterrupted = true;
+  }
+
+  /** A boot may take any time, so the agent must answer again first. */
+  onRebooted(guest: GuestId): void {
+    this.#watched.delete(guest);
+  }
+
+  tick(): void {
+    const { clock, protocol } = this.#deps;
+    const nowMs = clock.now().bootMs;
+    for (const [guest, watched] of this.#watched) {
+      const timeoutMs = this.#timeoutMs(guest);
+      if (timeoutMs === undefined) {
+        this.#watched.delete(guest);
+        continue;
+      }
+      const { ping } = watched;
+      const excuses = this.#excuses(guest, watched);
+      const { silence, restart } = judgeSilence(watched.silence, { nowMs, timeoutMs, excuses, ping });
+      Object.assign(watched, { silence, ping: undefined, wasInterrupted: false });
+      if (restart) protocol.handle({ kind: "guest-fault", guest, fault: "agent-silent" });
+      // A silent agent is pinged without a break, so that a stall of libvirtd cannot go unnoticed.
+      if (ping !== undefined) watched.dueMs = silence.sinceMs === undefined ? nowMs + timeoutMs / pingsPerTimeout : 0;
+      const isDue = nowMs >= watched.dueMs && !this.#pinging.has(guest) && !Object.values(excuses).includes(true);
+      if (isDue) this.#waiting.add(guest);
+      else this.#waiting.delete(guest);
+    }
+    this.#next();
+  }
+
+  #timeoutMs(guest: GuestId): number | undefined {
+    const seconds = this.#deps.policy.promises.get(guest)?.placement?.agentTimeoutSeconds;
+    return seconds === undefined ? undefined : seconds * 1_000;
+  }
+
+  #excuses(guest: GuestId, { wasInterrupted }: Watched): Excuses {
+    const { home, domains, ownership, guests } = this.#deps;
+    const standing = ownership.standing();
+    const view = ownership.guest(guest);
+    const state = domains.byName.get(guest)?.state;
+    const acts = [...guests.acts.keys()].filter((act) => act.guest === guest);
+    return {
+      isPaused: wasInterrupted || state !== "running",
+      isMigrating: view?.arrival !== undefined || acts.some(({ kind }) => kind === "move"),
+      isHeld: (guestHold(standing, guest) ?? hostHold(standing, home.self)) !== undefined,
+      isStopping: view?.owned !== true || view.phase !== "running" || acts.length > 0,
+      isStorageLost: view?.storeLoss !== undefined,
+      isHypervisorDown: !domains.isReachable,
+    };
+  }
+
+  #next(): void {
+    for (const guest of this.#waiting) {
+      if (this.#pinging.size >= pingsMax) return;
+      this.#waiting.delete(guest);
+      const watched = this.#watched.get(guest);
+      if (watched !== undefined) void this.#ping(guest, watched);
+    }
+  }
+
+  async #ping(guest: GuestId, watched: Watched): Promise<void> {
+    const { clock, hypervisors } = this.#deps;
+    const askedMs = clock.now().bootMs;
+    this.#pinging.add(guest);
+    const hypervisor = await hypervisors.of(guest).catch(() => undefined);
+    watched.ping = { result: (await hypervisor?.guestProbes?.ping(guest)) ?? "unknown", askedMs };
+    this.#pinging.delete(guest);
+    this.#next();
+  }
+}

@@ -1,0 +1,82 @@
+import type { HostEvent, Now } from "@berth/claims";
+import type { HostClock } from "@berth/runtime/clock/host-clock";
+import type { DeadManHeartbeat, DeadManLink, DeadManSign } from "../../dead-man/dead-man-link.ts";
+
+/** Reads the dead-man's heartbeat, for the protocol and for status. */
+export class DeadManMonitor {
+  readonly #link: DeadManLink;
+  #sign: DeadManSign["kind"] = "absent";
+  #heartbeat: DeadManHeartbeat | undefined;
+  #aliveAt: Now | undefined;
+
+  constructor(link: DeadManLink) {
+    this.#link = link;
+  }
+
+  get sign(): DeadManSign["kind"] {
+    return this.#sign;
+  }
+
+  /** The last one ever seen. */
+  get heartbeat(): DeadManHeartbeat | undefined {
+    return this.#heartbeat;
+  }
+
+  /** Returns an event for a new heartbeat. */
+  poll(clock: HostClock): Extract<HostEvent, { kind: "dead-man-alive" }> | undefined {
+    // The clocks are read once, and after the file: a heartbeat must not come from the future.
+    let at: Now | undefined;
+    const once = () => {
+      at ??= clock.now();
+      return at;
+    };
+    const sign = this.#link.sign(once);
+    const now = once();
+    if (sign.kind !== "alive") {
+      // Between two polls of the dead-man there is nothing new; that is silence only when it lasts.
+      const recent = this.#aliveAt !== undefined && now.bootMs - this.#aliveAt.bootMs < silentMs;
+      if (sign.kind !== "silent" || !recent) this.#sign = sign.kind;
+      return undefined;
+    }
+    this.#sign = "alive";
+    this.#heartbeat = sign.heartbeat;
+    this.#aliveAt = now;
+    const { watchdog, expiredMs, frozen = [] } = sign.heartbeat;
+    const surrendered = frozen.flatMap((each) => (each.surrendered ? each.guest : []));
+    const stopped = expiredMs === undefined ? {} : { stoppedMs: expiredMs };
+    return {
+      kind: "dead-man-alive",
+      watchdog: watchdog === "fed",
+      ...stopped,
+      frozen: frozen.map(({ guest }) => guest),
+      ...(surrendered.length > 0 && { surrendered }),
+    };
+  }
+
+  /** How the dead-man's state weakens fencing. @param watchdogMs W of the profile */
+  degraded(watchdogMs: number): readonly string[] {
+    const heartbeat = this.#heartbeat;
+    const reasons: string[] = [];
+    if (this.#sign === "absent") reasons.push("the dead-man is not running: no guest is started or resumed");
+    if (this.#sign === "silent") reasons.push("the dead-man is not responding: no guest is started or resumed");
+    if (this.#sign === "other-clocks") reasons.push("the dead-man and the agent use different clocks");
+    if (heartbeat === undefined) return reasons;
+    reasons.push(...heartbeat.degraded);
+    if (this.#sign === "alive" && !heartbeat.libvirtUp)
+      reasons.push("the dead-man has no hypervisor connection: it can kill guests but not pause them");
+    const { watchdog, watchdogTimeoutMs } = heartbeat;
+    if (watchdog === "absent")
+      reasons.push(
+        "no watchdog device: a hypervisor process that cannot be killed keeps running after the lease expires",
+      );
+    if (watchdog === "failed") reasons.push("the watchdog device cannot be fed");
+    if (watchdogTimeoutMs !== undefined && watchdogTimeoutMs > watchdogMs)
+      reasons.push(
+        `the watchdog device's timeout is ${watchdogTimeoutMs} ms, longer than the ${watchdogMs} ms that the fleet's profile allows`,
+      );
+    return reasons;
+  }
+}
+
+/** A dead-man polls ten times a second; the protocol takes it for alive this long. */
+const silentMs = 2_000;

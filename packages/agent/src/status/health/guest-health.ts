@@ -1,0 +1,82 @@
+import { type PlacementSnapshot, type GuestId, type GuestView, type HostId, planLoss } from "@berth/claims";
+import type { HealthCondition, HostHealth } from "@berth/p2p/agent-notice";
+import type { HostGuests } from "../../guests/host-guests.ts";
+import type { HostContext } from "../../core/host-context.ts";
+import type { DiskAccess } from "../../storage/disk-access.ts";
+
+type Report = Pick<HostHealth, "ailing" | "roomless" | "overbooked">;
+
+/** The report is recomputed on every refresh for `activeMs` after an event in the fleet, and otherwise every `idleMs`. */
+const activeMs = 3_000;
+const idleMs = 15_000;
+/** The pause after a computation, as a multiple of its duration. */
+const pauseFactor = 100;
+/** As many as fit into a status notice. */
+const conditionsMax = 100;
+
+type Context = Pick<HostContext, "home" | "domains" | "ownership"> & {
+  readonly diskAccess: Pick<DiskAccess, "warnings">;
+};
+
+/** What only their owner knows of guests: which are unhealthy, and which would find no memory if this host failed. */
+export class GuestHealth {
+  latest: Report = {};
+  readonly #context: Context;
+  readonly #guests: Pick<HostGuests, "details" | "startFailures">;
+  #activeUntilMs = 0;
+  #pauseUntilMs = 0;
+
+  constructor(context: Context, guests: Pick<HostGuests, "details" | "startFailures">) {
+    this.#context = context;
+    this.#guests = guests;
+  }
+
+  get startFailures(): ReadonlyMap<GuestId, string> {
+    return this.#guests.startFailures;
+  }
+
+  onActivity(): void {
+    this.#activeUntilMs = performance.now() + activeMs;
+  }
+
+  refresh(): void {
+    const { ownership, home } = this.#context;
+    const beganMs = performance.now();
+    if (!home.hypervisor || beganMs < this.#pauseUntilMs + (beganMs < this.#activeUntilMs ? 0 : idleMs)) return;
+    const ailing = ownership.view().guests.flatMap((view) => (view.owned ? (this.#conditionOf(view) ?? []) : []));
+    this.latest = {
+      ...(ailing.length > 0 && { ailing: ailing.slice(0, conditionsMax) }),
+      ...memoryOutlook(ownership.placement(), home.self),
+    };
+    this.#pauseUntilMs = beganMs + Math.min(idleMs, pauseFactor * (performance.now() - beganMs));
+  }
+
+  #conditionOf({ guest, phase, reason, crashes, trouble = reason }: GuestView): HealthCondition | undefined {
+    const domain = this.#context.domains.byName.get(guest);
+    if (domain?.cause === "io-error") {
+      const disks = this.#guests.details.of(domain)?.failedDisks?.join(", ") || "a disk";
+      const cause = this.#context.diskAccess.warnings.get(guest)?.slice(0, 600);
+      return {
+        guest,
+        condition: "io-error",
+        why: `paused by an I/O error on ${disks}${cause === undefined ? "" : `; ${cause}`}`,
+      };
+    }
+    if (domain?.cause === "crashed" && phase === "suspended") return { guest, condition: "crashed", why: reason };
+    return crashes === undefined ? undefined : { guest, condition: "crashing", why: trouble };
+  }
+}
+
+/** Guests of priority 0 may stay off after a failure, so they count as free memory. */
+function memoryOutlook(placement: PlacementSnapshot, self: HostId): Report {
+  const own = placement.guests.filter(({ host }) => host === self);
+  const promisedKib = own.reduce((sum, { memoryKib }) => sum + memoryKib, 0);
+  const capacityKib = placement.hosts.find(({ host }) => host === self)?.capacityKib ?? promisedKib;
+  const places = planLoss(placement, [self]);
+  const lacking = own.filter(({ guest, wishes }) => places.get(guest)?.lacksMemory === true && wishes.priority !== 0);
+  const [largest] = lacking.sort((a, b) => b.memoryKib - a.memoryKib);
+  return {
+    ...(largest && { roomless: { guests: lacking.length, largest: largest.guest, largestKib: largest.memoryKib } }),
+    ...(promisedKib > capacityKib && { overbooked: { promisedKib, capacityKib } }),
+  };
+}

@@ -1,0 +1,200 @@
+/** Finds the addresses and dead uplinks of the promised guests that run here, and replicates them. For status only. */
+import type { GuestId } from "@berth/claims";
+import { addressesMax, type GuestProbes, type GuestWiring } from "@berth/drivers/guest-probes";
+import { isActive } from "@berth/model";
+import { type GuestNetworkReport, maxNoticeLength } from "@berth/p2p/agent-notice";
+import type { HostHypervisors } from "../../guests/host-hypervisors.ts";
+import type { HostContext } from "../../core/host-context.ts";
+import { ReplicatedValue } from "../../core/replicated-value.ts";
+import type { NoticeOf, Service } from "../../core/service.ts";
+import { Uplinks } from "./uplinks.ts";
+
+interface Dependencies extends Pick<HostContext, "clock" | "network" | "policy" | "domains" | "eventLog"> {
+  readonly hypervisors: Pick<HostHypervisors, "of">;
+}
+
+interface Tracked {
+  readonly guest: GuestId;
+  readonly run: number | undefined;
+  readonly found: Record<"agent" | "lease" | "arp", readonly string[]>;
+  wiring?: GuestWiring;
+  deadUplink?: string | undefined;
+  /** Boot time of its last start, arrival, resume or reboot. */
+  sinceMs: number;
+  dueMs: number;
+}
+
+const readsPerTick = 8;
+/** A guest agent that hangs holds one of libvirtd's 20 workers until it answers or its guest stops. */
+const unlimitedCallsMax = 3;
+/** Once all those calls are this old, one more at a time is made with a time limit. That is the last resort, because it taints the domain. */
+const hungMs = 10_000;
+/** For so long a guest without an address is taken to be booting. */
+const bootingMs = 180_000;
+const intervalMinMs = 2_000;
+const intervalMaxMs = 900_000;
+const uplinkTicks = 5;
+/** The whole report goes to every peer, so the pause after it grows with both numbers. */
+const pausePerCopyMs = 2;
+
+export class GuestNetworks implements Service {
+  readonly replicated: ReplicatedValue<"guest-networks">;
+  readonly #deps: Dependencies;
+  readonly #uplinks: Pick<Uplinks, "problem">;
+  readonly #tracked = new Map<GuestId, Tracked>();
+  readonly #reading = new Set<GuestId>();
+  readonly #awaitingAgent = new Map<GuestId, (hasTimeLimit: boolean) => Promise<void>>();
+  /** Since when, in boot time. */
+  readonly #askingAgent = new Map<GuestId, number>();
+  #notice: NoticeOf<"guest-networks"> | undefined;
+  #hasChanged = false;
+  #publishMs = 0;
+  #ticks = 0;
+
+  constructor(dependencies: Dependencies, uplinks: Pick<Uplinks, "problem"> = new Uplinks()) {
+    this.#deps = dependencies;
+    this.#uplinks = uplinks;
+    this.replicated = new ReplicatedValue(dependencies, "guest-networks", () => this.#notice);
+  }
+
+  onPolled(): void {
+    const { domains, policy, clock } = this.#deps;
+    for (const { guest, run } of this.#tracked.values()) {
+      const domain = domains.byName.get(guest);
+      if (domain !== undefined && isActive(domain.state) && domain.run === run && policy.guests.has(guest)) continue;
+      this.#tracked.delete(guest);
+      this.#awaitingAgent.delete(guest);
+      this.#hasChanged = true;
+    }
+    const sinceMs = clock.now().bootMs;
+    for (const { name: guest, run, state } of domains.byName.values())
+      if (state === "running" && !this.#tracked.has(guest) && policy.guests.has(guest))
+        this.#tracked.set(guest, { guest, run, found: { agent: [], lease: [], arp: [] }, sinceMs, dueMs: 0 });
+  }
+
+  /** It was resumed or has rebooted, and may get other addresses. */
+  onRestarted(guest: GuestId): void {
+    const tracked = this.#tracked.get(guest);
+    if (tracked !== undefined) Object.assign(tracked, { sinceMs: this.#deps.clock.now().bootMs, dueMs: 0 });
+  }
+
+  tick(): void {
+    const { clock, domains, network } = this.#deps;
+    const nowMs = clock.now().bootMs;
+    const due: Tracked[] = [];
+    for (const tracked of this.#tracked.values())
+      if (tracked.dueMs <= nowMs && domains.byName.get(tracked.guest)?.state === "running") due.push(tracked);
+    for (const tracked of due.sort((a, b) => b.sinceMs - a.sinceMs))
+      if (domains.isReachable && this.#reading.size < readsPerTick && !this.#reading.has(tracked.guest))
+        void this.#read(tracked, nowMs);
+    this.#askAgents();
+    if (this.#ticks++ % uplinkTicks === 0) this.#checkUplinks();
+    if (!this.#hasChanged || nowMs < this.#publishMs) return;
+    this.#hasChanged = false;
+    const guests = reportsOf([...this.#tracked.values()]);
+    if (guests.length > 0 || this.#notice !== undefined) this.#notice = { kind: "guest-networks", guests };
+    this.#publishMs = nowMs + guests.length * network.members().length * pausePerCopyMs;
+    this.replicated.publish();
+  }
+
+  async #read(tracked: Tracked, nowMs: number): Promise<void> {
+    const { guest, wiring: before } = tracked;
+    const ageMs = nowMs - tracked.sinceMs;
+    const isExpected = ageMs < bootingMs && addressesOf(tracked).length === 0 && before?.macs.length !== 0;
+    tracked.dueMs = nowMs + Math.min(intervalMaxMs, Math.max(intervalMinMs, isExpected ? ageMs / 10 : ageMs));
+    this.#reading.add(guest);
+    try {
+      const probes = (await this.#deps.hypervisors.of(guest)).guestProbes;
+      if (probes === undefined) {
+        tracked.dueMs = Number.POSITIVE_INFINITY;
+        return;
+      }
+      tracked.wiring = await probes.wiring(guest);
+      for (const source of ["lease", "arp"] as const)
+        if (tracked.wiring.macs.length === 0) this.#set(tracked, source, []);
+        else await this.#find(tracked, probes, source);
+      if (!tracked.wiring.isAgentConnected) this.#set(tracked, "agent", []);
+      else this.#awaitingAgent.set(guest, (hasTimeLimit) => this.#findByAgent(tracked, probes, hasTimeLimit));
+      this.#askAgents();
+    } catch {
+      // The poll reports a hypervisor that is unreachable, and a guest that is gone.
+    } finally {
+      this.#reading.delete(guest);
+    }
+  }
+
+  #askAgents(): void {
+    for (const [guest, ask] of this.#awaitingAgent) {
+      const nowMs = this.#deps.clock.now().bootMs;
+      const { size } = this.#askingAgent;
+      const allHang = size === unlimitedCallsMax && Math.max(...this.#askingAgent.values()) <= nowMs - hungMs;
+      if (size >= unlimitedCallsMax && !allHang) return;
+      if (this.#askingAgent.has(guest)) continue;
+      this.#awaitingAgent.delete(guest);
+      this.#askingAgent.set(guest, nowMs);
+      void ask(allHang).finally(() => {
+        this.#askingAgent.delete(guest);
+        this.#askAgents();
+      });
+    }
+  }
+
+  /** A call that hangs would keep the pings of `AgentWatch` from the guest, so a watched guest must answer one first. */
+  async #findByAgent(tracked: Tracked, probes: GuestProbes, hasTimeLimit: boolean): Promise<void> {
+    const isWatched = this.#deps.policy.promises.get(tracked.guest)?.placement?.agentTimeoutSeconds !== undefined;
+    if (isWatched && (await probes.ping(tracked.guest)) !== "answered") return;
+    await this.#find(tracked, probes, "agent", hasTimeLimit);
+  }
+
+  /** A source that fails keeps its last result. */
+  async #find(tracked: Tracked, probes: GuestProbes, source: keyof Tracked["found"], hasTimeLimit = false) {
+    const { guest, wiring: { macs = [] } = {} } = tracked;
+    const call = hasTimeLimit ? probes.addressesInTime(guest, macs) : probes.addresses(guest, source, macs);
+    const found = await call.catch(() => undefined);
+    if (found !== undefined) this.#set(tracked, source, found);
+  }
+
+  #set({ found }: Tracked, source: keyof Tracked["found"], addresses: readonly string[]): void {
+    this.#hasChanged ||= found[source].join() !== addresses.join();
+    found[source] = addresses;
+  }
+
+  #checkUplinks(): void {
+    const problems = new Map<string, string | undefined>();
+    for (const tracked of this.#tracked.values()) {
+      const { guest, wiring } = tracked;
+      if (wiring === undefined) continue;
+      for (const device of wiring.devices)
+        if (!problems.has(device)) problems.set(device, this.#uplinks.problem(device));
+      const text = wiring.devices.flatMap((device) => problems.get(device) ?? []).join("; ");
+      if (text === (tracked.deadUplink ?? "")) continue;
+      tracked.deadUplink = text || undefined;
+      this.#hasChanged = true;
+      this.#deps.eventLog.write(
+        text === ""
+          ? { level: "info", code: "UPLINK_BACK", guest, text: `${guest} no longer has a failed uplink` }
+          : { level: "warning", code: "UPLINK_LOST", guest, text: `${guest}: ${text}` },
+      );
+    }
+  }
+}
+
+function addressesOf({ found }: Tracked): readonly string[] {
+  return [...new Set([...found.agent, ...found.lease, ...found.arp])].slice(0, addressesMax);
+}
+
+/** As many as fit into one notice. */
+function reportsOf(all: readonly Tracked[]): readonly GuestNetworkReport[] {
+  let room = maxNoticeLength - 100;
+  return all.flatMap((tracked) => {
+    const { guest, deadUplink } = tracked;
+    const report = {
+      guest,
+      addresses: addressesOf(tracked),
+      ...(deadUplink && { deadUplink: deadUplink.slice(0, 300) }),
+    };
+    if (report.addresses.length === 0 && deadUplink === undefined) return [];
+    room -= JSON.stringify(report).length + 1;
+    return room < 0 ? [] : [report];
+  });
+}

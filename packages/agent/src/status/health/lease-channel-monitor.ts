@@ -1,0 +1,164 @@
+import type { HostId } from "@berth/claims";
+import { publicKeyOfPeer } from "@berth/p2p/identity/host-key";
+import { endpointsOf } from "@berth/p2p/lease-channel/endpoints";
+import type { ChannelPeer, Endpoint } from "@berth/p2p/lease-channel/lease-channel";
+import type { Member, MemberStatus } from "@berth/p2p/peer-network";
+import { reasonOf } from "@berth/runtime/agent-error";
+import { peersOf } from "../../membership/member-readings.ts";
+import type { HostContext, Membership } from "../../core/host-context.ts";
+import type { ProtocolLoop } from "../../core/protocol-loop.ts";
+import type { Service } from "../../core/service.ts";
+import type { LeaseWorker } from "../../core/lease/lease-worker.ts";
+import type { ChannelEvent } from "../../core/lease/thread-messages.ts";
+
+interface Dependencies extends Pick<HostContext, "home" | "agent" | "clock" | "network" | "eventLog"> {
+  readonly keeper: LeaseWorker;
+  readonly membership: Membership;
+  readonly protocol: Pick<ProtocolLoop, "config">;
+}
+
+export interface LeaseChannelState {
+  /** How often the lease thread extended this host's lease because a renewal was late. */
+  readonly extensions: number;
+  /** Why the lease thread is of no use, or of less. */
+  readonly problems: readonly string[];
+}
+
+/** A voter is reported after so many unanswered probes in a row. */
+const missedMost = 3;
+const retryMs = 1_000;
+const quietMs = 60_000;
+
+/** Gives the lease thread its addresses and peers, and checks that its datagrams reach the voters. */
+export class LeaseChannelMonitor implements Service {
+  readonly tickMs = 5_000;
+  readonly #deps: Dependencies;
+  readonly #missed = new Map<HostId, number>();
+  readonly #listenProblems = new Set<string>();
+  /** By address. A name that stops resolving keeps its last endpoints. */
+  readonly #endpoints = new Map<string, readonly Endpoint[]>();
+  #peersSent = "";
+  #isUpdating = false;
+  #failure: string | undefined;
+  #extensions = 0;
+  #loggedMs = Number.NEGATIVE_INFINITY;
+
+  constructor(dependencies: Dependencies) {
+    const { keeper, eventLog } = dependencies;
+    this.#deps = dependencies;
+    keeper.on("channel", (event) => this.#onChannel(event));
+    keeper.on("extended", () => this.#onExtended());
+    keeper.on("failed", (error) => {
+      this.#failure = `the lease thread has ended: ${reasonOf(error)}; restart the agent`;
+      eventLog.write({ level: "warning", code: "LEASE_THREAD_ENDED", text: this.#failure });
+    });
+  }
+
+  /** Voters that answer over TCP only. */
+  get blocked(): readonly HostId[] {
+    return [...this.#missed].flatMap(([host, missed]) => (missed > missedMost ? [host] : []));
+  }
+
+  get state(): LeaseChannelState {
+    const problems = [
+      ...this.#listenProblems,
+      ...this.blocked.map((host) => `voter ${host} answers over TCP, but not over UDP`),
+    ];
+    return { extensions: this.#extensions, problems: this.#failure === undefined ? problems : [this.#failure] };
+  }
+
+  start(): void {
+    this.tick();
+  }
+
+  /** First called before the peer network is up, so that a restarted agent can extend the lease of its predecessor. */
+  onMembersChanged(): void {
+    this.tick();
+  }
+
+  tick(): void {
+    if (this.#isUpdating) return;
+    this.#isUpdating = true;
+    void this.#update().finally(() => {
+      this.#isUpdating = false;
+    });
+  }
+
+  async #update(): Promise<void> {
+    const { home, agent, network, membership, keeper } = this.#deps;
+    const configured = agent.listen.length > 0 ? agent.listen : home.listen;
+    const own = configured.some((address) => address.endsWith("/0")) ? network.addresses : configured;
+    const members = peersOf(membership.members.members, agent.peerAddresses).filter(
+      ({ hostId }) => hostId !== home.self,
+    );
+    const voters = new Set(this.#deps.protocol.config.voters.map(({ host }) => host));
+    const dialled = members.flatMap(({ hostId, addresses }) => (voters.has(hostId) ? addresses : []));
+    // One at a time: a name server that hangs must not occupy the thread pool.
+    for (const address of [...own, ...dialled]) {
+      const endpoints = await endpointsOf(address);
+      if (endpoints.length > 0) this.#endpoints.set(address, endpoints);
+    }
+    const peers = this.#changedPeers(members);
+    this.#listenProblems.clear();
+    keeper.configure({ ...(peers && { peers }), listen: this.#resolved(own), probe: this.#toProbe(voters) });
+  }
+
+  #resolved(addresses: readonly string[]): readonly Endpoint[] {
+    return addresses.flatMap((address) => this.#endpoints.get(address) ?? []);
+  }
+
+  #changedPeers(members: readonly Member[]): readonly ChannelPeer[] | undefined {
+    const peers = members.map(({ hostId: host, peerId, addresses }) => ({
+      host,
+      peerId,
+      endpoints: this.#resolved(addresses),
+    }));
+    const text = JSON.stringify(peers);
+    if (text === this.#peersSent) return undefined;
+    this.#peersSent = text;
+    return peers.flatMap(({ host, peerId, endpoints }) => {
+      const publicKey = publicKeyOfPeer(peerId);
+      return publicKey === undefined ? [] : [{ host, publicKey, endpoints }];
+    });
+  }
+
+  #toProbe(voters: ReadonlySet<HostId>): readonly HostId[] {
+    const { home, network } = this.#deps;
+    const hosts = network
+      .members()
+      .filter(
+        ({ member, state, features }) =>
+          voters.has(member.hostId) && state === "up" && features.includes("lease-channel"),
+      )
+      .flatMap(({ member }) => (home.hypervisor ? [member.hostId] : []));
+    for (const host of this.#missed.keys()) if (!hosts.includes(host)) this.#missed.delete(host);
+    for (const host of hosts) this.#missed.set(host, (this.#missed.get(host) ?? 0) + 1);
+    if (network.members().some((peer) => this.#isDoubtful(peer))) setTimeout(() => this.tick(), retryMs).unref();
+    return hosts;
+  }
+
+  /** It has missed a probe, but has shown since that it is alive. */
+  #isDoubtful({ member, heardAgeMs = Number.POSITIVE_INFINITY }: MemberStatus): boolean {
+    const missed = this.#missed.get(member.hostId) ?? 0;
+    return missed > 1 && missed <= missedMost && heardAgeMs < this.tickMs - retryMs;
+  }
+
+  #onChannel(event: ChannelEvent): void {
+    if (event.kind === "probed") this.#missed.delete(event.host);
+    // A missing address is a finding of its own.
+    else if (event.code !== "EADDRNOTAVAIL")
+      this.#listenProblems.add(
+        `this host cannot listen on UDP port ${event.endpoint.port} of ${event.endpoint.ip}: ${event.code}`,
+      );
+  }
+
+  #onExtended(): void {
+    const { clock, eventLog } = this.#deps;
+    const { bootMs } = clock.now();
+    this.#extensions += 1;
+    if (bootMs - this.#loggedMs < quietMs) return;
+    this.#loggedMs = bootMs;
+    const text = "a renewal was late; the lease thread extended the lease, and no guest was paused";
+    eventLog.write({ level: "info", code: "LEASE_EXTENDED", text });
+  }
+}

@@ -1,0 +1,246 @@
+/** Probes the peers' ports, at their listed addresses only. It feeds status and doctor, and decides nothing. */
+import { isDeepStrictEqual } from "node:util";
+import type { HostId } from "@berth/claims";
+import { endpointsOf } from "@berth/p2p/lease-channel/endpoints";
+import type { Endpoint } from "@berth/p2p/lease-channel/lease-channel";
+import type { MemberStatus } from "@berth/p2p/peer-network";
+import { randomId } from "@berth/p2p/requests";
+import { AgentError } from "@berth/runtime/agent-error";
+import { Semaphore } from "@berth/runtime/process/semaphore";
+import type { HostContext, Membership } from "../../core/host-context.ts";
+import { retainMembers, type Service } from "../../core/service.ts";
+import { diagnosePort, type FleetPort, type PortDiagnosis } from "../../core/host-facts/port-diagnosis.ts";
+import { isAnswer, isLoopback, type PortOutcome, probePort } from "../../core/host-facts/port-probe.ts";
+import type { MigrationService } from "../../migration/migration-service.ts";
+import type { LeaseChannelMonitor } from "./lease-channel-monitor.ts";
+
+interface Dependencies extends Pick<HostContext, "home" | "agent" | "clock" | "network"> {
+  readonly membership: Membership;
+  readonly moves: Pick<MigrationService, "exchange" | "handlePortChecks">;
+  readonly leaseChannel: Pick<LeaseChannelMonitor, "blocked">;
+}
+
+/** A port of `host` that `from` cannot reach. */
+export interface PortFault extends FleetPort, PortDiagnosis {
+  readonly host: HostId;
+  readonly from: HostId;
+}
+
+export interface PortCheck {
+  /** Peers that have probed this host. */
+  readonly checked_by: readonly HostId[];
+  readonly faults: readonly (FleetPort & { from: HostId; host: HostId; firewall: boolean; text: string })[];
+}
+
+interface Probe extends FleetPort {
+  readonly outcome: PortOutcome;
+}
+
+/** Consecutive rounds with the same outcomes. One lost packet is no firewall, so it takes two. */
+interface Streak {
+  readonly probes: readonly Probe[];
+  readonly sinceMs: number;
+  readonly isConfirmed: boolean;
+  /** The peer has sent something since the first round. One that has just died is still `up`. */
+  readonly isAlive: boolean;
+}
+
+/** Of the peers that are down or have a blocked port, per tick; and of those that doctor asks. */
+const peersMax = 8;
+const lookups = new Semaphore(1);
+
+export class PortMonitor implements Service {
+  readonly tickMs = 5_000;
+  readonly #deps: Dependencies;
+  readonly #streaks = new Map<HostId, Streak>();
+  /** A round whose entry has been replaced or removed is outdated. */
+  readonly #running = new Map<HostId, symbol>();
+  #turn = 0;
+
+  constructor(dependencies: Dependencies) {
+    this.#deps = dependencies;
+    dependencies.moves.handlePortChecks((from) => this.#probeFor(from));
+  }
+
+  get faults(): readonly PortFault[] {
+    return this.#peers().flatMap((peer) => {
+      const { hostId } = peer.member;
+      const streak = this.#streaks.get(hostId);
+      const isUp = peer.state === "up";
+      const isKnown = streak?.isConfirmed === true && (streak.isAlive || !isUp);
+      return [...(isKnown ? this.#diagnose(hostId, streak.probes, isUp) : []), ...this.#leaseFaults(peer)];
+    });
+  }
+
+  tick(): void {
+    const peers = this.#peers();
+    const isSuspect = ({ member, state }: MemberStatus) => state === "down" || this.#streaks.has(member.hostId);
+    const suspects = peers.filter(isSuspect);
+    const others = peers.filter((peer) => !isSuspect(peer));
+    const turn = this.#turn++;
+    for (const peer of [...inTurn(suspects, turn, peersMax), ...inTurn(others, turn, 1)]) void this.#watch(peer);
+  }
+
+  onPeerUp(host: HostId): void {
+    this.#streaks.delete(host);
+    this.#running.delete(host);
+  }
+
+  onMembersChanged(members: ReadonlySet<HostId>): void {
+    retainMembers(this.#streaks, members);
+  }
+
+  /** Probes the peers now, and has them probe this host. */
+  async check(): Promise<PortCheck> {
+    const upFirst = this.#peers().toSorted((a, b) => Number(b.state === "up") - Number(a.state === "up"));
+    const peers = upFirst.slice(0, peersMax);
+    const reports = await Promise.all(
+      peers.map(async (peer) => {
+        const { hostId } = peer.member;
+        const probes = await this.#probe(peer);
+        // After the probes, so that the answer shows that the peer lived through them.
+        const answer = await this.#deps.moves.exchange.ask(hostId, "probePorts", {}).catch(unanswered);
+        if (answer === undefined && peer.state === "up") return { faults: [] };
+        const inbound = (answer?.faults ?? []).map((fault) => ({ ...fault, from: hostId, host: this.#deps.home.self }));
+        const faults = [...inbound, ...this.#diagnose(hostId, probes, answer !== undefined)];
+        return { faults, by: answer?.isProbed === true ? hostId : undefined };
+      }),
+    );
+    const faults = [...reports.flatMap((report) => report.faults), ...peers.flatMap((peer) => this.#leaseFaults(peer))];
+    return {
+      checked_by: reports.flatMap(({ by }) => by ?? []),
+      faults: faults.map(({ isFirewall, ...fault }) => ({ ...fault, firewall: isFirewall })),
+    };
+  }
+
+  async #watch(peer: MemberStatus): Promise<void> {
+    const { hostId } = peer.member;
+    if (this.#running.has(hostId)) return;
+    const token = Symbol();
+    this.#running.set(hostId, token);
+    const probes = await this.#probe(peer, { isRoutine: true });
+    if (this.#running.get(hostId) !== token) return;
+    this.#running.delete(hostId);
+    if (probes.every(isAsExpected) && peer.state !== "down") return void this.#streaks.delete(hostId);
+    const last = this.#streaks.get(hostId);
+    const nowMs = this.#deps.clock.now().bootMs;
+    const isConfirmed = last !== undefined && isDeepStrictEqual(last.probes, probes);
+    const sinceMs = isConfirmed ? last.sinceMs : nowMs;
+    const heardAgeMs = this.#peer(hostId)?.heardAgeMs ?? Number.POSITIVE_INFINITY;
+    this.#streaks.set(hostId, { probes, sinceMs, isConfirmed, isAlive: heardAgeMs < nowMs - sinceMs });
+    if (last === undefined) await this.#watch(peer);
+  }
+
+  /** The migration port is taken to be the same on all hosts, and normally has no listener. */
+  async #probe(peer: MemberStatus, { isRoutine = false } = {}): Promise<readonly Probe[]> {
+    const { port, address } = this.#deps.agent.moves;
+    const endpoints = (await endpointsOfPeer(peer)).filter((endpoint) => !isRoutine || !isLoopback(endpoint));
+    // An older release logs each probe as a failed connection.
+    const isWanted = !isRoutine || peer.state !== "up" || peer.features.includes("port-probes");
+    const remote = endpoints.filter((endpoint) => !isLoopback(endpoint));
+    const probes = await Promise.all([
+      probeAs("peers", isWanted ? endpoints : []),
+      probeAs("migration", address === "" && this.#canMigrate(peer) ? atPort(remote, port) : []),
+    ]);
+    return probes.flat();
+  }
+
+  /** Answers a peer's doctor. The peer opens its migration port for this, so that a forged reset shows too. */
+  async #probeFor(host: HostId) {
+    const { exchange } = this.#deps.moves;
+    const peer = this.#peer(host);
+    const endpoints = peer === undefined ? [] : await endpointsOfPeer(peer);
+    if (peer === undefined || endpoints.length === 0) return { isProbed: false, faults: [] };
+    const id = randomId();
+    const door = this.#canMigrate(peer) ? await exchange.ask(host, "knock", { id }).catch(unanswered) : undefined;
+    const listed = endpoints.filter(({ ip }) => door !== undefined && (door.address === "" || door.address === ip));
+    const joins = endpoints.filter((one) => !isLoopback(one)).map(({ ip, port }) => ({ ip, port: port + 1 }));
+    const probes = await Promise.all([
+      probeAs("peers", endpoints),
+      probeAs("migration", atPort(listed, door?.port ?? 0)),
+      probeAs("join", joins),
+    ]);
+    if (door !== undefined) await exchange.ask(host, "drop", { id }).catch(unanswered);
+    const faults = probes.flat().flatMap(({ outcome, ...port }) => {
+      const diagnosis = diagnosePort(host, port, { outcome, isHostUp: true, isListening: port.purpose !== "join" });
+      return diagnosis === undefined || (port.purpose === "join" && !diagnosis.isFirewall)
+        ? []
+        : [{ ...port, ...diagnosis }];
+    });
+    return {
+      isProbed: probes[0].every(({ outcome }) => outcome !== "unknown"),
+      faults: [...faults, ...this.#leaseFaults(peer)],
+    };
+  }
+
+  #diagnose(host: HostId, probes: readonly Probe[], isAgentUp: boolean): readonly PortFault[] {
+    const from = this.#deps.home.self;
+    const isHostUp = isAgentUp || probes.some(({ outcome }) => isAnswer(outcome));
+    return probes.flatMap(({ outcome, ...port }): PortFault[] => {
+      const isPeerPort = port.purpose === "peers";
+      if (isPeerPort && outcome === "open" && !isAgentUp) {
+        const text = `port ${port.port}/tcp (peers) of ${host} is open, but no link forms: its agent hangs or refuses this host, or a firewall blocks that port on ${from}`;
+        return [{ ...port, host: from, from: host, isFirewall: false, text }];
+      }
+      const diagnosis = diagnosePort(host, port, { outcome, isHostUp, isListening: isPeerPort && isAgentUp });
+      return diagnosis !== undefined && (isPeerPort || diagnosis.isFirewall)
+        ? [{ ...port, ...diagnosis, host, from }]
+        : [];
+    });
+  }
+
+  #leaseFaults({ member: { hostId: host, addresses } }: MemberStatus): readonly PortFault[] {
+    if (!this.#deps.leaseChannel.blocked.includes(host)) return [];
+    const from = this.#deps.home.self;
+    const port = Number(addresses[0]?.split("/").at(-1) ?? 0);
+    const text = `port ${port}/udp (lease) of ${host} does not answer, while TCP does: a firewall on ${host} or ${from} blocks it, or the lease thread of ${host} is not listening`;
+    return [{ purpose: "lease", port, host, from, isFirewall: false, text }];
+  }
+
+  #canMigrate({ member }: MemberStatus): boolean {
+    const { home, membership } = this.#deps;
+    return home.hypervisor && membership.members.members.some((one) => one.hostId === member.hostId && one.hypervisor);
+  }
+
+  #peer(host: HostId): MemberStatus | undefined {
+    return this.#peers().find(({ member }) => member.hostId === host);
+  }
+
+  #peers(): readonly MemberStatus[] {
+    const { network, home } = this.#deps;
+    return network.members().filter(({ member, state }) => member.hostId !== home.self && state !== "incompatible");
+  }
+}
+
+function isAsExpected({ purpose, outcome }: Probe): boolean {
+  return purpose === "peers" ? outcome === "open" : isAnswer(outcome);
+}
+
+async function probeAs(purpose: FleetPort["purpose"], endpoints: readonly Endpoint[]): Promise<readonly Probe[]> {
+  const [first] = endpoints;
+  return first === undefined ? [] : [{ purpose, port: first.port, outcome: await probePort(endpoints) }];
+}
+
+async function endpointsOfPeer({ member }: MemberStatus): Promise<readonly Endpoint[]> {
+  const endpoints: Endpoint[] = [];
+  // One at a time, over all peers: a name server that hangs must not occupy the thread pool.
+  for (const address of member.addresses)
+    endpoints.push(
+      ...(await (address.startsWith("/dns") ? lookups.run(() => endpointsOf(address)) : endpointsOf(address))),
+    );
+  return endpoints;
+}
+
+function atPort(endpoints: readonly Endpoint[], port: number): readonly Endpoint[] {
+  return endpoints.map(({ ip }) => ({ ip, port }));
+}
+
+function inTurn<T>(items: readonly T[], turn: number, count: number): readonly T[] {
+  const start = (turn * count) % items.length;
+  return [...items.slice(start), ...items.slice(0, start)].slice(0, count);
+}
+
+function unanswered(error: unknown): undefined {
+  if (error instanceof AgentError) return undefined;
+  throw error;
+}

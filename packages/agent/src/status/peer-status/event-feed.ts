@@ -1,0 +1,72 @@
+import type { HostId } from "@berth/claims";
+import type { AgentNotice, NoticeChannel, ReportedEvent } from "@berth/p2p/agent-notice";
+import type { AgentEvent } from "../../core/events/event-file.ts";
+import { type NoticeHandlers, retainMembers, type Service } from "../../core/service.ts";
+
+/** Events kept of each host: enough for an outage with a failover of dozens of guests. */
+const keptMax = 100;
+const batchMax = 100;
+const textMax = 300;
+/** Informational events about this host that do not name it. */
+const aboutSelf = /^(LIFE|LEASE)_/;
+
+interface EventFeedInit {
+  readonly channel: NoticeChannel;
+  readonly wallMs: () => number;
+}
+
+/**
+ * Shares events between hosts, so that any host can show a whole outage, including the last events of a host that died.
+ * Nothing is resent: a lost event is still in its own host's log.
+ */
+export class EventFeed implements Service {
+  readonly handlers: NoticeHandlers = {
+    journal: (from, { wallClockMs, events }) => {
+      // The two wall clocks may differ; the age of each event is what counts.
+      const offsetMs = this.#init.wallMs() - wallClockMs;
+      const before = this.#received.get(from) ?? [];
+      const known = new Set(before.map(({ id }) => id));
+      const added = events.filter(({ id }) => !known.has(id)).map((each) => ({ ...each, atMs: each.atMs + offsetMs }));
+      this.#received.set(from, [...before, ...added].slice(-keptMax));
+    },
+  };
+  readonly #init: EventFeedInit;
+  readonly #received = new Map<HostId, readonly ReportedEvent[]>();
+  #own: readonly ReportedEvent[] = [];
+  #unsent: ReportedEvent[] = [];
+
+  constructor(init: EventFeedInit) {
+    this.#init = init;
+  }
+
+  /** Events of the other hosts, oldest first. */
+  get received(): ReadonlyMap<HostId, readonly ReportedEvent[]> {
+    return this.#received;
+  }
+
+  add({ id, at, level, code, text, guest, host }: AgentEvent): void {
+    if (level === "info" && guest === undefined && host === undefined && !aboutSelf.test(code)) return;
+    const about = { ...(guest !== undefined && { guest }), ...(host !== undefined && { host }) };
+    const event = { id, atMs: Date.parse(at), level, code: code.slice(0, 64), text: text.slice(0, textMax), ...about };
+    this.#own = [...this.#own.slice(1 - keptMax), event];
+    this.#unsent.push(event);
+    // Of a burst, only the end is sent.
+    if (this.#unsent.length > 5 * batchMax) this.#unsent = this.#unsent.slice(-batchMax);
+  }
+
+  publish(): void {
+    if (this.#unsent.length > 0) this.#init.channel.broadcastNotice(this.#notice(this.#unsent.splice(0, batchMax)));
+  }
+
+  onPeerUp(host: HostId): void {
+    if (this.#own.length > 0) this.#init.channel.sendNotice(host, this.#notice(this.#own));
+  }
+
+  onMembersChanged(members: ReadonlySet<HostId>): void {
+    retainMembers(this.#received, members);
+  }
+
+  #notice(events: readonly ReportedEvent[]): AgentNotice {
+    return { kind: "journal", wallClockMs: this.#init.wallMs(), events };
+  }
+}

@@ -1,0 +1,148 @@
+import { availableParallelism, totalmem } from "node:os";
+import { whyUnknown } from "@berth/model";
+import type { HostHealth } from "@berth/p2p/agent-notice";
+import { diskOwnerProblem } from "@berth/storage";
+import { KeyCopyWatch } from "../../membership/key-copies.ts";
+import type { HostHypervisors } from "../../guests/host-hypervisors.ts";
+import type { DeadManMonitor } from "../health/dead-man-monitor.ts";
+import type { DiskSpaceMonitor } from "../health/disk-space-monitor.ts";
+import type { GuestHealth } from "../health/guest-health.ts";
+import type { HealthMonitor } from "../health/health-monitor.ts";
+import { clonedHosts, lostNameProblem } from "../health/host-problems.ts";
+import type { HostContext, Membership } from "../../core/host-context.ts";
+import { policyProblem } from "../../core/policy-in-force.ts";
+import { release } from "../../core/release.ts";
+import type { NoticeOf } from "../../core/service.ts";
+import type { Reconciler } from "../../converge/reconciler.ts";
+import type { DiskAccess } from "../../storage/disk-access.ts";
+import type { RecordStore } from "../../store/record-store.ts";
+import { summaryOf } from "./pass-summary.ts";
+import type { RollbackDetector } from "./rollback-detector.ts";
+
+export interface StatusSources extends Pick<HostContext, "home" | "network" | "policy" | "domains" | "ownership"> {
+  readonly store: Pick<RecordStore, "diskId" | "commit">;
+  readonly membership: Membership;
+  readonly hypervisors: Pick<HostHypervisors, "types" | "uris">;
+  readonly reconciler: Pick<Reconciler, "lastReport">;
+  readonly health: Pick<HealthMonitor, "degraded">;
+  readonly deadMan: Pick<DeadManMonitor, "heartbeat">;
+  readonly guestHealth: Pick<GuestHealth, "latest" | "refresh" | "startFailures">;
+  readonly scsiFence: { readonly problems: readonly string[] };
+  readonly diskAccess: Pick<DiskAccess, "warnings">;
+  readonly diskSpace: Pick<DiskSpaceMonitor, "space">;
+  readonly rollbacks: Pick<RollbackDetector, "problems">;
+}
+
+/** Entries and characters. With these, every status fits into one notice. */
+const limits = { hostProblems: 64, guests: 300, text: 1_000, changes: 200, changeText: 200 };
+
+const clip = (text: string) => text.slice(0, limits.text);
+
+/** Builds the status notices that this host publishes. */
+export class OwnStatus {
+  readonly #sources: StatusSources;
+  readonly #keyCopies: KeyCopyWatch;
+  #hadUnknownGuests = false;
+
+  constructor(sources: StatusSources) {
+    this.#sources = sources;
+    this.#keyCopies = new KeyCopyWatch(sources.home.stateDir);
+  }
+
+  /** Recomputes what is too expensive to compute for each notice. */
+  refresh(): void {
+    this.#sources.guestHealth.refresh();
+  }
+
+  facts(): NoticeOf<"facts"> {
+    const { policy, domains, ownership, network, hypervisors, health } = this.#sources;
+    const { config } = ownership.standing();
+    const problem = policyProblem(policy.inForce);
+    const facts = {
+      release,
+      policyDigest: policy.inForce.digest,
+      ...(problem !== undefined && { policyProblem: clip(problem) }),
+      configNumber: config.number,
+      profile: config.profile.name,
+      degraded: health.degraded.slice(0, limits.hostProblems).map(clip),
+      cpus: availableParallelism(),
+      memoryKib: Math.floor(totalmem() / 1024),
+      hypervisors: hypervisors.types.map((type) => ({ type, reachable: domains.isReachable })),
+      wallClockMs: Date.now(),
+      hears: network.members().map(({ member, state, heardAgeMs }) => ({
+        host: member.hostId,
+        up: state === "up",
+        ...(heardAgeMs !== undefined && { heardAgeMs }),
+      })),
+    };
+    return { kind: "facts", facts };
+  }
+
+  watchdog(): NoticeOf<"watchdog"> | undefined {
+    const { heartbeat } = this.#sources.deadMan;
+    if (heartbeat === undefined) return undefined;
+    const { watchdog: state, watchdogTimeoutMs: timeoutMs } = heartbeat;
+    return { kind: "watchdog", state, ...(timeoutMs !== undefined && { timeoutMs }) };
+  }
+
+  problems(): NoticeOf<"troubles"> {
+    const { home, policy, network, store, membership, guestHealth, diskSpace, rollbacks } = this.#sources;
+    const runsQemu = home.hypervisor && this.#sources.hypervisors.uris.includes("qemu:///system");
+    const host = [
+      diskSpace.space?.problem,
+      this.#keyCopies.trouble(membership.members),
+      home.hypervisor ? lostNameProblem(home.self, policy.inForce) : undefined,
+      runsQemu ? diskOwnerProblem() : undefined,
+      ...clonedHosts(network.members()).map(({ text }) => text),
+      ...rollbacks.problems,
+      ...this.#sources.scsiFence.problems,
+      ...[...this.#sources.diskAccess.warnings].map(([guest, text]) => `${guest}: ${text}`),
+    ].filter((problem) => problem !== undefined);
+    return {
+      kind: "troubles",
+      ...guestHealth.latest,
+      disk: { id: store.diskId, commit: store.commit },
+      host: host.slice(0, limits.hostProblems).map(clip),
+      guests: [...guestHealth.startFailures].slice(0, limits.guests).map(([guest, why]) => ({ guest, why: clip(why) })),
+      pending: this.#pendingChanges(),
+      signs: this.#keyCopies.holdsKey(membership.members),
+    };
+  }
+
+  failedPromises(): NoticeOf<"failed-promises"> {
+    const failed = summaryOf(this.#sources.reconciler.lastReport).failed.slice(0, limits.guests);
+    const promises = failed.map(({ name, outcome, reason }) => ({
+      name: name.slice(0, limits.changeText),
+      outcome,
+      reason: clip(reason),
+    }));
+    return { kind: "failed-promises", promises };
+  }
+
+  /** Undefined until there has been one. Managed guests are observed only by passes. */
+  unknownGuests(): NoticeOf<"unknown-guests"> | undefined {
+    const { domains, policy, reconciler } = this.#sources;
+    const local = [...domains.byName.values()]
+      .filter(({ name, state }) => state === "unknown" && policy.promises.has(name))
+      .map((domain) => ({ guest: domain.name, why: whyUnknown(domain) }));
+    const managed = summaryOf(reconciler.lastReport).unknownManaged;
+    const guests = [...local, ...managed].slice(0, limits.guests).map(({ guest, why }) => ({ guest, why: clip(why) }));
+    this.#hadUnknownGuests ||= guests.length > 0;
+    return this.#hadUnknownGuests ? { kind: "unknown-guests", guests } : undefined;
+  }
+
+  /** The holds themselves spread through the voters; this confirms them. Undefined on a host that has never known one. */
+  holds(): NoticeOf<"holds"> | undefined {
+    const { holds } = this.#sources.ownership.standing();
+    if (holds === undefined) return undefined;
+    return { kind: "holds", ...holds, orders: holds.orders.map(({ subject, serial }) => ({ subject, serial })) };
+  }
+
+  #pendingChanges(): NonNullable<HostHealth["pending"]> {
+    const short = (text: string) => text.slice(0, limits.changeText);
+    const { pending } = summaryOf(this.#sources.reconciler.lastReport);
+    return pending
+      .slice(0, limits.changes)
+      .map(({ name, what, why, tag }) => ({ name, what: short(what), why: short(why), tag }));
+  }
+}

@@ -1,0 +1,143 @@
+import type { HostId } from "@berth/claims";
+import { fleetHosts } from "../../membership/fleet-hosts.ts";
+import type { HostContext, Membership } from "../../core/host-context.ts";
+import type { ProtocolLoop } from "../../core/protocol-loop.ts";
+import { ReplicatedValue } from "../../core/replicated-value.ts";
+import type { Service } from "../../core/service.ts";
+import { ClockSkew } from "./clock-skew.ts";
+import { EventFeed } from "./event-feed.ts";
+import type { OwnStatus } from "./own-status.ts";
+
+/** Clocks, ages and the store's commit index change all the time, so they are published this often at most. */
+const refreshMs = 10_000;
+/** Facts are stale after two missed refreshes. */
+const freshPeriods = 3;
+
+/** Status goes from each host to each other, so larger fleets publish less often: every second among 12 hosts, every 9 s among 30. */
+export function publishPeriodTicks(hosts: number): number {
+  return Math.min(60, Math.max(1, Math.round((hosts / 10) ** 2)));
+}
+
+type Context = Pick<HostContext, "clock" | "network" | "home" | "policy">;
+
+/** Replicates each host's status to all others, so that an operator can ask any host about the fleet. */
+export class PeerStatus implements Service {
+  readonly facts: ReplicatedValue<"facts">;
+  readonly problems: ReplicatedValue<"troubles">;
+  readonly failedPromises: ReplicatedValue<"failed-promises">;
+  readonly unknownGuests: ReplicatedValue<"unknown-guests">;
+  readonly holds: ReplicatedValue<"holds">;
+  readonly watchdog: ReplicatedValue<"watchdog">;
+  readonly eventFeed: EventFeed;
+  readonly clockSkew = new ClockSkew();
+  readonly #context: Context;
+  readonly #own: OwnStatus;
+  readonly #membership: Membership;
+  readonly #protocol: Pick<ProtocolLoop, "handle">;
+  /** Boot time at which each host was first seen to report an unresponsive hypervisor. */
+  #hypervisorDownAtMs: ReadonlyMap<HostId, number> = new Map();
+  #ticks = 0;
+  #publishedDigest = "";
+
+  constructor(context: Context, own: OwnStatus, membership: Membership, protocol: Pick<ProtocolLoop, "handle">) {
+    this.#context = context;
+    this.#own = own;
+    this.#membership = membership;
+    this.#protocol = protocol;
+    this.facts = new ReplicatedValue(
+      context,
+      "facts",
+      () => own.facts(),
+      ({ facts }) => ({ ...facts, wallClockMs: 0, hears: facts.hears.map(({ up }) => up) }),
+    );
+    this.problems = new ReplicatedValue(
+      context,
+      "troubles",
+      () => own.problems(),
+      (problems) => ({ ...problems, disk: undefined }),
+    );
+    this.failedPromises = new ReplicatedValue(context, "failed-promises", () => own.failedPromises());
+    this.unknownGuests = new ReplicatedValue(context, "unknown-guests", () => own.unknownGuests());
+    this.holds = new ReplicatedValue(context, "holds", () => own.holds());
+    this.watchdog = new ReplicatedValue(context, "watchdog", () => own.watchdog());
+    this.eventFeed = new EventFeed({ channel: context.network, wallMs: () => Date.now() });
+  }
+
+  get services(): readonly Service[] {
+    return [
+      this.facts,
+      this.problems,
+      this.failedPromises,
+      this.unknownGuests,
+      this.holds,
+      this.watchdog,
+      this.eventFeed,
+      this,
+    ];
+  }
+
+  /** For how long a peer has been reporting that a hypervisor does not respond; undefined if it does not. */
+  hypervisorDownMs(host: HostId): number | undefined {
+    const atMs = this.#hypervisorDownAtMs.get(host);
+    return atMs === undefined ? undefined : this.#context.clock.now().bootMs - atMs;
+  }
+
+  tick(): void {
+    this.#trackHypervisors();
+    this.#compareClocks();
+    const period = publishPeriodTicks(this.#membership.members.members.length);
+    const isDue = this.#ticks++ % period === 0;
+    const { digest } = this.#context.policy.inForce;
+    // `berth hold` and a policy rollout wait for these, in a fleet of any size.
+    this.holds.publish();
+    this.watchdog.publish();
+    this.unknownGuests.publish();
+    if (isDue || digest !== this.#publishedDigest) this.facts.publish(refreshMs * period);
+    this.#publishedDigest = digest;
+    if (isDue) {
+      this.#own.refresh();
+      this.problems.publish(refreshMs);
+      this.failedPromises.publish();
+      this.eventFeed.publish();
+    }
+    // A running guest that every host has dropped from its policy is left to libvirt after a while.
+    this.#protocol.handle({ kind: "same-policy", everywhere: this.#allHavePolicy(freshPeriods * refreshMs * period) });
+  }
+
+  #trackHypervisors(): void {
+    const before = this.#hypervisorDownAtMs;
+    this.#hypervisorDownAtMs = new Map(
+      this.#membership.members.members.flatMap(({ hostId }) => {
+        const received = this.facts.of(hostId);
+        const isDown = received?.value.facts.hypervisors.some(({ reachable }) => !reachable);
+        return received && isDown ? [[hostId, before.get(hostId) ?? received.bootMs]] : [];
+      }),
+    );
+  }
+
+  #compareClocks(): void {
+    const bootedAtMs = Date.now() - this.#context.clock.now().bootMs;
+    for (const { hostId } of this.#membership.members.members) {
+      const received = this.facts.of(hostId);
+      if (received === undefined) continue;
+      const { bootMs, value } = received;
+      this.clockSkew.add(hostId, { bootMs, offsetMs: value.facts.wallClockMs - (bootedAtMs + bootMs) });
+    }
+  }
+
+  #allHavePolicy(maxAgeMs: number): boolean {
+    const { home, clock, network, policy } = this.#context;
+    const { digest, bad } = policy.inForce;
+    if (digest === "" || bad) return false;
+    const nowMs = clock.now().bootMs;
+    // A partitioned host may have another policy by now, however fresh its facts seem.
+    const up = new Set(network.members().flatMap(({ member, state }) => (state === "up" ? [member.hostId] : [])));
+    const hasPolicy = (host: HostId) => {
+      const received = this.facts.of(host);
+      return up.has(host) && received?.value.facts.policyDigest === digest && nowMs - received.bootMs < maxAgeMs;
+    };
+    return fleetHosts(this.#membership.members).every(
+      ({ host, hypervisor }) => !hypervisor || host === home.self || hasPolicy(host),
+    );
+  }
+}

@@ -1,0 +1,72 @@
+import type { HostId } from "@berth/claims";
+import type { StorePosition } from "@berth/p2p/agent-notice";
+import { fleetPaths } from "../../membership/fleet-files.ts";
+import { clonedHosts } from "../health/host-problems.ts";
+import type { HostContext } from "../../core/host-context.ts";
+import { type NoticeHandlers, retainMembers, type Service } from "../../core/service.ts";
+import { condemnStore } from "../../store/rollback-guard.ts";
+import type { RecordStore } from "../../store/record-store.ts";
+
+interface Dependencies extends Pick<HostContext, "home" | "network" | "eventLog" | "events"> {
+  readonly store: Pick<RecordStore, "diskId" | "commit">;
+}
+
+/**
+ * A host cannot see that its store was restored from a backup or snapshot. Its peers can: it reports a lower commit index than
+ * before. They notify it, and its agent exits.
+ */
+export class RollbackDetector implements Service {
+  readonly handlers: NoticeHandlers = {
+    troubles: (from, { disk }) => this.#compare(from, disk),
+    "set-back": (from, { disk }) => this.#checkOwnStore(from, disk),
+  };
+  readonly #deps: Dependencies;
+  readonly #peers = new Map<HostId, { newest: StorePosition; isRolledBack: boolean }>();
+
+  constructor(dependencies: Dependencies) {
+    this.#deps = dependencies;
+  }
+
+  get problems(): readonly string[] {
+    return [...this.#peers].flatMap(([host, { isRolledBack }]) => (isRolledBack ? [rollbackText(host)] : []));
+  }
+
+  tick(): void {
+    // The lower index came from a clone of the host, not from the host itself.
+    for (const { host } of clonedHosts(this.#deps.network.members())) {
+      const peer = this.#peers.get(host);
+      if (peer !== undefined) peer.isRolledBack = false;
+    }
+  }
+
+  onMembersChanged(members: ReadonlySet<HostId>): void {
+    retainMembers(this.#peers, members);
+  }
+
+  #compare(host: HostId, reported: StorePosition): void {
+    const peer = this.#peers.get(host);
+    // A new store is a new voter: no vote of the old one counts.
+    if (peer?.newest.id !== reported.id) this.#peers.set(host, { newest: reported, isRolledBack: false });
+    else if (reported.commit >= peer.newest.commit) peer.newest = reported;
+    else {
+      if (!peer.isRolledBack)
+        this.#deps.eventLog.write({ level: "alarm", code: "DISK_SET_BACK", host, text: rollbackText(host) });
+      peer.isRolledBack = true;
+      this.#deps.network.sendNotice(host, { kind: "set-back", disk: peer.newest });
+    }
+  }
+
+  #checkOwnStore(peer: HostId, seen: StorePosition): void {
+    const { store, home, events } = this.#deps;
+    if (seen.id !== store.diskId || seen.commit <= store.commit) return;
+    const why = `it is at commit ${store.commit}, and ${peer} has seen it at ${seen.commit}`;
+    events.emit("fatal", condemnStore(fleetPaths(home.stateDir).store, why));
+  }
+}
+
+function rollbackText(host: HostId): string {
+  return (
+    `${host} was rolled back by a backup, a snapshot or another machine's image. It has lost ` +
+    "votes and must not vote again: stop its agent, move `store` out of its state directory, and start it again"
+  );
+}

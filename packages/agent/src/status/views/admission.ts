@@ -1,0 +1,9 @@
+import { isCordoned, isDraining } from "@berth/claims";
+import type { AgentSnapshot } from "../agent-snapshot.ts";
+import type { Reachability } from "./reachability.ts";
+
+/** Why a host admits no new guests: this host by its own state, another by its last report. Undefined without a report. */
+export function admissionOf({ self, advert }: Reachability, snapshot: AgentSnapshot) {
+  if (self) return { draining: snapshot.draining, cordoned: snapshot.claims.cordoned === true };
+  return advert && { draining: isDraining(advert), cordoned: isCordoned(advert) };
+}

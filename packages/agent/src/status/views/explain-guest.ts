@@ -1,0 +1,83 @@
+/**
+ * Why a guest is, or is not, on one host: the questions that decide it, in the order in which they decide. The first "no" is the
+ * reason. About another host only what gossip says is known, and what cannot be known from here is said as well.
+ */
+import type { GuestId, HostId } from "@berth/claims";
+import type { AgentSnapshot } from "../agent-snapshot.ts";
+import type { ExplainStep, ExplanationItem } from "../items/status-items.ts";
+import { explainPlace } from "./explain-place.ts";
+import { explainPolicy } from "./explain-policy.ts";
+import { explainProtection } from "./explain-protection.ts";
+import { itemsOf, knownGuests } from "./fleet-guests.ts";
+import { type Reachability, reachabilityByHost, shortDuration } from "./reachability.ts";
+import type { ExplainContext } from "./explain-context.ts";
+import { obstaclesOf, runsNowhere } from "./runs-nowhere.ts";
+
+/** @returns the explanation, or undefined when this host has never heard of such a host */
+export function explainGuest(snapshot: AgentSnapshot, guest: GuestId, host?: HostId): ExplanationItem | undefined {
+  const heard = reachabilityByHost(snapshot);
+  const on = heard.get(host ?? snapshot.self);
+  if (on === undefined) return undefined;
+  const question: ExplainContext = { snapshot, guest, known: knownGuests(snapshot).get(guest), heard, on };
+  const steps = [...explainPolicy(question), ...explainPlace(question), ...explainProtection(question)];
+  const runs = runsThere(question);
+  const decisive = runs !== "no" ? undefined : steps.find(({ verdict }) => verdict === "no");
+  return {
+    guest,
+    host: on.host,
+    runs,
+    conclusion: conclusion(question, runs, decisive ?? steps.find(({ verdict }) => verdict === "unknown")),
+    decided_by: decisive?.check ?? null,
+    steps,
+    ...(isNowhere(question) ? { nowhere: obstaclesOf(snapshot, guest) } : {}),
+    blind_spots: on.self ? [] : blindSpots(on, snapshot),
+  };
+}
+
+function runsThere({ known, snapshot, heard, on }: ExplainContext): ExplanationItem["runs"] {
+  if (!on.heard) return "unknown";
+  const copy = known && itemsOf(known, snapshot, heard).find(({ host }) => host === on.host);
+  if (copy?.state === "unknown") return "unknown";
+  return copy?.state === "running" ? "yes" : "no";
+}
+
+function isNowhere({ known, snapshot, heard }: ExplainContext): boolean {
+  return known !== undefined && runsNowhere(itemsOf(known, snapshot, heard));
+}
+
+function conclusion(
+  { guest, on, known, snapshot, heard }: ExplainContext,
+  runs: ExplanationItem["runs"],
+  because: ExplainStep | undefined,
+): string {
+  if (runs === "yes") return `${guest} runs on ${on.host}.`;
+  const why = because === undefined ? (known?.view?.reason ?? "nothing blocks it; it is about to start") : because.text;
+  if (runs === "unknown") {
+    const copy = known && itemsOf(known, snapshot, heard).find(({ host }) => host === on.host);
+    return `Whether ${guest} runs on ${on.host} is unknown: ${on.silence || (copy?.condition_reason ?? why)}.`;
+  }
+  const elsewhere = (known === undefined ? [] : itemsOf(known, snapshot, heard)).find(
+    ({ state }) => state === "running",
+  );
+  const instead = elsewhere === undefined ? "" : ` It runs on ${elsewhere.host}.`;
+  return `${guest} does not run on ${on.host}: ${why}.${instead}`;
+}
+
+function blindSpots(
+  { host, heard, heardBy, ageMs, advert }: Reachability,
+  { self, facts, policy }: AgentSnapshot,
+): string[] {
+  const spots = [
+    `the definitions, disks and dead-man of ${host} are known only there: run \`berth explain\` on ${host}`,
+  ];
+  const digest = facts.get(host)?.what.policyDigest;
+  if (digest !== policy.digest)
+    spots.unshift(`the policy shown is that of ${self}; ${host} has a different one, or has not reported it`);
+  if (heardBy.length > 0) spots.unshift(`${heardBy.join(", ")} can reach ${host}: run the command there`);
+  if (!heard)
+    spots.unshift(
+      `${host} was ${ageMs === undefined ? "never reached" : `last reached ${shortDuration(ageMs)} ago`}; its status may be out of date`,
+    );
+  else if (advert === undefined) spots.unshift(`${host} is reachable but has not reported its status yet`);
+  return spots;
+}

@@ -1,0 +1,85 @@
+/** Holds, wishes, start order and ailments. Each is named only where it applies. */
+
+import { unmetWishes } from "@berth/claims";
+import { guestHold, heldText, hostHold } from "../../membership/holds.ts";
+import { promisedPlaces } from "../../policy/promised-places.ts";
+import type { ExplainStep } from "../items/status-items.ts";
+import { listed } from "../findings/finding.ts";
+import { failoverOf } from "./failover.ts";
+import { blockedText, isBlocked } from "./failover-text.ts";
+import { itemsOf } from "./fleet-guests.ts";
+import type { ExplainContext } from "./explain-context.ts";
+import { replicationItems, replicationText } from "./replication.ts";
+
+/** A step says "no" where it is why the guest does not run at all. */
+export function explainPlace(question: ExplainContext): ExplainStep[] {
+  return [holdStep, wishStep, orderStep, conditionStep, replicationStep, failoverStep].flatMap(
+    (step) => step(question) ?? [],
+  );
+}
+
+function holdStep({ snapshot, guest, known, heard }: ExplainContext): ExplainStep | undefined {
+  const [check, owner] = ["hold", known?.claim?.claim.owner ?? undefined];
+  const own = guestHold(snapshot.claims, guest);
+  const hold = own ?? hostHold(snapshot.claims, owner);
+  if (hold === undefined || known === undefined) return undefined;
+  const runs = itemsOf(known, snapshot, heard).some(({ state }) => state === "running");
+  if (own !== undefined)
+    return { check, verdict: runs ? "yes" : "no", text: `${heldText(hold)}: Berth neither starts, stops nor moves it` };
+  if (owner === undefined) return undefined;
+  const isAway = heard.get(owner)?.heard !== true || heard.get(owner)?.advert?.leased === false;
+  const text = `${heldText(hold)}: it stays with ${owner}`;
+  return isAway
+    ? { check, verdict: "no", text: `${text}, unless \`berth confirm-dead ${owner}\` frees it` }
+    : { check, verdict: "yes", text };
+}
+
+function wishStep({ snapshot, guest, known }: ExplainContext): ExplainStep | undefined {
+  const tags = known?.promise?.kind === "guest" ? known.promise.placement : undefined;
+  const owner = known?.claim?.claim.owner ?? null;
+  if ((tags?.apart ?? tags?.with ?? tags?.prefer) === undefined || owner === null || !snapshot.books) return undefined;
+  const unmet = unmetWishes(snapshot.books(), guest);
+  const text =
+    unmet.length === 0
+      ? `its affinity rules are met on ${owner}`
+      : `not met on ${owner}: ${unmet.join(", ")}; affinity rules apply at placement and never move a running guest`;
+  return { check: "wishes", verdict: "yes", text };
+}
+
+function orderStep({ snapshot, known }: ExplainContext): ExplainStep | undefined {
+  if (known?.promise?.kind !== "guest" || known.promise.dependsOn.length === 0) return undefined;
+  const after = promisedPlaces(snapshot.policy).get(known.promise)?.after;
+  if (after === undefined) return undefined;
+  const owner = known.claim?.claim.owner;
+  // An owner tells it behind the name of the run.
+  if (known.said.some(({ origin, advert }) => origin === owner && advert.runId.endsWith("\twaits")))
+    return {
+      check: "order",
+      verdict: "no",
+      text: `its start on ${owner} waits for ${listed(after)} to be up (depends_on)`,
+    };
+  return { check: "order", verdict: "yes", text: `it starts after ${listed(after)} (depends_on)` };
+}
+
+function conditionStep({ snapshot, known, heard }: ExplainContext): ExplainStep | undefined {
+  const copy = known && itemsOf(known, snapshot, heard).find(({ condition }) => condition !== undefined);
+  return copy && { check: "condition", verdict: "no", text: `on ${copy.host}: ${copy.condition_reason}` };
+}
+
+/** Never "no": the start check says whether a replica keeps the guest off. */
+function replicationStep({ snapshot, guest }: ExplainContext): ExplainStep | undefined {
+  const items = replicationItems(snapshot).filter((item) => item.guest === guest);
+  if (items.length === 0) return undefined;
+  return { check: "replication", verdict: "yes", text: items.map(replicationText).join("; ") };
+}
+
+/** Only on the host where the guest runs, so that it never reads as the reason why it does not. */
+function failoverStep({ snapshot, known, heard, on }: ExplainContext): ExplainStep | undefined {
+  const failover = known && failoverOf(known, snapshot);
+  if (known === undefined || failover === undefined || failover.obstacles.length === 0) return undefined;
+  if (!itemsOf(known, snapshot, heard).some(({ host, state }) => host === on.host && state === "running"))
+    return undefined;
+  const able = listed([...failover.ready, ...failover.unknown]) || "no other host";
+  const text = `${able} could take it; ${blockedText(failover)}`;
+  return { check: "failover", verdict: isBlocked(failover) ? "no" : "yes", text };
+}

@@ -1,0 +1,133 @@
+/** Claim, lease, fence, dead-man, and what the hypervisor shows: has this host the right to run the guest, and does it? */
+import { storageFindingCodes } from "../../policy/storage-findings.ts";
+import type { ExplainStep } from "../items/status-items.ts";
+import { leaseLeftText } from "../findings/lease-text.ts";
+import { itemsOf } from "./fleet-guests.ts";
+import { shortDuration } from "./reachability.ts";
+import { ownerState } from "./owner-state.ts";
+import type { ExplainContext } from "./explain-context.ts";
+
+/** The questions about the right to run, in the order in which the protocol asks them. */
+export function explainProtection(question: ExplainContext): ExplainStep[] {
+  const executes = executionStep(question);
+  if (question.known?.promise === undefined) return [executes];
+  return [
+    claimStep(question),
+    leaseStep(question),
+    fenceStep(question),
+    deadManStep(question),
+    ...storageSteps(question),
+    executes,
+  ];
+}
+
+/** What protects its disks in a failover, and what does not. Neither keeps the guest from running. */
+function storageSteps({ snapshot, guest, known }: ExplainContext): ExplainStep[] {
+  const about = snapshot.policy.diagnostics.filter(({ code }) => storageFindingCodes.has(code));
+  const own = about.filter(({ message }) => message.startsWith(`${guest} `));
+  const isGossip = known?.said.some(({ advert }) => advert.mode === "gossip") === true;
+  const texts = [...((!isGossip && snapshot.protectionOf?.(guest)) || []), ...own.map(({ message }) => message)];
+  return texts.map((text) => ({ check: "storage", verdict: "yes", text }));
+}
+
+function claimStep({ known, on, heard }: ExplainContext): ExplainStep {
+  const check = "claim";
+  const claim = known?.claim;
+  const own = on.self && known?.view !== undefined ? ` (${known.view.phase}: ${known.view.reason})` : "";
+  if (claim === undefined) return { check, verdict: "no", text: `no host has claimed it yet${own}` };
+  const { owner, epoch, next } = claim.claim;
+  const gossip = known?.said.some(({ advert }) => advert.mode === "gossip") === true;
+  const granted = gossip
+    ? "; gossip mode: its host claimed it without the voters, so it may also run on the other side of a partition"
+    : "";
+  if (owner === on.host) return { check, verdict: "yes", text: `${on.host} owns it, epoch ${epoch}${granted}` };
+  if (owner === null) {
+    const turn = next === undefined ? "" : `; reserved for ${next}`;
+    return { check, verdict: "no", text: `it was released at epoch ${epoch}${turn}${own}` };
+  }
+  const silence = heard.get(owner)?.silence ?? "";
+  const state = silence === "" ? ` (${ownerState(owner, heard)})` : `; ${silence}`;
+  return { check, verdict: "no", text: `${owner} owns it, epoch ${epoch}${state}` };
+}
+
+function leaseStep({ on, snapshot }: ExplainContext): ExplainStep {
+  const check = "lease";
+  if (on.self) {
+    const { leaseRemainingMs, votersHeard, votersNeeded } = snapshot.claims;
+    const voters = `${votersHeard} voter${votersHeard === 1 ? "" : "s"} reachable, ${votersNeeded} needed`;
+    if (leaseRemainingMs <= 0) return { check, verdict: "no", text: `this host has no lease: ${voters}` };
+    return {
+      check,
+      verdict: "yes",
+      text: `the lease has ${leaseLeftText(Math.round(leaseRemainingMs / 100) / 10)} left; ${voters}`,
+    };
+  }
+  if (!on.heard || on.advert === undefined)
+    return { check, verdict: "unknown", text: `whether ${on.host} has a lease is not known` };
+  const { leased } = on.advert;
+  return { check, verdict: leased ? "yes" : "no", text: `${on.host} reports that it has ${leased ? "a" : "no"} lease` };
+}
+
+/** A guest moves from a silent owner only over a fence; who is fenced takes everything down before it comes back. */
+function fenceStep({ on, known, snapshot, heard }: ExplainContext): ExplainStep {
+  const check = "fence";
+  const claim = known?.claim?.claim;
+  const owner = claim?.owner ?? null;
+  const silent = owner === null || owner === on.host ? undefined : heard.get(owner);
+  if (silent !== undefined && !silent.heard && claim !== undefined) {
+    return {
+      check,
+      verdict: "no",
+      text: `incarnation ${claim.inc} of ${owner} must be fenced first, which the voters do only after its lease has expired`,
+    };
+  }
+  const past = known?.said.find(({ origin, advert }) => origin === on.host && advert.owner === on.host)?.advert;
+  if (
+    past !== undefined &&
+    claim !== undefined &&
+    owner !== on.host &&
+    past.mode === "quorum" &&
+    past.epoch < claim.epoch
+  ) {
+    return {
+      check,
+      verdict: "no",
+      text: `it was claimed at epoch ${claim.epoch} after ${on.host} had it at ${past.epoch}: ${on.host} was fenced or released it, and its dead-man stops any remaining copy`,
+    };
+  }
+  const inc = on.self ? snapshot.claims.inc : on.advert?.inc;
+  if (inc === undefined) return { check, verdict: "unknown", text: `the incarnation of ${on.host} is not known` };
+  if (owner === on.host && claim !== undefined && claim.inc < inc) {
+    return {
+      check,
+      verdict: "no",
+      text: `the claim belongs to incarnation ${claim.inc}; ${on.host} is now at incarnation ${inc} and must claim again`,
+    };
+  }
+  return { check, verdict: "yes", text: `${on.host} is at incarnation ${inc}` };
+}
+
+function deadManStep({ on, snapshot }: ExplainContext): ExplainStep {
+  const check = "dead-man";
+  if (!on.self) return { check, verdict: "unknown", text: `the dead-man of ${on.host} reports only to its own agent` };
+  const { sign, heartbeat } = snapshot.deadMan;
+  if (sign !== "alive")
+    return { check, verdict: "no", text: `the dead-man is ${sign}: without it no guest is started or resumed` };
+  if (heartbeat?.expired === true)
+    return { check, verdict: "no", text: "the dead-man's deadline has passed: it is stopping protected guests" };
+  return { check, verdict: "yes", text: "the dead-man is active and its deadline has not passed" };
+}
+
+function executionStep({ known, on, snapshot, heard, guest }: ExplainContext): ExplainStep {
+  const check = "execution";
+  const copy = known && itemsOf(known, snapshot, heard).find(({ host }) => host === on.host);
+  if (!on.heard) return { check, verdict: "unknown", text: on.silence };
+  if (copy === undefined) return { check, verdict: "no", text: `${on.host} has no running or claimed copy of it` };
+  if (copy.state === "unknown")
+    return { check, verdict: "unknown", text: copy.state_reason ?? "no status was reported for it" };
+  const twice = copy.duplicate ? "; the same UUID runs on another host as well" : "";
+  const age = on.self ? "" : `, reported ${shortDuration(on.ageMs ?? 0)} ago`;
+  const verdict = copy.state === "running" ? "yes" : "no";
+  const why = copy.state === "running" || !on.self || copy.here === null ? "" : `: ${copy.here.reason}`;
+  return { check, verdict, text: `${guest} is ${copy.state} on ${on.host}${age}${twice}${why}` };
+}

@@ -1,0 +1,57 @@
+/** Which hosts could take a guest, by each host's own readiness check. */
+
+import { type ClaimValue, type GuestId, type HostId, isCordoned, type StartObstacle } from "@berth/claims";
+import type { EnvironmentPromise } from "@berth/model";
+import { stoppedOf } from "../../membership/stops.ts";
+import { placementKey } from "../../policy/placement-key.ts";
+import type { AgentSnapshot } from "../agent-snapshot.ts";
+import type { Failover } from "../items/status-items.ts";
+import { reachabilityByHost } from "./reachability.ts";
+import { memoizePerSnapshot } from "./memoize.ts";
+
+interface Subject {
+  readonly guest: GuestId;
+  readonly promise: EnvironmentPromise | undefined;
+  readonly claim: { readonly claim: ClaimValue } | undefined;
+}
+
+const obstaclesByHost = memoizePerSnapshot(
+  ({ readiness = new Map() }: AgentSnapshot): ReadonlyMap<HostId, ReadonlyMap<GuestId, StartObstacle>> => {
+    const byGuest = (obstacles: readonly StartObstacle[]) => new Map(obstacles.map((each) => [each.guest, each]));
+    return new Map([...readiness].map(([host, { obstacles }]) => [host, byGuest(obstacles)]));
+  },
+);
+
+const hostsByClass = memoizePerSnapshot((snapshot: AgentSnapshot) => {
+  const offers = [...reachabilityByHost(snapshot).values()].flatMap((on) =>
+    (on.advert?.matches ?? []).map((key) => ({ key, on })),
+  );
+  return Map.groupBy(offers, ({ key }) => key);
+});
+
+export function startObstacle(snapshot: AgentSnapshot, host: HostId, guest: GuestId): StartObstacle | undefined {
+  return obstaclesByHost(snapshot).get(host)?.get(guest);
+}
+
+/** False for a host of an older release. */
+export function reportsReadiness(snapshot: AgentSnapshot, host: HostId): boolean {
+  return obstaclesByHost(snapshot).has(host);
+}
+
+/** Undefined for a guest that this host's policy does not want to run. */
+export function failoverOf({ guest, promise, claim }: Subject, snapshot: AgentSnapshot): Failover | undefined {
+  if (promise === undefined || promise.state === "down" || promise.state === "delete") return undefined;
+  if (stoppedOf(snapshot, guest) !== undefined) return undefined;
+  const [ready, unknown, obstacles]: [HostId[], HostId[], Failover["obstacles"][number][]] = [[], [], []];
+  for (const { on } of hostsByClass(snapshot).get(placementKey(promise.hostClass)) ?? []) {
+    const { host, heard, advert } = on;
+    if (host === claim?.claim.owner || !heard) continue;
+    // A drain is brief, but a cordon may last: it counts as an obstacle, so that a guest without another host is reported.
+    if (advert !== undefined && isCordoned(advert)) obstacles.push({ host, why: "it is cordoned", unknown: false });
+    if (advert?.draining === true) continue;
+    const { why, kind } = startObstacle(snapshot, host, guest) ?? {};
+    if (why !== undefined && kind !== "unchecked") obstacles.push({ host, why, unknown: kind === "unknown" });
+    else (why === undefined && reportsReadiness(snapshot, host) ? ready : unknown).push(host);
+  }
+  return { ready, unknown, obstacles };
+}

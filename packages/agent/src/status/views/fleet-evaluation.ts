@@ -1,0 +1,51 @@
+import type { PlacementSnapshot, HostId } from "@berth/claims";
+import { guestTypes } from "@berth/model";
+import { AgentError } from "@berth/runtime/agent-error";
+import type { BerthConfig } from "@berth/runtime/config/berth-config";
+import { hasErrors, loadPolicy } from "../../policy/policy-load.ts";
+import type { PolicyLoad, PolicyLoadInit } from "../../policy/policy-load-types.ts";
+import type { PolicyContent } from "../../policy/rollout/policy-bundle.ts";
+import { withUnpacked } from "../../policy/rollout/unpacked-check.ts";
+import type { AgentSnapshot } from "../agent-snapshot.ts";
+
+type Fleet = Pick<AgentSnapshot, "self" | "members" | "facts">;
+
+/**
+ * Evaluates a policy here once for each host that runs guests. Another host is represented by its name, its hypervisors and the
+ * classes that it advertises; files and commands are those of this host.
+ *
+ * @throws AgentError OPERATION_FAILED where the policy has an error for one of them
+ */
+export function evaluateForFleet(
+  content: PolicyContent,
+  config: BerthConfig,
+  fleet: Fleet,
+  books: PlacementSnapshot,
+): Promise<ReadonlyMap<HostId, PolicyLoad>> {
+  return withUnpacked(content, config, async (policyPath) => {
+    const loads = new Map<HostId, PolicyLoad>();
+    for (const { hostId: host, hypervisor, role } of fleet.members.members) {
+      if (!hypervisor || role === "observer") continue;
+      const own = { files: [], config: { ...config, policyPath } };
+      const load = await loadPolicy(host === fleet.self ? own : forHost(own, host, fleet, books));
+      const error = load.diagnostics.find((diagnostic) => hasErrors([diagnostic]));
+      if (error !== undefined) {
+        throw new AgentError("OPERATION_FAILED", `the policy cannot be evaluated for ${host}: ${error.message}`);
+      }
+      loads.set(host, load);
+    }
+    return loads;
+  });
+}
+
+function forHost(own: PolicyLoadInit, host: HostId, { facts }: Fleet, books: PlacementSnapshot): PolicyLoadInit {
+  const { matches = [], prefers = [] } = books.hosts.find((booked) => booked.host === host) ?? {};
+  const classes = [...matches, ...prefers].filter((expression) => /^\w+$/.test(expression));
+  const reported = facts.get(host)?.what.hypervisors ?? [];
+  const hypervisors = guestTypes.filter((type) => reported.some((hypervisor) => hypervisor.type === type));
+  return {
+    ...own,
+    config: { ...own.config, classes },
+    facts: { hostName: host, fqdn: host, aliases: [], interfaces: [], hypervisors },
+  };
+}

@@ -1,0 +1,314 @@
+/**
+ * Every guest of the fleet, put together from what each host says of its own hypervisor.
+ *
+ * One item is one copy: a guest that is where it should be has one, a guest that executes twice has two, and one that
+ * policy wants and no host has is one item without a host. That a guest is nowhere is only said when every host that
+ * could have it was heard; else it is unknown, with the host whose word is missing.
+ */
+
+import type { ClaimValue, GossipEntry, GuestAdvert, GuestId, GuestView, HostId } from "@berth/claims";
+import { type EnvironmentPromise, isActive, isManagedType, type ObservedDomain, whyUnknown } from "@berth/model";
+import { guestHold } from "../../membership/holds.ts";
+import { stoppedOf } from "../../membership/stops.ts";
+import type { AgentSnapshot } from "../agent-snapshot.ts";
+import type { GuestItem } from "../items/status-items.ts";
+import { heldUntil } from "./holds.ts";
+import { failoverOf } from "./failover.ts";
+import { type Reachability, reachabilityByHost, seconds, shortDuration } from "./reachability.ts";
+import { memoizePerSnapshot } from "./memoize.ts";
+
+/** A claim, and whose word it is. */
+export interface KnownClaim {
+  readonly claim: ClaimValue;
+  readonly saidBy: HostId;
+  readonly ageMs: number;
+}
+
+/** What one host says of one guest. */
+export interface SaidCopy {
+  readonly origin: HostId;
+  readonly advert: GuestAdvert;
+  /** Since the word arrived. */
+  readonly ageMs: number;
+}
+
+/** Everything that is known of one guest. */
+export interface KnownGuest {
+  readonly guest: GuestId;
+  readonly promise: EnvironmentPromise | undefined;
+  readonly domain: ObservedDomain | undefined;
+  readonly view: GuestView | undefined;
+  readonly said: readonly SaidCopy[];
+  readonly claim: KnownClaim | undefined;
+}
+
+/** All guests that any host speaks of, by name, in name order. */
+export const knownGuests = memoizePerSnapshot(workOut);
+
+function workOut(snapshot: AgentSnapshot): ReadonlyMap<GuestId, KnownGuest> {
+  const promises = new Map<GuestId, EnvironmentPromise>();
+  for (const promise of snapshot.policy.promises) if (promise.kind === "guest") promises.set(promise.name, promise);
+  const domains = new Map(snapshot.observation?.what.domains.map((domain) => [domain.name, domain]));
+  const views = new Map(snapshot.claims.guests.map((view) => [view.guest, view]));
+  const said = saidCopies(snapshot.gossip);
+  const names = new Set([...promises.keys(), ...domains.keys(), ...views.keys(), ...said.keys()]);
+  return new Map(
+    [...names].sort().map((guest) => {
+      const view = views.get(guest);
+      const copies = said.get(guest) ?? [];
+      const claim = newestClaim(view, copies, snapshot.self);
+      return [guest, { guest, view, said: copies, promise: promises.get(guest), domain: domains.get(guest), claim }];
+    }),
+  );
+}
+
+function saidCopies(gossip: AgentSnapshot["gossip"]): Map<GuestId, SaidCopy[]> {
+  const said = new Map<GuestId, SaidCopy[]>();
+  for (const { what, ageMs } of gossip) {
+    const { origin, body }: GossipEntry = what;
+    if (body?.kind !== "guest") continue;
+    said.set(body.guest, (said.get(body.guest) ?? []).concat({ origin, advert: body, ageMs }));
+  }
+  return said;
+}
+
+/** The one with the highest epoch: epochs never fall. What this host has from the registers goes before gossip. */
+function newestClaim(view: GuestView | undefined, said: readonly SaidCopy[], self: HostId): KnownClaim | undefined {
+  let newest: KnownClaim | undefined = view?.claim && { claim: view.claim, saidBy: self, ageMs: 0 };
+  for (const { origin, advert, ageMs } of said) {
+    const { owner, inc, epoch, runId, next } = advert;
+    if (epoch === 0 || epoch <= (newest?.claim.epoch ?? 0)) continue;
+    newest = {
+      claim: { owner, inc, epoch, runId, ...(next === undefined ? {} : { next }) },
+      saidBy: origin,
+      ageMs,
+    };
+  }
+  return newest;
+}
+
+/** The items of `berth get guests`. */
+export const guestItems = memoizePerSnapshot((snapshot: AgentSnapshot): readonly GuestItem[] =>
+  [...guestItemsByName(snapshot).values()].flat(),
+);
+
+/** The same, by guest. */
+export const guestItemsByName = memoizePerSnapshot((snapshot: AgentSnapshot): ReadonlyMap<GuestId, readonly GuestItem[]> => {
+  const heard = reachabilityByHost(snapshot);
+  const items = new Map<GuestId, readonly GuestItem[]>();
+  for (const known of knownGuests(snapshot).values()) items.set(known.guest, itemsOf(known, snapshot, heard));
+  return items;
+});
+
+/** `running on h2`, or `unknown (h3 unreachable 42s)`; `at ec2:eu-central-1, managed by h2` for one that runs on no host. */
+export function copyText({ host, state, state_reason, place, condition }: GuestItem): string {
+  if (place !== undefined && condition !== "state-unknown") return `at ${place}, ${managedText({ host, state })}`;
+  if (state === "unknown") return `unknown (${state_reason ?? ""})`;
+  return host === null ? state : `${condition ?? state} on ${host}`;
+}
+
+/** Nothing stops a guest whose manager is gone; until there is another one, no host looks after it. */
+function managedText({ host, state }: Pick<GuestItem, "host" | "state">): string {
+  return host !== null && state === "running" ? `managed by ${host}` : "currently managed by no host";
+}
+
+/** The items of one guest. */
+export function itemsOf(
+  known: KnownGuest,
+  snapshot: AgentSnapshot,
+  heard: ReadonlyMap<HostId, Reachability>,
+): readonly GuestItem[] {
+  const copies = [...ownCopy(known, snapshot), ...otherCopies(known, snapshot, heard)].map((copy) =>
+    unlessUnknown(known, copy, snapshot),
+  );
+  if (copies.length === 0) return missingCopy(known, snapshot, heard).map((copy) => item(known, copy, snapshot, false));
+  return copies.map((copy) =>
+    item(
+      known,
+      copy,
+      snapshot,
+      copies.some((other) => areTwins(copy, other)),
+    ),
+  );
+}
+
+/** An advert cannot say `unknown`, so its host says that separately. */
+function unlessUnknown({ guest }: KnownGuest, copy: Copy, { unknownGuests }: AgentSnapshot): Copy {
+  const why = unknownGuests?.get(copy.host ?? "")?.guests.find((one) => one.guest === guest)?.why;
+  if (why === undefined || copy.state === "unknown") return copy;
+  return { ...copy, state: "unknown", reason: why, isUnreadable: true };
+}
+
+function areTwins(one: Copy, other: Copy): boolean {
+  return (
+    one !== other && one.state === "running" && other.state === "running" && one.uuid !== "" && one.uuid === other.uuid
+  );
+}
+
+interface Copy {
+  readonly host: HostId | null;
+  readonly uuid: string;
+  readonly state: string;
+  readonly reason?: string;
+  /** Its host and hypervisor respond, but cannot tell the state. */
+  readonly isUnreadable?: true;
+  readonly ageMs: number;
+}
+
+/** What this host's own hypervisor says; nothing where it has no such domain and no claim. */
+function ownCopy({ domain, view, said, promise }: KnownGuest, snapshot: AgentSnapshot): readonly Copy[] {
+  const { self, hypervisorProblem, observation } = snapshot;
+  const mine = said.find(({ origin }) => origin === self)?.advert;
+  const uuid = domain?.uuid ?? mine?.uuid ?? "";
+  const ageMs = observation?.ageMs ?? 0;
+  if (hypervisorProblem !== undefined) {
+    if (domain === undefined && view?.owned !== true) return [];
+    return [unknownCopy(self, uuid, ageMs)];
+  }
+  // Defined and off is no copy of a promised guest: it lies on every host that may run it.
+  const isCopy = domain !== undefined && (isActive(domain.state) || (promise === undefined && said.length === 0));
+  if (domain?.state === "unknown")
+    return [{ host: self, uuid, state: "unknown", reason: whyUnknown(domain), isUnreadable: true, ageMs }];
+  if (isCopy) return [{ host: self, uuid, state: stateOf(domain), ageMs }];
+  return view?.owned === true ? [{ host: self, uuid, state: "off", ageMs }] : [];
+}
+
+function unknownCopy(host: HostId, uuid: string, ageMs: number): Copy {
+  const reason = `the hypervisor of ${host} has not responded for ${shortDuration(ageMs)}`;
+  return { host, uuid, state: "unknown", reason, ageMs };
+}
+
+/** libvirt's word, with the two words that the fleet has for the most frequent states. */
+function stateOf({ state }: ObservedDomain): string {
+  if (state === "blocked") return "running";
+  return state === "shutoff" ? "off" : state;
+}
+
+/** Copies on other hosts: what they run, and what they own. */
+function otherCopies(
+  { said, claim, promise }: KnownGuest,
+  { self, upMs, facts }: AgentSnapshot,
+  heard: ReadonlyMap<HostId, Reachability>,
+): readonly Copy[] {
+  return said
+    .map(({ origin, advert, ageMs }): Copy | undefined => {
+      // A host that is back from a crash says that it owns what it did, until it has heard who took over.
+      const isOwner = advert.owner === origin && (claim === undefined || claim.claim.epoch <= advert.epoch);
+      if (origin === self || (advert.state === "off" && !isOwner)) return undefined;
+      const { heard: isHeard, silence, ageMs: heardAgeMs } = heard.get(origin) ?? stranger(origin, ageMs);
+      const { uuid, state } = advert;
+      // Its agent still advertises the last state that it saw. A guest in a cloud does not depend on that hypervisor.
+      if (isHeard && heard.get(origin)?.advert?.hypervisor === false && !(promise && isManagedType(promise.type)))
+        return unknownCopy(origin, uuid, facts.get(origin)?.hypervisorDownMs ?? 0);
+      if (isHeard) return { host: origin, uuid, state, ageMs: heardAgeMs ?? 0 };
+      if (isFencedOff(advert, claim, heard)) return undefined;
+      return { host: origin, uuid, state: "unknown", reason: silence, ageMs: heardAgeMs ?? upMs };
+    })
+    .filter((copy) => copy !== undefined);
+}
+
+/** A word of a host that is no member any more. */
+function stranger(host: HostId, ageMs: number): Pick<Reachability, "heard" | "silence" | "ageMs"> {
+  return { heard: false, silence: `${host} is not a member`, ageMs };
+}
+
+/** A quorum claim of a later epoch was given to a host that is heard: the silent one was fenced before that, and paused. */
+function isFencedOff(advert: GuestAdvert, claim: KnownClaim | undefined, heard: ReadonlyMap<HostId, Reachability>): boolean {
+  if (advert.mode !== "quorum" || claim === undefined || claim.claim.epoch <= advert.epoch) return false;
+  const { owner } = claim.claim;
+  return owner !== null && heard.get(owner)?.heard === true;
+}
+
+/** A promised guest without a copy: off when every host said so, unknown while one word is missing. */
+function missingCopy(
+  { promise, claim, said }: KnownGuest,
+  { upMs }: AgentSnapshot,
+  heard: ReadonlyMap<HostId, Reachability>,
+): readonly Copy[] {
+  if (promise === undefined && claim === undefined) return [];
+  const uuid = said[0]?.advert.uuid ?? "";
+  const owner = claim?.claim.owner ?? null;
+  const silent = silentHypervisors(heard);
+  const first = silent.find(({ host }) => host === owner) ?? silent[0];
+  if (first === undefined) return [{ host: null, uuid, state: "off", ageMs: oldest(heard) }];
+  const host = first.host === owner ? owner : null;
+  return [{ host, uuid, state: "unknown", reason: first.why, ageMs: first.ageMs ?? upMs }];
+}
+
+/** Hosts that may run guests and of whose guests nothing is known now. */
+export const silentHypervisors = memoizePerSnapshot(findSilent);
+
+function findSilent(
+  heard: ReadonlyMap<HostId, Reachability>,
+): readonly { readonly host: HostId; readonly why: string; readonly ageMs: number | undefined }[] {
+  return [...heard.values()].flatMap(({ host, member, heard: isHeard, silence, advert, self, ageMs }) => {
+    if (member?.hypervisor === false) return [];
+    if (!isHeard) return [{ host, why: silence, ageMs }];
+    if (self) return [];
+    if (advert === undefined) return [{ host, why: `${host} has not reported its guests yet`, ageMs }];
+    if (!advert.hypervisor) return [{ host, why: `the hypervisor of ${host} is not responding`, ageMs }];
+    return [];
+  });
+}
+
+const oldest = memoizePerSnapshot((heard: ReadonlyMap<HostId, Reachability>) =>
+  Math.max(0, ...[...heard.values()].map(({ ageMs }) => ageMs ?? 0)),
+);
+
+/** By host and guest. */
+const networkReports = memoizePerSnapshot(
+  ({ guestNetworks }: AgentSnapshot) =>
+    new Map(
+      [...(guestNetworks ?? [])].map(([host, { guests }]) => [host, new Map(guests.map((one) => [one.guest, one]))]),
+    ),
+);
+
+function item(known: KnownGuest, copy: Copy, snapshot: AgentSnapshot, duplicate: boolean): GuestItem {
+  const { places, troubles, claims } = snapshot;
+  const { guest, promise, view, said, claim } = known;
+  const advert = said.find(({ origin }) => origin === copy.host)?.advert ?? said[0]?.advert;
+  const isManaged = promise?.kind === "guest" && isManagedType(promise.type);
+  // No spread in the midst of it: thousands of these are then made key by key.
+  const made: { -readonly [Key in keyof GuestItem]: GuestItem[Key] } = {
+    name: guest,
+    uuid: copy.uuid,
+    host: copy.host,
+    state: copy.state,
+    promised: promise?.state ?? null,
+    protected: promise !== undefined || said.some((one) => one.advert.promised),
+    owner: claim?.claim.owner ?? null,
+    epoch: claim?.claim.epoch ?? 0,
+    mode: advert?.mode ?? null,
+    duplicate,
+    here:
+      view === undefined
+        ? null
+        : {
+            phase: view.phase,
+            owned: view.owned,
+            reason: view.reason,
+            ...(view.drainWaits !== undefined && { drain_waits: view.drainWaits }),
+          },
+    age_seconds: seconds(copy.ageMs),
+  };
+  const isThere = copy.state !== "off" && copy.state !== "unknown";
+  const network = isThere
+    ? networkReports(snapshot)
+        .get(copy.host ?? "")
+        ?.get(guest)
+    : undefined;
+  made.addresses = network?.addresses ?? [];
+  if (network?.deadUplink !== undefined) made.dead_uplink = network.deadUplink;
+  if (copy.reason !== undefined) made.state_reason = copy.reason;
+  if (isManaged) made.place = places?.get(promise.type) ?? promise.type;
+  const failover = failoverOf(known, snapshot);
+  if (failover !== undefined) made.failover = failover;
+  const stopped = stoppedOf(snapshot, guest);
+  if (stopped !== undefined) made.stopped = stopped;
+  const ailment = troubles?.get(copy.host ?? "")?.ailing?.find((one) => one.guest === guest);
+  if (ailment && copy.state !== "unknown") [made.condition, made.condition_reason] = [ailment.condition, ailment.why];
+  const loss = snapshot.stores?.get(copy.host ?? "")?.guests.find((one) => one.guest === guest);
+  if (loss && copy.state !== "unknown") [made.condition, made.condition_reason] = ["storage-lost", loss.why];
+  if (copy.isUnreadable) [made.condition, made.condition_reason] = ["state-unknown", copy.reason ?? ""];
+  return Object.assign(made, heldUntil(guestHold(claims, guest), snapshot));
+}

@@ -1,0 +1,37 @@
+/**
+ * Guests that run where their class no longer holds. Their host keeps them as long as no other could take them: better on the wrong host than on
+ * none. Where another could, they are on their way, and nothing is to be said.
+ */
+import type { GuestId } from "@berth/claims";
+import type { GuestPromise } from "@berth/model";
+import { promisedMemoryKib } from "../../policy/start-resources.ts";
+import { placementKey } from "../../policy/placement-key.ts";
+import type { AgentSnapshot } from "../agent-snapshot.ts";
+import type { StatusItem } from "../items/status-items.ts";
+import { knownGuests } from "./fleet-guests.ts";
+import { freeMemory } from "./free-memory.ts";
+import { type Reachability, reachabilityByHost } from "./reachability.ts";
+
+/** In name order. */
+export function misplacedGuests(snapshot: AgentSnapshot): NonNullable<StatusItem["guests"]["misplaced"]> {
+  const heard = reachabilityByHost(snapshot);
+  return [...knownGuests(snapshot).values()].flatMap(({ guest, promise, said }) => {
+    if (promise?.kind !== "guest") return [];
+    const here = said.find(({ origin, advert: { owner, promised, classMatch, state } }) => {
+      return owner === origin && promised && !classMatch && state === "running" && heard.get(origin)?.heard === true;
+    });
+    if (here === undefined) return [];
+    const others = [...heard.values()].filter(({ host }) => host !== here.origin);
+    if (others.some((other) => couldTake(other, promise))) return [];
+    return [{ name: guest satisfies GuestId, host: here.origin, class: promise.hostClass }];
+  });
+}
+
+/** As placement judges it, by the host's last word. */
+function couldTake(hearing: Reachability, promise: GuestPromise): boolean {
+  const { heard, advert } = hearing;
+  if (!heard || advert === undefined || !advert.hypervisor || advert.draining || !advert.leased) return false;
+  if (!advert.matches.includes(placementKey(promise.hostClass))) return false;
+  const free = freeMemory(hearing);
+  return free.kind !== "known" || (promisedMemoryKib(promise) ?? 0) <= free.kib;
+}

@@ -1,0 +1,48 @@
+/** The state of each mirrored resource, from what its hosts report about their own replicas. */
+import type { AgentSnapshot } from "../agent-snapshot.ts";
+import type { ReplicationItem } from "../items/status-items.ts";
+import { reachabilityByHost } from "./reachability.ts";
+import { memoizePerSnapshot } from "./memoize.ts";
+
+export const replicationItems = memoizePerSnapshot((snapshot: AgentSnapshot): readonly ReplicationItem[] => {
+  const reports = [...(snapshot.replication ?? [])]
+    .flatMap(([host, { replicas }]) => replicas.map((report) => ({ ...report, host })))
+    .sort((a, b) => a.guest.localeCompare(b.guest) || a.host.localeCompare(b.host));
+  const pairs = Map.groupBy(reports, ({ guest, resource }) => JSON.stringify([guest, resource]));
+  return [...pairs.values()].flatMap((pair): ReplicationItem[] => {
+    const [first] = pair;
+    if (first === undefined) return [];
+    const fresh = pair.filter(({ host }) => reachabilityByHost(snapshot).get(host)?.heard === true);
+    const known = fresh.filter(({ role }) => role !== "unknown");
+    const percent = known.find(({ resyncPercent }) => resyncPercent !== undefined)?.resyncPercent;
+    const outOfSync = percent === undefined ? "degraded" : "resyncing";
+    const state = known.length === 0 ? "unknown" : known.every(({ isInSync }) => isInSync) ? "in-sync" : outOfSync;
+    const unmanaged = fresh.find((report) => report.unmanaged !== undefined);
+    const replicas = pair.map((report) => {
+      const { host, role, summary } = report;
+      return fresh.includes(report) ? { host, role, summary } : { host, role: "unknown", summary: "unreachable" };
+    });
+    return [
+      {
+        ...{ guest: first.guest, resource: first.resource, state, replicas },
+        ...(percent !== undefined && { resync_percent: percent }),
+        ...(unmanaged && { unmanaged: `on ${unmanaged.host}, ${unmanaged.unmanaged}` }),
+      },
+    ];
+  });
+});
+
+export function stateText({ state, resync_percent: percent }: ReplicationItem): string {
+  return state === "resyncing" ? `resyncing, ${percent}%` : state.replace("-", " ");
+}
+
+/** `h1 primary: Connected, UpToDate/UpToDate; h2: unreachable` */
+export function replicasText({ replicas }: Pick<ReplicationItem, "replicas">): string {
+  return replicas
+    .map(({ host, role, summary }) => `${host}${role === "unknown" ? "" : ` ${role}`}: ${summary}`)
+    .join("; ");
+}
+
+export function replicationText(item: ReplicationItem): string {
+  return `${item.resource} is ${stateText(item)} (${replicasText(item)})`;
+}

@@ -1,0 +1,207 @@
+/**
+ * The one screen: is this host's word worth anything (lease, voters, dead-man), is everything promised there, and what must a
+ * person look at. Every reason for worry is in it even when everything works at the moment.
+ */
+
+import { grantMs } from "@berth/claims";
+import { formatPosition } from "@berth/model";
+import type { AgentEvent } from "../../core/events/event-file.ts";
+import { stoppedOf, stopsInForce } from "../../membership/stops.ts";
+import type { PolicyInForce } from "../../core/policy-in-force.ts";
+import { failedPromises } from "../../converge/pass-report.ts";
+import type { AgentSnapshot } from "../agent-snapshot.ts";
+import type { PolicyItem, StatusItem } from "../items/status-items.ts";
+import { findingsOf } from "../findings/findings.ts";
+import { holdItems } from "./holds.ts";
+import { copyText, guestItems, guestItemsByName } from "./fleet-guests.ts";
+import { hostItems } from "./fleet-hosts.ts";
+import { reachabilityByHost, seconds, unheard } from "./reachability.ts";
+import { passAgeSeconds } from "./host-things.ts";
+import { misplacedGuests } from "./misplaced-guests.ts";
+import { peerNetworkItem } from "./network-status.ts";
+import { replicationItems } from "./replication.ts";
+import { explainedMost, isNotRunning, obstaclesOf, obstacleText, runsNowhere } from "./runs-nowhere.ts";
+import { driftedDisks } from "./waiting-changes.ts";
+
+/** How far back alarms are shown: long enough for the person who comes in the morning to ask for the rest by `berth events`. */
+export const alarmsMs = 3_600_000;
+/** Alarms on one screen. */
+const alarmsMost = 10;
+
+/** The item of `berth status`. @param events those of the last {@link alarmsMs} */
+export function statusItem(snapshot: AgentSnapshot, events: readonly AgentEvent[]): JudgedStatus {
+  const status = statusFacts(snapshot, events);
+  return { ...status, findings: findingsOf({ status, guests: guestItems(snapshot) }) };
+}
+
+/** With its findings. */
+export type JudgedStatus = StatusItem & Required<Pick<StatusItem, "findings">>;
+
+function statusFacts(snapshot: AgentSnapshot, events: readonly AgentEvent[]): Omit<StatusItem, "findings"> {
+  const { policy, lastPass, observation, hypervisorProblem } = snapshot;
+  const heard = reachabilityByHost(snapshot);
+  const own = heard.get(snapshot.self);
+  return {
+    fleet: snapshot.fleet,
+    host: snapshot.self,
+    release: snapshot.release,
+    role: own?.member?.role ?? "unknown",
+    hypervisor_host: own?.member?.hypervisor ?? true,
+    up_seconds: seconds(snapshot.upMs),
+    at: new Date(snapshot.wallClockMs).toISOString(),
+    draining: snapshot.draining,
+    ...(snapshot.claims.holds !== undefined && { holds: holdItems(snapshot) }),
+    lease: leaseOf(snapshot),
+    peers: {
+      up: snapshot.peers.filter(({ state }) => state === "up").length,
+      total: snapshot.peers.length,
+    },
+    hosts: hostItems(snapshot),
+    policy: policyItem(policy),
+    promises: lastPass?.counts ?? null,
+    pass_age_seconds: passAgeSeconds(snapshot),
+    not_kept: failedPromises(lastPass),
+    not_kept_elsewhere: notKeptElsewhere(snapshot),
+    drifted: driftedDisks(snapshot),
+    guests: guestsOf(snapshot),
+    ...(replicationItems(snapshot).length > 0 && { replication: replicationItems(snapshot) }),
+    dead_man: deadManOf(snapshot),
+    hypervisor: {
+      up: hypervisorProblem === undefined,
+      ...(hypervisorProblem === undefined ? {} : { problem: hypervisorProblem }),
+      age_seconds: observation === undefined ? null : seconds(observation.ageMs),
+    },
+    degraded: snapshot.degraded,
+    ...(snapshot.leaseChannel !== undefined && { lease_channel: snapshot.leaseChannel }),
+    state_disk: stateDiskOf(snapshot),
+    acts: snapshot.acts.map(({ what: { guest, kind, why }, ageMs }) => ({
+      guest,
+      kind,
+      why,
+      age_seconds: seconds(ageMs),
+    })),
+    alarms: alarms(events),
+    unheard: unheard(heard),
+    troubles: troublesOf(snapshot),
+    network: peerNetworkItem(snapshot),
+  };
+}
+
+function leaseOf(snapshot: AgentSnapshot): StatusItem["lease"] {
+  const { inc, config, leaseRemainingMs, votersHeard, votersNeeded } = snapshot.claims;
+  return {
+    held: leaseRemainingMs > 0,
+    remaining_seconds: Math.round(leaseRemainingMs / 100) / 10,
+    incarnation: inc,
+    voters_heard: votersHeard,
+    voters_needed: votersNeeded,
+    voters_total: config.voters.length,
+    voters: config.voters.map(({ host }) => host),
+    config_number: config.number,
+    profile: config.profile.name,
+    paused_after_seconds: config.profile.fenceMs / 1000,
+    free_after_seconds: Math.round(grantMs(config.profile) / 100) / 10,
+    voter: voterOf(snapshot),
+  };
+}
+
+function voterOf({ claims: { voter } }: AgentSnapshot): StatusItem["lease"]["voter"] {
+  if (voter === undefined) return null;
+  return {
+    active: voter.active,
+    live_hosts: voter.liveHosts,
+    quarantine_seconds: Math.ceil(voter.quarantineMs / 1000),
+    sealed: voter.sealed,
+  };
+}
+
+/** The policy in force as JSON has it. */
+export function policyItem(policy: PolicyInForce): PolicyItem {
+  const told = policy.diagnostics.filter(({ severity }) => severity !== "info");
+  return {
+    generation: policy.generation,
+    digest: policy.digest,
+    files: policy.files,
+    since: policy.since ?? null,
+    promises: policy.promises.length,
+    bad: policy.bad,
+    findings: told.map(({ severity, code, message, position }) => {
+      return { severity, code, message, place: formatPosition(position) };
+    }),
+  };
+}
+
+function notKeptElsewhere(snapshot: AgentSnapshot): NonNullable<StatusItem["not_kept_elsewhere"]> {
+  const reachability = reachabilityByHost(snapshot);
+  return [...(snapshot.failedPromises ?? [])]
+    .filter(([host]) => host !== snapshot.self && reachability.get(host)?.heard === true)
+    .flatMap(([host, { promises }]) => promises.map((promise) => ({ host, ...promise })));
+}
+
+function guestsOf(snapshot: AgentSnapshot): StatusItem["guests"] {
+  const copies = guestItems(snapshot);
+  const protectedHere = snapshot.claims.guests.filter(({ phase }) => phase !== "idle");
+  const stopped = stopsInForce(snapshot.claims).flatMap(({ guest: name }) => {
+    const found = stoppedOf(snapshot, name);
+    return found === undefined ? [] : [{ name, ...found }];
+  });
+  return {
+    by_phase: counts(protectedHere.map(({ phase }) => phase)),
+    by_state: counts(copies.filter((copy) => copy.protected).map(({ state }) => state)),
+    duplicates: [...new Set(copies.filter(({ duplicate }) => duplicate).map(({ name }) => name))],
+    gossip_mode: [...new Set(copies.filter(({ mode }) => mode === "gossip").map(({ name }) => name))],
+    not_running: notRunning(snapshot),
+    misplaced: misplacedGuests(snapshot),
+    ...(stopped.length > 0 && { stopped }),
+  };
+}
+
+function counts(words: readonly string[]): Record<string, number> {
+  const result: Record<string, number> = {};
+  for (const word of words) result[word] = (result[word] ?? 0) + 1;
+  return result;
+}
+
+function notRunning(snapshot: AgentSnapshot): StatusItem["guests"]["not_running"] {
+  const silent = [...guestItemsByName(snapshot)].filter(([, items]) => isNotRunning(items));
+  return silent.map(([name, items], index) => {
+    const isNowhere = runsNowhere(items);
+    const isExplained = isNowhere && index < explainedMost;
+    const reason = isExplained ? obstacleText(obstaclesOf(snapshot, name)) : (items[0]?.here?.reason ?? "");
+    return { name, state: items.map(copyText).join("; "), reason, is_nowhere: isNowhere };
+  });
+}
+
+function troublesOf(snapshot: AgentSnapshot): StatusItem["troubles"] {
+  const heard = reachabilityByHost(snapshot);
+  return [...(snapshot.troubles ?? [])].flatMap(([host, troubles]) =>
+    heard.get(host)?.heard === true ? troubles.host.map((text) => ({ host, text })) : [],
+  );
+}
+
+function deadManOf({ deadMan }: AgentSnapshot): StatusItem["dead_man"] {
+  const { sign, heartbeat } = deadMan;
+  return {
+    sign,
+    pid: heartbeat?.pid ?? null,
+    expired: heartbeat?.expired ?? null,
+    hypervisor_up: heartbeat?.libvirtUp ?? null,
+    watchdog: heartbeat?.watchdog ?? null,
+    degraded: heartbeat?.degraded ?? [],
+  };
+}
+
+function stateDiskOf({ stateDisk }: AgentSnapshot): StatusItem["state_disk"] {
+  if (stateDisk === undefined) return null;
+  const { freeBytes, totalBytes, problem } = stateDisk;
+  return { free_bytes: freeBytes, total_bytes: totalBytes, ...(problem === undefined ? {} : { problem }) };
+}
+
+/** Newest first, equal ones told once. */
+function alarms(events: readonly AgentEvent[]): StatusItem["alarms"] {
+  const recent = events.filter(({ level }) => level === "alarm");
+  const groups = Map.groupBy(recent.reverse(), ({ code, text }) => `${code} ${text}`);
+  return [...groups.values()]
+    .slice(0, alarmsMost)
+    .flatMap(([newest, ...older]) => (newest === undefined ? [] : [{ ...newest, times: older.length + 1 }]));
+}

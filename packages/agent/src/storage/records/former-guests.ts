@@ -1,0 +1,142 @@
+/**
+ * Discards the state records and applied definitions of former guests, and reports to the protocol what is left: a guest's registers
+ * are deleted only when no host has anything of it (docs/protocol.md, "Retention").
+ */
+import { type GuestId, versionHost } from "@berth/claims";
+import { reasonOf } from "@berth/runtime/agent-error";
+import { diskHost, inspectDisks } from "@berth/storage";
+import { AppliedDefinitions } from "../../guests/definitions/applied-definitions.ts";
+import type { HostContext } from "../../core/host-context.ts";
+import type { ProtocolLoop } from "../../core/protocol-loop.ts";
+import type { Service } from "../../core/service.ts";
+import { disksOf } from "./start-check.ts";
+import type { StateRecordStore, StoredRecord } from "./state-record-store.ts";
+
+interface Dependencies extends Pick<HostContext, "home" | "clock" | "policy" | "domains" | "eventLog"> {
+  readonly config: Pick<HostContext["config"], "stateDir">;
+  readonly retentionMs: number;
+  readonly network: Pick<HostContext["network"], "members">;
+  readonly ownership: Pick<HostContext["ownership"], "gossip" | "guest">;
+  readonly protocol: Pick<ProtocolLoop, "handle">;
+  readonly records: StateRecordStore;
+}
+
+/** Every one of so many checks must find a guest gone. */
+const checksPerRetention = 24;
+
+export class FormerGuests implements Service {
+  /** Well below the time for which the protocol itself remembers a guest. */
+  readonly tickMs: number;
+  readonly #deps: Dependencies;
+  readonly #applied: AppliedDefinitions;
+  readonly #retentionMs: number;
+  /** Since when each record's guest, and each applied definition's domain, has been gone. */
+  #recordsGoneMs: ReadonlyMap<StoredRecord, number> = new Map();
+  #domainsGoneMs: ReadonlyMap<string, number> = new Map();
+  #nextCheckMs = 0;
+  #isChecking = false;
+
+  constructor(dependencies: Dependencies) {
+    this.#deps = dependencies;
+    this.#applied = new AppliedDefinitions(dependencies.config);
+    this.#retentionMs = dependencies.retentionMs;
+    this.tickMs = Math.ceil(Math.min(60_000, this.#retentionMs / 2));
+  }
+
+  tick(): void {
+    const { home, domains, records, protocol, clock } = this.#deps;
+    if (!home.hypervisor || domains.isReachable)
+      protocol.handle({ kind: "remains", guests: [...domains.byName.keys(), ...records.guests] });
+    const { bootMs } = clock.now();
+    if (this.#isChecking || bootMs < this.#nextCheckMs) return;
+    this.#nextCheckMs = bootMs + this.#retentionMs / checksPerRetention;
+    void this.check();
+  }
+
+  /** Never rejects. */
+  async check(): Promise<void> {
+    this.#isChecking = true;
+    try {
+      await this.#expireRecords();
+      await this.#expireApplied();
+    } catch (error) {
+      const text = `the files of former guests cannot be removed: ${reasonOf(error)}`;
+      this.#deps.eventLog.write({ level: "warning", code: "DEFINITION", text });
+    }
+    this.#isChecking = false;
+  }
+
+  async #expireRecords(): Promise<void> {
+    const { records, clock } = this.#deps;
+    const unused = this.#unused(records.guests.flatMap((guest) => records.get(guest) ?? []));
+    // Policy may have changed while the disks were inspected.
+    const gone = this.#unused(await this.#withoutData(unused));
+    this.#recordsGoneMs = goneSince(this.#recordsGoneMs, gone, clock.now().bootMs);
+    await records.discard(this.#expired(this.#recordsGoneMs));
+  }
+
+  async #expireApplied(): Promise<void> {
+    const { domains, policy, clock } = this.#deps;
+    const stored = await this.#applied.uuids();
+    const defined = new Set([...domains.byName.values()].map(({ uuid }) => uuid));
+    const gone = domains.isReachable && this.#hasPolicy ? stored.filter((uuid) => !defined.has(uuid)) : [];
+    this.#domainsGoneMs = goneSince(this.#domainsGoneMs, gone, clock.now().bootMs);
+    for (const uuid of this.#expired(this.#domainsGoneMs))
+      await this.#applied.discardGuest(uuid, (guest) => !policy.guests.has(guest));
+  }
+
+  #expired<Key>(goneMs: ReadonlyMap<Key, number>): readonly Key[] {
+    const { bootMs } = this.#deps.clock.now();
+    return [...goneMs].flatMap(([key, sinceMs]) => (bootMs - sinceMs >= this.#retentionMs ? [key] : []));
+  }
+
+  get #hasPolicy(): boolean {
+    const { generation, bad } = this.#deps.policy.inForce;
+    return generation > 0 && !bad;
+  }
+
+  /** Those whose guest is neither promised, defined nor reported by any host. An unreachable member may yet need a record. */
+  #unused(candidates: readonly StoredRecord[]): readonly StoredRecord[] {
+    const { home, network, policy, domains, ownership } = this.#deps;
+    const isWhole = network.members().every(({ member, state }) => state === "up" || member.role === "observer");
+    if (candidates.length === 0 || !isWhole || (home.hypervisor && !(domains.isReachable && this.#hasPolicy)))
+      return [];
+    const reported = new Set(ownership.gossip().map(({ entry: { body } }) => body?.kind === "guest" && body.guest));
+    const isKnown = (guest: GuestId) =>
+      policy.guests.has(guest) ||
+      domains.byName.has(guest) ||
+      reported.has(guest) ||
+      ownership.guest(guest) !== undefined;
+    return candidates.filter(({ guest }) => !isKnown(guest));
+  }
+
+  /** Those of whose disks and firmware state this host has nothing, not even an older copy. A witness has none. */
+  async #withoutData(candidates: readonly StoredRecord[]): Promise<readonly StoredRecord[]> {
+    const { home, policy } = this.#deps;
+    const places = candidates.flatMap((record) => placesOf(record).map((place) => ({ ...place, record })));
+    if (!home.hypervisor || places.length === 0) return candidates;
+    const sources = places.map(({ source }) => source);
+    const inspected = await inspectDisks(sources, diskHost(policy.resolveVolume), home.self);
+    const kept = places.filter(({ record, shared }, index) => {
+      const here = inspected[index];
+      const isUnmounted = shared && here?.shared === false && record.host === versionHost(home.self);
+      return here?.status.is !== "missing" || isUnmounted;
+    });
+    const withData = new Set(kept.map(({ record }) => record));
+    return candidates.filter((record) => !withData.has(record));
+  }
+}
+
+/** What the guest last wrote, and what its definition or its promise would start it from. */
+function placesOf({ disks, firmware, xml, policy }: StoredRecord) {
+  const named = [xml, policy?.stated ?? ""].flatMap((text) => (text.includes("<disk") ? disksOf(text) : []));
+  return [
+    ...disks.map(({ source, shared }) => ({ source, shared })),
+    ...firmware.map(({ path, shared }) => ({ source: { type: "file", place: path, servers: [] }, shared })),
+    ...named.map(({ source }) => ({ source, shared: false })),
+  ];
+}
+
+function goneSince<Key>(before: ReadonlyMap<Key, number>, gone: readonly Key[], nowMs: number): Map<Key, number> {
+  return new Map(gone.map((key) => [key, before.get(key) ?? nowMs]));
+}

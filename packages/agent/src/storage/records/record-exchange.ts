@@ -1,0 +1,182 @@
+/**
+ * Replicates state records to every member but observers. The owner sends each new one; a host that has missed one asks for it.
+ * Witnesses keep records too, without firmware state, so that a host that was down can learn from one what it missed.
+ */
+import { setTimeout as delay } from "node:timers/promises";
+import { compareStateVersions, type GuestId, type HostId, type StateVersion } from "@berth/claims";
+import { descend, normalUuid, parseXml, textOf } from "@berth/domain-xml";
+import type { AgentNotice } from "@berth/p2p/agent-notice";
+import type { StateRecord } from "@berth/p2p/state-record";
+import { reasonOf } from "@berth/runtime/agent-error";
+import type { HostContext, Membership } from "../../core/host-context.ts";
+import type { NoticeHandlers, NoticeOf, Service } from "../../core/service.ts";
+import { isComplete, type StateRecordStore } from "./state-record-store.ts";
+
+interface Dependencies extends Pick<HostContext, "home" | "network" | "policy" | "eventLog" | "events"> {
+  readonly ownership: Pick<HostContext["ownership"], "gossip" | "guest">;
+  readonly membership: Pick<Membership, "members">;
+  readonly records: StateRecordStore;
+}
+
+/** Guests per request. */
+const requestMax = 500;
+/** Characters sent to one host between two pauses: a quarter of its send queue, which drops the oldest when full. */
+const batchChars = 256 * 1024;
+const batchPauseMs = 100;
+
+export class RecordExchange implements Service {
+  /** A notice may be lost with its connection, and nobody would send it again unasked. */
+  readonly tickMs = 30_000;
+  readonly handlers: NoticeHandlers = {
+    "state-record": (from, { record }) => void this.#receive(from, record),
+    "state-want": (from, { guests }) => this.#answer(from, guests),
+    definition: (from, notice) => this.#receiveDefinition(from, notice),
+    "definition-want": (from, { guests }) =>
+      this.#answer(
+        from,
+        guests.map((guest) => ({ guest })),
+      ),
+  };
+  readonly #deps: Dependencies;
+  /** By host: records that it has asked for and that are yet to be sent. */
+  readonly #queued = new Map<HostId, Set<GuestId>>();
+
+  constructor(dependencies: Dependencies) {
+    this.#deps = dependencies;
+    for (const { file, why } of dependencies.records.damaged) this.#problem(`${file} is not used: ${why}`);
+  }
+
+  publish(record: StateRecord): void {
+    for (const host of this.#reachablePeers()) this.#send(host, record);
+  }
+
+  /** Asks every reachable peer for anything newer than this host has. */
+  request(guests: readonly GuestId[] = this.#wanted()): void {
+    for (const host of this.#reachablePeers()) this.#ask(host, guests);
+  }
+
+  onPeerUp(host: HostId): void {
+    this.#ask(host, this.#wanted());
+  }
+
+  /** Asks each guest's owner, or any peer if the owner is unreachable. */
+  tick(): void {
+    const { ownership } = this.#deps;
+    const peers = this.#reachablePeers();
+    const any = peers[Math.floor(Math.random() * peers.length)];
+    if (any === undefined) return;
+    const others = this.#wanted().filter((guest) => ownership.guest(guest)?.owned !== true);
+    const sourceOf = (guest: GuestId) => peers.find((host) => host === ownership.guest(guest)?.claim?.owner) ?? any;
+    for (const [host, guests] of Map.groupBy(others, sourceOf)) this.#ask(host, guests);
+  }
+
+  /** A witness has no policy, so it goes by what the others report. */
+  #wanted(): readonly GuestId[] {
+    const { home, policy, ownership } = this.#deps;
+    if (home.hypervisor) return [...policy.promises.keys()].filter((guest) => !policy.isManaged(guest));
+    const claimed = ownership
+      .gossip()
+      .flatMap(({ entry: { body } }) => (body?.kind === "guest" && body.epoch > 0 ? [body.guest] : []));
+    return [...new Set(claimed)];
+  }
+
+  #reachablePeers(): readonly HostId[] {
+    return this.#deps.network.members().flatMap(({ member, state }) => (state === "up" ? [member.hostId] : []));
+  }
+
+  #ask(host: HostId, guests: readonly GuestId[]): void {
+    const { network, records, home } = this.#deps;
+    for (let first = 0; first < guests.length; first += requestMax) {
+      const batch = guests.slice(first, first + requestMax);
+      const held = batch.map((guest) => {
+        const record = records.get(guest);
+        // Asking for a record that is here, but without its firmware state, is asking for that state.
+        if (record === undefined || (home.hypervisor && !isComplete(record))) return { guest };
+        return { guest, held: { epoch: record.epoch, serial: record.serial, host: record.host } };
+      });
+      if (!isUnsupported(network.sendNotice(host, { kind: "state-want", guests: held }))) continue;
+      const open = batch.filter((guest) => this.#deps.policy.needsDefinition(guest));
+      if (open.length > 0) network.sendNotice(host, { kind: "definition-want", guests: open });
+    }
+  }
+
+  #answer(to: HostId, asked: readonly { readonly guest: GuestId; readonly held?: StateVersion }[]): void {
+    const running = this.#queued.get(to);
+    const queue = running ?? new Set<GuestId>();
+    for (const { guest, held } of asked) {
+      const record = this.#deps.records.get(guest);
+      if (record !== undefined && (held === undefined || compareStateVersions(record, held) > 0)) queue.add(guest);
+    }
+    if (running !== undefined) return;
+    this.#queued.set(to, queue);
+    void this.#drain(to, queue);
+  }
+
+  async #drain(to: HostId, queue: Set<GuestId>): Promise<void> {
+    let chars = 0;
+    // Iterating a set also visits what is added meanwhile.
+    for (const guest of queue) {
+      queue.delete(guest);
+      const record = this.#deps.records.get(guest);
+      chars += record === undefined ? 0 : this.#send(to, record);
+      if (chars < batchChars) continue;
+      chars = 0;
+      await delay(batchPauseMs, undefined, { ref: false });
+    }
+    this.#queued.delete(to);
+  }
+
+  /** @returns about how many characters were sent */
+  #send(to: HostId, stored: StateRecord & { readonly applied?: boolean }): number {
+    const { network, membership } = this.#deps;
+    const { applied: _, ...whole } = stored;
+    const runsGuests = membership.members.members.some(({ hostId, hypervisor }) => hostId === to && hypervisor);
+    const record = runsGuests ? whole : { ...whole, firmware: whole.firmware.map(({ files: _, ...place }) => place) };
+    const notice: AgentNotice = { kind: "state-record", record };
+    const { guest, uuid, epoch, xml } = record;
+    if (isUnsupported(network.sendNotice(to, notice)) && this.#deps.policy.needsDefinition(guest))
+      network.sendNotice(to, { kind: "definition", guest, uuid, epoch, xml });
+    return JSON.stringify(notice).length;
+  }
+
+  /** From a release without state records: only the definition, and versioned by epoch alone. */
+  #receiveDefinition(from: HostId, { guest, uuid, epoch, xml }: NoticeOf<"definition">): void {
+    const held = this.#deps.records.get(guest);
+    const claim = this.#deps.ownership.guest(guest)?.claim;
+    // Within an epoch only the owner's copy is known to be the newest.
+    const isChange = held?.epoch === epoch && held.xml !== xml && claim?.owner === from && claim.epoch === epoch;
+    if (!this.#deps.policy.needsDefinition(guest) || (held !== undefined && held.epoch >= epoch && !isChange)) return;
+    const serial = held?.serial ?? 0;
+    const version = { epoch, serial: isChange ? serial + 1 : serial, host: from };
+    void this.#receive(from, { ...version, guest, uuid, xml, disks: [], firmware: [] });
+  }
+
+  async #receive(from: HostId, record: StateRecord): Promise<void> {
+    const { home, policy, records, events } = this.#deps;
+    const { guest } = record;
+    // A policy that names it later asks again.
+    if (home.hypervisor && !policy.promises.has(guest)) return;
+    if (!defines(record))
+      return this.#problem(`${from} sent a definition of ${guest} that defines something else`, guest);
+    try {
+      if (await records.offer({ ...record, applied: false })) events.emit("record-changed", guest);
+    } catch (error) {
+      this.#problem(reasonOf(error), guest);
+    }
+  }
+
+  #problem(text: string, guest?: GuestId): void {
+    this.#deps.eventLog.write({ level: "warning", code: "DEFINITION", text, ...(guest !== undefined && { guest }) });
+  }
+}
+
+function isUnsupported(outcome: ReturnType<HostContext["network"]["sendNotice"]>): boolean {
+  return outcome.kind === "dropped" && outcome.reason === "unsupported";
+}
+
+function defines({ xml, guest, uuid }: StateRecord): boolean {
+  const parse = parseXml(xml);
+  if (!parse.ok || parse.root.name !== "domain") return false;
+  const [name, stated] = [descend(parse.root, "name"), descend(parse.root, "uuid")];
+  return name !== undefined && textOf(name) === guest && stated !== undefined && normalUuid(textOf(stated)) === uuid;
+}

@@ -1,0 +1,294 @@
+/**
+ * Keeps the record of which replica is current, and admits starts and unreplicated writes by it (protocol, step 20). Every change goes
+ * through the recorder's queue. Nothing in that queue waits for `acquire` or for the voters, because DRBD calls its handler inside a promotion.
+ */
+
+import { setTimeout as delay } from "node:timers/promises";
+import type { GuestId, RecordedReplicas, ReplicaGrounds, Replicas } from "@berth/claims";
+import { isActive } from "@berth/model";
+import { AgentError, reasonOf } from "@berth/runtime/agent-error";
+import type { ClassifiedDisk } from "@berth/storage";
+import type { HostContext } from "../core/host-context.ts";
+import type { Service } from "../core/service.ts";
+import { type ReplicaSources, replicasOf } from "./records/replicas-of.ts";
+import type { StartCheck } from "./records/start-check.ts";
+import type { StateRecordStore } from "./records/state-record-store.ts";
+import type { StateRecorder } from "./records/state-recorder.ts";
+import type { AcquireDisks } from "./disk-access.ts";
+import type { ReplicaPair, ReplicaPairs, ReplicaReader } from "./replica-reader.ts";
+
+interface Dependencies extends ReplicaSources, Pick<HostContext, "eventLog" | "domains"> {
+  readonly policy: Pick<HostContext["policy"], "promises" | "modeOf" | "inForce">;
+  readonly ownership: Pick<HostContext["ownership"], "guest" | "owns" | "standing">;
+  readonly records: Pick<StateRecordStore, "get" | "guests">;
+  readonly recorder: Pick<StateRecorder, "amendReplicas">;
+  readonly startCheck: Pick<StartCheck, "waiver" | "enforce">;
+  readonly replicaReader: ReplicaReader;
+}
+
+/** For DRBD's `fence-peer` handler. Only `recorded` lets writes continue; after `pending` it asks again. */
+export type PeerFenceAnswer =
+  | { readonly kind: "recorded" }
+  | { readonly kind: "pending" | "refused"; readonly why: string };
+
+const answerMs = 2_000;
+/** How long a start waits for the voters. */
+const confirmMs = 10_000;
+const pollMs = 10;
+
+const needsQuorum =
+  "a replica is used without its peer only in quorum mode, where the voters record which one is current";
+
+export class ReplicaController implements Service {
+  /** Bounds how long a failed disk goes unrecorded. */
+  readonly tickMs = 2_000;
+  readonly #deps: Dependencies;
+  /** Guests whose record names a replicated disk, or may have to. */
+  readonly #watched = new Set<GuestId>();
+  readonly #observing = new Set<GuestId>();
+  /** The resources that a start is promoting, and whether it may use other data. */
+  readonly #promoting = new Map<GuestId, { readonly resources: readonly string[]; readonly isWaived: boolean }>();
+  readonly #problems = new Map<string, string>();
+
+  constructor(dependencies: Dependencies) {
+    this.#deps = dependencies;
+    this.onPolicyChanged();
+  }
+
+  /** The guests that have a replicated disk, on whichever host they run. */
+  get guests(): ReadonlySet<GuestId> {
+    return this.#watched;
+  }
+
+  usersOf(resource: string): readonly GuestId[] {
+    const { records } = this.#deps;
+    const recorded = [...this.#watched].filter((guest) =>
+      records.get(guest)?.replicas?.some((pair) => pair.resource === resource),
+    );
+    const promoting = [...this.#promoting].flatMap(([guest, { resources }]) =>
+      resources.includes(resource) ? [guest] : [],
+    );
+    return [...new Set([...recorded, ...promoting])];
+  }
+
+  /** Pool volumes can be resolved only once policy is loaded. */
+  onPolicyChanged(): void {
+    for (const guest of this.#deps.records.guests) this.#watch(guest);
+  }
+
+  onRecordChanged(guest: GuestId): void {
+    this.#watch(guest);
+    if (this.#watched.has(guest) && this.#deps.records.get(guest)?.replicas === undefined) void this.#poll(guest);
+  }
+
+  tick(): void {
+    for (const guest of this.#watched) void this.#poll(guest);
+  }
+
+  /** For readiness. Runs a tool only where the record does not count this host's replica as current. Never rejects. */
+  async obstacles(guests: readonly GuestId[]): Promise<ReadonlyMap<GuestId, string | undefined>> {
+    const replicated = guests.filter((guest) => this.#watched.has(guest));
+    return new Map(await Promise.all(replicated.map(async (guest) => [guest, await this.#obstacle(guest)] as const)));
+  }
+
+  async #obstacle(guest: GuestId): Promise<string | undefined> {
+    const { records, replicaReader, startCheck, policy } = this.#deps;
+    const record = records.get(guest);
+    if (record === undefined || startCheck.waiver(guest) !== undefined) return undefined;
+    const resources = (record.replicas ?? []).map(({ resource }) => resource);
+    const isQuorum = policy.modeOf(guest) === "quorum";
+    const isCurrent = resources.every((resource) => this.#replicas(guest).obstacle(resource) === undefined);
+    if (isQuorum && isCurrent && resources.length > 0) return undefined;
+    const pairs = await replicaReader.read(replicaReader.disksOfRecord(record)).catch(() => undefined);
+    return this.#startObstacle(guest, [...resources, ...(pairs?.keys() ?? [])], pairs);
+  }
+
+  /** The `acquire` of one start, which also throws AgentError REFUSED unless this host's replicas are current. */
+  guard(guest: GuestId, acquire: AcquireDisks): AcquireDisks {
+    let admitted: string | undefined;
+    return async (xml) => {
+      const disks = this.#deps.replicaReader.disksOfDefinition(xml);
+      const key = JSON.stringify(disks.map(({ location }) => location));
+      await (key === admitted ? acquire(xml) : this.#admit(guest, disks, () => acquire(xml)));
+      admitted = key;
+    };
+  }
+
+  async #admit(guest: GuestId, disks: readonly ClassifiedDisk[], acquire: () => Promise<void>): Promise<void> {
+    const { replicaReader, startCheck, policy } = this.#deps;
+    const recorded = this.#replicas(guest).recorded.map(({ resource }) => resource);
+    if (disks.length + recorded.length === 0) return acquire();
+    const pairs = await replicaReader.read(disks);
+    // A resource that is down has no device.
+    const resources = [...new Set([...pairs.keys(), ...recorded])];
+    const obstacle = this.#startObstacle(guest, resources, pairs);
+    startCheck.enforce(guest, { obstacle });
+    const isWaived = startCheck.waiver(guest) !== undefined;
+    this.#promoting.set(guest, { resources, isWaived });
+    try {
+      await acquire();
+      if (policy.modeOf(guest) === "quorum") await this.#confirmStart(guest, disks, isWaived);
+    } finally {
+      this.#promoting.delete(guest);
+    }
+  }
+
+  /** DRBD has lost the peer of a resource, and holds back its writes or its promotion. Answers within a few seconds. */
+  async fencePeer(resource: string): Promise<PeerFenceAnswer> {
+    const beganMs = performance.now();
+    for (;;) {
+      const answer = await this.#tryFence(resource);
+      if (answer.kind === "refused")
+        this.#report(resource, `${resource} may not continue without its peer: ${answer.why}`);
+      if (answer.kind === "recorded") this.#problems.delete(resource);
+      const waitedMs = performance.now() - beganMs;
+      if (answer.kind !== "pending" || waitedMs >= answerMs) return answer;
+      await delay(pollMs + waitedMs / 10);
+    }
+  }
+
+  async #tryFence(resource: string): Promise<PeerFenceAnswer> {
+    const { ownership, policy, home } = this.#deps;
+    const users = this.usersOf(resource);
+    const owned = users.filter((guest) => ownership.owns(guest));
+    if (owned.some((guest) => policy.modeOf(guest) === "gossip")) return { kind: "refused", why: needsQuorum };
+    if (owned.length === 0) {
+      if (users.some((guest) => ownership.guest(guest)?.arrival !== undefined) || this.#hasUnrecordedGuest())
+        return { kind: "pending", why: "a guest that may use it has no claim or state record here yet" };
+      const why =
+        users.length === 0 ? "no guest of the fleet uses it" : `${home.self} does not own ${users.join(", ")}`;
+      return { kind: "refused", why };
+    }
+    await Promise.all(owned.map((guest) => this.#mark(guest, resource)));
+    const waiting = owned.find((guest) => !this.#replicas(guest).isConfirmed(resource));
+    if (waiting === undefined) return { kind: "recorded" };
+    const replicas = this.#replicas(waiting);
+    const isRefused = replicas.mayRecord && replicas.mark(resource, this.#grounds(waiting)) === undefined;
+    // A guest that has just migrated here, or was just started, shows in the next poll of the hypervisor.
+    if (
+      isRefused &&
+      (this.#promoting.has(waiting) ||
+        this.#grounds(waiting).isRunning ||
+        ownership.guest(waiting)?.phase !== "starting")
+    )
+      return { kind: "refused", why: `${waiting}: ${replicas.obstacle(resource)}` };
+    return { kind: "pending", why: `no quorum has recorded yet that ${waiting} writes on ${home.self} alone` };
+  }
+
+  /** Right after the agent's start, and for a guest that is being adopted, nothing says yet which resources it uses. */
+  #hasUnrecordedGuest(): boolean {
+    const { policy, domains, ownership, records } = this.#deps;
+    if (policy.inForce.generation === 0 || domains.observation === undefined) return true;
+    return [...domains.byName.values()].some(({ name, state }) => {
+      if (!isActive(state) || !policy.promises.has(name) || policy.modeOf(name) !== "quorum") return false;
+      const view = ownership.guest(name);
+      const isUnread = this.#watched.has(name) && records.get(name)?.replicas === undefined;
+      return view?.phase === "adopting" || (view?.owned === true && (view.needsRecord === true || isUnread));
+    });
+  }
+
+  async #mark(guest: GuestId, resource: string): Promise<void> {
+    await this.#deps.recorder
+      .amendReplicas(guest, async () => {
+        const marked = this.#replicas(guest).mark(resource, this.#grounds(guest));
+        return marked === undefined ? [] : [marked];
+      })
+      .catch((error: unknown) =>
+        this.#report(guest, `the replicas of ${guest} cannot be recorded: ${reasonOf(error)}`),
+      );
+  }
+
+  #startObstacle(guest: GuestId, resources: readonly string[], pairs: ReplicaPairs | undefined): string | undefined {
+    const replicas = this.#replicas(guest);
+    const isQuorum = this.#deps.policy.modeOf(guest) === "quorum";
+    const obstacles = resources.map((resource) => {
+      const pair = pairs?.get(resource);
+      if (pair?.isUnmanaged === true) return undefined;
+      if (isQuorum) return replicas.startObstacle(resource, pair);
+      return pair?.isUpToDate && pair.isPeerInSync
+        ? undefined
+        : `${resource} is not in sync with its peer: ${needsQuorum}`;
+    });
+    return obstacles.find((why) => why !== undefined);
+  }
+
+  /** DRBD calls no handler if it knows the peer as outdated already, or if fencing is not configured. */
+  async #confirmStart(guest: GuestId, disks: readonly ClassifiedDisk[], isWaived: boolean): Promise<void> {
+    const pairs = await this.#observe(guest, disks, (replicas, pair) => ({
+      isRunning: false,
+      isCleared: replicas.promoted(pair) || (isWaived && pair.isUpToDate),
+    }));
+    const untilMs = performance.now() + confirmMs;
+    for (const [resource, { isPeerInSync, isUnmanaged }] of pairs) {
+      if (isUnmanaged) continue;
+      const obstacle = this.#replicas(guest).obstacle(resource);
+      if (obstacle !== undefined) throw new AgentError("REFUSED", obstacle);
+      while (!isPeerInSync && !this.#replicas(guest).isConfirmed(resource)) {
+        if (performance.now() >= untilMs || !this.#replicas(guest).mayRecord)
+          throw new AgentError("REFUSED", `no quorum has recorded that it writes to ${resource} on this host alone`);
+        await delay(pollMs);
+      }
+    }
+  }
+
+  async #poll(guest: GuestId): Promise<void> {
+    const { records, replicaReader, ownership, policy } = this.#deps;
+    const record = records.get(guest);
+    if (record === undefined || !ownership.owns(guest) || policy.modeOf(guest) !== "quorum") return;
+    if (this.#observing.has(guest) || this.#promoting.has(guest)) return;
+    this.#observing.add(guest);
+    try {
+      await this.#observe(guest, replicaReader.disksOfRecord(record), (_, { isUnmanaged }) => {
+        const { isRunning } = this.#grounds(guest);
+        return { isRunning, isCleared: isRunning && isUnmanaged };
+      });
+      this.#problems.delete(guest);
+    } catch (error) {
+      this.#report(guest, `the replicas of ${guest} cannot be recorded: ${reasonOf(error)}`);
+    } finally {
+      this.#observing.delete(guest);
+    }
+  }
+
+  /** Reads the state inside the queue: an observation from before a mark must not clear it. */
+  async #observe(
+    guest: GuestId,
+    disks: readonly ClassifiedDisk[],
+    groundsOf: (replicas: Replicas, pair: ReplicaPair) => ReplicaGrounds,
+  ): Promise<ReplicaPairs> {
+    const { recorder, replicaReader } = this.#deps;
+    let pairs: ReplicaPairs = new Map();
+    const decide = async (): Promise<RecordedReplicas[]> => {
+      pairs = await replicaReader.read(disks);
+      const replicas = this.#replicas(guest);
+      return [...pairs].flatMap(([name, pair]) => replicas.observe(name, pair, groundsOf(replicas, pair)) ?? []);
+    };
+    // The devices of a running guest exist, so a resource that is not among them is no longer its own.
+    const isRetained = (resource: string) => pairs.has(resource) || !this.#grounds(guest).isRunning;
+    await recorder.amendReplicas(guest, decide, isRetained);
+    return pairs;
+  }
+
+  #grounds(guest: GuestId): ReplicaGrounds {
+    const { domains, ownership } = this.#deps;
+    const isRunning =
+      isActive(domains.byName.get(guest)?.state ?? "shutoff") && ownership.guest(guest)?.hasStaleCopy !== true;
+    return { isRunning, isCleared: this.#promoting.get(guest)?.isWaived === true };
+  }
+
+  #watch(guest: GuestId): void {
+    const { records, replicaReader } = this.#deps;
+    const record = records.get(guest);
+    if (record !== undefined && replicaReader.isReplicated(record)) this.#watched.add(guest);
+    else this.#watched.delete(guest);
+  }
+
+  #replicas(guest: GuestId): Replicas {
+    return replicasOf(this.#deps, guest);
+  }
+
+  #report(subject: string, text: string): void {
+    if (this.#problems.get(subject) !== text) this.#deps.eventLog.write({ level: "warning", code: "REPLICA", text });
+    this.#problems.set(subject, text);
+  }
+}

@@ -1,0 +1,37 @@
+import type { Claimant } from "./claimant/claimant.ts";
+import type { Collection } from "./collection/collection.ts";
+import type { Gossip } from "./gossip/gossip.ts";
+import type { GuestController } from "./guests/guest-controller.ts";
+import type { LocalState } from "./guests/context.ts";
+import type { HoldOrders } from "./hold/hold-orders.ts";
+import type { LongLease } from "./hold/long-lease.ts";
+import type { RestartGrace } from "./hold/restart-grace.ts";
+import type { Holder } from "./holder/holder.ts";
+import type { Membership } from "./membership.ts";
+import type { StartupBarrier } from "./placement/startup-barrier.ts";
+import type { DeadManFeed } from "./ready.ts";
+import type { Voter } from "./voter/voter.ts";
+import type { VoterSetChange } from "./voter-set/voter-set-change.ts";
+
+/** Everything that exists from `start` on. */
+export interface AgentRun {
+  readonly bootId: string;
+  readonly nonce: string;
+  /** The dead-man's file as this life found it. */
+  readonly earlierFeed: DeadManFeed | undefined;
+  /** The identity is of an earlier boot and must be replaced before anything is renewed. */
+  rebootPending: boolean;
+  readonly membership: Membership;
+  readonly holder: Holder;
+  readonly holds: HoldOrders;
+  readonly longLease: LongLease;
+  readonly grace: RestartGrace;
+  readonly claimant: Claimant;
+  readonly gossip: Gossip;
+  readonly gathering: StartupBarrier;
+  readonly guests: GuestController;
+  readonly voter: Voter | undefined;
+  readonly collection: Collection;
+  readonly change: VoterSetChange;
+  readonly here: LocalState;
+}

@@ -1,0 +1,124 @@
+/** What may be written: the owner before is gone for good, and all that belongs to a claim goes out together. */
+
+import { reachedByMajority } from "../quorum.ts";
+import { stateVersionOf, withStateVersion } from "../state-version.ts";
+import type { Now } from "../time.ts";
+import type { ClaimValue, GuestId } from "../types.ts";
+import type { Attempt } from "./attempt.ts";
+import type { Claiming } from "./claiming.ts";
+import { heldBy, markHolder } from "./resource-claims.ts";
+import type { Proposal } from "./proposal.ts";
+import { allUnfenced, runName, unfencedOf, withUnfenced } from "./unfenced.ts";
+
+/** A reason why a claim cannot be written. */
+export const tooManyUnfenced = "too many hosts may still reach its disks";
+
+/** The owner is gone for good before its claim, or its mark, is replaced. */
+export function fenceFirst(
+  claimant: Claiming,
+  attempt: Attempt,
+  t: Proposal,
+  owner: string,
+  current: ClaimValue,
+  now: Now,
+): void {
+  const { fences } = claimant;
+  if (fences.isFenced(owner, current.inc)) {
+    accept(claimant, attempt, t, now);
+    return;
+  }
+  const { gathering } = claimant.parts;
+  if (t.intent.kind === "claim" && t.intent.leavesMissing === true && now.bootMs < gathering.leftToMs(owner)) {
+    claimant.finish(attempt, t, { kind: "elsewhere", value: current, retryAtMs: now.bootMs + 1_000 });
+    return;
+  }
+  if (!fences.isAsked(owner, current.inc)) {
+    // This host's own past harms no other host: voters that lag may not know that incarnation, and would never call it late.
+    const own = owner === claimant.parts.self && current.inc < claimant.parts.holder.identity.inc;
+    const fromMs = own ? now.bootMs : fenceableFromMs(claimant, t, owner, current.inc);
+    if (fromMs > now.bootMs) {
+      askSilentVoters(claimant, owner, current.inc, now);
+      const retryAtMs = Math.min(fromMs, now.bootMs + claimant.parts.membership.config.profile.fenceMs);
+      const leftOver = isLeftOver(claimant, t) ? ({ isLeftOver: true } as const) : {};
+      claimant.finish(attempt, t, { kind: "elsewhere", value: current, retryAtMs, ...leftOver });
+      return;
+    }
+    fences.ask(owner, current.inc, now);
+  }
+  t.phase = "fencing";
+}
+
+/**
+ * A voter that never met the owner, which died soon after its first claim, calls it neither late nor alive. Asked for its fence it does one or the other,
+ * and names the owner as late from then on.
+ */
+function askSilentVoters({ parts, fences }: Claiming, owner: string, inc: number, now: Now): void {
+  const silent = parts.holder.late.silentOn(parts.membership.voterIds, owner, inc, now);
+  if (silent.length > 0) fences.askOnce(owner, inc, silent);
+}
+
+/**
+ * From when on a majority would fence the owner, by what came with the promises and by what came with renewals. Asking
+ * first keeps a minority of voters from fencing a host that lives: such a host could never again count on them.
+ */
+export function fenceableFromMs(claimant: Claiming, t: Proposal, host: string, inc: number): number {
+  const { membership, holder } = claimant.parts;
+  const named = [...t.owners.values()].filter((o) => o.host === host && o.inc === inc).map((o) => o.fromMs);
+  const byPromises = reachedByMajority(membership.config.voters.length, named);
+  return Math.min(byPromises, holder.late.fenceableFromMs(membership.voterIds, host, inc));
+}
+
+/** The voters that named the highest accepted value are no majority. */
+export function isLeftOver({ parts: { rules, membership } }: Claiming, { best }: Proposal): boolean {
+  return !rules.isQuorum(membership.voterIds, best?.at ?? []);
+}
+
+/** The value may be written once that of every mark may: with the next flush, in one message with the others of its ballot. */
+export function accept(claimant: Claiming, attempt: Attempt, t: Proposal, now: Now): void {
+  const { holder, rules, membership } = claimant.parts;
+  t.phase = "ready";
+  const group = attempt.groupOf(t);
+  const [leader] = group;
+  if (leader?.value === undefined || group.some(({ phase }) => phase !== "ready")) return;
+  if (leader.intent.kind === "claim" && !rules.leaseSuffices(holder.remainingMs(now), membership.config)) {
+    claimant.fail(attempt, leader, "the lease expires too soon", now);
+    return;
+  }
+  const [, ...marks] = group;
+  const unfenced = allUnfenced([unfencedOf(leader.value.runId), ...marks.map(({ leaves }) => leaves)]);
+  if (unfenced === undefined) {
+    claimant.fail(attempt, leader, tooManyUnfenced, now);
+    return;
+  }
+  const runId = isTicketVoid(leader, marks)
+    ? withStateVersion(claimant.newRunId(), stateVersionOf(leader.value.runId))
+    : leader.value.runId;
+  leader.value = { ...leader.value, runId: withUnfenced(runId, unfenced) };
+  write(claimant, attempt, group);
+}
+
+/** A guest of another name has had its UUID or a disk since the move. */
+function isTicketVoid({ intent, guest }: Proposal, marks: readonly Proposal[]): boolean {
+  if (intent.kind !== "claim" || intent.ticket === undefined) return false;
+  return marks.some(({ best }) => (markHolder(best?.value)?.guest ?? guest) !== guest);
+}
+
+/** A whole group is ready: its values go out together. */
+export function write(claimant: Claiming, attempt: Attempt, group: readonly Proposal[]): void {
+  const [leader] = group;
+  if (leader?.value === undefined || group.some(({ phase }) => phase !== "ready")) return;
+  for (const each of group) {
+    each.value ??= markValue(claimant, each, leader.guest, leader.value.runId);
+    each.phase = "accepting";
+    each.rejections.length = 0;
+    attempt.readyToAccept(each.guest);
+  }
+}
+
+function markValue({ parts }: Claiming, mark: Proposal, guest: GuestId, runId: string): ClaimValue {
+  const { self, holder, rules } = parts;
+  const current = mark.best?.value;
+  const value = { owner: self, inc: holder.identity.inc, runId: heldBy({ guest, runId: runName(runId) }) };
+  const isSame = current?.owner === self && current.inc === value.inc && current.runId === value.runId;
+  return isSame ? current : { ...value, epoch: rules.nextEpoch(current?.epoch ?? 0) };
+}

@@ -1,0 +1,58 @@
+/** Where the guests go that leave this host in order. All that leave for one reason are planned together, so that they do not all name the same empty host. */
+
+import { canGoLive } from "../move/departure.ts";
+import { migratingLive } from "../placement/snapshot.ts";
+import { planLeaving } from "../placement/plan.ts";
+import type { Now } from "../time.ts";
+import type { HostId } from "../types.ts";
+import { buildPlacementSnapshot, isLate } from "./placement-input.ts";
+import type { ControllerContext } from "./context.ts";
+import { whereItGoes } from "./planning.ts";
+import { excludes, obstacleOn } from "./readiness.ts";
+import type { GuestState } from "./state.ts";
+
+/** An heir stays one while it is well and the guest is still leaving, which each guest's look says at least this often: an operator was shown it. */
+const heirMs = 12_000;
+/** Where there was none, one is looked for again after this long. */
+const noHeirMs = 500;
+
+/** The host that the plan gives an owned guest to; undefined when no other can have it. */
+export function destinationOf(parts: ControllerContext, g: GuestState, now: Now): HostId | undefined {
+  if (!stands(parts, g, now)) nameHeirs(parts, g, now);
+  const host = g.plannedDestination?.host;
+  if (host !== undefined) g.plannedDestination = { host, untilMs: now.bootMs + heirMs };
+  return host;
+}
+
+function stands(parts: ControllerContext, g: GuestState, now: Now): boolean {
+  const { plannedDestination: heir } = g;
+  if (heir === undefined || heir.untilMs <= now.bootMs) return false;
+  return heir.host === undefined || canTake(parts, g, heir.host);
+}
+
+/** Whether a host that was chosen for the guest is still fit to take it. */
+export function canTake(parts: ControllerContext, g: GuestState, host: HostId): boolean {
+  const { guest, promise } = g;
+  const obstacle = obstacleOn(parts, host, guest);
+  if (excludes(obstacle) && !(obstacle.kind === "local-data" && canGoLive(g))) return false;
+  const said = parts.gossip.store.hosts.get(host);
+  if (said?.matches.includes(promise?.placementKey ?? "") !== true || parts.holds.holdsHost(host)) return false;
+  return said.leased && said.hypervisor && !said.draining && !isLate(parts, host, said);
+}
+
+function nameHeirs(parts: ControllerContext, first: GuestState, now: Now): void {
+  const leaves = (g: GuestState) =>
+    g.claim.is === "owned" && g.act?.kind !== "move" && (parts.here.draining || g.promise?.eligible === false);
+  const leaving = new Set([first, ...[...parts.all.values()].filter((g) => leaves(g) && !stands(parts, g, now))]);
+  const books = buildPlacementSnapshot(parts, now, (g) => (leaving.has(g) ? { host: parts.self } : whereItGoes(parts, g, now)));
+  const live = new Set([...leaving].filter(canGoLive).map(({ guest }) => guest));
+  const places = planLeaving(
+    { ...books, guests: books.guests.map((each) => (live.has(each.guest) ? migratingLive(each) : each)) },
+    [...leaving].map(({ guest }) => guest),
+    parts.rules.placement,
+  );
+  for (const g of leaving) {
+    const host = places.get(g.guest)?.host ?? undefined;
+    g.plannedDestination = { host, untilMs: now.bootMs + (host === undefined ? noHeirMs : heirMs) };
+  }
+}

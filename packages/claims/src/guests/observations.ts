@@ -1,0 +1,93 @@
+/** What the hypervisor shows of the guests, and what became of the acts that were ordered there. */
+
+import type { HostEvent } from "../events.ts";
+import { onMoveDone } from "../move/departure.ts";
+import type { Action } from "../ready.ts";
+import type { Now } from "../time.ts";
+import type { GuestId, GuestObservation } from "../types.ts";
+import { failuresBeforeAlarm, onActionDone, onObservation } from "./actions.ts";
+import { free } from "./claim.ts";
+import { setClaim } from "./claim-change.ts";
+import { onDiskFenced } from "./disk-fence.ts";
+import { type ControllerContext, stateOf } from "./context.ts";
+import { noteAwaits, noteRun } from "./runs.ts";
+import { type GuestState, isUnknown } from "./state.ts";
+
+/** The whole list. A guest that is not in it is off. */
+export function applyObservations(parts: ControllerContext, observed: readonly GuestObservation[], now: Now): void {
+  const seen = new Set<GuestId>();
+  for (const observation of observed) {
+    const { guest, state, autostart } = observation;
+    // What is off, starts by no hand but Berth's and was never heard of here says nothing.
+    if (state === "off" && autostart !== true && !parts.all.has(guest)) continue;
+    seen.add(guest);
+    look(parts, stateOf(parts, guest), observation, now);
+  }
+  for (const g of parts.all.values())
+    if (!seen.has(g.guest) && (g.observed !== undefined || g.awaitsObservation || g.resumeInFlight))
+      look(parts, g, undefined, now);
+  parts.here.observedOnce = true;
+}
+
+function look(parts: ControllerContext, g: GuestState, observation: GuestObservation | undefined, now: Now): void {
+  const before = g.observed;
+  noteRun(parts, g, observation, now);
+  g.observed = observation?.state === "off" ? undefined : observation;
+  const changed =
+    before?.state !== g.observed?.state ||
+    before?.process?.pid !== g.observed?.process?.pid ||
+    before?.agentUp !== g.observed?.agentUp ||
+    before?.unknownReason !== g.observed?.unknownReason ||
+    before?.cause !== g.observed?.cause;
+  if (!changed && !g.awaitsObservation && g.forced === undefined && !g.resumeInFlight && observation?.autostart !== true)
+    return;
+  const inFlight = g.resumeInFlight;
+  onObservation(g);
+  if (changed || inFlight !== g.resumeInFlight) parts.feedChanged();
+  if (changed) {
+    parts.advertChanged(g);
+    g.failures = 0;
+  }
+  if (g.observed === undefined) {
+    if (g.claim.is === "lost" || g.claim.is === "adopting") setClaim(parts, g, free);
+    g.earlier = undefined;
+  }
+  if (observation?.autostart === true && g.promise !== undefined && !isUnknown(g))
+    parts.outbox.act({ kind: "clear-autostart", guest: g.guest, why: "Berth decides where it starts" });
+  parts.touch(g);
+}
+
+/** An act ended. */
+export function noteActDone(parts: ControllerContext, done: Extract<HostEvent, { kind: "act-done" }>, now: Now): void {
+  const { act, outcome, reason } = done;
+  const g = stateOf(parts, act.guest);
+  const inFlight = g.resumeInFlight;
+  const before = g.awaits;
+  const isFailedStart = act.kind === "start-paused" && outcome === "failed" && g.act?.id === act.id;
+  if (isFailedStart && !parts.rules.countsFailedStartAsRun()) g.runs.sinceMs = undefined;
+  onActionDone(g, done, parts.here.hypervisorUp, now);
+  parts.touch(g);
+  if (act.kind === "move") {
+    onMoveDone(parts, g, done, now);
+    return;
+  }
+  if (act.kind === "fence-disk") {
+    onDiskFenced(parts, g, done, now);
+    return;
+  }
+  if (done.awaits !== undefined) {
+    if (done.awaits !== before) noteAwaits(parts, g, done.awaits);
+    return;
+  }
+  if (inFlight !== g.resumeInFlight) parts.feedChanged();
+  if (outcome === "failed" && g.failures === failuresBeforeAlarm) alarmStuck(parts, g, act);
+  if (outcome === "done") return;
+  const text = `${act.kind} failed${reason === undefined ? "" : `: ${reason}`}`;
+  parts.outbox.note({ level: "warning", code: "ACT_FAILED", guest: act.guest, text });
+}
+
+/** No other host may have it while its process is there: only a person, or a reset of the host, can help. */
+function alarmStuck({ outbox }: ControllerContext, { guest }: GuestState, { kind }: Action): void {
+  const text = `${guest} is not responding: ${kind} failed ${failuresBeforeAlarm} times; its process may be stuck in the kernel`;
+  outbox.note({ level: "alarm", code: "GUEST_STUCK", guest, text });
+}

@@ -1,0 +1,46 @@
+/** What the agent's last life left behind of its guests: claims on the disk, and the dead-man's list where it was the same boot. */
+
+import { runName } from "../claimant/unfenced.ts";
+import type { DeadManFeed } from "../ready.ts";
+import type { DurableRecord } from "../records.ts";
+import { stateVersionOf } from "../state-version.ts";
+import type { GuestId } from "../types.ts";
+import { bidMs } from "./adoption.ts";
+import type { Claim } from "./claim.ts";
+import { type ControllerContext, stateOf } from "./context.ts";
+
+/** Takes it over. */
+export function recoverGuests(
+  parts: ControllerContext,
+  durable: readonly DurableRecord[],
+  feed: DeadManFeed | undefined,
+): void {
+  const untilMs = parts.here.startedMs + bidMs;
+  for (const record of durable) {
+    if (record.kind === "owned" && record.value !== null) {
+      const g = stateOf(parts, record.guest);
+      g.claim = { is: "owned", claim: record.value };
+      const { inc, epoch, runId } = record.value;
+      g.known = { owner: parts.self, inc, epoch, runId: runName(runId) };
+      g.isVersionPending = record.value.by === "quorum" && stateVersionOf(runId) !== undefined;
+      parts.advertChanged(g);
+      g.nextTryMs = record.value.by === "gossip" ? untilMs : 0;
+    } else if (record.kind === "released" && record.value !== null)
+      recallBesideOwned(parts, record.guest, { is: "released", claim: record.value });
+    else if (record.kind === "adopting" && record.value !== null) {
+      const ours = feed?.guests.some(({ guest }) => guest === record.guest) === true;
+      recallBesideOwned(parts, record.guest, { is: "adopting", untilMs, ours });
+    }
+  }
+  for (const guest of feed?.guests ?? []) {
+    const g = stateOf(parts, guest.guest);
+    g.resumeInFlight = guest.resumeInFlight;
+    g.earlier = guest;
+  }
+}
+
+/** An older agent may have left such a record beside a claim that came after it: the claim counts. */
+function recallBesideOwned(parts: ControllerContext, guest: GuestId, claim: Claim): void {
+  const g = stateOf(parts, guest);
+  if (g.claim.is !== "owned") g.claim = claim;
+}

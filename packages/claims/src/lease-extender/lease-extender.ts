@@ -1,0 +1,156 @@
+/**
+ * Extends running leases from a thread of its own, so that nothing else the agent does can delay them (protocol, step 17).
+ *
+ * It never begins a lease, at the holder or at the voter, and so has nothing to persist. It is silent while ordinary renewals
+ * are on time.
+ */
+import { productionRules, type Rules } from "../rules.ts";
+import { after, holderRemainingMs, later, type Now } from "../time.ts";
+import type { HostId, VoterId } from "../types.ts";
+import type { ExtendedLease, Extension, Grant, ExtenderCommand, ExtenderReport, OwnLease } from "./types.ts";
+
+export interface KeeperPorts {
+  now(): Now;
+  /** Call `wake` when boot time shows this moment; replaces the previous request. */
+  wakeAt(bootMs: number, now: Now): void;
+  /** Every order that the protocol machine has given until this call. */
+  takeOrders(): readonly ExtenderCommand[];
+  /** The protocol machine must find it in any `takeReports` that begins after this call. */
+  report(report: ExtenderReport): void;
+  /** For the dead-man. */
+  publish(lease: ExtendedLease): void;
+  send(to: HostId, request: Extension): void;
+}
+
+/** A renewal is late after this many renewal periods. Voters list a host as late after 1.5. */
+const latePeriods = 1.25;
+/** A late lease is requested this often per T_fence, so that it is extended as soon as a link returns. */
+const attemptsPerLease = 40;
+
+interface Attempt {
+  readonly sentAt: Now;
+  readonly acks: VoterId[];
+}
+
+export class LeaseExtender {
+  readonly #ports: KeeperPorts;
+  readonly #rules: Rules;
+  readonly #grants = new Map<HostId, Grant>();
+  /** The newest request that was granted to each host: an older one is a replay. */
+  readonly #granted = new Map<HostId, Extension>();
+  readonly #attempts = new Map<number, Attempt>();
+  #own: OwnLease | undefined;
+  #giveUpMs = 0;
+  #lastAttempt = 0;
+  #retryMs = 0;
+
+  constructor(ports: KeeperPorts, rules: Rules = productionRules) {
+    this.#ports = ports;
+    this.#rules = rules;
+  }
+
+  /** Call when the timer fires and when orders arrive. */
+  wake(): void {
+    const now = this.#ports.now();
+    this.#takeOrders();
+    const own = this.#own;
+    if (own === undefined || this.#rules.holderPassed(own.validUntil, now) || now.bootMs >= this.#giveUpMs) return;
+    const { fenceMs, renewMs } = own.profile;
+    const lateMs = now.bootMs + holderRemainingMs(own.validUntil, now) - fenceMs + latePeriods * renewMs;
+    const dueMs = Math.max(lateMs, this.#retryMs);
+    if (dueMs <= now.bootMs) this.#request(own, now);
+    this.#ports.wakeAt(Math.max(dueMs, this.#retryMs), now);
+  }
+
+  /** `from` is authenticated. Returns the reply to a request that is granted. */
+  receive(from: HostId, message: Extension): Extension | undefined {
+    if (message.kind === "extend") return this.#onRequest(from, message);
+    this.#onReply(from, message);
+    return undefined;
+  }
+
+  #takeOrders(): void {
+    for (const order of this.#ports.takeOrders()) {
+      if (order.kind === "own") this.#keep(order.lease, order.giveUpMs ?? 0);
+      else if (order.kind === "grant") this.#allow(order.grant);
+      else if (order.host === undefined) this.#grants.clear();
+      else this.#grants.delete(order.host);
+    }
+  }
+
+  #keep(lease: OwnLease | undefined, giveUpMs: number): void {
+    const before = this.#own;
+    this.#giveUpMs = giveUpMs;
+    if (lease?.cfg !== before?.cfg || lease?.inc !== before?.inc) this.#attempts.clear();
+    const isNewer = before?.inc === lease?.inc && (before?.validUntil.bootMs ?? 0) > (lease?.validUntil.bootMs ?? 0);
+    this.#own = lease && before && isNewer ? { ...lease, validUntil: before.validUntil } : lease;
+  }
+
+  #allow(grant: Grant): void {
+    const before = this.#grants.get(grant.host);
+    const expires =
+      before !== undefined && isSameLease(before, grant) ? later(before.expires, grant.expires) : grant.expires;
+    this.#grants.set(grant.host, { ...grant, expires });
+  }
+
+  #request({ cfg, inc, nonce, life, voters, profile }: OwnLease, now: Now): void {
+    this.#retryMs = now.bootMs + profile.fenceMs / attemptsPerLease;
+    this.#lastAttempt += 1;
+    const attempt = this.#lastAttempt;
+    this.#attempts.delete(attempt - attemptsPerLease);
+    this.#attempts.set(attempt, { sentAt: now, acks: [] });
+    for (const { host } of voters) this.#ports.send(host, { kind: "extend", cfg, inc, nonce, life, attempt });
+  }
+
+  /** Step 3 applies as it does to a renewal. */
+  #onReply(from: HostId, reply: Extension): void {
+    const own = this.#own;
+    const attempt = this.#attempts.get(reply.attempt);
+    const voter = own?.voters.find(({ host }) => host === from)?.voter;
+    if (own === undefined || attempt === undefined || voter === undefined) return;
+    const rules = this.#rules;
+    if (!rules.acceptsReply(reply.life, own.life) || !isSameLease(own, reply)) return;
+    attempt.acks.push(voter);
+    const voters = own.voters.map((each) => each.voter);
+    if (!rules.isQuorum(voters, attempt.acks)) return;
+    const now = this.#ports.now();
+    const deadline = after(rules.leaseStart(attempt.sentAt, now), own.profile.fenceMs);
+    // After a gap guests were paused, which the protocol machine must notice: it regains the lease itself.
+    if (rules.holderPassed(own.validUntil, now) || deadline.bootMs <= own.validUntil.bootMs) return;
+    this.#own = { ...own, validUntil: deadline };
+    const lease = { bootId: own.bootId, inc: own.inc, deadline };
+    this.#ports.publish(lease);
+    this.#ports.report({ kind: "own", ...lease });
+  }
+
+  /**
+   * The voter decides on another thread, and no lock is shared. It reads the clock and then the reports; this reports and then
+   * reads the clock. So if the old grant has not expired at that second reading, the voter learns of the new one before it can
+   * see the old one expire.
+   */
+  #onRequest(from: HostId, request: Extension): Extension | undefined {
+    const now = this.#ports.now();
+    this.#takeOrders();
+    const grant = this.#grants.get(from);
+    if (grant === undefined || !isSameLease(grant, request)) return undefined;
+    const reply: Extension = { ...request, kind: "extended" };
+    const last = this.#granted.get(from);
+    const age =
+      last === undefined || !isSameLease(last, request)
+        ? -1
+        : last.life - request.life || last.attempt - request.attempt;
+    // A copy that came over a second network is answered there too.
+    if (age >= 0) return age === 0 ? reply : undefined;
+    if (!this.#rules.extendsGrant(grant.expires, now)) return undefined;
+    const expires = later(grant.expires, after(now, grant.grantMs));
+    this.#ports.report({ kind: "grant", host: from, cfg: grant.cfg, inc: grant.inc, expires });
+    if (!this.#rules.extendsGrant(grant.expires, this.#ports.now())) return undefined;
+    this.#grants.set(from, { ...grant, expires });
+    this.#granted.set(from, request);
+    return reply;
+  }
+}
+
+function isSameLease(a: Pick<Grant, "cfg" | "inc" | "nonce">, b: Pick<Grant, "cfg" | "inc" | "nonce">): boolean {
+  return a.cfg === b.cfg && a.inc === b.inc && a.nonce === b.nonce;
+}

@@ -1,0 +1,71 @@
+/** One host while a plan is made: what it carries changes with every guest that is placed. */
+import type { HostId } from "../types.ts";
+import type { PlacementGuest, PlacementHost, PlacementSnapshot } from "./snapshot.ts";
+import { hashText } from "./rendezvous.ts";
+
+/** A host with its guests. */
+export class HostLoad {
+  readonly of: PlacementHost;
+  readonly guests = new Set<PlacementGuest>();
+  /** Of its name, for the draw. */
+  readonly hash: number;
+  /** How many of the fleet's guests it would have by its weight. */
+  readonly share: number;
+  promisedKib = 0;
+  #freeKib: number;
+  /** The capacity that it is compared by: a host of twice the weight is filled twice as fast. */
+  readonly #weighedKib: number;
+  readonly #groups = new Map<string, number>();
+
+  constructor(of: PlacementHost, fleet: { readonly guestsPerWeight: number; readonly weightMost: number }) {
+    this.of = of;
+    this.hash = hashText(of.host);
+    this.share = fleet.guestsPerWeight * of.weight;
+    this.#freeKib = of.freeKib;
+    this.#weighedKib = of.weight > 0 ? (of.capacityKib * of.weight) / fleet.weightMost : 0;
+  }
+
+  /** Memory for further guests. */
+  get leftKib(): number {
+    return Math.min(this.#freeKib, this.of.capacityKib - this.promisedKib);
+  }
+
+  /** The share of its memory that is promised, with so much more. */
+  fullness(moreKib = 0): number {
+    return this.#weighedKib > 0 ? (this.promisedKib + moreKib) / this.#weighedKib : Number.POSITIVE_INFINITY;
+  }
+
+  /** How many of its guests are in these groups. */
+  members(kind: "apart" | "with", groups: readonly string[]): number {
+    return groups.reduce((sum, group) => sum + (this.#groups.get(`${kind}=${group}`) ?? 0), 0);
+  }
+
+  /** @param isCounted the host's own word on its free memory allows for it already */
+  add(guest: PlacementGuest, isCounted = false): void {
+    this.guests.add(guest);
+    this.#count(guest, 1);
+    if (isCounted) this.#freeKib += guest.memoryKib;
+  }
+
+  remove(guest: PlacementGuest): void {
+    if (this.guests.delete(guest)) this.#count(guest, -1);
+  }
+
+  #count({ memoryKib, wishes }: PlacementGuest, by: 1 | -1): void {
+    this.promisedKib += by * memoryKib;
+    this.#freeKib -= by * memoryKib;
+    for (const kind of ["apart", "with"] as const)
+      for (const group of wishes[kind] ?? []) this.#groups.set(`${kind}=${group}`, this.members(kind, [group]) + by);
+  }
+}
+
+/** Every host of the books, in the order of their names. */
+export function hostLoadsOf({ hosts, guests }: PlacementSnapshot): ReadonlyMap<HostId, HostLoad> {
+  const weights = hosts.filter(({ closed }) => closed === undefined).map(({ weight }) => weight);
+  const total = weights.reduce((sum, weight) => sum + weight, 0);
+  const fleet = { guestsPerWeight: total > 0 ? guests.length / total : 0, weightMost: Math.max(0, ...weights) || 1 };
+  const inOrder = hosts.toSorted((a, b) => (a.host < b.host ? -1 : 1));
+  const rooms = new Map(inOrder.map((host) => [host.host, new HostLoad(host, fleet)]));
+  for (const guest of guests) rooms.get(guest.host ?? "")?.add(guest, guest.isExpected !== true);
+  return rooms;
+}

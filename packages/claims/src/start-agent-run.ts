@@ -1,0 +1,162 @@
+/** The first event of a life: everything that an agent's machine consists of, made from what the last life left on the disk. */
+
+import { Claimant } from "./claimant/claimant.ts";
+import type { ClaimantParts } from "./claimant/parts.ts";
+import { Collection } from "./collection/collection.ts";
+import { defaultRetentionMs } from "./collection/retention.ts";
+import type { StartEvent } from "./events.ts";
+import { Gossip } from "./gossip/gossip.ts";
+import { ClaimPace } from "./guests/claim-pace.ts";
+import { storedDrain } from "./guests/drain-terms.ts";
+import { GuestController } from "./guests/guest-controller.ts";
+import type { LocalState } from "./guests/context.ts";
+import { HoldOrders } from "./hold/hold-orders.ts";
+import { LongLease } from "./hold/long-lease.ts";
+import { RestartGrace } from "./hold/restart-grace.ts";
+import { Holder } from "./holder/holder.ts";
+import type { HostInit } from "./host.ts";
+import type { AgentRun } from "./agent-run.ts";
+import { Membership } from "./membership.ts";
+import type { Outbox } from "./outbox.ts";
+import { StartupBarrier } from "./placement/startup-barrier.ts";
+import { hashText } from "./placement/rendezvous.ts";
+import type { Random } from "./random.ts";
+import type { DeadManTimes } from "./ready.ts";
+import type { Identity } from "./records.ts";
+import type { Rules } from "./rules.ts";
+import { after, earlier, type Now } from "./time.ts";
+import { Voter } from "./voter/voter.ts";
+import { VoterSetChange } from "./voter-set/voter-set-change.ts";
+
+/** What outlasts a life, or is shared by all of it. */
+export interface LifeComponents {
+  readonly rules: Rules;
+  readonly outbox: Outbox;
+  readonly random: Random;
+}
+
+/** Begins a life: another life number, durable before anything is asked under it. */
+export function startAgentRun(components: LifeComponents, init: HostInit, event: StartEvent, now: Now): AgentRun {
+  const { rules, outbox, random } = components;
+  const { host, fleet, hypervisor } = init;
+  const { durable, bootId, nonce } = event;
+  const stored = durable.find((r) => r.kind === "config")?.value;
+  const config = stored !== undefined && stored.number >= event.config.number ? stored : event.config;
+  const membership = new Membership({ outbox }, { fleet, config });
+  const before = durable.find((r) => r.kind === "identity")?.value;
+  const earlierFeed = event.feed?.bootId === bootId ? event.feed : undefined;
+  // A file of this boot without a store: the disk was wiped under running guests, and what they are is lost.
+  const isWiped = before === undefined && (earlierFeed?.guests.length ?? 0) > 0;
+  const identity = nextIdentity(rules, before, isWiped ? { ...event, bootId: noBoot } : event);
+  outbox.persist({ kind: "identity", value: identity });
+  const holds = new HoldOrders({ outbox }, durable, now);
+  // What the last life had beyond an ordinary lease was a hold's, and can be cut.
+  const validUntil = earlierFeed && earlier(earlierFeed.deadline, after(now, config.profile.fenceMs));
+  const holder = new Holder({ rules, outbox, membership }, { host, identity, validUntil });
+  if (earlierFeed !== undefined && !holds.isEmpty) holder.hold(earlierFeed.deadline);
+  const longLease = new LongLease({ self: host, hypervisor, rules, outbox, membership, holder, holds });
+  const gathering = new StartupBarrier(
+    { late: holder.late, membership },
+    { self: host, powerUpMs: rules.powerUpMs(init.powerUpWaitMs ?? 0) },
+    now,
+  );
+  const marks: ClaimantParts["marksOf"] = (guest, intent) => guests.marksOf(guest, intent);
+  const claimant = new Claimant({
+    ...{ rules, outbox, membership, holder, random, gathering },
+    self: host,
+    marksOf: marks,
+    fencesDisks: (guest) => guests.fencesDisks(guest),
+  });
+  const gossip = new Gossip({ outbox, membership, random }, { self: host, life: identity.life }, now);
+  const here = circumstances(init, event, earlierFeed ?? config.profile, now);
+  const guests: GuestController = new GuestController({
+    self: host,
+    rules,
+    outbox,
+    membership,
+    holder,
+    claimant,
+    gossip,
+    gathering,
+    here,
+    holds,
+  });
+  guests.load(durable, earlierFeed);
+  const disk = durable.find((r) => r.kind === "voter-disk")?.value.voter;
+  const voter =
+    disk === undefined
+      ? undefined
+      : new Voter({ rules, outbox, membership }, { disk, self: host, life: identity.life, holds, durable }, now);
+  const members = () => [...gathering.listed, ...gossip.store.hosts.keys()];
+  const parts = { rules, outbox, membership, holder, voter, random, self: host, hypervisor, members, holds };
+  const change = new VoterSetChange(parts, now);
+  const grace = new RestartGrace({ ...parts, longLease }, earlierFeed);
+  return {
+    collection: new Collection({ ...guests.parts, voter, random }, now),
+    ...{ bootId, nonce, earlierFeed, rebootPending: identity.bootId !== bootId },
+    ...{ membership, holder, holds, longLease, grace, claimant, gossip, gathering, guests, voter, change, here },
+  };
+}
+
+/**
+ * The boot of an incarnation that a wiped disk brought back: none, so that its guests are cleared away as after a reboot, also when
+ * the agent is restarted before that is done.
+ */
+const noBoot = "none: the disk was empty";
+
+function nextIdentity(rules: Rules, before: Identity | undefined, { nonce, bootId }: StartEvent): Identity {
+  if (before === undefined) return { inc: 1, nonce, bootId, life: firstLife(nonce) };
+  return { ...before, life: rules.nextLife(before.life, hashText(nonce)) };
+}
+
+/**
+ * The first life of an empty store, from the nonce: 48 bits, so that a host whose disk was wiped does not begin again
+ * with numbers that ballots and attempts of its earlier self already carry.
+ */
+function firstLife(nonce: string): number {
+  return 1 + (hashText(nonce) % 65_536) * 4_294_967_296 + hashText(`${nonce}/life`);
+}
+
+function circumstances(init: HostInit, event: StartEvent, deadManTimes: DeadManTimes, now: Now): LocalState {
+  const { hypervisor, balances = false, retentionMs = defaultRetentionMs } = init;
+  return {
+    hypervisor,
+    hypervisorUp: hypervisor,
+    obstacles: new Map(),
+    weight: 1,
+    memoryFreeKib: hypervisor ? Number.MAX_SAFE_INTEGER : 0,
+    memoryForGuestsKib: Number.MAX_SAFE_INTEGER,
+    bootId: event.bootId,
+    ...storedDrain(event),
+    offeredTerms: undefined,
+    deadManTimes,
+    deadManSeenMs: Number.NEGATIVE_INFINITY,
+    frozen: new Set(),
+    surrendered: new Set(),
+    stores: { failoverMs: init.storeFailoverMs, byHost: new Map(), users: [] },
+    deadManStoppedMs: undefined,
+    observedOnce: !hypervisor,
+    confirmedOff: new Map(),
+    moving: new Set(),
+    policySeen: false,
+    samePolicySinceMs: undefined,
+    clearing: false,
+    switchingOff: false,
+    startedMs: now.bootMs,
+    load: 0,
+    memoryPendingKib: 0,
+    memoryPromisedKib: 0,
+    claiming: 0,
+    claimPace: new ClaimPace(),
+    starting: 0,
+    matches: [],
+    prefers: [],
+    policy: "",
+    newlyWanted: 0,
+    policyHeardMs: 0,
+    plans: { tookMs: new Map(), isUrgent: false, fresh: new Set(), nextMs: Number.POSITIVE_INFINITY },
+    retentionMs,
+    balances,
+    balanceMs: 0,
+  };
+}

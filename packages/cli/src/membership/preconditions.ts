@@ -1,0 +1,113 @@
+/**
+ * What a command on membership must know beside the signed list: who votes now and who owns guests. The running agent knows it best;
+ * where none runs, the store of this host says what it last knew.
+ */
+
+import type { DiskView } from "@berth/agent/membership/leave-fleet";
+import { connect } from "../agent-session.ts";
+import { CliError } from "../cli-error.ts";
+import { requesterName, operatorName, prepare } from "../operation.ts";
+import type { Session } from "../session.ts";
+import { type FleetOptions, stateDirOf } from "./fleet-options.ts";
+
+export interface VotersKnown {
+  readonly config: DiskView["config"];
+  /** The store's word may be old: no process has listened since the agent ended. */
+  readonly from: "agent" | "store";
+  /** Whether a host has the fleet key; undefined where it has not said. */
+  readonly signs: (host: string) => boolean | undefined;
+}
+
+export async function votersKnown(options: FleetOptions, session: Session): Promise<VotersKnown> {
+  try {
+    const { claims, troubles } = await (await connect(options, session)).snapshot();
+    return { config: claims.config, from: "agent", signs: (host) => troubles?.get(host)?.signs };
+  } catch (error) {
+    if (!hasCode(error, "AGENT_UNREACHABLE")) throw error;
+    const { readDiskView } = await import("@berth/agent/membership/leave-fleet");
+    return {
+      config: (await readDiskView(await stateDirOf(options, session))).config,
+      from: "store",
+      signs: () => undefined,
+    };
+  }
+}
+
+/** Why a host must not simply go: one clause for each reason, none when it may. @throws AgentError AGENT_UNREACHABLE */
+export async function removalBlockers(host: string, options: FleetOptions, session: Session): Promise<readonly string[]> {
+  const client = await connect(options, session);
+  const { config } = (await client.snapshot()).claims;
+  const claims = (await client.list("claims")).items;
+  const owned = [...new Set(claims.filter(({ owner }) => owner === host).map(({ guest }) => guest))];
+  return [
+    ...(owned.length === 0 ? [] : [`it owns ${owned.length === 1 ? "guest" : "guests"} ${owned.join(", ")}`]),
+    ...(config.voters.some((voter) => voter.host === host) ? ["it is one of the voters"] : []),
+  ];
+}
+
+/** Members and voters stay as they are in a hold. Where no agent runs, none is known. @throws AgentError REFUSED */
+export async function refuseInHold(options: FleetOptions, session: Session): Promise<void> {
+  try {
+    await prepare(await connect(options, session), {
+      command: { kind: "change-members" },
+      operator: requesterName(session),
+    });
+  } catch (error) {
+    if (!hasCode(error, "AGENT_UNREACHABLE")) throw error;
+  }
+}
+
+export interface ForceOptions {
+  readonly force?: true;
+  readonly reason?: string;
+  readonly operator?: string;
+}
+
+/**
+ * Refuses what would hurt, unless the operator insists and says why. @throws CliError REFUSED, USAGE; AgentError AGENT_UNREACHABLE
+ */
+export async function refuseWhileTied(
+  what: { readonly host: string; readonly act: string; readonly remedy: string },
+  insistence: ForceOptions,
+  options: FleetOptions,
+  session: Session,
+): Promise<void> {
+  const { host, act, remedy } = what;
+  if (insistence.force === true) return recordInsistence(act, insistence, options, session);
+  const ties = await removalBlockers(host, options, session);
+  if (ties.length === 0) return;
+  throw new CliError("REFUSED", `${act}: refused, because ${ties.join(" and ")}`, { remedy });
+}
+
+/** Writes down who insists, and why. @throws CliError USAGE without a reason */
+export async function recordInsistence(
+  act: string,
+  { reason, operator }: ForceOptions,
+  options: FleetOptions,
+  session: Session,
+): Promise<void> {
+  if (reason === undefined || reason.trim() === "") {
+    throw new CliError("USAGE", "--force requires --reason TEXT, for the audit trail");
+  }
+  await recordDone(act, { reason, operator: operatorName(operator, session) }, options, session);
+}
+
+export async function recordDone(
+  act: string,
+  { reason, operator }: ForceOptions,
+  options: FleetOptions,
+  session: Session,
+): Promise<void> {
+  const { recordAct: appendAudit } = await import("@berth/agent/membership/audit-trail");
+  const at = new Date(session.terminal.nowMs()).toISOString();
+  appendAudit(await stateDirOf(options, session), {
+    at,
+    operator: operator ?? requesterName(session),
+    act,
+    reason: reason ?? "",
+  });
+}
+
+function hasCode(error: unknown, code: string): boolean {
+  return error instanceof Error && (error as { code?: unknown }).code === code;
+}

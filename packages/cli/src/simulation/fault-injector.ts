@@ -1,0 +1,157 @@
+/** What can be done to a simulated fleet: cuts of its network, losses of hosts and processes, and their ends. */
+import { CliError } from "../cli-error.ts";
+import type { AgentWatch } from "./agent-watch.ts";
+import type { ControlAnswer, ControlRequest } from "./control.ts";
+import type { Role, SimulatedHost } from "./simulated-host.ts";
+import type { SimulatedNetwork } from "./simulated-network.ts";
+import type { SimulationPlan } from "./simulation-plan.ts";
+import type { Timeline } from "./timeline.ts";
+
+export interface ActParts {
+  readonly plan: SimulationPlan;
+  readonly network: SimulatedNetwork;
+  readonly hosts: readonly SimulatedHost[];
+  readonly watches: ReadonlyMap<string, AgentWatch>;
+  readonly story: Timeline;
+}
+
+export type ActRequest = Exclude<ControlRequest, { readonly kind: "status" | "down" }>;
+
+export class FaultInjector {
+  readonly #parts: ActParts;
+
+  constructor(parts: ActParts) {
+    this.#parts = parts;
+  }
+
+  /** Carries out one request; refuses what names a stranger or makes no sense now. */
+  async carryOut(request: ActRequest): Promise<ControlAnswer> {
+    const known = this.#parts.plan.hosts;
+    const stranger = hostsIn(request).find((name) => !known.includes(name));
+    if (stranger !== undefined) {
+      return { kind: "refused", why: `no host "${stranger}" in this simulation`, word: stranger, known };
+    }
+    switch (request.kind) {
+      case "partition":
+      case "cut":
+      case "heal":
+        return this.#changeNetwork(request);
+      case "kill":
+        return this.#kill(this.host(request.host), request.what);
+      case "freeze":
+        return this.#freeze(this.host(request.host), request);
+      case "thaw":
+        return this.#thaw(this.host(request.host));
+      case "start":
+        return this.#start(this.host(request.host));
+    }
+  }
+
+  /** @throws CliError NOT_FOUND */
+  host(name: string): SimulatedHost {
+    const found = this.#parts.hosts.find((host) => host.name === name);
+    if (found === undefined) throw new CliError("NOT_FOUND", `no host "${name}" in this simulation`);
+    return found;
+  }
+
+  /** The network goes dark first: a host without power says no farewell. */
+  async loseEverything(host: SimulatedHost): Promise<void> {
+    this.#parts.network.power(host.name, false);
+    await host.powerCut();
+    this.#parts.watches.get(host.name)?.forget();
+  }
+
+  async powerOn(host: SimulatedHost): Promise<void> {
+    this.#parts.network.power(host.name, true);
+    await host.powerOn();
+  }
+
+  #changeNetwork(request: Extract<ControlRequest, { kind: "partition" | "cut" | "heal" }>): ControlAnswer {
+    const { network } = this.#parts;
+    switch (request.kind) {
+      case "partition": {
+        network.partition(request.groups);
+        const groups = request.groups.map((group) => group.join(",")).join(" | ");
+        const look = "LEASE of the minority expires and its guests pause; then the majority starts them";
+        return this.#done(`partition ${groups}`, look);
+      }
+      case "cut": {
+        const { from, to, oneWay } = request;
+        network.cut({ from, to }, ...(oneWay ? [] : [{ from: to, to: from }]));
+        return this.#done(
+          oneWay ? `cut ${from} -x> ${to}` : `cut ${from} x ${to}`,
+          "HEARS of both hosts; guests keep running while each reaches a quorum of the voters (*)",
+        );
+      }
+      case "heal":
+        network.heal();
+        return this.#done("heal", "LEASE returns, and each guest is resumed on its owner; stale copies are destroyed");
+    }
+  }
+
+  async #kill(host: SimulatedHost, what: "power" | Role): Promise<ControlAnswer> {
+    if (!host.powered) return { kind: "refused", why: `${host.name} is already powered off` };
+    if (what !== "power") {
+      this.#parts.story.command(`kill -9 of the ${what} on ${host.name}`);
+      await host.crash(what);
+      return this.#answer(
+        `kill -9 of the ${what} on ${host.name}`,
+        "its guests keep running, unless the lease expires before the process is back",
+      );
+    }
+    this.#parts.story.command(`power cut on ${host.name}`);
+    await this.loseEverything(host);
+    return this.#answer(
+      `${host.name} lost power: its agent, dead-man and guests have stopped`,
+      `its guests fail over; \`berth sim start ${host.name}\` brings it back`,
+    );
+  }
+
+  #freeze(
+    host: SimulatedHost,
+    { all, forSeconds }: { readonly all: boolean; readonly forSeconds?: number },
+  ): ControlAnswer {
+    const roles: readonly Role[] = all ? ["agent", "dead-man"] : ["agent"];
+    const frozen = roles.filter((role) => host.freeze(role));
+    if (frozen.length === 0) return { kind: "refused", why: `nothing runs on ${host.name} that could be frozen` };
+    if (forSeconds !== undefined) setTimeout(() => this.#thaw(host), forSeconds * 1000).unref();
+    const how = forSeconds === undefined ? "" : ` for ${forSeconds} s`;
+    return this.#done(`froze ${frozen.join(" and ")} of ${host.name}${how}`, this.#adviceOnFreeze(all));
+  }
+
+  #adviceOnFreeze(all: boolean): string {
+    if (!all) return "its dead-man pauses its guests when the lease expires; then they fail over";
+    if (this.#parts.plan.watchdog === true) return "the watchdog device resets it; then its guests fail over";
+    return "without a watchdog device its guests are not stopped: the overlap is measured, and shown";
+  }
+
+  #thaw(host: SimulatedHost): ControlAnswer {
+    for (const role of ["agent", "dead-man"] as const) host.thaw(role);
+    return this.#done(
+      `thawed ${host.name}`,
+      "stale copies of guests that failed over are destroyed; its own guests resume",
+    );
+  }
+
+  async #start(host: SimulatedHost): Promise<ControlAnswer> {
+    if (host.powered) return { kind: "refused", why: `${host.name} is already powered on` };
+    this.#parts.story.command(`power on ${host.name}`);
+    await this.powerOn(host);
+    return this.#answer(`${host.name} boots`, "it gets a lease; guests stay where they run now");
+  }
+
+  #done(did: string, look: string): ControlAnswer {
+    this.#parts.story.command(did);
+    return this.#answer(did, look);
+  }
+
+  #answer(did: string, look: string): ControlAnswer {
+    return { kind: "done", did, look };
+  }
+}
+
+function hostsIn(request: ActRequest): readonly string[] {
+  if (request.kind === "partition") return request.groups.flat();
+  if (request.kind === "cut") return [request.from, request.to];
+  return "host" in request ? [request.host] : [];
+}

@@ -1,0 +1,29 @@
+/**
+ * What a disk on the network does when its server does not answer. libvirt's default hands the guest an I/O error, and most guests then make their
+ * file system read-only. With `stop` QEMU pauses the guest and keeps the request, which is repeated when the guest goes on.
+ */
+import { attributeOf, childNamed, newElement, withAttribute, withChild, type XmlElement } from "./xml-tree.ts";
+
+const ofQemu: ReadonlySet<string> = new Set(["kvm", "qemu", "hvf"]);
+
+/** The definition in which each disk that QEMU reaches over the network waits for its server, unless policy states what it does. */
+export function withStopOnError(domain: XmlElement): XmlElement {
+  const devices = childNamed(domain, "devices");
+  if (devices === undefined || !ofQemu.has(attributeOf(domain, "type") ?? "")) return domain;
+  const children = devices.children.map((node) => {
+    return typeof node !== "string" && isOverNetwork(node) ? patient(node) : node;
+  });
+  return withChild(domain, { ...devices, children });
+}
+
+function isOverNetwork(device: XmlElement): boolean {
+  const kind = attributeOf(device, "device") ?? "disk";
+  return device.name === "disk" && attributeOf(device, "type") === "network" && kind === "disk";
+}
+
+function patient(disk: XmlElement): XmlElement {
+  const driver = childNamed(disk, "driver") ?? newElement("driver", { name: "qemu" });
+  if (attributeOf(driver, "error_policy") !== undefined || attributeOf(driver, "rerror_policy") !== undefined)
+    return disk;
+  return withChild(disk, withAttribute(withAttribute(driver, "error_policy", "stop"), "rerror_policy", "stop"));
+}

@@ -1,0 +1,92 @@
+/**
+ * Asks libvirt how it reads a definition, which it only tells of what is defined: so the text is defined under a name of its own, read
+ * back and undefined again. That domain is never started, and is there for some milliseconds.
+ */
+import { randomUUID } from "node:crypto";
+import { disguised, parseXml, undisguised } from "@berth/domain-xml";
+import type { Connection } from "node-libvirt";
+import type { ReadDefinition } from "../hypervisor.ts";
+import { isAnswer, isUnknownFlag } from "./libvirt-failure.ts";
+import { defineDomain } from "./older-libvirt.ts";
+
+/** What such a domain or network is called, with a random end. */
+export const readingPrefix = "berth-reading-";
+
+/** Drivers that keep a definition to themselves until it is started. On the others it would be a machine that its users see, or pay for. */
+const definesFreely = /^(?:qemu|test|xen|lxc|ch|bhyve)\b/;
+
+export class DefinitionNormalizer {
+  readonly #connection: Connection;
+  readonly #asks: boolean;
+  #cleared: Promise<void> | undefined;
+
+  constructor(components: { readonly connection: Connection; readonly uri: string }) {
+    this.#connection = components.connection;
+    this.#asks = definesFreely.test(components.uri);
+  }
+
+  async read(xml: string): Promise<ReadDefinition> {
+    const parse = parseXml(xml);
+    if (!this.#asks || !parse.ok) return { xml };
+    this.#cleared ??= this.#clear();
+    await this.#cleared;
+    const uuid = randomUUID();
+    const as = { uuid, name: `${readingPrefix}${uuid.slice(0, 8)}` };
+    const text = disguised(parse.root, as);
+    try {
+      const read = parse.root.name === "network" ? await this.#readNetwork(text) : await this.#readDomain(text);
+      return { xml: undisguised(read, as, parse.root) };
+    } catch (error) {
+      if (!isAnswer(error)) throw error;
+      return {
+        refused: error.message.replaceAll(as.name, parse.root.name === "network" ? "the network" : "the guest"),
+      };
+    }
+  }
+
+  async #readDomain(xml: string): Promise<string> {
+    const { domains } = this.#connection;
+    const domain = await defineDomain(this.#connection, xml);
+    try {
+      return await domains.xml(domain, { inactive: true, secure: true });
+    } finally {
+      await this.#undefine(domain);
+    }
+  }
+
+  async #undefine(domain: Parameters<Connection["domains"]["undefine"]>[0]): Promise<void> {
+    const { domains } = this.#connection;
+    for (const flags of [{ keepNvram: true, keepTpm: true }, { keepNvram: true }]) {
+      try {
+        return await domains.undefine(domain, flags);
+      } catch (error) {
+        if (!isUnknownFlag(error)) throw error;
+      }
+    }
+    await domains.undefine(domain);
+  }
+
+  async #readNetwork(xml: string): Promise<string> {
+    const { networks } = this.#connection;
+    const network = await networks.define(xml);
+    try {
+      return await networks.xml(network, { inactive: true }).catch((error: unknown) => {
+        if (!isUnknownFlag(error)) throw error;
+        return networks.xml(network);
+      });
+    } finally {
+      await networks.undefine(network);
+    }
+  }
+
+  /** What a pass left that was killed in between. */
+  async #clear(): Promise<void> {
+    const { domains, networks } = this.#connection;
+    const [left, leftNetworks] = await Promise.all([
+      domains.list({ inactive: true }),
+      networks.list({ inactive: true }),
+    ]);
+    for (const domain of left) if (domain.name.startsWith(readingPrefix)) await this.#undefine(domain);
+    for (const network of leftNetworks) if (network.name.startsWith(readingPrefix)) await networks.undefine(network);
+  }
+}

@@ -1,0 +1,90 @@
+import type { Connection } from "@libp2p/interface";
+import type { Member, PeerDown } from "../peer-network.ts";
+import { type PeerTiming, suspicionMs } from "../peer-timing.ts";
+import type { PeerLinks } from "../transport/peer-links.ts";
+import type { AwakeClock } from "./awake-clock.ts";
+import type { PeerRecord } from "./peer-record.ts";
+import { SilentLinks, type SilentLinksParts } from "./silent-links.ts";
+import type { Suspicions } from "./suspicions.ts";
+
+/** A link that is replaced by another within this time was never down. Milliseconds. */
+const replaceMs = 200;
+
+export interface SilenceWatchParts extends Pick<SilentLinksParts, "onBroken"> {
+  readonly clock: AwakeClock;
+  readonly timing: PeerTiming;
+  readonly links: PeerLinks;
+  readonly suspicions: Suspicions;
+  readonly records: () => Iterable<PeerRecord>;
+  readonly connections: (member: Member) => readonly Connection[];
+  /** The member has another address that a redial may reach, and no standby connection. */
+  readonly hasUntriedAddress: (member: Member) => boolean;
+  readonly onDown: (event: PeerDown) => void;
+}
+
+/** Detects unreachable peers and handles their connections. */
+export class FailureDetector {
+  readonly #parts: SilenceWatchParts;
+  readonly #silent: SilentLinks;
+  #due: NodeJS.Timeout | undefined;
+
+  constructor(parts: SilenceWatchParts) {
+    this.#parts = parts;
+    this.#silent = new SilentLinks(parts);
+  }
+
+  /** Checks every peer, and schedules an extra check for a deadline that falls before the next tick. */
+  look(now: number): void {
+    const { clock, timing, suspicions, records } = this.#parts;
+    clearTimeout(this.#due);
+    let dueMs = Number.POSITIVE_INFINITY;
+    for (const record of records()) {
+      this.#lookAt(record, now);
+      if (record.state === "up") dueMs = Math.min(dueMs, suspicions.dueMs(record, now));
+    }
+    if (dueMs - now >= timing.tickMs) return;
+    // A millisecond later: what is due has then passed.
+    this.#due = setTimeout(() => this.look(clock.nowMs), Math.max(0, dueMs - now) + 1).unref();
+  }
+
+  /** Reports a peer as down, unless it already was. */
+  tellDown(record: PeerRecord, reason: PeerDown["reason"]): void {
+    const { clock, suspicions, onDown } = this.#parts;
+    const now = clock.nowMs;
+    const event = record.down(now, reason, suspicions.sinceMs(record, now));
+    if (event !== undefined) onDown(event);
+  }
+
+  stop(): void {
+    clearTimeout(this.#due);
+  }
+
+  #lookAt(record: PeerRecord, now: number): void {
+    const { links, suspicions } = this.#parts;
+    if (record.state === "down") {
+      suspicions.lookAtDown(record, now);
+      if (links.get(record.member.hostId)?.hello !== undefined) this.#silent.look(record, now);
+    } else if (record.state === "up" && suspicions.isGone(record, now)) {
+      this.tellDown(record, "silent");
+      this.#silent.look(record, now);
+    } else if (record.lostMs !== undefined && now - record.lostMs > replaceMs) {
+      this.tellDown(record, "closed");
+    } else {
+      this.#lookAtLink(record, now);
+    }
+  }
+
+  /** Closes a broken link before its peer is down, where waiting would only cost lease time. */
+  #lookAtLink(record: PeerRecord, now: number): void {
+    const { links, timing, hasUntriedAddress } = this.#parts;
+    const link = links.get(record.member.hostId);
+    if (link === undefined) return;
+    if (record.suspectedMs !== undefined) {
+      if (hasUntriedAddress(record.member))
+        void this.#silent.cutIfRetransmitting(record, link.connection, now, timing.tickMs / 2);
+    } else if (link.unechoedMs > suspicionMs(timing, links.beatPauseMs)) {
+      // Only this direction may be blocked, as by an MTU black hole. The peer then takes this host for busy and keeps the connection.
+      void this.#silent.cutIfRetransmitting(record, link.connection, now, timing.confirmMs);
+    }
+  }
+}

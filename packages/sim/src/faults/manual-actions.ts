@@ -1,0 +1,86 @@
+import { Prng } from "../time/prng.ts";
+import type { FleetSpec, GuestSpec } from "../world/fleet-spec.ts";
+import { type Fault, forEverMs } from "./faults.ts";
+import { drawDuration, type FaultTimes, withoutCollisions } from "./plan.ts";
+
+/**
+ * What people do besides `berth`: promises under class guards, guests that policy drops, takes back or calls by another name, virsh on
+ * any host, and a power cut after which one host's policy cannot be read or its disk is empty.
+ *
+ * It draws from a stream of its own and comes on top of what was drawn before.
+ */
+interface Window {
+  readonly times: FaultTimes;
+  readonly fromMs: number;
+  readonly forMs: number;
+}
+
+/** The fleet with some of it, or as it was. */
+export function withManualActions(spec: FleetSpec, window: Window): FleetSpec {
+  const random = Prng.stream(spec.seed, "people");
+  const guarded = spec.guests.map((guest) => (random.chance(0.3) ? { ...guest, guarded: true } : guest));
+  const at = (): number => Math.round(window.fromMs + random.unit() * window.forMs);
+  const guest = random.below(guarded.length);
+  const host = random.below(spec.hosts);
+  const drawn: Draw = { spec: { ...spec, guests: guarded }, window, random, at, guest, host };
+  const acts = random.chance(0.5) ? random.pick(deeds)(drawn) : {};
+  const faults = [...spec.faults, ...(acts.faults ?? [])].sort((a, b) => a.atMs - b.atMs);
+  return { ...spec, guests: acts.guests ?? guarded, faults: withoutCollisions(faults) };
+}
+
+interface Draw {
+  readonly spec: FleetSpec;
+  readonly window: Window;
+  readonly random: Prng;
+  readonly at: () => number;
+  readonly guest: number;
+  readonly host: number;
+}
+
+interface Deed {
+  readonly faults?: readonly Fault[];
+  readonly guests?: readonly GuestSpec[];
+}
+
+const deeds: readonly ((draw: Draw) => Deed)[] = [byHand, byHand, dropped, renamed, powerCutAndTrouble];
+
+function byHand({ random, at, guest, spec }: Draw): Deed {
+  const count = 1 + random.below(3);
+  const kinds = ["hand-suspend", "hand-save", "hand-resume", "hand-start"] as const;
+  const act = (): Fault => ({ atMs: at(), kind: random.pick(kinds), host: random.below(spec.hosts), guest });
+  return { faults: Array.from({ length: count }, act) };
+}
+
+/** Taken back in two of three fleets. */
+function dropped({ random, at, guest, window }: Draw): Deed {
+  const atMs = at();
+  const drop: Fault = { atMs, kind: "promise", guest, promised: false };
+  if (random.chance(0.33)) return { faults: [drop] };
+  const laterMs = drawDuration(random, window.times) + 3_000;
+  return { faults: [drop, { atMs: atMs + laterMs, kind: "promise", guest, promised: true }] };
+}
+
+/** The name changes, or a second promise with the same UUID and disk comes beside the first. */
+function renamed({ random, at, guest, spec }: Draw): Deed {
+  const old = spec.guests[guest];
+  if (old === undefined || old.mode === "gossip" || old.runsAlreadyOn.length > 0) return {};
+  const to = spec.guests.length;
+  const twin: GuestSpec = { ...old, name: `web${to + 1}`, twinOf: guest, comesLater: true };
+  const change: Fault = random.chance(0.6)
+    ? { atMs: at(), kind: "rename", guest, to }
+    : { atMs: at(), kind: "promise", guest: to, promised: true };
+  return { guests: [...spec.guests, twin], faults: [change] };
+}
+
+/** A guest in gossip mode waits for a former owner whose policy is broken: that fault is not drawn with one. */
+function powerCutAndTrouble({ random, at, host, window, spec }: Draw): Deed {
+  const atMs = at();
+  const forMs = drawDuration(random, window.times) + 2_000;
+  const cut: Fault = { atMs, kind: "fleet-power-cut", forMs, staggerMs: random.pick([0, 500, 4_000]) };
+  const mayBreak = spec.guests.every(({ mode }) => mode === "quorum");
+  const trouble: Fault =
+    mayBreak && random.chance(0.6)
+      ? { atMs: atMs - 500, kind: "broken-policy", host, forMs: random.chance(0.7) ? forEverMs : forMs + 20_000 }
+      : { atMs: atMs + 500, kind: "wipe-disk", host, forMs };
+  return { faults: [cut, trouble] };
+}
