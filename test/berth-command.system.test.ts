@@ -31,14 +31,14 @@ body environment_resources small(name)
 
 describe("berth converge, as a process on libvirt", () => {
   it("starts what is promised, shows it, and has nothing to do or say afterwards", async () => {
-    const folder = mkdtempSync(join(tmpdir(), "berth-process-"));
-    onTestFinished(() => rmSync(folder, { recursive: true }));
+    const directory = mkdtempSync(join(tmpdir(), "berth-process-"));
+    onTestFinished(() => rmSync(directory, { recursive: true }));
     await using host = await startTestDriverLibvirtd();
     // The test driver forgets everything when its last connection ends.
     await using _connection = await connect(host.testUri());
-    const policy = join(folder, "site.cf");
+    const policy = join(directory, "site.cf");
     writeFileSync(policy, policyText);
-    const here = ["--uri", `test=${host.testUri()}`, "--state-dir", join(folder, "state")];
+    const here = ["--uri", `test=${host.testUri()}`, "--state-dir", join(directory, "state")];
     const berth = (...args: string[]) => {
       const { status, stdout, stderr } = spawnSync(launcher, [...args, ...here], { encoding: "utf8" });
       return { status, stdout, stderr };

@@ -20,7 +20,7 @@ export interface CheckBench {
 
 /** @param usualRuns of each program */
 export async function benchChecks(
-  folder: string,
+  directory: string,
   usualRuns: number,
   progress: (text: string) => void,
 ): Promise<CheckBench> {
@@ -39,10 +39,10 @@ export async function benchChecks(
   const writtenOut = await compare(
     `${count} promises`,
     count,
-    writePolicy(folder, count, { state: "running", withSpec: true }),
+    writePolicy(directory, count, { state: "running", withSpec: true }),
   );
-  await compare(`1 promise, ${count} times`, count, writeIteratedPolicy(folder, count));
-  const many = writePolicy(folder, count * 10, { state: "running", withSpec: true });
+  await compare(`1 promise, ${count} times`, count, writeIteratedPolicy(directory, count));
+  const many = writePolicy(directory, count * 10, { state: "running", withSpec: true });
   const tenfold = await compare(`${count * 10} promises`, count * 10, many, 1);
   const targets: Target[] = [
     {
@@ -58,12 +58,12 @@ export async function benchChecks(
       unit: "x cf-promises",
     },
   ];
-  cpSync(masterfiles, join(folder, "framework"), { recursive: true });
-  const entry = join(folder, "framework", "promises.cf");
+  cpSync(masterfiles, join(directory, "framework"), { recursive: true });
+  const entry = join(directory, "framework", "promises.cf");
   const { ours } = await compare(framework, 0, entry);
   // No folder can be made there, so each run is like the first after an installation.
   await compare(`${framework}, no compiled code`, 0, entry, 5, { NODE_COMPILE_CACHE: "/dev/null" });
-  const unchanged = await secondsUnchanged(entry, folder, usualRuns);
+  const unchanged = await secondsUnchanged(entry, directory, usualRuns);
   const common = { fleet: framework, guests: 0, cpuSeconds: Number.NaN, peakMib: 0, runs: usualRuns };
   figures.push({ program: "berth, nothing changed, in one process", wallSeconds: unchanged, ...common });
   targets.push(
@@ -76,9 +76,9 @@ export async function benchChecks(
 }
 
 /** What an agent takes to see that a policy is as it was: the median. */
-async function secondsUnchanged(policy: string, folder: string, runs: number): Promise<number> {
+async function secondsUnchanged(policy: string, directory: string, runs: number): Promise<number> {
   const memo = new PolicyMemo();
-  const init = { files: [policy], config: { ...defaultConfig, stateDir: join(folder, "state") } };
+  const init = { files: [policy], config: { ...defaultConfig, stateDir: join(directory, "state") } };
   const seconds: number[] = [];
   await loadPolicy(init, memo);
   for (let run = 0; run < runs; run += 1) {

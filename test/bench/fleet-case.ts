@@ -12,13 +12,13 @@ const { values, positionals } = parseArgs({
   allowPositionals: true,
   options: { quick: { type: "boolean", default: false } },
 });
-const [name = "", folder = ""] = positionals;
+const [name = "", directory = ""] = positionals;
 const one = [...fleetCases, ...longCases].find((candidate) => candidate.name === name);
 if (one === undefined) throw new Error(`no case ${name}`);
 try {
-  for await (const result of one.measure({ folder, quick: values.quick })) {
-    writeFileSync(join(folder, "result.new"), JSON.stringify(result));
-    renameSync(join(folder, "result.new"), join(folder, "result.json"));
+  for await (const result of one.measure({ folder: directory, quick: values.quick })) {
+    writeFileSync(join(directory, "result.new"), JSON.stringify(result));
+    renameSync(join(directory, "result.new"), join(directory, "result.json"));
   }
 } catch (error) {
   process.stderr.write(`${(error as Error).message}\n`);

@@ -31,11 +31,11 @@ export interface ClaimRun {
 }
 
 /** Three voters, one of which claims `count` guests one after the other. */
-export async function measureClaims(folder: string, count: number): Promise<ClaimRun> {
-  await using rack = await PeerRack.start(folder);
+export async function measureClaims(directory: string, count: number): Promise<ClaimRun> {
+  await using rack = await PeerRack.start(directory);
   const hosts = rack.hosts.map(({ name, address }) => {
     // On the disk, where the writes of a voter cost something.
-    const stateDir = join(folder, `claim-${name}`);
+    const stateDir = join(directory, `claim-${name}`);
     mkdirSync(stateDir, { mode: 0o700 });
     return { host: name, stateDir, listen: [`/ip4/${address}/tcp/7946`] };
   });
@@ -74,9 +74,9 @@ function lineOf(what: string, values: readonly number[]): string {
 
 if (process.argv[1] === fileURLToPath(import.meta.url)) {
   const { values } = parseArgs({ options: { count: { type: "string", default: "200" } } });
-  const folder = mkdtempSync(join(tmpdir(), "berth-bench-claims-"));
+  const directory = mkdtempSync(join(tmpdir(), "berth-bench-claims-"));
   try {
-    const run = await measureClaims(folder, Number(values.count));
+    const run = await measureClaims(directory, Number(values.count));
     process.stdout.write(lineOf("a claim", claimMs(run)));
     process.stdout.write(
       lineOf(
@@ -93,6 +93,6 @@ if (process.argv[1] === fileURLToPath(import.meta.url)) {
     process.stdout.write(lineOf("one synced write of this host", run.writes));
     process.stdout.write(`processor time of this host: ${(run.cpuMs / run.claims.length).toFixed(2)} ms a claim\n`);
   } finally {
-    rmSync(folder, { recursive: true, force: true });
+    rmSync(directory, { recursive: true, force: true });
   }
 }

@@ -17,9 +17,9 @@ export interface EtcdTimes {
 }
 
 /** Measures both on one cluster of three; yields after the writes and after each takeover. */
-export async function* measureEtcd(folder: string, runs: number): AsyncGenerator<EtcdTimes> {
-  await using rack = await PeerRack.start(folder);
-  for (const host of rack.hosts) startEtcd(folder, host, "new");
+export async function* measureEtcd(directory: string, runs: number): AsyncGenerator<EtcdTimes> {
+  await using rack = await PeerRack.start(directory);
+  for (const host of rack.hosts) startEtcd(directory, host, "new");
   await whole(rack);
   const [first] = rack.hosts as [PeerHost];
   const { writes, locks } = JSON.parse(
@@ -28,12 +28,12 @@ export async function* measureEtcd(folder: string, runs: number): AsyncGenerator
   const takeovers: number[] = [];
   yield { takeovers, writes, locks };
   for (let round = 0; round < runs; round += 1) {
-    takeovers.push(await oneTakeover(folder, rack, round));
+    takeovers.push(await oneTakeover(directory, rack, round));
     yield { takeovers, writes, locks };
   }
 }
 
-async function oneTakeover(folder: string, rack: PeerRack, round: number): Promise<number> {
+async function oneTakeover(directory: string, rack: PeerRack, round: number): Promise<number> {
   const holder = rack.hosts[round % rack.hosts.length] as PeerHost;
   const name = `guest-${round}`;
   const lock = (host: PeerHost) => {
@@ -47,7 +47,7 @@ async function oneTakeover(folder: string, rack: PeerRack, round: number): Promi
   for (const host of rack.others(holder)) lock(host);
   await until("the others wait for it", () => waiting(holder, name, rack.hosts.length), 20_000, 50);
   const ms = await takeoverMs(rack, holder);
-  startEtcd(folder, await rack.boot(holder.number), "existing");
+  startEtcd(directory, await rack.boot(holder.number), "existing");
   await whole(rack);
   return ms;
 }
@@ -69,8 +69,8 @@ async function whole(rack: PeerRack): Promise<void> {
   await until("every member of etcd is healthy", isHealthy, 60_000, 200);
 }
 
-function startEtcd(folder: string, host: PeerHost, state: "new" | "existing"): void {
-  const data = join(folder, `etcd-${host.name}`);
+function startEtcd(directory: string, host: PeerHost, state: "new" | "existing"): void {
+  const data = join(directory, `etcd-${host.name}`);
   mkdirSync(data, { recursive: true, mode: 0o700 });
   const peers = [1, 2, 3].map((number) => `p${number}=http://${addressOf(number)}:2380`).join(",");
   const options = {

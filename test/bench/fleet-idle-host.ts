@@ -28,10 +28,10 @@ const checkout = fileURLToPath(new URL("../..", import.meta.url));
  * The command with a Node of its own, as it lies on a host. Only agent and dead-man of one host have its code in memory then, so the kernel
  * can say what both take together.
  */
-function ownCommand(folder: string): string {
-  const cli = join(folder, "packages/cli");
+function ownCommand(directory: string): string {
+  const cli = join(directory, "packages/cli");
   for (const part of ["package.json", "packages/cli/bin", "packages/cli/dist"]) {
-    cpSync(join(checkout, part), join(folder, part), { recursive: true });
+    cpSync(join(checkout, part), join(directory, part), { recursive: true });
   }
   rmSync(join(cli, "dist/sources.json"));
   copyFileSync(process.execPath, join(cli, "bin/node"));

@@ -48,10 +48,10 @@ export interface IdleCost extends IdleCase {
 
 /**
  * Starts the fleet, waits until every guest runs and nothing moves, and looks at all hosts for `windowSeconds`. The hosts' disks and logs are left
- * in `folder`.
+ * in `directory`.
  */
-export async function measureIdle(folder: string, one: IdleCase, windowSeconds: number): Promise<IdleCost> {
-  await using fleet = await IdleFleet.start(folder, one.peers);
+export async function measureIdle(directory: string, one: IdleCase, windowSeconds: number): Promise<IdleCost> {
+  await using fleet = await IdleFleet.start(directory, one.peers);
   const settledSeconds = await fleet.promise(one.guests);
   await fleet.untilQuiet();
   const agents = await fleet.watch("agent", windowSeconds);
@@ -70,16 +70,16 @@ export async function measureIdle(folder: string, one: IdleCase, windowSeconds: 
 }
 
 /** Starts the same fleet, and asks its first host for status and page. */
-export async function measureAsking(folder: string, one: IdleCase): Promise<readonly Target[]> {
-  await using fleet = await IdleFleet.start(folder, one.peers);
+export async function measureAsking(directory: string, one: IdleCase): Promise<readonly Target[]> {
+  await using fleet = await IdleFleet.start(directory, one.peers);
   await fleet.promise(one.guests);
   await fleet.untilQuiet();
   return await viewTargetsOf(fleet.firstSocket, `${one.peers + 1} real agents and ${one.guests} guests`);
 }
 
 /** Starts the same fleet without guests, and promises all of them in one step. */
-export async function measureGrowth(folder: string, { peers, guests }: IdleCase): Promise<readonly Target[]> {
-  await using fleet = await IdleFleet.start(folder, peers);
+export async function measureGrowth(directory: string, { peers, guests }: IdleCase): Promise<readonly Target[]> {
+  await using fleet = await IdleFleet.start(directory, peers);
   await fleet.untilQuiet();
   const lostBefore = fleet.leasesLost;
   const seconds = await fleet.promise(guests);
@@ -95,15 +95,15 @@ export async function measureGrowth(folder: string, { peers, guests }: IdleCase)
 
 class IdleFleet {
   readonly #hosts: IdleHost[] = [];
-  readonly #folder: string;
-  readonly #runFolder = mkdtempSync("/dev/shm/berth-bench-idle-");
+  readonly #directory: string;
+  readonly #runDirectory = mkdtempSync("/dev/shm/berth-bench-idle-");
 
-  private constructor(folder: string) {
-    this.#folder = folder;
+  private constructor(directory: string) {
+    this.#directory = directory;
   }
 
-  static async start(folder: string, peers: number): Promise<IdleFleet> {
-    const fleet = new IdleFleet(folder);
+  static async start(directory: string, peers: number): Promise<IdleFleet> {
+    const fleet = new IdleFleet(directory);
     try {
       await fleet.#boot(peers + 1);
     } catch (error) {
@@ -116,12 +116,12 @@ class IdleFleet {
   async #boot(count: number): Promise<void> {
     const plans = Array.from({ length: count }, (_, index) => {
       const host = `h${index + 1}`;
-      return { host, stateDir: join(this.#folder, host), listen: [`/ip4/127.9.0.${index + 1}/tcp/7946`] };
+      return { host, stateDir: join(this.#directory, host), listen: [`/ip4/127.9.0.${index + 1}/tcp/7946`] };
     });
     for (const { stateDir } of plans) mkdirSync(stateDir);
     await makeFleet(plans, { fleet: "idle", profile: profileFor(count) });
     for (const [index, { stateDir }] of plans.entries()) {
-      const init = { stateDir, runFolder: this.#runFolder, policy: policyOf(0), deadMan: index === 0 };
+      const init = { stateDir, runFolder: this.#runDirectory, policy: policyOf(0), deadMan: index === 0 };
       this.#hosts.push(await IdleHost.boot(init));
       const areUp = async () => this.#hosts.slice(-hostsAtOnce).every((host) => host.hasBegun);
       if ((index + 1) % hostsAtOnce === 0) await this.#until(`${index + 1} agents begin`, 120_000, areUp);
@@ -212,7 +212,7 @@ class IdleFleet {
 
   async [Symbol.asyncDispose](): Promise<void> {
     await Promise.all(this.#hosts.map((host) => host.stop()));
-    rmSync(this.#runFolder, { recursive: true, force: true });
+    rmSync(this.#runDirectory, { recursive: true, force: true });
   }
 }
 

@@ -2,8 +2,8 @@
 import { type PeerHost, PeerRack, takenFile, takeoverMs, until } from "./fleet-peer-hosts.ts";
 
 /** Yields the takeover times, milliseconds, after each run. */
-export async function* measureKeepalived(folder: string, runs: number): AsyncGenerator<readonly number[]> {
-  await using rack = await PeerRack.start(folder);
+export async function* measureKeepalived(directory: string, runs: number): AsyncGenerator<readonly number[]> {
+  await using rack = await PeerRack.start(directory);
   for (const host of rack.hosts) startKeepalived(host);
   const times: number[] = [];
   for (let round = 0; round < runs; round += 1) {

@@ -81,8 +81,8 @@ interface CaseEnd {
 }
 
 async function runCase(one: FleetCase, quick: boolean, limitMs: number): Promise<CaseEnd> {
-  const folder = mkdtempSync(join(tmpdir(), `berth-bench-${one.name}-`));
-  const args = [program, one.name, folder, ...(quick ? ["--quick"] : [])];
+  const directory = mkdtempSync(join(tmpdir(), `berth-bench-${one.name}-`));
+  const args = [program, one.name, directory, ...(quick ? ["--quick"] : [])];
   const child = spawn(process.execPath, args, { stdio: ["ignore", "ignore", "pipe"] });
   let words = "";
   child.stderr.on("data", (chunk) => {
@@ -96,16 +96,16 @@ async function runCase(one: FleetCase, quick: boolean, limitMs: number): Promise
   // Not `close`: what the case started may hold the pipe for a moment longer.
   const status = await new Promise<number | null>((resolve) => child.once("exit", resolve));
   clearTimeout(limit);
-  const result = resultIn(folder);
+  const result = resultIn(directory);
   const why = isLate ? `ended after ${Math.round(limitMs / 1000)} s` : words.trim().split("\n").slice(-8).join("; ");
-  if (status === 0) rmSync(folder, { recursive: true, force: true });
-  const problem = status === 0 ? undefined : `${why || `status ${status}`}; logs in ${folder}`;
+  if (status === 0) rmSync(directory, { recursive: true, force: true });
+  const problem = status === 0 ? undefined : `${why || `status ${status}`}; logs in ${directory}`;
   return { ...(result && { result }), ...(problem !== undefined && { problem }) };
 }
 
-function resultIn(folder: string): CaseResult | undefined {
+function resultIn(directory: string): CaseResult | undefined {
   try {
-    return JSON.parse(readFileSync(join(folder, "result.json"), "utf8")) as CaseResult;
+    return JSON.parse(readFileSync(join(directory, "result.json"), "utf8")) as CaseResult;
   } catch {
     return undefined;
   }

@@ -37,11 +37,11 @@ export function fenceResource(hosts: readonly string[]): string {
 
 /** Yields the takeover times per case, milliseconds, after each run. */
 export async function* measurePacemaker(
-  folder: string,
+  directory: string,
   cases: readonly PacemakerCase[],
   runs: number,
 ): AsyncGenerator<readonly (readonly number[])[]> {
-  await using rack = await PeerRack.start(folder);
+  await using rack = await PeerRack.start(directory);
   const results: number[][] = [];
   for (const [index, one] of cases.entries()) {
     if (index === 0) {

@@ -92,14 +92,14 @@ export class PeerRack {
   readonly folder: string;
   readonly hosts: PeerHost[] = [];
 
-  private constructor(fabric: Fabric, folder: string) {
+  private constructor(fabric: Fabric, directory: string) {
     this.fabric = fabric;
-    this.folder = folder;
+    this.folder = directory;
   }
 
   /** @param folder where logs and data go */
-  static async start(folder: string, count = 3): Promise<PeerRack> {
-    const rack = new PeerRack(await Fabric.start(), folder);
+  static async start(directory: string, count = 3): Promise<PeerRack> {
+    const rack = new PeerRack(await Fabric.start(), directory);
     for (let number = 1; number <= count; number += 1) await rack.boot(number);
     return rack;
   }

@@ -16,8 +16,8 @@ export interface Peer {
   readonly name: string;
   /** A file that proves each Debian package is there. */
   readonly packages: Readonly<Record<string, string>>;
-  /** Yields all figures so far after each run. `folder` is for data and logs. */
-  readonly measure: (folder: string, runs: number) => AsyncGenerator<readonly FleetFigure[]>;
+  /** Yields all figures so far after each run. `directory` is for data and logs. */
+  readonly measure: (directory: string, runs: number) => AsyncGenerator<readonly FleetFigure[]>;
 }
 
 const common = { tini: "/usr/bin/tini", iproute2: "/usr/sbin/ip" };
@@ -33,8 +33,8 @@ export const peers: readonly Peer[] = [
   {
     name: "pacemaker",
     packages: { ...common, ...pacemakerPackages },
-    async *measure(folder, runs) {
-      for await (const times of measurePacemaker(folder, pacemakerCases, runs)) {
+    async *measure(directory, runs) {
+      for await (const times of measurePacemaker(directory, pacemakerCases, runs)) {
         yield times.flatMap((ms, index) => takeovers(pacemakerCases[index]?.name ?? "", ms));
       }
     },
@@ -42,8 +42,8 @@ export const peers: readonly Peer[] = [
   {
     name: "etcd",
     packages: { ...common, "etcd-server": "/usr/bin/etcd", "etcd-client": "/usr/bin/etcdctl" },
-    async *measure(folder, runs) {
-      for await (const { takeovers: ms, writes, locks } of measureEtcd(folder, runs)) {
+    async *measure(directory, runs) {
+      for await (const { takeovers: ms, writes, locks } of measureEtcd(directory, runs)) {
         yield [
           ...takeovers("etcd lock, lease 2 s", ms),
           { group: "claim", program: "etcd, one write", ms: writes },
@@ -55,15 +55,15 @@ export const peers: readonly Peer[] = [
   {
     name: "keepalived",
     packages: { ...common, keepalived: "/usr/sbin/keepalived" },
-    async *measure(folder, runs) {
-      for await (const ms of measureKeepalived(folder, runs)) yield takeovers("keepalived, advert 1 s", ms);
+    async *measure(directory, runs) {
+      for await (const ms of measureKeepalived(directory, runs)) yield takeovers("keepalived, advert 1 s", ms);
     },
   },
   {
     name: "serf",
     packages: { ...common, serf: "/usr/bin/serf" },
-    async *measure(folder, runs) {
-      for await (const ms of measureSerf(folder, runs)) yield takeovers("serf, detection only", ms);
+    async *measure(directory, runs) {
+      for await (const ms of measureSerf(directory, runs)) yield takeovers("serf, detection only", ms);
     },
   },
 ];

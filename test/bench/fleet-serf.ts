@@ -2,8 +2,8 @@
 import { type PeerHost, PeerRack, takenFile, takeoverMs, until } from "./fleet-peer-hosts.ts";
 
 /** Yields the times until the first other host calls the dead one failed, milliseconds, after each run. */
-export async function* measureSerf(folder: string, runs: number): AsyncGenerator<readonly number[]> {
-  await using rack = await PeerRack.start(folder);
+export async function* measureSerf(directory: string, runs: number): AsyncGenerator<readonly number[]> {
+  await using rack = await PeerRack.start(directory);
   for (const host of rack.hosts) startSerf(host);
   const times: number[] = [];
   for (let round = 0; round < runs; round += 1) {

@@ -36,7 +36,7 @@ export async function startFleet(count: number, condition: Condition, fill = tru
   }
 }
 
-interface FleetParts {
+interface FleetDependencies {
   readonly host: PrivateLibvirtd;
   readonly connection: Connection;
   readonly proxy: RecordingProxy;
@@ -44,7 +44,7 @@ interface FleetParts {
   readonly condition: Condition;
 }
 
-function fleetOf({ host, connection, proxy, count, condition }: FleetParts): Fleet {
+function fleetOf({ host, connection, proxy, count, condition }: FleetDependencies): Fleet {
   return {
     count,
     condition,
@@ -97,8 +97,8 @@ export interface PolicyInit {
  *
  * @returns its path
  */
-export function writePolicy(folder: string, count: number, init: PolicyInit): string {
-  const path = join(folder, `${init.state}-${count}${init.withSpec ? "-spec" : ""}.cf`);
+export function writePolicy(directory: string, count: number, init: PolicyInit): string {
+  const path = join(directory, `${init.state}-${count}${init.withSpec ? "-spec" : ""}.cf`);
   const names = Array.from({ length: count }, (_, index) => guestName(index));
   const promises = names.map((name) => promiseOf(name, init)).join("\n");
   const bodies = init.withSpec ? names.map(bodyOf).join("\n") : "";
@@ -139,8 +139,8 @@ function bodyName(name: string): string {
 }
 
 /** Writes the shortest policy for the same guests: one promise that iterates over a list, one body. @returns its path */
-export function writeIteratedPolicy(folder: string, count: number): string {
-  const path = join(folder, `iterated-${count}.cf`);
+export function writeIteratedPolicy(directory: string, count: number): string {
+  const path = join(directory, `iterated-${count}.cf`);
   const names = Array.from({ length: count }, (_, index) => `"${guestName(index)}"`).join(", ");
   const text = `body common control
 {

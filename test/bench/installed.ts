@@ -14,16 +14,16 @@ const starts = 10;
 
 /** Figures and targets of the installed package. @param folder for the package, and for a fleet that the status can tell of */
 export async function measureInstalled(
-  folder: string,
+  directory: string,
   runs: number,
 ): Promise<{ readonly figures: readonly Figure[]; readonly targets: readonly Target[] }> {
-  execFileSync("dpkg-deb", ["-x", buildDebianPackage(folder), folder]);
-  const release = join(folder, "usr/lib/berth/package");
+  execFileSync("dpkg-deb", ["-x", buildDebianPackage(directory), directory]);
+  const release = join(directory, "usr/lib/berth/package");
   const launcher = join(release, "packages/cli/bin/berth.js");
   const node = join(release, "packages/cli/bin/node");
-  const nothing = join(folder, "nothing.mjs");
+  const nothing = join(directory, "nothing.mjs");
   writeFileSync(nothing, "");
-  const simulation = join(folder, "simulation");
+  const simulation = join(directory, "simulation");
   execFileSync(launcher, ["sim", "up", "--detach", "-n", "3", "--dir", simulation], { stdio: "ignore" });
   const commands: readonly [name: string, limit: number, args: readonly string[]][] = [
     ["berth --version", 2, ["--version"]],

@@ -17,11 +17,11 @@ const limit = 1.1;
 
 /** A cold pass over guests that are as promised, and the memory of a dead-man that has begun to watch. */
 export async function measureKvmOnly(
-  folder: string,
+  directory: string,
   runs: number,
 ): Promise<{ readonly figures: readonly Figure[]; readonly targets: readonly Target[] }> {
   const releasedCheckout = installReleasedCheckout();
-  const policy = join(folder, "kvm-only.cf");
+  const policy = join(directory, "kvm-only.cf");
   const names = Array.from({ length: guests }, (_, index) => `guest-${index}`);
   const lines = names.map((name) => ({
     name,
@@ -33,7 +33,7 @@ export async function measureKvmOnly(
   const libvirtd = await startLibvirtd();
   try {
     const programs = [join(import.meta.dirname, "../.."), releasedCheckout].map((checkout, index): Program => {
-      const places = { BERTH_STATE_DIR: join(folder, `state-${index}`), BERTH_RUN_DIR: join(folder, `run-${index}`) };
+      const places = { BERTH_STATE_DIR: join(directory, `state-${index}`), BERTH_RUN_DIR: join(directory, `run-${index}`) };
       const environment = { ...places, BERTH_URIS: `kvm=${libvirtd.qemuUri()}` };
       return { command: join(checkout, "packages/cli/bin/berth.js"), args: ["converge", "-K", policy], environment };
     });

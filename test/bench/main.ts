@@ -55,7 +55,7 @@ if (
 )
   values.only = values.case.join();
 const [guests, rounds] = [countOf("guests"), countOf("rounds")];
-const folder = mkdtempSync(join(tmpdir(), "berth-bench-"));
+const directory = mkdtempSync(join(tmpdir(), "berth-bench-"));
 const figures: Figure[] = [];
 const targets: Target[] = [];
 const runs = values.quick ? 3 : 7;
@@ -95,7 +95,7 @@ try {
   keep();
   if (values.only.includes("fleet")) await benchFleetToo();
 } finally {
-  rmSync(folder, { recursive: true, force: true });
+  rmSync(directory, { recursive: true, force: true });
 }
 
 function countOf(option: "guests" | "rounds"): number | undefined {
@@ -125,7 +125,7 @@ async function benchFleetToo(): Promise<void> {
 
 async function benchPart(what: string, measurePart: typeof measureInstalled): Promise<void> {
   progress(what);
-  const part = await measurePart(folder, runs);
+  const part = await measurePart(directory, runs);
   targets.push(...part.targets);
   process.stdout.write(`${renderFigures(part.figures, part.targets)}\n`);
   figures.push(...part.figures);
@@ -151,13 +151,13 @@ async function benchDefinitions(): Promise<void> {
 
 async function benchKvmOnly(): Promise<void> {
   requireTools();
-  const measured = await measureKvmOnly(folder, runs * 2);
+  const measured = await measureKvmOnly(directory, runs * 2);
   figures.push(...measured.figures);
   targets.push(...measured.targets);
 }
 
 async function benchPolicyChecks(): Promise<void> {
-  const checks = await benchChecks(folder, runs * 2, progress);
+  const checks = await benchChecks(directory, runs * 2, progress);
   figures.push(...checks.figures);
   targets.push(...checks.targets);
 }
@@ -165,8 +165,8 @@ async function benchPolicyChecks(): Promise<void> {
 /** All programs on one fleet that is as its policy promises. */
 async function compareOnFleet(count: number, condition: Condition, onlyPasses = false): Promise<void> {
   await using fleet = await startFleet(count, condition);
-  const policy = writePolicy(folder, count, { state: condition, withSpec: false });
-  const withSpec = writePolicy(folder, count, { state: condition, withSpec: true });
+  const policy = writePolicy(directory, count, { state: condition, withSpec: false });
+  const withSpec = writePolicy(directory, count, { state: condition, withSpec: true });
   const name = `${count} ${condition}`;
   progress(name);
   const all: readonly [name: string, build: (place: RunPlace) => Program][] = [
@@ -179,13 +179,13 @@ async function compareOnFleet(count: number, condition: Condition, onlyPasses = 
   const programs = onlyPasses ? all.slice(0, 2) : all;
   const isSlow = (program: string) => program === "cf-agent -K" && condition === "running" && count > 100;
   const contenders = programs.map(([program, build]) => {
-    return { program: build({ folder, uri: fleet.uri }), runs: isSlow(program) ? 1 : (rounds ?? runs) };
+    return { program: build({ folder: directory, uri: fleet.uri }), runs: isSlow(program) ? 1 : (rounds ?? runs) };
   });
   const samples = await measureInTurns(contenders);
   for (const [index, [program, build]] of programs.entries()) {
     const [sample, contender] = [samples[index], contenders[index]];
     if (sample === undefined || contender === undefined) continue;
-    const calls = await countCalls(fleet, build({ folder, uri: fleet.countedUri }));
+    const calls = await countCalls(fleet, build({ folder: directory, uri: fleet.countedUri }));
     figures.push({ program, fleet: name, guests: count, ...sample, calls, runs: contender.runs });
   }
   if (count !== 1000) return;
@@ -205,7 +205,7 @@ async function countCalls(fleet: Fleet, program: Program): Promise<number> {
 
 async function compareWarm(fleet: Fleet, policy: string, name: string): Promise<void> {
   progress(`${name}: warm pass`);
-  const { passSeconds, bulkStatsSeconds } = await measureWarmPass(fleet, policy, join(folder, "warm"), 21);
+  const { passSeconds, bulkStatsSeconds } = await measureWarmPass(fleet, policy, join(directory, "warm"), 21);
   const common = { fleet: name, guests: fleet.count, cpuSeconds: Number.NaN, peakMib: 0, runs: 21 };
   figures.push({ program: "berth, warm pass in one process", wallSeconds: passSeconds, ...common });
   figures.push({ program: "one bulk stats call", wallSeconds: bulkStatsSeconds, ...common });
@@ -221,10 +221,10 @@ async function compareWarm(fleet: Fleet, policy: string, name: string): Promise<
 async function passOverTenThousand(): Promise<void> {
   const count = 10_000;
   await using fleet = await startFleet(count, "running", false);
-  const policy = writePolicy(folder, count, { state: "create", withSpec: true });
+  const policy = writePolicy(directory, count, { state: "create", withSpec: true });
   for (const program of ["berth converge, all created", "berth converge, XML compared"]) {
     progress(`${count} guests: ${program}`);
-    const sample = await measure(berthConverge(policy, { folder, uri: fleet.uri }));
+    const sample = await measure(berthConverge(policy, { folder: directory, uri: fleet.uri }));
     figures.push({ program, fleet: `${count} running`, guests: count, ...sample, runs: 1 });
     targets.push({ what: `peak memory, ${count} guests, ${program}`, limit: 400, seen: sample.peakMib, unit: "MiB" });
   }

@@ -34,7 +34,7 @@ const settings: readonly Setting[] = [
   { title: "256 MiB, no limit, direct beside plain virsh", mib: 256, judged: true, alike: "direct", speedLeast: 0.9 },
 ];
 
-const pauseMost = 1.3;
+const pauseMax = 1.3;
 
 interface Sample {
   readonly pauseMs: number;
@@ -60,7 +60,7 @@ export async function benchMove(rounds: number, onlyAlike: boolean): Promise<boo
       rows.push([setting.title, what, one.toFixed(0), other.toFixed(0), (one / other).toFixed(2), verdict]);
       isMet &&= !setting.judged || holds(one / other);
     };
-    if (setting.alike === undefined) row("pause, ms", "pauseMs", `at most ${pauseMost}`, (ratio) => ratio <= pauseMost);
+    if (setting.alike === undefined) row("pause, ms", "pauseMs", `at most ${pauseMax}`, (ratio) => ratio <= pauseMax);
     if (setting.mib > 1) row("MiB/s", "mibPerSecond", `at least ${speedLeast}`, (ratio) => ratio >= speedLeast);
   }
   process.stdout.write(

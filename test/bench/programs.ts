@@ -14,10 +14,10 @@ export interface RunPlace {
 }
 
 /** One pass of Berth, as a user types it. */
-export function berthConverge(policy: string, { folder, uri }: RunPlace): Program {
+export function berthConverge(policy: string, { folder: directory, uri }: RunPlace): Program {
   return {
     command: launcher,
-    args: ["converge", "-K", policy, "--uri", `test=${uri}`, "--state-dir", join(folder, "state")],
+    args: ["converge", "-K", policy, "--uri", `test=${uri}`, "--state-dir", join(directory, "state")],
   };
 }
 
@@ -37,16 +37,16 @@ export function cfPromises(policy: string): Program {
  * `/`. So a copy of the installed program is used in which that one text is empty. libvirt takes an empty URI for none
  * and asks `LIBVIRT_DEFAULT_URI`, which names the daemon. Nothing else differs.
  */
-export function cfAgent(policy: string, { folder, uri }: RunPlace): Program {
+export function cfAgent(policy: string, { folder: directory, uri }: RunPlace): Program {
   return {
-    command: cfAgentWithoutUri(folder),
+    command: cfAgentWithoutUri(directory),
     args: ["-K", "-f", policy],
     environment: { LIBVIRT_DEFAULT_URI: uri },
   };
 }
 
-function cfAgentWithoutUri(folder: string): string {
-  const path = join(folder, "cf-agent");
+function cfAgentWithoutUri(directory: string): string {
+  const path = join(directory, "cf-agent");
   const program = readFileSync("/usr/bin/cf-agent");
   const at = program.indexOf("test:///default\0");
   if (at === -1) throw new Error("this cf-agent has no built-in test:///default: the comparison needs CFEngine 3.21");

@@ -5,12 +5,12 @@ import type { Step } from "@berth/planner";
 import type { SoakFleet } from "./soak-fleet.ts";
 
 /** Pushes wait while this many pushes' guests are in policy. */
-const backlogMost = 12;
+const backlogMax = 12;
 /**
  * They also wait while this many registers exist or are about to, two for each guest. Otherwise the backlog of their deletion, and with it
  * the space that the store reserves, would follow the load of the machine.
  */
-const registersMost = 900;
+const registersMax = 900;
 const patienceMs = 120_000;
 
 export class Churn {
@@ -58,9 +58,9 @@ export class Churn {
   }
 
   async #hasRoom(): Promise<boolean> {
-    if (this.#promised.size >= backlogMost * this.#perPush) return false;
+    if (this.#promised.size >= backlogMax * this.#perPush) return false;
     const starting = [...this.#promised.values()].filter((state) => state === "create").length;
-    return (await this.#fleet.first.registers()) + 2 * starting < registersMost;
+    return (await this.#fleet.first.registers()) + 2 * starting < registersMax;
   }
 
   async #retire(isEnough: () => boolean | Promise<boolean>): Promise<void> {

@@ -8,7 +8,7 @@ import { EventLog } from "../../packages/agent/src/core/events/event-log.ts";
 import { buildSnapshot, guestWord } from "../../packages/agent/test/api/snapshot-builder.ts";
 import { fakeAgent } from "../../packages/agent/test/api/fake-agent.ts";
 
-const [folder = "", condition] = process.argv.slice(2);
+const [directory = "", condition] = process.argv.slice(2);
 const hosts = Array.from({ length: 50 }, (_, index) => `h${index + 1}`);
 const names = Array.from({ length: 2_000 }, (_, index) => `web${index + 1}`);
 const hostOf = (index: number) => hosts[index % hosts.length] ?? "";
@@ -24,7 +24,7 @@ const note = (index: number) => {
   return { level: "info", code, guest: names[index % names.length] ?? "", text: "claim and lease are valid" } as const;
 };
 const log = { debug() {}, info() {}, warn() {}, error() {}, child: () => log };
-const path = join(folder, "events.jsonl");
+const path = join(directory, "events.jsonl");
 const journal = new EventLog({ log, path, bootId: "boot", bootMs: () => performance.now(), wallMs: Date.now });
 for (let index = 0; index < 10_000; index += 1) journal.write(note(index));
 await journal.close();
@@ -40,7 +40,7 @@ const facts = new Map(hosts.map((host) => [host, { what, ageMs: 100 }]));
 // A new one for each request, as an agent makes it: nothing that was worked out before counts.
 const shown = fakeAgent(() => ({ ...moment, facts, journals, wallClockMs: Date.now() }));
 const agent = { ...shown, events: (id = 0, sinceMs?: number) => journal.since(id, sinceMs) };
-const config = { socketPath: join(folder, "agent.sock"), socketGroup: "", httpListen: "", httpNames: [] };
+const config = { socketPath: join(directory, "agent.sock"), socketGroup: "", httpListen: "", httpNames: [] };
 await startApi({ agent, config, log });
 process.on("message", () => process.send?.(process.cpuUsage()));
 process.on("disconnect", () => process.exit());

@@ -15,11 +15,11 @@ const requests = 21;
 
 /** Of a fleet of 50 hosts and 2,000 guests, well and in three kinds of trouble. */
 export async function measureViews(
-  folder: string,
+  directory: string,
   runs: number,
 ): Promise<{ readonly figures: readonly Figure[]; readonly targets: readonly Target[] }> {
   const figures: Figure[] = [];
-  for (const condition of conditions) figures.push(...(await measureCondition(folder, condition, runs)));
+  for (const condition of conditions) figures.push(...(await measureCondition(directory, condition, runs)));
   const slowest = (programs: readonly string[]) =>
     Math.max(...figures.filter(({ program }) => programs.includes(program)).map((one) => one.wallSeconds * 1000));
   const targets = [
@@ -41,12 +41,12 @@ export async function viewTargetsOf(socketPath: string, fleet: string): Promise<
 }
 
 async function measureCondition(parent: string, fleet: string, runs: number): Promise<readonly Figure[]> {
-  const folder = mkdtempSync(join(parent, "views-"));
-  const socketPath = join(folder, "agent.sock");
+  const directory = mkdtempSync(join(parent, "views-"));
+  const socketPath = join(directory, "agent.sock");
   // An agent's settings of V8 save memory and cost time.
   const execArgv = /dead-man\) m="([^"]+)"/.exec(readFileSync(launcher, "utf8"))?.[1]?.split(" ");
   if (execArgv === undefined) throw new Error(`${launcher} no longer says how an agent's Node is started`);
-  const agent = fork(new URL("./views-agent.ts", import.meta.url), [folder, fleet], { execArgv });
+  const agent = fork(new URL("./views-agent.ts", import.meta.url), [directory, fleet], { execArgv });
   try {
     await once(agent, "message", { signal: AbortSignal.timeout(60_000) });
     const figures: Figure[] = [];

@@ -122,9 +122,9 @@ describe("the nodes' image", () => {
 
   it("has the package that hosts get: made of the checkout, or a given file", async () => {
     // In the checkout, because the engine gets no other files.
-    using folder = mkdtempDisposableSync(join(checkout, ".package-"));
-    const given = join(folder.path, "given.deb");
-    otherRelease(buildDebianPackage(folder.path), given, { version: "0.3.0+given" });
+    using directory = mkdtempDisposableSync(join(checkout, ".package-"));
+    const given = join(directory.path, "given.deb");
+    otherRelease(buildDebianPackage(directory.path), given, { version: "0.3.0+given" });
     await build(relative(checkout, given));
     expect(await runIn(image, "dpkg-query", "-W", "berth")).toBe("berth\t0.3.0+given\n");
     const { stdout: here } = await promisify(execFile)(join(checkout, "packages/cli/bin/berth.js"), ["--version"]);

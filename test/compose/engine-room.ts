@@ -18,7 +18,7 @@ export type EngineNetwork = "machine" | "own";
 /** A room with at most one dockerd in it. `close` ends all that runs there; the end of this process does too. */
 export class EngineRoom {
   readonly environment: Readonly<Record<string, string>>;
-  readonly #folder: string;
+  readonly #directory: string;
   readonly #images: string;
   readonly #init: ChildProcess;
   readonly #gone: Promise<unknown>;
@@ -31,8 +31,8 @@ export class EngineRoom {
     this.#gone = gone;
     this.#pid = pid;
     this.#images = images;
-    this.#folder = mkdtempSync(join(tmpdir(), "berth-engine-"));
-    this.environment = { DOCKER_HOST: `unix://${this.#folder}/sock` };
+    this.#directory = mkdtempSync(join(tmpdir(), "berth-engine-"));
+    this.environment = { DOCKER_HOST: `unix://${this.#directory}/sock` };
   }
 
   /** @throws Error with what the kernel refused */
@@ -56,8 +56,8 @@ export class EngineRoom {
   async start(network: EngineNetwork): Promise<void> {
     const options = {
       "data-root": this.#images,
-      "exec-root": join(this.#folder, "exec"),
-      pidfile: join(this.#folder, "pid"),
+      "exec-root": join(this.#directory, "exec"),
+      pidfile: join(this.#directory, "pid"),
       host: this.environment.DOCKER_HOST,
       // Without it dockerd would copy every layer whole.
       "storage-driver": "overlay2",
@@ -69,7 +69,7 @@ export class EngineRoom {
     };
     const words = ["dockerd", ...Object.entries(options).map(([name, value]) => `--${name}=${value}`)];
     const secluded = ["unshare", "-n", "sh", "-c", 'ip link set lo up && exec "$0" "$@"'];
-    const logFile = join(this.#folder, "log");
+    const logFile = join(this.#directory, "log");
     const log = openSync(logFile, "a");
     const [file, ...args] = this.#inside(...(network === "own" ? secluded : []), ...words);
     const daemon = spawn(file, args, { stdio: ["ignore", log, log] });
@@ -92,7 +92,7 @@ export class EngineRoom {
     if (daemon === undefined || daemon.exitCode !== null || daemon.signalCode !== null) return;
     const gone = new Promise((resolve) => daemon.once("exit", resolve));
     // Not the child itself: that is nsenter, which passes no signal on.
-    await this.#run("sh", "-c", `kill -TERM "$(cat ${join(this.#folder, "pid")})"`);
+    await this.#run("sh", "-c", `kill -TERM "$(cat ${join(this.#directory, "pid")})"`);
     await Promise.race([gone, delay(60_000, undefined, { ref: false })]);
   }
 
@@ -103,7 +103,7 @@ export class EngineRoom {
     await this.#run("sh", "-c", groups).catch(() => {});
     this.#init.stdin?.end();
     await this.#gone;
-    rmSync(this.#folder, { recursive: true, force: true });
+    rmSync(this.#directory, { recursive: true, force: true });
   }
 
   #inside(...words: readonly string[]): readonly [string, ...string[]] {

@@ -10,7 +10,7 @@ import { buildDebianPackage } from "../support/debian-package.ts";
 import { SystemdHost } from "../support/systemd-host.ts";
 
 const playbook = fileURLToPath(new URL("../../deploy/ansible/site.yml", import.meta.url));
-const folder = mkdtempSync(join(tmpdir(), "berth-ansible-"));
+const directory = mkdtempSync(join(tmpdir(), "berth-ansible-"));
 const hosts: SystemdHost[] = [];
 
 beforeAll(async () => {
@@ -28,7 +28,7 @@ beforeAll(async () => {
   for (const [index, host] of hosts.entries())
     host.must(`ip addr add 10.79.1.${index + 1}/24 dev wire && ip link set wire up`);
   // In ssh's place: its last two words are host and command.
-  const door = join(folder, "enter");
+  const door = join(directory, "enter");
   writeFileSync(
     door,
     `#!/bin/bash\nexport PATH=/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin HOME=/root\nexec nsenter --target "\${@: -2:1}" --all sh -c "\${@: -1}"\n`,
@@ -41,19 +41,19 @@ beforeAll(async () => {
     "ansible_ssh_transfer_method=piped",
     "ansible_python_interpreter=/usr/bin/python3",
   ];
-  writeFileSync(join(folder, "hosts"), [...lines, "[all:vars]", ...settings, ""].join("\n"));
-  writeFileSync(join(folder, "site.cf"), "bundle agent main { }\n");
+  writeFileSync(join(directory, "hosts"), [...lines, "[all:vars]", ...settings, ""].join("\n"));
+  writeFileSync(join(directory, "site.cf"), "bundle agent main { }\n");
 }, 600_000);
 
 afterAll(async () => {
   for (const host of hosts) await host[Symbol.asyncDispose]();
-  rmSync(folder, { recursive: true, force: true });
+  rmSync(directory, { recursive: true, force: true });
 }, 60_000);
 
 /** Runs the playbook. @returns its last lines, one for each host */
 async function play(...variables: readonly string[]): Promise<string> {
-  const args = ["-i", join(folder, "hosts"), playbook, ...variables.flatMap((one) => ["-e", one])];
-  const env = { ...process.env, HOME: folder, ANSIBLE_SSH_ARGS: "", ANSIBLE_NOCOLOR: "1" };
+  const args = ["-i", join(directory, "hosts"), playbook, ...variables.flatMap((one) => ["-e", one])];
+  const env = { ...process.env, HOME: directory, ANSIBLE_SSH_ARGS: "", ANSIBLE_NOCOLOR: "1" };
   const { stdout } = await promisify(execFile)("ansible-playbook", args, { env, maxBuffer: 16 << 20 }).catch(
     (error: { stdout?: string }) => {
       throw new Error(error.stdout ?? "", { cause: error });
@@ -63,7 +63,7 @@ async function play(...variables: readonly string[]): Promise<string> {
 }
 
 it("installs host after host into one fleet, and changes only what is new the second time", async () => {
-  const variables = [`berth_package=${buildDebianPackage(folder)}`, `berth_policy=${join(folder, "site.cf")}`];
+  const variables = [`berth_package=${buildDebianPackage(directory)}`, `berth_policy=${join(directory, "site.cf")}`];
   const settings = (name: string) => JSON.stringify({ berth_config: { classes: [name] } });
   const agents = () => hosts.map((host) => host.must("systemctl show -P MainPID berth-agent"));
 

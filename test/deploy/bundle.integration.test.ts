@@ -65,8 +65,8 @@ describe("the bundle", () => {
   });
 
   it("has the daemon and all libraries in it, the store with its compiled part too", () => {
-    const folder = join(cli, "dist");
-    const code = readdirSync(folder).map((name) => readFileSync(join(folder, name), "utf8"));
+    const directory = join(cli, "dist");
+    const code = readdirSync(directory).map((name) => readFileSync(join(directory, name), "utf8"));
     const imported = code.flatMap((text) => [...text.matchAll(/^(?:import|export) .*from "([^."][^"]*)";$/gm)]);
     const libraries = imported.map(([, name = ""]) => name).filter((name) => !isBuiltin(name));
     expect(libraries).toEqual([]);

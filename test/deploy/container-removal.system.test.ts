@@ -12,15 +12,15 @@ const surroundings = `set -eu; say() { printf '%s\\n' "$*"; }; fail() { say "$*"
 
 it("a removal by force switches off the containers that other hosts start then, and no others", async () => {
   await using libvirtd = await startContainerLibvirtd();
-  const folder = mkdtempSync(join(tmpdir(), "berth-removal-"));
-  onTestFinished(() => rmSync(folder, { recursive: true }));
+  const directory = mkdtempSync(join(tmpdir(), "berth-removal-"));
+  onTestFinished(() => rmSync(directory, { recursive: true }));
   for (const name of ["ours", "theirs"]) {
-    const file = join(folder, `${name}.xml`);
+    const file = join(directory, `${name}.xml`);
     writeFileSync(file, containerXml(name));
     await libvirtd.virsh("define", file);
     await libvirtd.virsh("start", name);
   }
-  const owned = join(folder, "owned-guests");
+  const owned = join(directory, "owned-guests");
   writeFileSync(owned, '0 ["ours"]\n');
   await libvirtd.run("sh", "-c", `${surroundings}; . ${removal}; owned=${owned}; switch_off`);
   expect(await libvirtd.virsh("list", "--name")).toBe("theirs");

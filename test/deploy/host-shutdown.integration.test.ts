@@ -7,38 +7,38 @@ import { fileURLToPath } from "node:url";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 
 const script = fileURLToPath(new URL("../../deploy/host-shutdown.sh", import.meta.url));
-let folder: string;
+let directory: string;
 
 beforeEach(() => {
-  folder = mkdtempSync(join(tmpdir(), "berth-shutdown-"));
-  for (const sub of ["deploy", "packages/cli/bin", "state", "path"]) mkdirSync(join(folder, sub), { recursive: true });
-  copyFileSync(script, join(folder, "deploy/host-shutdown.sh"));
+  directory = mkdtempSync(join(tmpdir(), "berth-shutdown-"));
+  for (const sub of ["deploy", "packages/cli/bin", "state", "path"]) mkdirSync(join(directory, sub), { recursive: true });
+  copyFileSync(script, join(directory, "deploy/host-shutdown.sh"));
   standIn("path/virsh", 'case "$*" in *qemu*list*) printf "web1\\nother\\n" ;; esac');
-  writeFileSync(join(folder, "state/owned-guests"), '["web1","web2"] 12345678\n');
+  writeFileSync(join(directory, "state/owned-guests"), '["web1","web2"] 12345678\n');
 });
-afterEach(() => rmSync(folder, { recursive: true, force: true }));
+afterEach(() => rmSync(directory, { recursive: true, force: true }));
 
 /** A command that writes its words into `asked` and then does as told. */
 function standIn(path: string, does: string): void {
-  writeFileSync(join(folder, path), `#!/bin/sh\necho "\${0##*/} $*" >> "${folder}/asked"\n${does}\n`, { mode: 0o755 });
+  writeFileSync(join(directory, path), `#!/bin/sh\necho "\${0##*/} $*" >> "${directory}/asked"\n${does}\n`, { mode: 0o755 });
 }
 
 /** What was asked of the stand-ins, as the host is in `state` and Berth does as told. */
 function run(verb: string, state: string, berth: string): string[] {
-  writeFileSync(join(folder, "asked"), "");
+  writeFileSync(join(directory, "asked"), "");
   standIn("path/systemctl", `echo ${state}`);
   standIn("packages/cli/bin/berth.js", berth);
   const env = {
-    PATH: `${join(folder, "path")}:${process.env.PATH}`,
-    BERTH_STATE_DIR: join(folder, "state"),
-    BERTH_RUN_DIR: folder,
+    PATH: `${join(directory, "path")}:${process.env.PATH}`,
+    BERTH_STATE_DIR: join(directory, "state"),
+    BERTH_RUN_DIR: directory,
   };
-  spawnSync(join(folder, "deploy/host-shutdown.sh"), [verb], { env, stdio: "ignore" });
-  return readFileSync(join(folder, "asked"), "utf8").split("\n").filter(Boolean);
+  spawnSync(join(directory, "deploy/host-shutdown.sh"), [verb], { env, stdio: "ignore" });
+  return readFileSync(join(directory, "asked"), "utf8").split("\n").filter(Boolean);
 }
 
-const marked = () => existsSync(join(folder, "state/drained-by-shutdown"));
-const isFinalStop = () => existsSync(join(folder, "final-stop"));
+const marked = () => existsSync(join(directory, "state/drained-by-shutdown"));
+const isFinalStop = () => existsSync(join(directory, "final-stop"));
 const status = (own: boolean, other: boolean) => `case $1 in status) cat <<'END'
 {
   "items": [

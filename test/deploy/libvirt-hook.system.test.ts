@@ -9,25 +9,25 @@ const script = fileURLToPath(new URL("../../deploy/libvirt-hook.sh", import.meta
 /** What `berth hook` answers in this test, to be told from everything else. */
 const asked = 7;
 
-let folder = "";
+let directory = "";
 beforeEach(() => {
-  folder = mkdtempSync(join(tmpdir(), "berth-libvirt-hook-"));
-  const bin = join(folder, "packages/cli/bin");
+  directory = mkdtempSync(join(tmpdir(), "berth-libvirt-hook-"));
+  const bin = join(directory, "packages/cli/bin");
   mkdirSync(bin, { recursive: true });
   writeFileSync(join(bin, "berth.js"), `#!/bin/sh\nexit ${asked}\n`);
   chmodSync(join(bin, "berth.js"), 0o755);
-  writeFileSync(join(folder, "hook"), readFileSync(script, "utf8").replaceAll("@BERTH@", folder));
-  writeFileSync(join(folder, "fleet.json"), "{}");
+  writeFileSync(join(directory, "hook"), readFileSync(script, "utf8").replaceAll("@BERTH@", directory));
+  writeFileSync(join(directory, "fleet.json"), "{}");
 });
-afterEach(() => rmSync(folder, { recursive: true }));
+afterEach(() => rmSync(directory, { recursive: true }));
 
 function hook(guest: string, operation = "prepare"): number | null {
-  const env = { PATH: process.env.PATH ?? "", BERTH_RUN_DIR: folder, BERTH_STATE_DIR: folder };
-  return spawnSync("sh", [join(folder, "hook"), guest, operation, "begin", "-"], { env }).status;
+  const env = { PATH: process.env.PATH ?? "", BERTH_RUN_DIR: directory, BERTH_STATE_DIR: directory };
+  return spawnSync("sh", [join(directory, "hook"), guest, operation, "begin", "-"], { env }).status;
 }
 
 function ownStarts(pid: number, guest: string, ageSeconds = 0): void {
-  const path = join(folder, "own-starts");
+  const path = join(directory, "own-starts");
   writeFileSync(path, `${pid}\n${guest}\n`);
   const at = Date.now() / 1000 - ageSeconds;
   utimesSync(path, at, at);
@@ -57,10 +57,10 @@ describe("libvirt's hook script", () => {
 });
 
 describe("libvirt's hook script, for a guest that no list of Berth's names", () => {
-  const answer = (script: string) => writeFileSync(join(folder, "packages/cli/bin/berth.js"), `#!/bin/sh\n${script}\n`);
+  const answer = (script: string) => writeFileSync(join(directory, "packages/cli/bin/berth.js"), `#!/bin/sh\n${script}\n`);
 
   test("lets it start within a second when Berth hangs, fails or is broken", () => {
-    writeFileSync(join(folder, "promised-guests"), '00000000 ["web1"]\n');
+    writeFileSync(join(directory, "promised-guests"), '00000000 ["web1"]\n');
     for (const script of ["exec sleep 20", "exit 127", "kill -9 $$", "echo SyntaxError >&2; exit 1", "exit 64"]) {
       answer(script);
       expect([script, hook("stray")]).toEqual([script, 0]);
@@ -70,7 +70,7 @@ describe("libvirt's hook script, for a guest that no list of Berth's names", () 
   test("refuses it in Berth's own words, and waits for them where a list names the guest", () => {
     answer("cat > /dev/null; echo 'berth: stray has the disk of web1' >&2; exit 1");
     expect(hook("stray")).toBe(1);
-    writeFileSync(join(folder, "promised-guests"), '00000000 ["web1"]\n');
+    writeFileSync(join(directory, "promised-guests"), '00000000 ["web1"]\n');
     answer("sleep 1.2; exit 1");
     expect(hook("web1")).toBe(1);
   });
@@ -90,21 +90,21 @@ exec /bin/sh "$@"`;
 
 describe("libvirt's hook script, where only the system's own programs may be started", () => {
   const confined = (...args: readonly string[]) => {
-    const env = { PATH: "/usr/sbin:/usr/bin:/sbin:/bin", BERTH_RUN_DIR: folder, BERTH_STATE_DIR: folder };
-    const words = ["--mount", "sh", "-c", asConfined, "sh", folder, ...args];
+    const env = { PATH: "/usr/sbin:/usr/bin:/sbin:/bin", BERTH_RUN_DIR: directory, BERTH_STATE_DIR: directory };
+    const words = ["--mount", "sh", "-c", asConfined, "sh", directory, ...args];
     return spawnSync("unshare", words, { env, encoding: "utf8" });
   };
 
   test("asks Berth all the same, about a guest that a list names and about any other", () => {
-    writeFileSync(join(folder, "packages/cli/bin/berth.js"), "#!/bin/sh\necho 'berth: it runs on h2' >&2\nexit 1\n");
+    writeFileSync(join(directory, "packages/cli/bin/berth.js"), "#!/bin/sh\necho 'berth: it runs on h2' >&2\nexit 1\n");
     // Berth itself cannot be started there.
-    expect(confined("-c", join(folder, "packages/cli/bin/berth.js")).status).toBe(126);
+    expect(confined("-c", join(directory, "packages/cli/bin/berth.js")).status).toBe(126);
     for (const list of ["[]", '["web1"]']) {
-      writeFileSync(join(folder, "promised-guests"), `00000000 ${list}`);
-      const said = confined(join(folder, "hook"), "web1", "prepare", "begin", "-");
+      writeFileSync(join(directory, "promised-guests"), `00000000 ${list}`);
+      const said = confined(join(directory, "hook"), "web1", "prepare", "begin", "-");
       expect([list, said]).toEqual([list, expect.objectContaining({ status: 1, stderr: "berth: it runs on h2\n" })]);
     }
     ownStarts(process.pid, "web1");
-    expect(confined(join(folder, "hook"), "web1", "prepare", "begin", "-")).toMatchObject({ status: 0, stderr: "" });
+    expect(confined(join(directory, "hook"), "web1", "prepare", "begin", "-")).toMatchObject({ status: 0, stderr: "" });
   });
 });

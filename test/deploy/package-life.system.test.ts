@@ -12,12 +12,12 @@ import { tickingRom } from "../support/fleet/ticking-guest.ts";
 import { SystemdHost } from "../support/systemd-host.ts";
 
 const patient = { timeout: 120_000, interval: 250 };
-const folder = mkdtempSync(join(tmpdir(), "berth-package-life-"));
+const directory = mkdtempSync(join(tmpdir(), "berth-package-life-"));
 let host: SystemdHost;
 
 beforeAll(async () => {
   host = await SystemdHost.boot();
-  const first = buildDebianPackage(folder);
+  const first = buildDebianPackage(directory);
   const at = (name: string) => join(host.share, `${name}.deb`);
   otherRelease(first, at("first"), { version: "0.2.0+1" });
   otherRelease(first, at("second"), { version: "0.2.0+2" });
@@ -33,7 +33,7 @@ beforeAll(async () => {
 
 afterAll(async () => {
   await host?.[Symbol.asyncDispose]();
-  rmSync(folder, { recursive: true, force: true });
+  rmSync(directory, { recursive: true, force: true });
 }, 60_000);
 
 /** Each writes a byte fifty times a second into a file of its host, as long as it executes. Emulated: /dev/kvm may be root's alone. */

@@ -8,18 +8,18 @@ import { fileURLToPath } from "node:url";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 
 const checkout = fileURLToPath(new URL("../..", import.meta.url));
-const folder = mkdtempSync(join(tmpdir(), "berth-packages-"));
-afterAll(() => rmSync(folder, { recursive: true, force: true }));
+const directory = mkdtempSync(join(tmpdir(), "berth-packages-"));
+afterAll(() => rmSync(directory, { recursive: true, force: true }));
 
 /** Packs what is in `source`, and installs it into an empty project. Node is this one: nothing is fetched. */
 function installed(source: string): string {
-  const name = execFileSync("npm", ["pack", "--silent", "--pack-destination", folder, source], {
+  const name = execFileSync("npm", ["pack", "--silent", "--pack-destination", directory, source], {
     cwd: checkout,
     encoding: "utf8",
   });
-  const project = mkdtempSync(join(folder, "project-"));
+  const project = mkdtempSync(join(directory, "project-"));
   writeFileSync(join(project, "package.json"), "{}");
-  const tarball = join(folder, name.trim().split("\n").at(-1) ?? "");
+  const tarball = join(directory, name.trim().split("\n").at(-1) ?? "");
   execFileSync("npm", ["install", "--silent", "--offline", "--omit=optional", tarball], { cwd: project });
   return project;
 }
@@ -29,7 +29,7 @@ describe("npm's package", () => {
     const project = installed(".");
     expect(readdirSync(join(project, "node_modules")).filter((name) => !name.startsWith("."))).toEqual(["berth"]);
     const berth = (...args: readonly string[]) => {
-      const environment = { HOME: folder, PATH: `${dirname(process.execPath)}:/usr/bin:/bin` };
+      const environment = { HOME: directory, PATH: `${dirname(process.execPath)}:/usr/bin:/bin` };
       return spawnSync(join(project, "node_modules/.bin/berth"), args, {
         cwd: project,
         encoding: "utf8",
@@ -60,9 +60,9 @@ describe("node-libvirt", () => {
 });
 
 describe("the Debian package", { tags: "dpkg" }, () => {
-  const root = join(folder, "root");
+  const root = join(directory, "root");
   const build = (environment: Readonly<Record<string, string>>) =>
-    execFileSync("deploy/deb.sh", [mkdtempSync(join(folder, "deb-"))], {
+    execFileSync("deploy/deb.sh", [mkdtempSync(join(directory, "deb-"))], {
       cwd: checkout,
       encoding: "utf8",
       env: { ...process.env, DEB_COMPRESS: "-Znone", ...environment },
@@ -104,7 +104,7 @@ describe("the Debian package", { tags: "dpkg" }, () => {
     expect(into, into.output).toMatchObject({ status: 0 });
     const berth = join(root, "usr/lib/berth/current/packages/cli/bin/berth.js");
     expect(
-      spawnSync(berth, ["--version"], { encoding: "utf8", env: { HOME: folder, PATH: "/usr/bin:/bin" } }).status,
+      spawnSync(berth, ["--version"], { encoding: "utf8", env: { HOME: directory, PATH: "/usr/bin:/bin" } }).status,
     ).toBe(0);
     expect(readdirSync(join(root, "etc/systemd/system/multi-user.target.wants"))).toContain("berth-agent.path");
     const manPage = join(root, "usr/share/man/man1/berth.1.gz");

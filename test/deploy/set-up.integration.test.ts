@@ -22,7 +22,7 @@ import { afterEach, beforeEach, describe, expect, it } from "vitest";
 const checkout = fileURLToPath(new URL("../..", import.meta.url)).replace(/\/$/, "");
 const releases = "/usr/lib/berth";
 const launcher = `${releases}/current/packages/cli/bin/berth.js`;
-const hookInFolder = "/etc/libvirt/hooks/qemu.d/50-berth";
+const hookInDirectory = "/etc/libvirt/hooks/qemu.d/50-berth";
 const hookAlone = "/etc/libvirt/hooks/qemu";
 
 let root: string;
@@ -43,7 +43,7 @@ describe("deploy/set-up.sh", () => {
       "/etc/berth/config.yaml",
       "/etc/libvirt/hooks/libxl.d/50-berth",
       "/etc/libvirt/hooks/lxc.d/50-berth",
-      hookInFolder,
+      hookInDirectory,
       "/etc/needrestart/conf.d/berth.conf",
       "/etc/systemd/system/berth-agent.path",
       "/etc/systemd/system/berth-agent.service",
@@ -74,7 +74,7 @@ describe("deploy/set-up.sh", () => {
     write(hookAlone, "#!/bin/sh\nexit 0\n");
     expect(setUp().status).toBe(0);
     expect(read(hookAlone)).toBe("#!/bin/sh\nexit 0\n");
-    expect(existsSync(join(root, hookInFolder))).toBe(true);
+    expect(existsSync(join(root, hookInDirectory))).toBe(true);
   });
 
   it("installs the one hook that an older libvirt asks, and never over another tool's", () => {
@@ -133,10 +133,10 @@ describe("the units", () => {
 
   it("are units that systemd accepts", { tags: "systemd" }, async () => {
     setUp();
-    const folder = join(root, "/etc/systemd/system");
-    const paths = readdirSync(folder)
+    const directory = join(root, "/etc/systemd/system");
+    const paths = readdirSync(directory)
       .filter((name) => name.startsWith("berth-"))
-      .map((name) => join(folder, name));
+      .map((name) => join(directory, name));
     // systemd looks whether the program is there, and on this machine it is in another root.
     for (const path of paths)
       writeFileSync(path, readFileSync(path, "utf8").replaceAll(releases, join(root, releases)));
@@ -239,9 +239,9 @@ function write(path: string, text: string, mode = 0o644): void {
   writeFileSync(join(root, path), text, { mode });
 }
 
-function filesBelow(folder: string): string[] {
-  return readdirSync(folder, { recursive: true, withFileTypes: true })
+function filesBelow(directory: string): string[] {
+  return readdirSync(directory, { recursive: true, withFileTypes: true })
     .filter((entry) => entry.isFile())
-    .map((entry) => join(entry.parentPath, entry.name).slice(folder.length))
+    .map((entry) => join(entry.parentPath, entry.name).slice(directory.length))
     .sort();
 }

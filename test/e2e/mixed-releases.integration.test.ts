@@ -18,18 +18,18 @@ const thisCheckout = fileURLToPath(new URL("../..", import.meta.url));
 const hosts = ["h1", "h2", "h3"] as const;
 const guests = ["web1", "web2", "web3"];
 const patient = { timeout: 180_000, interval: 500 };
-const folder = mkdtempSync(join(tmpdir(), "berth-mixed-"));
+const directory = mkdtempSync(join(tmpdir(), "berth-mixed-"));
 const running = new Map<string, ChildProcess[]>();
 /** By host: the checkout whose release it runs. */
 const releases = new Map<string, string>();
 
 afterAll(async () => {
   for (const host of hosts) await stop(host);
-  rmSync(folder, { recursive: true, force: true, maxRetries: 10, retryDelay: 50 });
+  rmSync(directory, { recursive: true, force: true, maxRetries: 10, retryDelay: 50 });
 }, 60_000);
 
-const stateDir = (host: string) => join(folder, host);
-const configFile = (host: string) => join(folder, `${host}.yaml`);
+const stateDir = (host: string) => join(directory, host);
+const configFile = (host: string) => join(directory, `${host}.yaml`);
 
 /** Runs `berth` of the release that the host has. @returns its standard output */
 function berth(host: string, ...words: readonly string[]): string {
@@ -41,7 +41,7 @@ function berth(host: string, ...words: readonly string[]): string {
 
 function start(host: string, checkout: string): void {
   releases.set(host, checkout);
-  const log = openSync(join(folder, `${host}.log`), "a");
+  const log = openSync(join(directory, `${host}.log`), "a");
   const roles = ["dead-man", "agent"].map((role) => {
     const words = [join(checkout, "packages/cli/bin/berth.js"), role, "--config", configFile(host)];
     return spawn("setpriv", ["--pdeathsig", "KILL", "--", ...words], { stdio: ["ignore", log, log] });
@@ -111,7 +111,7 @@ it("goes from the released version to this one host by host: guests move both wa
     releases.set(host, old);
     mkdirSync(stateDir(host));
     writeFileSync(join(stateDir(host), "embedded-options.json"), JSON.stringify({ journal: true }));
-    const policy = join(folder, "promises.cf");
+    const policy = join(directory, "promises.cf");
     const resources = { env_cpus: "1", env_memory: "65536" };
     writeFileSync(policy, fleetPolicy(guests.map((name) => ({ name, type: "kvm", state: "create", resources }))));
     const runDir = join(stateDir(host), "run");

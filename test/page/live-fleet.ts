@@ -22,12 +22,12 @@ export interface LiveFleet {
 
 /** Resolves once every guest runs. */
 export async function startLiveFleet(guests: number): Promise<LiveFleet> {
-  const folder = mkdtempSync(join(tmpdir(), "berth-page-"));
+  const directory = mkdtempSync(join(tmpdir(), "berth-page-"));
   const plan = {
     hosts: hostNames(3),
     profile: "lan",
     policy: guestsPolicy(guests),
-    folder: join(folder, "fleet"),
+    folder: join(directory, "fleet"),
     startMs: 300,
   };
   const simulation = await Simulation.up(plan);
@@ -53,7 +53,7 @@ export async function startLiveFleet(guests: number): Promise<LiveFleet> {
     },
     down: async () => {
       await simulation.down();
-      rmSync(folder, { recursive: true, force: true });
+      rmSync(directory, { recursive: true, force: true });
     },
   };
 }

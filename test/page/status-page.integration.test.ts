@@ -23,8 +23,8 @@ beforeEach(async () => {
 /** Serves an agent that shows this moment; what is changed later shows at the next request. */
 async function show(moment: Moment): Promise<{ readonly url: string; moment: Moment }> {
   const shown = { moment, url: "" };
-  const folder = mkdtempSync(join(tmpdir(), "berth-page-"));
-  const socketPath = join(folder, "agent.sock");
+  const directory = mkdtempSync(join(tmpdir(), "berth-page-"));
+  const socketPath = join(directory, "agent.sock");
   const agent = fakeAgent(() => buildSnapshot(shown.moment));
   const config = { socketPath, socketGroup: "", httpListen: "", httpNames: [] };
   const api = await startApi({ agent, config, log: keptLog().log });
@@ -33,7 +33,7 @@ async function show(moment: Moment): Promise<{ readonly url: string; moment: Mom
     await browser.go("about:blank");
     await server.close();
     await api.close();
-    rmSync(folder, { recursive: true });
+    rmSync(directory, { recursive: true });
   });
   shown.url = server.url;
   await browser.go(server.url);

@@ -10,8 +10,8 @@ static void halt(int number) { qemu_system_vmstop_request_prepare(); qemu_system
 __attribute__((constructor)) static void await(void) { signal(SIGURG, halt); }`;
 
 /** Builds the library in a folder that the hosts see. @returns the element of `<domain>` that loads it */
-export function haltable(folder: string): string {
-  const library = join(folder, "halt.so");
+export function haltable(directory: string): string {
+  const library = join(directory, "halt.so");
   execFileSync("gcc", ["-shared", "-fPIC", "-nostdlib", "-o", library, "-x", "c", "-"], { input: source });
   const space = "xmlns:qemu='http://libvirt.org/schemas/domain/qemu/1.0'";
   return `<qemu:commandline ${space}><qemu:env name='LD_PRELOAD' value='${library}'/></qemu:commandline>`;

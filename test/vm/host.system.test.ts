@@ -105,8 +105,8 @@ describe("a Debian host", { timeout: minutes(60) }, () => {
 
   it("ends a dead-man that is stopped beside the agent, and the next one pauses the guests", async () => {
     // Ended as soon as the dead-man, the agent could be back before its lease is over.
-    const folder = "/run/systemd/system/berth-agent.service.d";
-    await host.must(`mkdir -p ${folder} && printf '[Service]\\nWatchdogSec=0\\n' > ${folder}/stays.conf`);
+    const directory = "/run/systemd/system/berth-agent.service.d";
+    await host.must(`mkdir -p ${directory} && printf '[Service]\\nWatchdogSec=0\\n' > ${directory}/stays.conf`);
     await host.must("systemctl daemon-reload && systemctl restart berth-agent");
     await executing();
     const ended = await show("berth-dead-man", "NRestarts");
@@ -114,7 +114,7 @@ describe("a Debian host", { timeout: minutes(60) }, () => {
     await vi.waitFor(async () => expect(await show("berth-dead-man", "NRestarts")).not.toBe(ended), patient);
     const passed = "journalctl -b -q --no-pager -u berth-dead-man --since -2min | grep 'DEADLINE_PASSED.* 2 protected'";
     await vi.waitFor(async () => expect((await host.run(passed)).status).toBe(0), patient);
-    await host.must(`rm -r ${folder} && systemctl daemon-reload && systemctl kill -s KILL berth-agent`);
+    await host.must(`rm -r ${directory} && systemctl daemon-reload && systemctl kill -s KILL berth-agent`);
     await executing();
   });
 

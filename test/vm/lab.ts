@@ -24,12 +24,12 @@ export class Lab {
 
   /** A machine of its own disk, switched on, with Berth's package in /var/tmp, and nothing installed. */
   async machine(name: string, more: Partial<MachineInit> = {}): Promise<Machine> {
-    const folder = join(this.folder, name);
+    const directory = join(this.folder, name);
     const image = debianImage("kvm");
-    mkdirSync(folder);
-    execFileSync("cp", ["--sparse=always", "--reflink=auto", join(image, "root.img"), join(folder, "disk.img")]);
+    mkdirSync(directory);
+    execFileSync("cp", ["--sparse=always", "--reflink=auto", join(image, "root.img"), join(directory, "disk.img")]);
     const number = this.#machines.length + 1;
-    const places = { name, number, image, folder, load: join(this.folder, "load.tar"), wire: this.#wire };
+    const places = { name, number, image, folder: directory, load: join(this.folder, "load.tar"), wire: this.#wire };
     const machine = new Machine({ watchdog: false, guests: this.guests, ...places, ...more });
     this.#machines.push(machine);
     await machine.powerOn();

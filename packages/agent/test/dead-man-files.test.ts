@@ -12,13 +12,13 @@ import { deadManPaths, openDeadManLink } from "../src/dead-man/file-link.ts";
 import { replaceTmpfsFile } from "../src/dead-man/tmpfs-file.ts";
 import { WatchdogDevice, watchdogTimeoutMs } from "../src/dead-man/watchdog-device.ts";
 
-const folder = mkdtempSync(join(tmpdir(), "berth-dead-man-"));
-afterAll(() => rmSync(folder, { recursive: true, force: true }));
+const directory = mkdtempSync(join(tmpdir(), "berth-dead-man-"));
+afterAll(() => rmSync(directory, { recursive: true, force: true }));
 
 let runs = 0;
 function newRun(): string {
   runs += 1;
-  return join(folder, `run${runs}`);
+  return join(directory, `run${runs}`);
 }
 
 const feed: DeadManFeed = {
@@ -163,7 +163,7 @@ describe("the log of the dead-man", () => {
 
 describe("the watchdog device", () => {
   it("is written to at each feed, no more once it starves, and gets its letter when it is disarmed", () => {
-    const path = join(folder, "watchdog");
+    const path = join(directory, "watchdog");
     writeFileSync(path, "");
     const device = new WatchdogDevice({ path });
     expect(device.state).toBe("failed");
@@ -179,7 +179,7 @@ describe("the watchdog device", () => {
   });
 
   it("says why it cannot be fed, and is tried again a second later", () => {
-    const path = join(folder, "late-watchdog");
+    const path = join(directory, "late-watchdog");
     const device = new WatchdogDevice({ path });
     device.feed(0);
     expect(device.reason).toContain(path);

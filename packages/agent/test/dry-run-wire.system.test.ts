@@ -51,25 +51,25 @@ const readingProcedures: Readonly<Record<number, string>> = {
 
 let libvirtd: PrivateLibvirtd;
 let recorder: RecordingProxy;
-let folder: string;
+let directory: string;
 let config: BerthConfig;
 
 beforeAll(async () => {
-  folder = mkdtempSync(join(tmpdir(), "berth-dry-"));
+  directory = mkdtempSync(join(tmpdir(), "berth-dry-"));
   libvirtd = await startLibvirtd();
   recorder = await startRecordingProxy(libvirtd.socketPath);
   config = {
     ...defaultConfig,
     uris: { kvm: `qemu+unix:///system?socket=${recorder.socketPath}` },
-    stateDir: join(folder, "state"),
+    stateDir: join(directory, "state"),
     shutdownTimeoutMs: 100,
   };
   for (const name of ["off", "changed"]) {
-    writeFileSync(join(folder, `${name}.xml`), tinyGuestXml({ name }));
-    await libvirtd.virsh("define", join(folder, `${name}.xml`));
+    writeFileSync(join(directory, `${name}.xml`), tinyGuestXml({ name }));
+    await libvirtd.virsh("define", join(directory, `${name}.xml`));
   }
   writeFileSync(
-    join(folder, "before.cf"),
+    join(directory, "before.cf"),
     fleetPolicy([
       { name: "runs", type: "kvm", state: "create", resources: { env_spec: tinyGuestXml({ name: "runs" }) } },
       { name: "sleeps", type: "kvm", state: "suspended", resources: { env_spec: tinyGuestXml({ name: "sleeps" }) } },
@@ -79,7 +79,7 @@ beforeAll(async () => {
     ]),
   );
   writeFileSync(
-    join(folder, "after.cf"),
+    join(directory, "after.cf"),
     fleetPolicy([
       { name: "runs", type: "kvm", state: "down" },
       { name: "sleeps", type: "kvm", state: "running" },
@@ -107,7 +107,7 @@ beforeAll(async () => {
 afterAll(async () => {
   await recorder?.[Symbol.asyncDispose]();
   await libvirtd?.stop();
-  rmSync(folder, { recursive: true, force: true });
+  rmSync(directory, { recursive: true, force: true });
 });
 
 function network(name: string): string {
@@ -127,13 +127,13 @@ const changingCalls = () => recorder.procedures.filter((procedure) => readingPro
 
 test("a dry run sends only reading procedures, and the pass after it changes what the dry run said", async () => {
   await using before = new BerthHost({ config });
-  expect((await before.converge({ files: [join(folder, "before.cf")], ignoreLocks: true })).counts.failed).toBe(0);
+  expect((await before.converge({ files: [join(directory, "before.cf")], ignoreLocks: true })).counts.failed).toBe(0);
   expect(changingCalls().length).toBeGreaterThan(5);
   const everythingBefore = await libvirtd.virsh("list", "--all");
 
   recorder.clear();
   await using host = new BerthHost({ config });
-  const options = { files: [join(folder, "after.cf")], ignoreLocks: true, explain: true };
+  const options = { files: [join(directory, "after.cf")], ignoreLocks: true, explain: true };
   const planned = await host.converge({ ...options, dryRun: true });
   expect(planned.promises.map(({ name, steps }) => [name, steps.length > 0])).toEqual(
     planned.promises.map(({ name }) => [name, true]),

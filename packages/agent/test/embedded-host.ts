@@ -8,8 +8,8 @@ import type { MatrixHost } from "./state-matrix.ts";
 
 /** The embedded hypervisor on a state file of its own. */
 export async function embeddedHost(): Promise<MatrixHost> {
-  const folder = mkdtempSync(join(tmpdir(), "berth-embedded-"));
-  const store = new StateStore(join(folder, "embedded.json"));
+  const directory = mkdtempSync(join(tmpdir(), "berth-embedded-"));
+  const store = new StateStore(join(directory, "embedded.json"));
   const guestXml = (
     name: string,
     init: { uuid?: string; vcpus?: number; vcpusMaximum?: number; deaf?: boolean } = {},
@@ -31,12 +31,12 @@ export async function embeddedHost(): Promise<MatrixHost> {
   };
   const hypervisor = new EmbeddedHypervisor({ store });
   return {
-    open: async () => new EmbeddedHypervisor({ store: new StateStore(join(folder, "embedded.json")) }),
+    open: async () => new EmbeddedHypervisor({ store: new StateStore(join(directory, "embedded.json")) }),
     guestXml,
     networkXml: (name) => `<network><name>${name}</name></network>`,
     type: "kvm",
     supportName: "embedded",
-    config: { embedded: true, stateDir: folder },
+    config: { embedded: true, stateDir: directory },
     volumeFolder: "/volumes",
     undefineOfActiveNetwork: "active transient",
     arrangeTransient: async (name) => {
@@ -63,6 +63,6 @@ export async function embeddedHost(): Promise<MatrixHost> {
       await hypervisor.perform(stepOf({ kind: "start-network", network }));
       await hypervisor.perform(stepOf({ kind: "undefine-network", network }));
     },
-    close: async () => rmSync(folder, { recursive: true, force: true }),
+    close: async () => rmSync(directory, { recursive: true, force: true }),
   };
 }

@@ -31,11 +31,11 @@ function randomFrom(state: number): () => number {
   };
 }
 
-let folder: string;
+let directory: string;
 beforeAll(() => {
-  folder = mkdtempSync(join(tmpdir(), "berth-kill-"));
+  directory = mkdtempSync(join(tmpdir(), "berth-kill-"));
 });
-afterAll(() => rmSync(folder, { recursive: true, force: true }));
+afterAll(() => rmSync(directory, { recursive: true, force: true }));
 
 /** What a round runs on: how guests and networks look there. */
 interface Ground {
@@ -74,7 +74,7 @@ class WaitingPass {
   constructor(config: BerthConfig, file: string) {
     const argument = JSON.stringify({ config, options: { files: [file], ignoreLocks: true } });
     // Compiled code is kept between the rounds: reading the sources anew takes longer than a round.
-    const env = { ...process.env, NODE_COMPILE_CACHE: join(folder, "compile-cache") };
+    const env = { ...process.env, NODE_COMPILE_CACHE: join(directory, "compile-cache") };
     this.child = spawn(process.execPath, [childScript, argument], { stdio: ["pipe", "pipe", "inherit"], env });
     const { stdout } = this.child;
     if (stdout === null) throw new Error("the child has no standard output");
@@ -127,7 +127,7 @@ async function killRounds(ground: Ground, rounds: number, enough: Tally, random:
   // What a whole pass of a fresh process takes, and its steps alone; corrected by every pass that gets through.
   let whole = await wholePass(ground, random);
   await using host = new BerthHost({ config: ground.config });
-  const files = [join(folder, "even.cf"), join(folder, "odd.cf")] as const;
+  const files = [join(directory, "even.cf"), join(directory, "odd.cf")] as const;
   const prepare = async (round: number) => {
     const file = files[round % 2 === 0 ? 0 : 1];
     writeFileSync(file, fleetPolicy(randomFleet(ground, random)));
@@ -175,7 +175,7 @@ function stepsIn(report: PassReport): number {
 
 /** One pass that is not killed: it tells how long a pass takes, and leaves its compiled code behind. */
 async function wholePass(ground: Ground, random: () => number): Promise<Ending> {
-  const file = join(folder, "whole.cf");
+  const file = join(directory, "whole.cf");
   writeFileSync(file, fleetPolicy(randomFleet(ground, random)));
   const pass = new WaitingPass(ground.config, file);
   await pass.ready();
@@ -190,7 +190,7 @@ function isFine(outcome: string): boolean {
 
 test("a pass on the embedded hypervisor may be killed anywhere: the next one gets there (50 rounds)", async () => {
   const ground: Ground = {
-    config: { ...defaultConfig, embedded: true, stateDir: join(folder, "embedded"), shutdownTimeoutMs: 0 },
+    config: { ...defaultConfig, embedded: true, stateDir: join(directory, "embedded"), shutdownTimeoutMs: 0 },
     type: "kvm",
     guests: 12,
     guestXml: (name, vcpus) => tinyGuestXml({ name, type: "kvm", vcpus }),
@@ -205,7 +205,7 @@ test("a pass on the embedded hypervisor may be killed anywhere: the next one get
 test("a pass on libvirt's test driver may be killed anywhere: the next one gets there (30 rounds)", async () => {
   await using libvirtd: PrivateLibvirtd = await startTestDriverLibvirtd();
   const ground: Ground = {
-    config: { ...defaultConfig, uris: { test: libvirtd.testUri() }, stateDir: join(folder, "test-driver") },
+    config: { ...defaultConfig, uris: { test: libvirtd.testUri() }, stateDir: join(directory, "test-driver") },
     type: "test",
     guests: 12,
     guestXml: (name, vcpus) => tinyGuestXml({ name, type: "test", vcpus }),
@@ -223,7 +223,7 @@ test("a pass on QEMU may be killed anywhere: the next one gets there (20 rounds)
     config: {
       ...defaultConfig,
       uris: { kvm: libvirtd.qemuUri() },
-      stateDir: join(folder, "qemu"),
+      stateDir: join(directory, "qemu"),
       shutdownTimeoutMs: 100,
     },
     type: "kvm",

@@ -20,11 +20,11 @@ export interface LibvirtContractInit {
 
 /** The contract's host on a private libvirtd: what no step can do is done with virsh. */
 export function libvirtContractHost(init: LibvirtContractInit): ContractHost {
-  const folder = mkdtempSync(join(tmpdir(), "berth-contract-"));
+  const directory = mkdtempSync(join(tmpdir(), "berth-contract-"));
   let files = 0;
   const fileWith = (xml: string) => {
     files += 1;
-    const file = join(folder, `${files}.xml`);
+    const file = join(directory, `${files}.xml`);
     writeFileSync(file, xml);
     return file;
   };
@@ -52,7 +52,7 @@ export function libvirtContractHost(init: LibvirtContractInit): ContractHost {
     }),
     arrangeTransientNetwork: async (name) => void (await virsh("net-create", fileWith(init.networkXml(name)))),
     close: async () => {
-      rmSync(folder, { recursive: true, force: true });
+      rmSync(directory, { recursive: true, force: true });
       await init.libvirtd.stop();
     },
   };

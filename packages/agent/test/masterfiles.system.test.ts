@@ -34,25 +34,25 @@ const augments = {
   vars: { control_common_bundlesequence_end: ["guests"] },
 };
 
-let folder: string;
+let directory: string;
 let libvirtd: PrivateLibvirtd;
 beforeAll(async () => {
-  folder = mkdtempSync(join(tmpdir(), "berth-masterfiles-"));
-  cpSync(masterfiles, join(folder, "inputs"), { recursive: true });
-  writeFileSync(join(folder, "inputs", "guests.cf"), guests);
-  writeFileSync(join(folder, "inputs", "def.json"), JSON.stringify(augments));
+  directory = mkdtempSync(join(tmpdir(), "berth-masterfiles-"));
+  cpSync(masterfiles, join(directory, "inputs"), { recursive: true });
+  writeFileSync(join(directory, "inputs", "guests.cf"), guests);
+  writeFileSync(join(directory, "inputs", "def.json"), JSON.stringify(augments));
   for (const name of ["framed1", "framed2"])
-    writeFileSync(join(folder, "inputs", `${name}.xml`), tinyGuestXml({ name }));
+    writeFileSync(join(directory, "inputs", `${name}.xml`), tinyGuestXml({ name }));
   libvirtd = await startLibvirtd();
 });
 afterAll(async () => {
   await libvirtd?.stop();
-  if (folder !== undefined) rmSync(folder, { recursive: true, force: true });
+  if (directory !== undefined) rmSync(directory, { recursive: true, force: true });
 });
 
 test("guests in CFEngine's framework are made and run, with its own bodies, and then there is nothing to do", async () => {
-  const config = { ...defaultConfig, stateDir: join(folder, "state") };
-  const files = [join(folder, "inputs", "promises.cf")];
+  const config = { ...defaultConfig, stateDir: join(directory, "state") };
+  const files = [join(directory, "inputs", "promises.cf")];
   const report = await passInside(libvirtd, config, { files, ignoreLocks: true });
   expect(report.diagnostics.filter(({ severity }) => severity === "error")).toEqual([]);
   expect(report.promises.map(({ name, outcome }) => [name, outcome])).toEqual([

@@ -7,18 +7,18 @@ import { afterEach, beforeEach, expect, test } from "vitest";
 import { PromiseLocks } from "../src/converge/promise-locks.ts";
 import { guestPromise } from "./guest-promise.ts";
 
-let folder: string;
+let directory: string;
 let path: string;
 let nowSeconds: number;
 let locks: PromiseLocks;
 
 beforeEach(() => {
-  folder = mkdtempSync(join(tmpdir(), "berth-locks-"));
-  path = join(folder, "promise-locks.json");
+  directory = mkdtempSync(join(tmpdir(), "berth-locks-"));
+  path = join(directory, "promise-locks.json");
   nowSeconds = 1_800_000_000;
   locks = new PromiseLocks(path, () => nowSeconds);
 });
-afterEach(() => rmSync(folder, { recursive: true, force: true }));
+afterEach(() => rmSync(directory, { recursive: true, force: true }));
 
 const web = guestPromise("web");
 const isFree = async (promise = web) => (await locks.take([promise])).get(promise)?.held === false;
@@ -43,7 +43,7 @@ test("ifelapsed 0 never holds a promise back, and leaves no trace", async () => 
   const always = guestPromise("always", { action: { policy: "fix", ifElapsedMinutes: 0, expireAfterMinutes: 1 } });
   await evaluate(always);
   expect((await locks.take([always])).size).toBe(0);
-  expect(readdirSync(folder)).toEqual([]);
+  expect(readdirSync(directory)).toEqual([]);
 });
 
 test("a promise that was edited counts as new; one that only moved in the file does not", async () => {

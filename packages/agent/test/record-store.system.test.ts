@@ -12,11 +12,11 @@ import { openRecordStore } from "../src/store/open-record-store.ts";
 import type { RecordStore } from "../src/store/record-store.ts";
 
 const writer = fileURLToPath(new URL("./record-store-writer.ts", import.meta.url));
-const folder = mkdtempSync(join(tmpdir(), "berth-store-kill-"));
+const directory = mkdtempSync(join(tmpdir(), "berth-store-kill-"));
 const children = new Set<ChildProcess>();
 afterAll(() => {
   for (const child of children) child.kill("SIGKILL");
-  rmSync(folder, { recursive: true, force: true });
+  rmSync(directory, { recursive: true, force: true });
 });
 
 interface Writer {
@@ -30,7 +30,7 @@ interface Writer {
 function startWriter(path: string): Writer {
   const child = spawn(process.execPath, [writer, path], {
     stdio: ["ignore", "pipe", "pipe"],
-    env: { ...process.env, NODE_COMPILE_CACHE: join(folder, "compiled") },
+    env: { ...process.env, NODE_COMPILE_CACHE: join(directory, "compiled") },
   });
   children.add(child);
   let text = "";
@@ -90,14 +90,14 @@ async function killAgainAndAgain(path: string, lane: number, rounds: number): Pr
 
 describe("a writer of the store that is killed with SIGKILL", () => {
   it("leaves everything it acknowledged, and of the batch under way all or nothing: 22 kills of 2 stores", async () => {
-    const lanes = Array.from({ length: 2 }, (_, lane) => join(folder, `killed${lane}`, "store"));
+    const lanes = Array.from({ length: 2 }, (_, lane) => join(directory, `killed${lane}`, "store"));
     await Promise.all(lanes.map((path, lane) => killAgainAndAgain(path, lane, 11)));
   });
 });
 
 describe("a store that another process has open", () => {
   it("is refused with that process's number, and opens once that process is gone", async () => {
-    const path = join(folder, "shared", "store");
+    const path = join(directory, "shared", "store");
     const process = startWriter(path);
     await process.until(1);
     const refusal = await openRecordStore(path, { waitMs: 0 }).catch((error: unknown) => error);
@@ -110,7 +110,7 @@ describe("a store that another process has open", () => {
   });
 
   it("is refused by level's own lock too, where the lock file was removed by hand", async () => {
-    const path = join(folder, "unlocked", "store");
+    const path = join(directory, "unlocked", "store");
     const process = startWriter(path);
     await process.until(1);
     rmSync(`${path}.lock`);
@@ -121,7 +121,7 @@ describe("a store that another process has open", () => {
 
 /** Runs `work` in a small file system of its own, which it may fill. */
 async function onSmallDisk(size: string, work: (disk: string) => Promise<void>): Promise<void> {
-  const disk = mkdtempSync(join(folder, "disk-"));
+  const disk = mkdtempSync(join(directory, "disk-"));
   execFileSync("mount", ["-t", "tmpfs", "-o", `size=${size}`, "tmpfs", disk]);
   try {
     await work(disk);
@@ -186,7 +186,7 @@ describe("a disk that another program fills", () => {
         await store.put([{ kind: "owned", guest: `web${epoch % 5}`, value }]);
       }
       const expected = epochs(store.load()).sort();
-      const crashed = join(folder, "crashed-when-full");
+      const crashed = join(directory, "crashed-when-full");
       cpSync(join(disk, "store"), crashed, { recursive: true });
       const later = await openRecordStore(crashed);
       expect(epochs(later.load()).sort()).toEqual(expected);
@@ -200,7 +200,7 @@ describe("a disk that another program fills", () => {
 
 describe("a disk that was too small from the beginning", () => {
   it("fails the write and every later one, and every acknowledged record is there once there is room", async () => {
-    const disk = mkdtempSync(join(folder, "disk-"));
+    const disk = mkdtempSync(join(directory, "disk-"));
     execFileSync("mount", ["-t", "tmpfs", "-o", "size=3m", "tmpfs", disk]);
     try {
       const path = join(disk, "store");

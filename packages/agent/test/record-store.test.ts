@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { describe, expect, it } from "vitest";
 import { openRecordStore } from "../src/store/open-record-store.ts";
 import { ownedGuestsPath, readOwnedGuests, withOwnedGuestsFile } from "../src/store/owned-guests-file.ts";
-import { codeOf, forgotten, identity, newPath, owned, sorted, storesFolder } from "./store-ground.ts";
+import { codeOf, forgotten, identity, newPath, owned, sorted, storesDirectory } from "./store-ground.ts";
 
 describe("the store of durable records", () => {
   it("gives back the latest record of each key after it was closed, and none that was deleted", async () => {
@@ -128,7 +128,7 @@ describe("the list of owned guests for the dead-man", () => {
   });
 
   it("is called damaged, not empty, when it is not what was written", () => {
-    const list = join(storesFolder, "damaged-list");
+    const list = join(storesDirectory, "damaged-list");
     writeFileSync(list, `00000000 ["web1"]\n`);
     expect(readOwnedGuests(list)).toMatchObject({ kind: "damaged" });
   });

@@ -12,24 +12,24 @@ import { expectQuiet } from "./state-matrix.ts";
 
 const seed = (name: string) => new URL(`../../../test/fixtures/seed/${name}`, import.meta.url).pathname;
 let libvirtd: PrivateLibvirtd;
-let folder: string;
+let directory: string;
 
 beforeAll(async () => {
   libvirtd = await startLibvirtd();
-  folder = mkdtempSync(join(tmpdir(), "berth-seed-"));
+  directory = mkdtempSync(join(tmpdir(), "berth-seed-"));
   // The XML file that example 1 names, where only the private host sees it.
   await libvirtd.run("mount", "-t", "tmpfs", "tmpfs", "/srv");
   await libvirtd.run("mkdir", "-p", "/srv/xen");
   const xml = "<domain type='xen'><name>myUbuntu</name><memory>131072</memory><os><type>linux</type></os></domain>";
-  writeFileSync(join(folder, "spec.xml"), xml);
-  await libvirtd.run("cp", join(folder, "spec.xml"), "/srv/xen/centos5-libvirt-create.xml");
+  writeFileSync(join(directory, "spec.xml"), xml);
+  await libvirtd.run("cp", join(directory, "spec.xml"), "/srv/xen/centos5-libvirt-create.xml");
 });
 afterAll(async () => {
   await libvirtd?.stop();
-  rmSync(folder, { recursive: true, force: true });
+  rmSync(directory, { recursive: true, force: true });
 });
 
-const config = () => ({ ...defaultConfig, stateDir: join(folder, "state"), shutdownTimeoutMs: 200 });
+const config = () => ({ ...defaultConfig, stateDir: join(directory, "state"), shutdownTimeoutMs: 200 });
 const pass = (file: string, ...classes: string[]) =>
   passInside(libvirtd, config(), { files: [seed(file)], classes, ignoreLocks: true });
 const findings = (report: PassReport, severity: string) =>
@@ -76,7 +76,7 @@ test("example2.fixed.cf is accepted, and libvirt says why xen is not served here
 test("example3.cf suspends, runs, powers down and deletes existing guests, and then has nothing to do", async () => {
   for (const [index, wanted] of ["running", "shut off", "running", "running", "paused"].entries()) {
     const name = `bishwa-kvm${index + 1}`;
-    const file = join(folder, `${name}.xml`);
+    const file = join(directory, `${name}.xml`);
     writeFileSync(file, tinyGuestXml({ name, vcpus: 2 }));
     await libvirtd.virsh("define", file);
     if (wanted !== "shut off") await libvirtd.virsh("start", name);

@@ -7,15 +7,15 @@ import { AgentError } from "@berth/runtime/agent-error";
 import { afterAll } from "vitest";
 
 /** Holds all stores of a suite, and goes with it. */
-export const storesFolder = mkdtempSync(join(tmpdir(), "berth-store-"));
-afterAll(() => rmSync(storesFolder, { recursive: true, force: true }));
+export const storesDirectory = mkdtempSync(join(tmpdir(), "berth-store-"));
+afterAll(() => rmSync(storesDirectory, { recursive: true, force: true }));
 
 let stores = 0;
 
 /** Where no store is yet. */
 export function newPath(): string {
   stores += 1;
-  return join(storesFolder, `${stores}`, "store");
+  return join(storesDirectory, `${stores}`, "store");
 }
 
 /** The record of a guest that this host owns. */

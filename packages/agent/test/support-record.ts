@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { expect } from "vitest";
 import type { PassReport } from "../src/converge/pass-report.ts";
 
-const folder = join(import.meta.dirname, "support");
+const directory = join(import.meta.dirname, "support");
 
 /** What was seen of one hypervisor: the state that a promise led to, and what became of each attribute. */
 export interface SupportSeen {
@@ -20,9 +20,9 @@ export type AttributeSupport = "yes" | "no" | "noted";
 
 /** Compares with what is written down, or writes it. */
 export function settleSupport(hypervisor: string, seen: SupportSeen): void {
-  const file = join(folder, `${hypervisor}.json`);
+  const file = join(directory, `${hypervisor}.json`);
   if (process.env.BERTH_SUPPORT === "write") {
-    mkdirSync(folder, { recursive: true });
+    mkdirSync(directory, { recursive: true });
     writeFileSync(file, `${JSON.stringify(seen, undefined, 2)}\n`);
     return;
   }
@@ -32,9 +32,9 @@ export function settleSupport(hypervisor: string, seen: SupportSeen): void {
 
 /** What is written down, by hypervisor. */
 export function writtenSupport(): ReadonlyMap<string, SupportSeen> {
-  const files = readdirSync(folder).sort();
+  const files = readdirSync(directory).sort();
   return new Map(
-    files.map((file) => [file.replace(/\.json$/, ""), JSON.parse(readFileSync(join(folder, file), "utf8"))]),
+    files.map((file) => [file.replace(/\.json$/, ""), JSON.parse(readFileSync(join(directory, file), "utf8"))]),
   );
 }
 
@@ -45,7 +45,7 @@ export interface AttributeTrial {
 }
 
 /** What trials are made of: what a promise says at least, an image, a network, a definition. */
-export interface TrialParts {
+export interface TrialDependencies {
   readonly resources: Readonly<Record<string, string>>;
   readonly baseline: string;
   readonly network: string;
@@ -53,8 +53,8 @@ export interface TrialParts {
 }
 
 /** For each attribute a guest without it, and one with it. */
-export function attributeTrials(parts: TrialParts): ReadonlyMap<string, readonly [AttributeTrial, AttributeTrial]> {
-  const { resources, baseline, network, spec } = parts;
+export function attributeTrials(deps: TrialDependencies): ReadonlyMap<string, readonly [AttributeTrial, AttributeTrial]> {
+  const { resources, baseline, network, spec } = deps;
   const { env_baseline: _, ...bare } = resources;
   const base = { resources };
   const wired = { resources, interface: { env_network: network } };

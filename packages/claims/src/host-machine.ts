@@ -22,13 +22,13 @@ import type { PlacementSnapshot } from "./placement/snapshot.ts";
 import { Random } from "./random.ts";
 import type { Ready } from "./ready.ts";
 import type { Rules } from "./rules.ts";
-import { type LifeComponents, startAgentRun } from "./start-agent-run.ts";
+import { type LifeDependencies, startAgentRun } from "./start-agent-run.ts";
 import type { Now } from "./time.ts";
 import { guestView, hostStanding, hostView } from "./view.ts";
 import type { GuestId, HostId } from "./types.ts";
 
 /** Far more than ten thousand guests need in portions. An agent that crashes is started again; one that spins is not. */
-const roundsMost = 10_000;
+const roundsMax = 10_000;
 
 type ConfirmDead = Extract<OperatorCommand, { readonly kind: "confirm-dead" }>;
 
@@ -36,7 +36,7 @@ type ConfirmDead = Extract<OperatorCommand, { readonly kind: "confirm-dead" }>;
 export class HostMachine implements Host {
   readonly #init: HostInit;
   readonly #outbox: Outbox;
-  readonly #components: LifeComponents;
+  readonly #deps: LifeDependencies;
   #life: AgentRun | undefined;
   #wasLeased = false;
   #fedUntilMs = Number.NaN;
@@ -46,11 +46,11 @@ export class HostMachine implements Host {
     const { rules } = components;
     this.#init = init;
     this.#outbox = new Outbox({ rules });
-    this.#components = { rules, outbox: this.#outbox, random: new Random(init.seed) };
+    this.#deps = { rules, outbox: this.#outbox, random: new Random(init.seed) };
   }
 
   step(event: HostEvent, now: Now): void {
-    if (event.kind === "start") this.#life = startAgentRun(this.#components, this.#init, event, now);
+    if (event.kind === "start") this.#life = startAgentRun(this.#deps, this.#init, event, now);
     const life = this.#started;
     if (event.kind !== "start") this.#dispatch(life, event, now);
     this.#finish(life, now, event.kind === "wake" ? (event.aheadMs ?? 0) : 0);
@@ -96,7 +96,7 @@ export class HostMachine implements Host {
       case "wake":
         return;
       case "message":
-        onMessage(this.#components, life, event.from, event.message, now);
+        onMessage(this.#deps, life, event.from, event.message, now);
         return;
       case "leases-extended":
         onLeasesExtended(life, event.reports, now);
@@ -257,7 +257,7 @@ export class HostMachine implements Host {
     life.collection.tick(now);
     let rounds = 0;
     do {
-      if (++rounds > roundsMost) throw new TypeError("guest evaluation does not converge");
+      if (++rounds > roundsMax) throw new TypeError("guest evaluation does not converge");
       // First what the registers said: a look that did not know it would ask for the same again, and a claim on one's own claim looks like a loss.
       guests.onOutcomes(claimant.takeOutcomes(), now);
       guests.run(now, clearing !== "none");

@@ -12,8 +12,8 @@ export {
   fitsOneMessage,
   type HoldOrder,
   type HoldSubject,
-  holdMostMs,
-  holdsMost,
+  holdMaxMs,
+  holdsMax,
   type StopOrder,
 } from "./hold/hold-messages.ts";
 export type * from "./host.ts";

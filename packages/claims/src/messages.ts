@@ -15,7 +15,7 @@ export const guestsPerMessage = 96;
 /** Gossip entries per message: 80 signed entries of at most 750 bytes. */
 export const entriesPerMessage = 80;
 /** Placement keys that one host tells others: 1,024 of at most 50 bytes. For what is beyond it, others do not count on this host. */
-export const matchesMost = 1_024;
+export const matchesMax = 1_024;
 
 interface Addressed {
   readonly fleet: string;

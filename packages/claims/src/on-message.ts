@@ -10,23 +10,23 @@ import { extendLease } from "./voter/lease-view.ts";
 import type { Configuration, HostId } from "./types.ts";
 
 /** What the handling of messages needs besides the life. */
-export interface MessageComponents {
+export interface MessageDependencies {
   readonly rules: Rules;
   readonly outbox: Outbox;
 }
 
 /** One message whose sender the transport has authenticated. Another fleet's, and answers to an earlier life, are dropped. */
-export function onMessage(components: MessageComponents, life: AgentRun, from: HostId, message: Message, now: Now): void {
+export function onMessage(deps: MessageDependencies, life: AgentRun, from: HostId, message: Message, now: Now): void {
   if (message.fleet !== life.membership.fleet) return;
   // Before the message itself, so that a new voter has the stops on disk when it becomes active.
-  if ("stops" in message && components.rules.learnsStopsFrom(message.kind))
+  if ("stops" in message && deps.rules.learnsStopsFrom(message.kind))
     life.holds.stops.merge(message.stops ?? [], now);
   if (message.kind === "config-notice") {
     onNotice(life, from, message.config, message.sealed, now);
     return;
   }
   if (isGossip(message)) {
-    onGossip(components.outbox, life, from, message, now);
+    onGossip(deps.outbox, life, from, message, now);
     return;
   }
   if (message.kind === "collect") {
@@ -44,7 +44,7 @@ export function onMessage(components: MessageComponents, life: AgentRun, from: H
     if (life.membership.config.number !== before) onConfigChange(life, now);
     return;
   }
-  if (!components.rules.acceptsReply(message.life, life.holder.identity.life)) return;
+  if (!deps.rules.acceptsReply(message.life, life.holder.identity.life)) return;
   if (message.kind === "collect-reply") life.collection.onReply(from, message, now);
   else onReply(life, from, message, now);
 }

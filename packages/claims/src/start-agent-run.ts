@@ -1,7 +1,7 @@
 /** The first event of a life: everything that an agent's machine consists of, made from what the last life left on the disk. */
 
 import { Claimant } from "./claimant/claimant.ts";
-import type { ClaimantParts } from "./claimant/parts.ts";
+import type { ClaimantDependencies } from "./claimant/parts.ts";
 import { Collection } from "./collection/collection.ts";
 import { defaultRetentionMs } from "./collection/retention.ts";
 import type { StartEvent } from "./events.ts";
@@ -29,15 +29,15 @@ import { Voter } from "./voter/voter.ts";
 import { VoterSetChange } from "./voter-set/voter-set-change.ts";
 
 /** What outlasts a life, or is shared by all of it. */
-export interface LifeComponents {
+export interface LifeDependencies {
   readonly rules: Rules;
   readonly outbox: Outbox;
   readonly random: Random;
 }
 
 /** Begins a life: another life number, durable before anything is asked under it. */
-export function startAgentRun(components: LifeComponents, init: HostInit, event: StartEvent, now: Now): AgentRun {
-  const { rules, outbox, random } = components;
+export function startAgentRun(deps: LifeDependencies, init: HostInit, event: StartEvent, now: Now): AgentRun {
+  const { rules, outbox, random } = deps;
   const { host, fleet, hypervisor } = init;
   const { durable, bootId, nonce } = event;
   const stored = durable.find((r) => r.kind === "config")?.value;
@@ -60,7 +60,7 @@ export function startAgentRun(components: LifeComponents, init: HostInit, event:
     { self: host, powerUpMs: rules.powerUpMs(init.powerUpWaitMs ?? 0) },
     now,
   );
-  const marks: ClaimantParts["marksOf"] = (guest, intent) => guests.marksOf(guest, intent);
+  const marks: ClaimantDependencies["marksOf"] = (guest, intent) => guests.marksOf(guest, intent);
   const claimant = new Claimant({
     ...{ rules, outbox, membership, holder, random, gathering },
     self: host,

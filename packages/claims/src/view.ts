@@ -17,15 +17,15 @@ import type { Now } from "./time.ts";
 import { bothPassed } from "./time.ts";
 
 /** What is shown of one guest. */
-export function guestView(parts: ControllerContext, g: GuestState): GuestView {
+export function guestView(context: ControllerContext, g: GuestState): GuestView {
   const { guest, phase, known, claim, startProblem, arrival } = g;
   const failed = startProblem !== undefined && !isActive(g);
   const reason = failed ? `${g.reason}; its last start here failed: ${startProblem}` : g.reason;
   const expected = arrival !== undefined &&
     arrival.dropped === undefined && { arrival: { from: arrival.from, ticket: arrival.ticket } };
   const version = claimedVersion(g);
-  const former = formerOwners(parts, g);
-  const stoppedBy = parts.holds.stops.stoppedBy(guest);
+  const former = formerOwners(context, g);
+  const stoppedBy = context.holds.stops.stoppedBy(guest);
   const view = {
     guest,
     phase,

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import { marksMost } from "../src/gossip/store.ts";
-import { promisedNamesMost, rememberNames } from "../src/guests/forgetting.ts";
+import { marksMax } from "../src/gossip/store.ts";
+import { promisedNamesMax, rememberNames } from "../src/guests/forgetting.ts";
 import { guestAdvert, hostAdvert, Peer, start } from "./gossip-peers.ts";
 import { SmallFleet } from "./small-fleet.ts";
 import { promised } from "./small-machine.ts";
@@ -79,11 +79,11 @@ test("a guest that is owned, runs, or is being given up is not forgotten, promis
 test("the store of gossip does not grow with the names that came and went", () => {
   const { gossip } = new Peer("h1");
   gossip.advertise("host", hostAdvert, start);
-  for (let i = 0; i < marksMost + 5_000; i += 1) {
+  for (let i = 0; i < marksMax + 5_000; i += 1) {
     gossip.advertise(`guest/vm${i}`, guestAdvert(`vm${i}`, 1), start);
     gossip.advertise(`guest/vm${i}`, null, start);
   }
-  expect(gossip.heard(start)).toHaveLength(marksMost + 1);
+  expect(gossip.heard(start)).toHaveLength(marksMax + 1);
   expect(gossip.store.uuid("u-vm1")).toEqual([]);
 });
 
@@ -112,11 +112,11 @@ test("of names that were promised once the present ones and the last ten thousan
   const ever = new Set<string>();
   expect(rememberNames(ever, new Set(["first", "stays"]))).toBe(true);
   expect(rememberNames(ever, new Set(["first", "stays"]))).toBe(false);
-  for (let i = 0; i < promisedNamesMost; i += 1) rememberNames(ever, new Set(["stays", `vm${i}`]));
+  for (let i = 0; i < promisedNamesMax; i += 1) rememberNames(ever, new Set(["stays", `vm${i}`]));
   expect(ever.has("stays")).toBe(true);
   expect(ever.has("first")).toBe(true);
   rememberNames(ever, new Set(["stays", "one", "more"]));
   rememberNames(ever, new Set(["stays"]));
   expect(ever.has("first")).toBe(false);
-  expect(ever.size).toBe(promisedNamesMost + 1);
+  expect(ever.size).toBe(promisedNamesMax + 1);
 });

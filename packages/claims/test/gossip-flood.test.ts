@@ -1,7 +1,7 @@
 /** A member that says more than there can be: what is kept of it is bounded, and honest hosts still come to agree. */
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { GossipStore, liveMost } from "../src/gossip/store.ts";
+import { GossipStore, liveMax } from "../src/gossip/store.ts";
 import type { GossipEntry } from "../src/messages.ts";
 import { guestAdvert as advert, hostAdvert, Peer, start } from "./gossip-peers.ts";
 
@@ -17,11 +17,11 @@ function hear(peer: Peer, entries: readonly GossipEntry[], from = "mad"): void {
 test("of guests that one member makes up no more are kept than a fleet can have, and it is told once", () => {
   const peer = new Peer("h1");
   hear(peer, [{ origin: "mad", life: 1, seq: 99_999, key: "host", body: hostAdvert }, ...words(0, 60_000)]);
-  expect(peer.gossip.heard(start)).toHaveLength(liveMost + 1);
-  const again = words(0, liveMost + 1).map((entry) => ({ ...entry, life: 2 }));
+  expect(peer.gossip.heard(start)).toHaveLength(liveMax + 1);
+  const again = words(0, liveMax + 1).map((entry) => ({ ...entry, life: 2 }));
   hear(peer, again);
   hear(peer, [{ origin: "h2", life: 1, seq: 1, key: "guest/z", body: advert("z", 1) }], "h2");
-  expect(peer.gossip.heard(start)).toHaveLength(liveMost + 1);
+  expect(peer.gossip.heard(start)).toHaveLength(liveMax + 1);
   expect(peer.gossip.store.guest("z").size).toBe(1);
   expect(peer.outbox.take(undefined).notes).toEqual([
     { level: "warning", code: "GOSSIP_FLOODED", host: "mad", text: expect.stringContaining("mad reports more than") },

@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, describe, expect, it, vi } from "vitest";
-import { GossipBatcher, gossipHoldMostMs, gossipHoldMs, type HoldTimer } from "../src/loop/gossip-batcher.ts";
+import { GossipBatcher, gossipHoldMaxMs, gossipHoldMs, type HoldTimer } from "../src/loop/gossip-batcher.ts";
 import { entriesPerMessage, type GossipEntry, type GossipPush } from "../src/messages.ts";
 
 const entry = (key: string, seq: number): GossipEntry => ({ origin: "h1", life: 1, seq, key, body: null });
@@ -98,7 +98,7 @@ describe("gossip that waits a moment", () => {
     expect(heldMs(20)).toBe(gossipHoldMs);
     expect(heldMs(60)).toBe(gossipHoldMs);
     expect(heldMs(700)).toBe(600);
-    expect(heldMs(0)).toBe(gossipHoldMostMs);
+    expect(heldMs(0)).toBe(gossipHoldMaxMs);
     const calmer = Array.from({ length: 9 }, () => heldMs(0));
     expect(calmer.slice(0, 3)).toEqual([1_000, 500, 250]);
     expect(calmer.at(-1)).toBe(gossipHoldMs);
@@ -136,7 +136,7 @@ describe("gossip that waits a moment", () => {
     nowMs += 1_000;
     vi.advanceTimersByTime(gossipHoldMs);
     hold.take(push([entry("host", 2)]));
-    vi.advanceTimersByTime(3 * gossipHoldMostMs - 1);
+    vi.advanceTimersByTime(3 * gossipHoldMaxMs - 1);
     expect(publish).toHaveBeenCalledTimes(1);
     vi.advanceTimersByTime(1);
     expect(publish).toHaveBeenCalledTimes(2);

@@ -11,12 +11,12 @@ interface Manifest {
   readonly license?: string;
 }
 
-/** Writes `sbom.cdx.json` into `folder`. @param modules paths of all that the bundle is made of */
-export function writeSbom(checkout: string, modules: readonly string[], folder: string): void {
+/** Writes `sbom.cdx.json` into `directory`. @param modules paths of all that the bundle is made of */
+export function writeSbom(checkout: string, modules: readonly string[], directory: string): void {
   const read = (file: string): unknown => JSON.parse(readFileSync(file, "utf8"));
   const own = read(join(checkout, "package.json")) as Manifest;
-  const folders = new Set(modules.flatMap((path) => /^\/.*\/node_modules\/(?:@[^/]+\/)?[^/]+/.exec(path) ?? []));
-  const libraries = [...folders].map((one) => library(read(join(one, "package.json")) as Manifest));
+  const directories = new Set(modules.flatMap((path) => /^\/.*\/node_modules\/(?:@[^/]+\/)?[^/]+/.exec(path) ?? []));
+  const libraries = [...directories].map((one) => library(read(join(one, "package.json")) as Manifest));
   const { node } = process.versions;
   const bom = {
     ...{ bomFormat: "CycloneDX", specVersion: "1.5", version: 1 },
@@ -28,7 +28,7 @@ export function writeSbom(checkout: string, modules: readonly string[], folder: 
       ...[...new Map(libraries.map((one) => [one.purl, one])).values()].sort((a, b) => (a.purl < b.purl ? -1 : 1)),
     ],
   };
-  writeFileSync(join(folder, "sbom.cdx.json"), `${JSON.stringify(bom, undefined, 2)}\n`);
+  writeFileSync(join(directory, "sbom.cdx.json"), `${JSON.stringify(bom, undefined, 2)}\n`);
 }
 
 function library({ name, version, license }: Manifest) {

@@ -14,7 +14,7 @@ export interface OutputChoice {
 
 export type ListRest = Partial<Pick<ListOptions, "unreachable" | "extra" | "asSeenBy">>;
 
-export interface SessionComponents {
+export interface SessionDependencies {
   readonly terminal: Terminal;
   /** Runs another command line in this process, on the same terminal. */
   readonly run: (argv: readonly string[]) => Promise<ExitCode>;
@@ -24,16 +24,16 @@ export interface SessionComponents {
 
 export class Session {
   readonly terminal: Terminal;
-  readonly run: SessionComponents["run"];
-  readonly wholeProgram: SessionComponents["wholeProgram"];
+  readonly run: SessionDependencies["run"];
+  readonly wholeProgram: SessionDependencies["wholeProgram"];
   readonly host: string = hostname();
   exitCode: ExitCode = exitCodes.fine;
   private colourMode: ColourMode = "auto";
 
-  constructor(components: SessionComponents) {
-    this.terminal = components.terminal;
-    this.run = components.run;
-    this.wholeProgram = components.wholeProgram;
+  constructor(deps: SessionDependencies) {
+    this.terminal = deps.terminal;
+    this.run = deps.run;
+    this.wholeProgram = deps.wholeProgram;
   }
 
   useOptionsOf(command: Command): void {

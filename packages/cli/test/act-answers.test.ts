@@ -11,10 +11,10 @@ import { fleetSnapshot, witnessSnapshot } from "./support/fleet-fixture.ts";
 import type { ShownAgent } from "./support/shown-agent.ts";
 import { type Run, run } from "./terminal-double.ts";
 
-let folder = "";
+let directory = "";
 let agent: ShownAgent;
 useFleetFiles((shown) => {
-  ({ folder, agent } = shown);
+  ({ folder: directory, agent } = shown);
 });
 
 function berth(line: string, more: readonly string[] = []): Promise<Run> {
@@ -23,7 +23,7 @@ function berth(line: string, more: readonly string[] = []): Promise<Run> {
 
 /** A command on the files of one host. */
 function onHost(line: string, host = "h1"): Promise<Run> {
-  return berth(line, ["--state-dir", join(folder, host)]);
+  return berth(line, ["--state-dir", join(directory, host)]);
 }
 
 const frame = { apiVersion: "berth/v1", kind: "ActList", asSeenBy: "h1", partial: false, unreachable: [] };
@@ -175,7 +175,7 @@ describe("tokens", () => {
   });
 
   it("of a new fleet are told with it", async () => {
-    const at = ["--state-dir", join(folder, "new"), "--listen", "/ip4/192.0.2.9/tcp/7946"];
+    const at = ["--state-dir", join(directory, "new"), "--listen", "/ip4/192.0.2.9/tcp/7946"];
     const { stdout } = await run([
       "fleet",
       "init",
@@ -197,7 +197,7 @@ describe("tokens", () => {
         target: "fleet/blue",
         outcome: "done",
         host: "n1",
-        state_dir: join(folder, "new"),
+        state_dir: join(directory, "new"),
         agent: "absent",
       },
     ]);

@@ -10,12 +10,12 @@ function start(
   stateDir: string,
   answers: Readonly<Record<string, number>> | undefined,
 ): { said: string; asked: string; unit: AgentUnit } {
-  const folder = mkdtempSync(join(tmpdir(), "berth-unit-"));
-  onTestFinished(() => rmSync(folder, { recursive: true }));
+  const directory = mkdtempSync(join(tmpdir(), "berth-unit-"));
+  onTestFinished(() => rmSync(directory, { recursive: true }));
   const cases = Object.entries(answers ?? {}).map(([word, status]) => `${word}) exit ${status};;`);
-  const script = `#!/bin/sh\necho "$*" >> ${folder}/asked\ncase $1 in ${cases.join(" ")} esac\nexit 9\n`;
-  if (answers !== undefined) writeFileSync(join(folder, "systemctl"), script, { mode: 0o755 });
-  writeFileSync(join(folder, "asked"), "");
+  const script = `#!/bin/sh\necho "$*" >> ${directory}/asked\ncase $1 in ${cases.join(" ")} esac\nexit 9\n`;
+  if (answers !== undefined) writeFileSync(join(directory, "systemctl"), script, { mode: 0o755 });
+  writeFileSync(join(directory, "asked"), "");
   let said = "";
   const sink = { isTerminal: false, columns: 100, write: (text: string) => void said.concat(text) };
   const stderr = {
@@ -27,13 +27,13 @@ function start(
   const session = new Session({
     terminal: {
       ...{ stdout: sink, stderr, nowMs: () => 0, interruptSignal: () => new AbortController().signal },
-      environment: { PATH: `${folder}:/bin` },
+      environment: { PATH: `${directory}:/bin` },
     },
     run: () => Promise.resolve(0),
     wholeProgram: () => Promise.reject(new TypeError("not asked for here")),
   });
   const unit = startAgentUnit(stateDir, session);
-  return { said, unit, asked: readFileSync(join(folder, "asked"), "utf8") };
+  return { said, unit, asked: readFileSync(join(directory, "asked"), "utf8") };
 }
 
 it.each<[string, string, Readonly<Record<string, number>> | undefined, RegExp, string, AgentUnit]>([

@@ -7,19 +7,19 @@ import { useFleetFiles } from "./support/fleet-files.ts";
 import type { ShownAgent } from "./support/shown-agent.ts";
 import { run } from "./terminal-double.ts";
 
-let folder = "";
+let directory = "";
 let agent: ShownAgent;
 useFleetFiles((shown) => {
-  ({ folder, agent } = shown);
+  ({ folder: directory, agent } = shown);
 });
 
 describe("berth debug bundle", () => {
   it("has status, checks, events and files of the host, and neither its keys nor an open token", async () => {
-    const at = ["--state-dir", join(folder, "h1"), "--socket", agent.socketPath];
+    const at = ["--state-dir", join(directory, "h1"), "--socket", agent.socketPath];
     const { stdout: token } = await run(["token", "create", ...at], { environment: { USER: "ada" } });
     const life = { level: "info", text: `berth fleet join ${token.trim()}` };
-    writeFileSync(join(folder, "h1", "events.jsonl"), `${JSON.stringify(life)}\n`);
-    const file = join(folder, "bundle.tar.gz");
+    writeFileSync(join(directory, "h1", "events.jsonl"), `${JSON.stringify(life)}\n`);
+    const file = join(directory, "bundle.tar.gz");
     expect(await run(["debug", "bundle", file, ...at])).toMatchObject({ exitCode: 0 });
     const { stdout: text } = spawnSync("tar", ["-xzOf", file], { encoding: "utf8", maxBuffer: 1 << 28 });
     const names = spawnSync("tar", ["-tzf", file], { encoding: "utf8" }).stdout;
@@ -28,7 +28,7 @@ describe("berth debug bundle", () => {
     }
     expect(text).toContain("berth fleet join berth1-***");
     for (const name of ["host.key", "fleet.key"]) {
-      const secret = readFileSync(join(folder, "h1", name), "utf8").split(" ")[1] ?? "none";
+      const secret = readFileSync(join(directory, "h1", name), "utf8").split(" ")[1] ?? "none";
       expect(text).not.toContain(secret);
       expect(text).toContain(name);
     }

@@ -35,24 +35,24 @@ ${setUp}
 (eglot-shutdown (eglot-current-server))
 `;
 
-let folder: string;
+let directory: string;
 beforeAll(() => {
-  folder = mkdtempSync(join(tmpdir(), "berth-emacs-"));
-  mkdirSync(join(folder, "bin"));
-  symlinkSync(launcher, join(folder, "bin", "berth"));
-  writeFileSync(join(folder, "guests.cf"), policy);
-  writeFileSync(join(folder, "visit.el"), visit);
+  directory = mkdtempSync(join(tmpdir(), "berth-emacs-"));
+  mkdirSync(join(directory, "bin"));
+  symlinkSync(launcher, join(directory, "bin", "berth"));
+  writeFileSync(join(directory, "guests.cf"), policy);
+  writeFileSync(join(directory, "visit.el"), visit);
 });
-afterAll(() => rmSync(folder, { recursive: true, force: true }));
+afterAll(() => rmSync(directory, { recursive: true, force: true }));
 
 function emacs(...args: readonly string[]) {
   const env = {
     ...process.env,
-    HOME: folder,
+    HOME: directory,
     BERTH_CONFIG: "/dev/null",
-    PATH: `${join(folder, "bin")}:${process.env.PATH}`,
+    PATH: `${join(directory, "bin")}:${process.env.PATH}`,
   };
-  return spawnSync("emacs", ["--batch", ...args], { cwd: folder, env, encoding: "utf8", timeout: 200_000 });
+  return spawnSync("emacs", ["--batch", ...args], { cwd: directory, env, encoding: "utf8", timeout: 200_000 });
 }
 
 test("Emacs shows findings and explanations with the set-up of the manual", { timeout: 240_000 }, () => {

@@ -9,10 +9,10 @@ import { fleetSnapshot, witnessSnapshot } from "./support/fleet-fixture.ts";
 import { type ShownAgent, showFleet } from "./support/shown-agent.ts";
 import { type Run, type RunInit, run } from "./terminal-double.ts";
 
-let folder = "";
+let directory = "";
 let agent: ShownAgent;
 beforeEach(async () => {
-  ({ folder, agent } = await showFleet());
+  ({ folder: directory, agent } = await showFleet());
 });
 
 /** One command line at this test's agent. */
@@ -201,7 +201,7 @@ describe("a name that is not known", () => {
 
 describe("a fast start", () => {
   it("is kept by loading the client and nothing of the agent: no schema, no YAML, no network", async () => {
-    const list = join(folder, "loaded");
+    const list = join(directory, "loaded");
     const source = fileURLToPath(new URL("../src/main.ts", import.meta.url));
     const hook = new URL("./support/loaded-modules.mjs", import.meta.url).href;
     const script = `import(${JSON.stringify(source)}).then(({ main }) => main(["status", "--socket", ${JSON.stringify(agent.socketPath)}]))`;

@@ -5,33 +5,33 @@ import { join } from "node:path";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
 import { run } from "./terminal-double.ts";
 
-let folder = "";
+let directory = "";
 beforeEach(() => {
-  folder = mkdtempSync(join(tmpdir(), "berth-fmt-"));
+  directory = mkdtempSync(join(tmpdir(), "berth-fmt-"));
 });
-afterEach(() => rmSync(folder, { recursive: true }));
+afterEach(() => rmSync(directory, { recursive: true }));
 
 const untidy = 'bundle agent main\n{ vars: "a" string=>"b"; }\n';
 const tidy = 'bundle agent main\n{\nvars:\n  "a" string => "b";\n}\n';
 
 describe("berth fmt", () => {
   it("formats the files of a folder, names those that it changed, and keeps their mode", async () => {
-    mkdirSync(join(folder, "lib"));
-    const [first, second] = [join(folder, "promises.cf"), join(folder, "lib", "more.cf")];
+    mkdirSync(join(directory, "lib"));
+    const [first, second] = [join(directory, "promises.cf"), join(directory, "lib", "more.cf")];
     writeFileSync(first, tidy);
     writeFileSync(second, untidy);
     chmodSync(second, 0o640);
-    const checked = await run(["fmt", "--check", folder]);
+    const checked = await run(["fmt", "--check", directory]);
     expect(checked).toMatchObject({ exitCode: 1, stdout: `${second}\n`, stderr: "2 files: 1 would change\n" });
     expect(readFileSync(second, "utf8")).toBe(untidy);
-    expect(await run(["fmt", folder])).toMatchObject({ exitCode: 0, stdout: `${second}\n` });
+    expect(await run(["fmt", directory])).toMatchObject({ exitCode: 0, stdout: `${second}\n` });
     expect(readFileSync(second, "utf8")).toBe(tidy);
     expect(statSync(second).mode & 0o777).toBe(0o640);
-    expect(await run(["fmt", "--check", folder])).toMatchObject({ exitCode: 0, stdout: "" });
+    expect(await run(["fmt", "--check", directory])).toMatchObject({ exitCode: 0, stdout: "" });
   });
 
   it("leaves a file with errors alone, with the place, and one of another encoding", async () => {
-    const [broken, foreign] = [join(folder, "broken.cf"), join(folder, "foreign.cf")];
+    const [broken, foreign] = [join(directory, "broken.cf"), join(directory, "foreign.cf")];
     writeFileSync(broken, "bundle agent main {");
     writeFileSync(foreign, Buffer.from(`# caf\u00e9\n${untidy}`, "latin1"));
     const { exitCode, stderr } = await run(["fmt", broken, foreign]);
@@ -39,6 +39,6 @@ describe("berth fmt", () => {
     expect(stderr).toContain(`${broken}:1:`);
     expect(stderr).toContain("Windows-1252; save it as UTF-8");
     expect(readFileSync(broken, "utf8")).toBe("bundle agent main {");
-    expect((await run(["fmt", join(folder, "none.cf")])).exitCode).toBe(4);
+    expect((await run(["fmt", join(directory, "none.cf")])).exitCode).toBe(4);
   });
 });

@@ -9,7 +9,7 @@ import { run } from "./terminal-double.ts";
 
 vi.setConfig({ testTimeout: 60_000 });
 
-const folder = mkdtempSync(join(tmpdir(), "berth-import-test-"));
+const directory = mkdtempSync(join(tmpdir(), "berth-import-test-"));
 let host: PrivateLibvirtd;
 let there: string[];
 
@@ -25,7 +25,7 @@ async function virsh(xml: string, ...command: string[]): Promise<void> {
 
 beforeAll(async () => {
   host = await startLibvirtd();
-  there = ["--uri", `kvm=${host.qemuUri()}`, "--state-dir", join(folder, "state")];
+  there = ["--uri", `kvm=${host.qemuUri()}`, "--state-dir", join(directory, "state")];
   await virsh(network, "net-define");
   await host.virsh("net-start", "shop");
   await host.virsh("net-autostart", "shop");
@@ -39,7 +39,7 @@ beforeAll(async () => {
 
 afterAll(async () => {
   await host?.stop();
-  rmSync(folder, { recursive: true });
+  rmSync(directory, { recursive: true });
 });
 
 it("writes policy after which a pass changes nothing, and the guests never notice", async () => {
@@ -51,7 +51,7 @@ it("writes policy after which a pass changes nothing, and the guests never notic
     "The policy contains passwords of web 1, web.1: make it readable by root only.",
     "Skipped because they are off: spare. Berth will not manage them.",
   ]);
-  const file = join(folder, "guests.cf");
+  const file = join(directory, "guests.cf");
   writeFileSync(file, written.stdout);
   const classes = ["-D", written.stdout.match(/environment_host +=> "(\w+)"/)?.[1] ?? ""];
   expect(await run(["check", file])).toMatchObject({ exitCode: 0 });
@@ -92,8 +92,8 @@ it("writes a named bundle that an earlier import can include, although both use 
   const first = await run(["import", "web 1", "--host", "any", ...there]);
   const second = await run(["import", "spare", "--host", "any", "--bundle", "later", ...there]);
   expect(second.stderr).toContain('"later" to its `bundlesequence`');
-  const file = join(folder, "site.cf");
-  writeFileSync(join(folder, "later.cf"), second.stdout);
+  const file = join(directory, "site.cf");
+  writeFileSync(join(directory, "later.cf"), second.stdout);
   writeFileSync(
     file,
     `${first.stdout}body common control { bundlesequence => { "later" }; inputs => { "later.cf" }; }`,

@@ -8,51 +8,51 @@ import { useFleetFiles } from "./support/fleet-files.ts";
 import type { ShownAgent } from "./support/shown-agent.ts";
 import { type Run, type RunInit, run } from "./terminal-double.ts";
 
-let folder = "";
+let directory = "";
 let agent: ShownAgent;
 useFleetFiles((shown) => {
-  ({ folder, agent } = shown);
+  ({ folder: directory, agent } = shown);
 });
 
 function berth(line: string, host = "h1", init: RunInit = {}): Promise<Run> {
-  const argv = [...line.split(" "), "--state-dir", join(folder, host), "--socket", agent.socketPath];
+  const argv = [...line.split(" "), "--state-dir", join(directory, host), "--socket", agent.socketPath];
   return run(argv, { environment: { USER: "ada" }, ...init });
 }
 
 /** What status of this host says about the key. */
 function trouble(host: string): string | undefined {
-  const stateDir = join(folder, host);
+  const stateDir = join(directory, host);
   return fleetKeyTrouble({ ...openFleetHome(stateDir), isHere: true, copies: readKeyCopies(stateDir) });
 }
 
 describe("berth fleet key", () => {
   it("lets another host mend the fleet when the founding one is lost", async () => {
-    const copy = join(folder, "copy");
+    const copy = join(directory, "copy");
     expect((await berth(`fleet key export ${copy}`)).exitCode).toBe(0);
     expect(statSync(copy).mode & 0o777).toBe(0o600);
-    rmSync(join(folder, "h1"), { recursive: true });
+    rmSync(join(directory, "h1"), { recursive: true });
     expect((await berth("fleet role h3 member", "h2")).exitCode).toBe(5);
     expect(await berth(`fleet key import ${copy}`, "h2")).toMatchObject({
       exitCode: 0,
       stderr: "h2 can now sign for fleet shop.\n",
     });
     expect((await berth("fleet remove h1 --force --reason lost", "h2")).exitCode).toBe(0);
-    expect(openFleetHome(join(folder, "h2")).members.members.map(({ hostId }) => hostId)).not.toContain("h1");
+    expect(openFleetHome(join(directory, "h2")).members.members.map(({ hostId }) => hostId)).not.toContain("h1");
   });
 
   it("is also below `berth keys`", async () => {
-    expect((await berth(`keys export ${join(folder, "copy")}`)).exitCode).toBe(0);
-    expect((await berth(`keys import ${join(folder, "copy")}`, "h2")).exitCode).toBe(0);
+    expect((await berth(`keys export ${join(directory, "copy")}`)).exitCode).toBe(0);
+    expect((await berth(`keys import ${join(directory, "copy")}`, "h2")).exitCode).toBe(0);
     expect((await berth("fleet remove h1 --force --reason lost", "h2")).exitCode).toBe(0);
   });
 
   it("takes a plain copy of fleet.key too", async () => {
-    copyFileSync(join(folder, "h1", "fleet.key"), join(folder, "plain"));
-    expect((await berth(`fleet key import ${join(folder, "plain")}`, "h2")).exitCode).toBe(0);
+    copyFileSync(join(directory, "h1", "fleet.key"), join(directory, "plain"));
+    expect((await berth(`fleet key import ${join(directory, "plain")}`, "h2")).exitCode).toBe(0);
   });
 
   it("seals the copy with a passphrase, which it asks a person for twice and opens it with", async () => {
-    const copy = join(folder, "sealed");
+    const copy = join(directory, "sealed");
     const export_ = `fleet key export ${copy} --passphrase`;
     expect(await berth(export_, "h1", { answers: ["one", "other"] })).toMatchObject({
       exitCode: 64,
@@ -60,21 +60,21 @@ describe("berth fleet key", () => {
     });
     const made = await berth(export_, "h1", { answers: ["correct horse", "correct horse"] });
     expect(made.exitCode).toBe(0);
-    const secret = readFileSync(join(folder, "h1", "fleet.key"), "utf8").split(" ")[1] ?? "";
+    const secret = readFileSync(join(directory, "h1", "fleet.key"), "utf8").split(" ")[1] ?? "";
     expect(readFileSync(copy, "utf8")).not.toContain(secret);
     expect(await berth(`fleet key import ${copy}`, "h2", { answers: ["wrong"] })).toMatchObject({ exitCode: 5 });
     expect(await berth(`fleet key import ${copy}`, "h2")).toMatchObject({
       exitCode: 64,
       stderr: expect.stringContaining("--passphrase-file FILE"),
     });
-    writeFileSync(join(folder, "word"), "correct horse\n");
-    const opened = await berth(`fleet key import ${copy} --passphrase-file ${join(folder, "word")}`, "h2");
+    writeFileSync(join(directory, "word"), "correct horse\n");
+    const opened = await berth(`fleet key import ${copy} --passphrase-file ${join(directory, "word")}`, "h2");
     expect(opened.exitCode).toBe(0);
     expect((await berth("fleet role h3 member", "h2")).exitCode).toBe(0);
   });
 
   it("writes over no file, and takes none that others may have read, that is old, or that is no key", async () => {
-    const copy = join(folder, "copy");
+    const copy = join(directory, "copy");
     await berth(`fleet key export ${copy}`);
     expect(await berth(`fleet key export ${copy}`)).toMatchObject({ exitCode: 1 });
     chmodSync(copy, 0o644);
@@ -86,16 +86,16 @@ describe("berth fleet key", () => {
     expect((await berth(`fleet key import ${copy}`)).stderr).toContain("is obsolete");
     writeFileSync(copy, "{}", { mode: 0o600 });
     expect(await berth(`fleet key import ${copy}`)).toMatchObject({ exitCode: 1 });
-    expect(await berth(`fleet key import ${join(folder, "none")}`)).toMatchObject({ exitCode: 4 });
-    expect(await berth(`fleet key export ${join(folder, "other")}`, "h2")).toMatchObject({ exitCode: 5 });
+    expect(await berth(`fleet key import ${join(directory, "none")}`)).toMatchObject({ exitCode: 4 });
+    expect(await berth(`fleet key export ${join(directory, "other")}`, "h2")).toMatchObject({ exitCode: 5 });
   });
 });
 
 describe("the warning about the fleet key", () => {
   it("stands until a copy of the present key is made, and is back after a rotation", async () => {
-    rmSync(join(folder, "h1", "fleet-key-copies.json"));
+    rmSync(join(directory, "h1", "fleet-key-copies.json"));
     expect(trouble("h1")).toContain("`berth fleet key export FILE`");
-    await berth(`fleet key export ${join(folder, "copy")}`);
+    await berth(`fleet key export ${join(directory, "copy")}`);
     expect(trouble("h1")).toBeUndefined();
     await berth("keys rotate");
     expect(trouble("h1")).toContain("on this disk only");

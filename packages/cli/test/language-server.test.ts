@@ -32,15 +32,15 @@ bundle agent main
 }
 `;
 
-let folder: string;
+let directory: string;
 let server: ChildProcess;
 let client: ProtocolConnection;
 const told = new Map<string, readonly Diagnostic[]>();
-const uriOf = (name: string) => pathToFileURL(join(folder, name)).href;
+const uriOf = (name: string) => pathToFileURL(join(directory, name)).href;
 
 beforeAll(async () => {
-  folder = mkdtempSync(join(tmpdir(), "berth-editor-"));
-  writeFileSync(join(folder, "library.cf"), library);
+  directory = mkdtempSync(join(tmpdir(), "berth-editor-"));
+  writeFileSync(join(directory, "library.cf"), library);
   server = spawn(process.execPath, [launcher, "language-server", "--stdio"], {
     env: { ...process.env, BERTH_CONFIG: "/dev/null" },
     stdio: ["pipe", "pipe", "inherit"],
@@ -63,7 +63,7 @@ afterAll(async () => {
   await client.sendNotification("exit");
   await ended;
   client.dispose();
-  rmSync(folder, { recursive: true, force: true });
+  rmSync(directory, { recursive: true, force: true });
 }, 60_000);
 
 /** The place of the mark `|` that is put into a line of the policy. */

@@ -10,8 +10,8 @@ import { version } from "../src/version.ts";
 
 const launcher = fileURLToPath(new URL("../bin/berth.js", import.meta.url));
 const olderNode = fileURLToPath(new URL("./support/older-node.cjs", import.meta.url));
-const folder = mkdtempSync(join(tmpdir(), "berth-launcher-"));
-afterAll(() => rmSync(folder, { recursive: true }));
+const directory = mkdtempSync(join(tmpdir(), "berth-launcher-"));
+afterAll(() => rmSync(directory, { recursive: true }));
 
 /** The bundle knows the commit that it was made of, the sources do not. */
 const isVersion = expect.stringMatching(
@@ -20,7 +20,7 @@ const isVersion = expect.stringMatching(
 
 /** The environment of a user whose PATH knows nothing of this checkout. */
 const plainEnvironment = {
-  HOME: folder,
+  HOME: directory,
   PATH: (process.env.PATH ?? "")
     .split(":")
     .filter((part) => !part.includes("node_modules"))
@@ -34,7 +34,7 @@ function runProcess(command: string, ...args: string[]) {
 
 describe("the launcher", () => {
   it("runs by its own name, and through a link", () => {
-    const link = join(folder, "berth");
+    const link = join(directory, "berth");
     symlinkSync(launcher, link);
     for (const command of [launcher, link]) {
       expect(runProcess(command, "--version")).toEqual({ status: 0, stdout: isVersion, stderr: "" });
@@ -52,7 +52,7 @@ describe("the launcher", () => {
   });
 
   it("says what to do where only an older node is to be found", () => {
-    const lonely = join(folder, "lonely");
+    const lonely = join(directory, "lonely");
     const copy = `import fs from "node:fs"; fs.cpSync(${JSON.stringify(launcher)}, ${JSON.stringify(`${lonely}/a/b/c/berth.mjs`)})`;
     expect(spawnSync(process.execPath, ["--input-type=module", "-e", copy]).status).toBe(0);
     const { status, stderr } = runProcess(process.execPath, "--require", olderNode, `${lonely}/a/b/c/berth.mjs`);
@@ -62,7 +62,7 @@ describe("the launcher", () => {
 
   it("keeps compiled code in the user's own cache folder", () => {
     expect(runProcess(launcher, "--version").status).toBe(0);
-    expect(readdirSync(join(folder, ".cache", "berth", "compiled"))).toHaveLength(1);
+    expect(readdirSync(join(directory, ".cache", "berth", "compiled"))).toHaveLength(1);
   });
 
   it("ends quietly when the reader of its output goes away", () => {
@@ -73,7 +73,7 @@ describe("the launcher", () => {
   it.each(["SIGTERM", "SIGINT"] as const)(
     "passes %s on to the node that it started, and ends the same way",
     async (signal) => {
-      const socket = join(folder, `${signal}.sock`);
+      const socket = join(directory, `${signal}.sock`);
       // A hypervisor that never answers: the command waits for it until the signal comes.
       const silent = createServer();
       onTestFinished(() => void silent.close());

@@ -8,21 +8,21 @@ import { useFleetFiles } from "./support/fleet-files.ts";
 import type { ShownAgent } from "./support/shown-agent.ts";
 import { type Run, run } from "./terminal-double.ts";
 
-let folder = "";
+let directory = "";
 let agent: ShownAgent;
 useFleetFiles((shown) => {
-  ({ folder, agent } = shown);
+  ({ folder: directory, agent } = shown);
 });
 
 const environment = { USER: "ada" };
 
 /** One command line on a host, at this test's agent. */
 function berth(line: string, host = "h1", rest: readonly string[] = []): Promise<Run> {
-  const argv = [...line.split(" "), ...rest, "--state-dir", join(folder, host), "--socket", agent.socketPath];
+  const argv = [...line.split(" "), ...rest, "--state-dir", join(directory, host), "--socket", agent.socketPath];
   return run(argv, { environment });
 }
 
-const namesOn = (host: string) => openFleetHome(join(folder, host)).members.members.map(({ hostId }) => hostId);
+const namesOn = (host: string) => openFleetHome(join(directory, host)).members.members.map(({ hostId }) => hostId);
 
 describe("berth fleet members", () => {
   it("lists who belongs to the fleet, and who votes now", async () => {
@@ -42,7 +42,7 @@ describe("berth fleet members", () => {
 
   it("says so when it can ask no agent, and shows what this host last knew", async () => {
     const { stdout, stderr } = await run(
-      ["fleet", "members", "--state-dir", join(folder, "h1"), "--socket", join(folder, "none.sock")],
+      ["fleet", "members", "--state-dir", join(directory, "h1"), "--socket", join(directory, "none.sock")],
       { environment },
     );
     expect(stdout).toMatch(/^h1 +voter +yes/m);
@@ -86,12 +86,12 @@ describe("berth fleet remove", () => {
     expect(stderr).toContain("--force requires --reason TEXT");
     expect((await berth("fleet remove h2 --force --reason burnt")).exitCode).toBe(0);
     expect(namesOn("h1")).not.toContain("h2");
-    const line = JSON.parse(readFileSync(join(folder, "h1", "fleet-audit.jsonl"), "utf8"));
+    const line = JSON.parse(readFileSync(join(directory, "h1", "fleet-audit.jsonl"), "utf8"));
     expect(line).toEqual({ at: "1970-01-01T00:00:00.000Z", operator: "ada", act: "remove h2", reason: "burnt" });
   });
 
   it("needs an agent to ask, or an operator who insists", async () => {
-    const at = ["--state-dir", join(folder, "h1"), "--socket", join(folder, "none.sock")];
+    const at = ["--state-dir", join(directory, "h1"), "--socket", join(directory, "none.sock")];
     expect((await run(["fleet", "remove", "h4", ...at], { environment })).exitCode).toBe(3);
     const forced = ["fleet", "remove", "h4", "--force", "--reason", "gone", ...at];
     expect((await run(forced, { environment })).exitCode).toBe(0);
@@ -114,7 +114,7 @@ describe("berth fleet remove", () => {
 describe("berth fleet address", () => {
   it("writes down where the host is reached, and refuses what is no address", async () => {
     expect((await berth("fleet address /ip4/192.0.2.8/tcp/7000", "h2")).exitCode).toBe(0);
-    expect(openFleetHome(join(folder, "h2"))).toMatchObject({
+    expect(openFleetHome(join(directory, "h2"))).toMatchObject({
       advertise: ["/ip4/192.0.2.8/tcp/7000"],
       join: { advertise: ["/ip4/192.0.2.8/tcp/7001"] },
     });
@@ -129,7 +129,7 @@ describe("berth fleet role and voters", () => {
   it("change what a host may be, once", async () => {
     expect((await berth("fleet role h3 member")).stderr).toBe("h3 is now member.\n");
     expect((await berth("fleet role h3 member")).stderr).toBe("h3 is already member.\n");
-    expect(openFleetHome(join(folder, "h1")).members).toMatchObject({ number: 2 });
+    expect(openFleetHome(join(directory, "h1")).members).toMatchObject({ number: 2 });
   });
 
   it("make no observer of a host that votes or owns guests", async () => {
@@ -140,7 +140,7 @@ describe("berth fleet role and voters", () => {
   it("choose voters by name, and refuse an even number", async () => {
     expect((await berth("fleet voters --set h1,h2")).exitCode).toBe(6);
     expect((await berth("fleet voters --set h1,h2,h3")).exitCode).toBe(0);
-    expect(openFleetHome(join(folder, "h1")).members.voters).toEqual(["h1", "h2", "h3"]);
+    expect(openFleetHome(join(directory, "h1")).members.voters).toEqual(["h1", "h2", "h3"]);
     const { stdout } = await berth("fleet voters -o json");
     const shall = JSON.parse(stdout).items.map(({ name, shall_vote }: Record<string, string>) => [name, shall_vote]);
     expect(shall).toEqual([
@@ -151,7 +151,7 @@ describe("berth fleet role and voters", () => {
       ["h4", "no"],
     ]);
     expect((await berth("fleet voters --auto")).exitCode).toBe(0);
-    expect(openFleetHome(join(folder, "h1")).members.voters).toBeUndefined();
+    expect(openFleetHome(join(directory, "h1")).members.voters).toBeUndefined();
   });
 });
 
@@ -184,32 +184,32 @@ describe("berth keys", () => {
     expect(stdout).toMatch(/^host h1 +yes +12D3Koo/m);
     expect(stdout).toMatch(/^fleet shop +yes +sha256:[0-9a-f]{64}$/m);
     expect((await berth("keys show", "h2")).stdout).toMatch(/^fleet shop +public part/m);
-    const secret = readFileSync(join(folder, "h1", "fleet.key"), "utf8").split(" ")[1] ?? "";
+    const secret = readFileSync(join(directory, "h1", "fleet.key"), "utf8").split(" ")[1] ?? "";
     expect(stdout).not.toContain(secret);
   });
 
   it("rotate lets a new key follow, and makes open tokens worthless", async () => {
     await berth("token create");
-    const before = openFleetHome(join(folder, "h1")).members.fleetKey;
+    const before = openFleetHome(join(directory, "h1")).members.fleetKey;
     expect((await berth("keys rotate")).exitCode).toBe(0);
-    const { members } = openFleetHome(join(folder, "h1"));
+    const { members } = openFleetHome(join(directory, "h1"));
     expect(members.rotations).toMatchObject([{ from: before, to: members.fleetKey }]);
     expect((await berth("token list")).stdout).toMatch(/revoked/);
     expect((await berth("token create")).exitCode).toBe(0);
-    expect(readdirSync(join(folder, "h1")).filter((name) => name.includes("key.next"))).toEqual([]);
+    expect(readdirSync(join(directory, "h1")).filter((name) => name.includes("key.next"))).toEqual([]);
   });
 
   it("revoke takes a host off the list whatever it owns, with a reason", async () => {
     expect((await berth("keys revoke h2")).exitCode).toBe(64);
     expect((await berth("keys revoke h2 --reason stolen")).exitCode).toBe(0);
     expect(namesOn("h1")).not.toContain("h2");
-    expect(readFileSync(join(folder, "h1", "fleet-audit.jsonl"), "utf8")).toContain('"reason":"stolen"');
+    expect(readFileSync(join(directory, "h1", "fleet-audit.jsonl"), "utf8")).toContain('"reason":"stolen"');
   });
 });
 
 describe("berth fleet init, join and leave", () => {
   it("found a fleet, with its tokens as the only data", async () => {
-    const at = ["--state-dir", join(folder, "new"), "--listen", "/ip4/192.0.2.9/tcp/7946"];
+    const at = ["--state-dir", join(directory, "new"), "--listen", "/ip4/192.0.2.9/tcp/7946"];
     const { exitCode, stdout, stderr } = await run([
       "fleet",
       "init",
@@ -223,7 +223,7 @@ describe("berth fleet init, join and leave", () => {
     expect(exitCode).toBe(0);
     expect(stdout).toMatch(/^(berth1-\S+\n){2}$/);
     expect(stderr).toMatch(/n1 has its key and is its first voter/);
-    expect(existsSync(join(folder, "new", "network.key"))).toBe(true);
+    expect(existsSync(join(directory, "new", "network.key"))).toBe(true);
     expect((await run(["fleet", "init", ...at])).stderr).toMatch(/already a member of fleet berth-[0-9a-f]{8}, as n1/);
   });
 
@@ -241,15 +241,15 @@ describe("berth fleet init, join and leave", () => {
       stderr: expect.stringMatching(/still on the member list/),
     });
     expect((await berth("fleet leave --force --reason moved", "h3")).exitCode).toBe(0);
-    expect(() => openFleetHome(join(folder, "h3"))).toThrow(expect.objectContaining({ code: "FLEET_ABSENT" }));
-    const [left] = readdirSync(join(folder, "h3")).filter((name) => name.startsWith("left-shop-"));
-    expect(readdirSync(join(folder, "h3", left ?? "")).sort()).toEqual(["fleet.json", "members.json", "store"]);
+    expect(() => openFleetHome(join(directory, "h3"))).toThrow(expect.objectContaining({ code: "FLEET_ABSENT" }));
+    const [left] = readdirSync(join(directory, "h3")).filter((name) => name.startsWith("left-shop-"));
+    expect(readdirSync(join(directory, "h3", left ?? "")).sort()).toEqual(["fleet.json", "members.json", "store"]);
   });
 
   it("leave does not ask a removed host to drain, which it cannot do", async () => {
     await berth("fleet remove h3 --force --reason fire");
-    copyFileSync(join(folder, "h1", "members.json"), join(folder, "h3", "members.json"));
-    const store = await openRecordStore(join(folder, "h3", "store"), { waitMs: 0 });
+    copyFileSync(join(directory, "h1", "members.json"), join(directory, "h3", "members.json"));
+    const store = await openRecordStore(join(directory, "h3", "store"), { waitMs: 0 });
     await store.put([{ kind: "owned", guest: "web3", value: { inc: 1, epoch: 1, runId: "h3/1/1", by: "quorum" } }]);
     await store.close();
     expect(await berth("fleet leave", "h3")).toMatchObject({
@@ -263,7 +263,7 @@ describe("berth fleet init, join and leave", () => {
     const lines = ["fleet members", "fleet init", `fleet join ${token}`];
     // Loads the commands' modules, which the other user may be unable to read.
     for (const line of lines) await berth(line);
-    mkdirSync(join(folder, "closed"), 0);
+    mkdirSync(join(directory, "closed"), 0);
     const isRoot = process.geteuid?.() === 0;
     if (isRoot) process.seteuid?.(65534);
     try {
@@ -274,7 +274,7 @@ describe("berth fleet init, join and leave", () => {
         });
     } finally {
       if (isRoot) process.seteuid?.(0);
-      chmodSync(join(folder, "closed"), 0o700);
+      chmodSync(join(directory, "closed"), 0o700);
     }
   });
 });

@@ -11,23 +11,23 @@ import { fleetSnapshot } from "./support/fleet-fixture.ts";
 import type { ShownAgent } from "./support/shown-agent.ts";
 import { run } from "./terminal-double.ts";
 
-let folder = "";
+let directory = "";
 let agent: ShownAgent;
 useFleetFiles((shown) => {
-  ({ folder, agent } = shown);
+  ({ folder: directory, agent } = shown);
 });
 
 function berth(line: string, host = "h1") {
-  const argv = [...line.split(" "), "--state-dir", join(folder, host), "--socket", agent.socketPath];
+  const argv = [...line.split(" "), "--state-dir", join(directory, host), "--socket", agent.socketPath];
   return run(argv, { environment: { USER: "ada" } });
 }
 
 it("a token that was open at the backup is refused after the restore", async () => {
-  const { secret } = await createToken(join(folder, "h1"), { ttlMs: 3_600_000, role: "voter", nowMs: Date.now() });
+  const { secret } = await createToken(join(directory, "h1"), { ttlMs: 3_600_000, role: "voter", nowMs: Date.now() });
   const judge = (host: string) =>
-    judgeSecret(readTokens(join(folder, host)), secret, { host: "h9", peerId: "p", role: "voter" }, 0);
-  await berth(`fleet backup ${folder}/backup`);
-  expect(await berth(`fleet restore ${folder}/backup`, "restored")).toMatchObject({ exitCode: 0 });
+    judgeSecret(readTokens(join(directory, host)), secret, { host: "h9", peerId: "p", role: "voter" }, 0);
+  await berth(`fleet backup ${directory}/backup`);
+  expect(await berth(`fleet restore ${directory}/backup`, "restored")).toMatchObject({ exitCode: 0 });
   expect(judge("h1").kind).toBe("granted");
   expect(judge("restored").kind).toBe("refused");
 });
@@ -41,7 +41,7 @@ it("removing a host with the fleet key, or revoking any host, names the rotation
 });
 
 it("a fleet key that was rotated elsewhere does not count as held", async () => {
-  const [h1, h2] = [join(folder, "h1"), join(folder, "h2")];
+  const [h1, h2] = [join(directory, "h1"), join(directory, "h2")];
   copyFileSync(join(h1, "fleet.key"), join(h2, "fleet.key"));
   const watch = new KeyCopyWatch(h2);
   expect((await berth("keys show", "h2")).stdout).toMatch(/fleet shop +yes/);
@@ -64,5 +64,5 @@ it.each([
 ])("the audit trail says who ran %s", async (line, host, act) => {
   await berth("token create");
   expect(await berth(line, host)).toMatchObject({ exitCode: 0 });
-  expect(readAudit(join(folder, host)).at(-1)).toMatchObject({ operator: "ada", act: expect.stringMatching(act) });
+  expect(readAudit(join(directory, host)).at(-1)).toMatchObject({ operator: "ada", act: expect.stringMatching(act) });
 });

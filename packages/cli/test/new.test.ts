@@ -8,36 +8,36 @@ import { run } from "./terminal-double.ts";
 
 const key = `ssh-ed25519 AAAA${"C".repeat(64)} "ada" $(at) home`;
 
-let folder = "";
+let directory = "";
 let here: string[] = [];
 beforeEach(() => {
-  folder = mkdtempSync(join(tmpdir(), "berth-new-"));
-  here = ["--embedded", "--state-dir", join(folder, "state")];
-  onTestFinished(() => rmSync(folder, { recursive: true }));
+  directory = mkdtempSync(join(tmpdir(), "berth-new-"));
+  here = ["--embedded", "--state-dir", join(directory, "state")];
+  onTestFinished(() => rmSync(directory, { recursive: true }));
   const header = Buffer.alloc(512);
   header.write("QFI\xfb", "latin1");
   header.writeBigUInt64BE(3n << 30n, 24);
   file("base.img", header);
   file("key.pub", `${key}\r\n`);
   file("key", "-----BEGIN OPENSSH PRIVATE KEY-----\nsecret\n");
-  file("config.yaml", `policy: ${folder}/promises.cf\nvolume_dir: ${folder}\nstate_dir: ${folder}/state\n`);
+  file("config.yaml", `policy: ${directory}/promises.cf\nvolume_dir: ${directory}\nstate_dir: ${directory}/state\n`);
 });
 
 function file(name: string, content: string | Buffer): string {
-  writeFileSync(join(folder, name), content, { mode: 0o600 });
-  return join(folder, name);
+  writeFileSync(join(directory, name), content, { mode: 0o600 });
+  return join(directory, name);
 }
 
 function create(name: string, ...more: string[]) {
   const files = [
     "--image",
-    `${folder}/base.img`,
+    `${directory}/base.img`,
     "--ssh-key",
-    `${folder}/key.pub`,
+    `${directory}/key.pub`,
     "--config",
-    `${folder}/config.yaml`,
+    `${directory}/config.yaml`,
   ];
-  return run(["new", name, ...files, ...more.map((word) => word.replace("DIR", folder))]);
+  return run(["new", name, ...files, ...more.map((word) => word.replace("DIR", directory))]);
 }
 
 async function promised(path: string): Promise<string[]> {
@@ -106,11 +106,11 @@ describe("berth new", () => {
   it("refuses an image that another guest writes to, but not one that it only reads", async () => {
     const { stdout } = await create("web1");
     file("promises.cf", stdout);
-    copyFileSync(join(folder, "base.img"), join(folder, "web1.qcow2"));
+    copyFileSync(join(directory, "base.img"), join(directory, "web1.qcow2"));
     const refused = { exitCode: 6, stderr: expect.stringContaining("is the disk of web1") };
     expect(await create("web2", "--image", "DIR/web1.qcow2")).toMatchObject(refused);
     expect(await create("web2")).toMatchObject({ exitCode: 0 });
-    const disk = `<devices><disk type='file'><source file='${folder}/base.img'/><target dev='vda'/></disk></devices>`;
+    const disk = `<devices><disk type='file'><source file='${directory}/base.img'/><target dev='vda'/></disk></devices>`;
     file("promises.cf", imported("web1").replace("</domain>", `${disk}</domain>`));
     expect(await create("web2")).toMatchObject(refused);
   });
@@ -143,6 +143,6 @@ describe("generated policy", () => {
     file("second.cf", imported("db2"));
     file("draft.cf", "not policy");
     expect(await promised(file("promises.cf", imported("db1")))).toEqual(["db1", "db2", "lan", "web1"]);
-    expect(await promised(join(folder, "second.cf"))).toEqual(["db2", "lan"]);
+    expect(await promised(join(directory, "second.cf"))).toEqual(["db2", "lan"]);
   });
 });

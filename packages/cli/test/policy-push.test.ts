@@ -10,7 +10,7 @@ import { type ShownAgent, showFleet } from "./support/shown-agent.ts";
 import { run } from "./terminal-double.ts";
 
 let agent: ShownAgent;
-let folder = "";
+let directory = "";
 
 const books: PlacementSnapshot = {
   hosts: Object.entries({ h1: ["any"], h2: ["any", "batch_host"], h3: ["any"] }).map(([host, matches]) => ({
@@ -21,18 +21,18 @@ const books: PlacementSnapshot = {
 };
 
 beforeEach(async () => {
-  ({ agent, folder } = await showFleet());
+  ({ agent, folder: directory } = await showFleet());
   agent.show({ ...fleetSnapshot(), books: () => books });
   const listen = ["/ip4/192.0.2.1/tcp/7946"];
   await makeFleet([
-    { host: "h1", stateDir: join(folder, "h1"), listen },
-    { host: "admin", stateDir: join(folder, "admin"), listen, role: "observer" },
+    { host: "h1", stateDir: join(directory, "h1"), listen },
+    { host: "admin", stateDir: join(directory, "admin"), listen, role: "observer" },
   ]);
   write("config.yaml", `allow_execresult: true\npolicy: ${write("own.cf", policy())}\n`);
 });
 
 function write(name: string, text: string, mode = 0o600): string {
-  const path = join(folder, name);
+  const path = join(directory, name);
   mkdirSync(dirname(path), { recursive: true });
   writeFileSync(path, text, { mode });
   return path;
@@ -58,16 +58,16 @@ const berth = (line: string, answers?: readonly string[], host = "h1") =>
       "--socket",
       agent.socketPath,
       "--state-dir",
-      join(folder, host),
+      join(directory, host),
       "--config",
-      join(folder, "config.yaml"),
+      join(directory, "config.yaml"),
     ],
     {
       environment: { USER: "ada" },
       ...(answers === undefined ? {} : { answers }),
     },
   );
-const signed = () => keptNumbers(join(folder, "h1"));
+const signed = () => keptNumbers(join(directory, "h1"));
 
 async function effectsOf(changes: Readonly<Record<string, string>>, options = ""): Promise<readonly string[]> {
   const { exitCode, stdout, stderr } = await berth(
@@ -139,7 +139,7 @@ describe("a push is refused", () => {
     const { exitCode, stderr } = await berth(`push ${dirname(write("site/promises.cf", policy({ web1 }) + body))}`);
     expect([exitCode, signed()]).toEqual([1, []]);
     expect(stderr).toContain(`it reads ${xml}, which would not be sent`);
-    expect(readdirSync(join(folder, "h1")).filter((name) => name.startsWith("policy-check"))).toEqual([]);
+    expect(readdirSync(join(directory, "h1")).filter((name) => name.startsWith("policy-check"))).toEqual([]);
   });
 
   it("where a script would stay behind, and accepted with its directory", async () => {
@@ -152,15 +152,15 @@ describe("a push is refused", () => {
   });
 
   it("on an observer that has the fleet key", async () => {
-    copyFileSync(join(folder, "h1", "fleet.key"), join(folder, "admin", "fleet.key"));
+    copyFileSync(join(directory, "h1", "fleet.key"), join(directory, "admin", "fleet.key"));
     const { exitCode, stderr } = await berth("push", undefined, "admin");
-    expect([exitCode, keptNumbers(join(folder, "admin"))]).toEqual([5, []]);
+    expect([exitCode, keptNumbers(join(directory, "admin"))]).toEqual([5, []]);
     expect(stderr).toContain("admin is an observer");
   });
 });
 
 it("signs the policy for all hosts again when the fleet key is rotated during a trial", async () => {
-  const stateDir = join(folder, "h1");
+  const stateDir = join(directory, "h1");
   await berth(`push ${write("site.cf", policy())}`);
   await berth(`push ${write("site.cf", `${policy()}# on trial\n`)} --first h1`);
   const oldKey = newestDocument(stateDir)?.fleetKey;

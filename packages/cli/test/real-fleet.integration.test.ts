@@ -9,8 +9,8 @@ import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFailed, vi
 import { type Run, run } from "./terminal-double.ts";
 
 const launcher = fileURLToPath(new URL("../bin/berth.js", import.meta.url));
-const folder = mkdtempSync(join(tmpdir(), "berth-real-"));
-const dir = join(folder, "fleet");
+const directory = mkdtempSync(join(tmpdir(), "berth-real-"));
+const dir = join(directory, "fleet");
 /** For what takes seconds on an idle machine. */
 const patience = { timeout: 40_000, interval: 250 };
 
@@ -52,7 +52,7 @@ async function allAgree(): Promise<void> {
 beforeAll(() => sim("up", "-n", "3", "--guests", "3", "--profile", "lan", "--detach"), 60_000);
 afterAll(() => {
   spawnSync(process.execPath, [launcher, "sim", "down", "--dir", dir]);
-  rmSync(folder, { recursive: true, force: true });
+  rmSync(directory, { recursive: true, force: true });
 }, 30_000);
 
 /** What each agent did and why, for the developer who has to find out. */

@@ -5,10 +5,10 @@ import { beforeEach, describe, expect, it } from "vitest";
 import { type ShownAgent, showFleet } from "./support/shown-agent.ts";
 import { type Run, run } from "./terminal-double.ts";
 
-let folder = "";
+let directory = "";
 let agent: ShownAgent;
 beforeEach(async () => {
-  ({ folder, agent } = await showFleet());
+  ({ folder: directory, agent } = await showFleet());
 });
 
 function berth(line: string): Promise<Run> {
@@ -17,7 +17,7 @@ function berth(line: string): Promise<Run> {
 
 describe("without an agent", () => {
   it("is exit code 3, with what to do, for every command that needs one", async () => {
-    const socket = join(folder, "nobody.sock");
+    const socket = join(directory, "nobody.sock");
     for (const line of [
       "status",
       "status -w",
@@ -43,8 +43,8 @@ describe("without an agent", () => {
   });
 
   it("lists this host alone where there is no fleet either, and says what needs one", async () => {
-    const config = join(folder, "config.yaml");
-    writeFileSync(config, `state_dir: ${folder}\nrun_dir: ${folder}/none\nembedded: true\npolicy: ${folder}/none.cf\n`);
+    const config = join(directory, "config.yaml");
+    writeFileSync(config, `state_dir: ${directory}\nrun_dir: ${directory}/none\nembedded: true\npolicy: ${directory}/none.cf\n`);
     expect(await run(["get", "guests", "--config", config])).toEqual({
       exitCode: 0,
       stdout: "",
@@ -56,13 +56,13 @@ describe("without an agent", () => {
     const status = await run(["status", "--config", config]);
     expect(status.exitCode).toBe(3);
     expect(status.stderr).toContain("and it is not in a fleet\n  `berth fleet init` creates a fleet");
-    writeFileSync(join(folder, "fleet.json"), "{}");
+    writeFileSync(join(directory, "fleet.json"), "{}");
     expect((await run(["get", "guests", "--config", config])).exitCode).toBe(3);
     expect((await run(["get", "guests", "--local", "--config", config])).exitCode).toBe(0);
   });
 
   it("finds the socket by the configuration", async () => {
-    const config = join(folder, "config.yaml");
+    const config = join(directory, "config.yaml");
     writeFileSync(config, `socket: ${agent.socketPath}\n`);
     const { exitCode, stdout } = await run(["get", "hosts", "-o", "name", "--config", config]);
     expect({ exitCode, stdout }).toEqual({ exitCode: 0, stdout: "host/h1\nhost/h2\nhost/h3\nhost/w\n" });

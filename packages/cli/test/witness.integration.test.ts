@@ -12,19 +12,19 @@ import { run } from "./terminal-double.ts";
 const launcher = fileURLToPath(new URL("../bin/berth.js", import.meta.url));
 
 it("one command joins and stays as the agent; typed again it needs no token, and a host of guests refuses it", async () => {
-  const folder = mkdtempSync(join(tmpdir(), "berth-witness-"));
-  onTestFinished(() => rmSync(folder, { recursive: true }));
+  const directory = mkdtempSync(join(tmpdir(), "berth-witness-"));
+  onTestFinished(() => rmSync(directory, { recursive: true }));
   const configOf = (host: string) => {
     const config = {
-      state_dir: join(folder, host),
-      run_dir: join(folder, `${host}-run`),
-      policy: join(folder, "none.cf"),
+      state_dir: join(directory, host),
+      run_dir: join(directory, `${host}-run`),
+      policy: join(directory, "none.cf"),
     };
     writeFileSync(
-      join(folder, `${host}.yaml`),
+      join(directory, `${host}.yaml`),
       JSON.stringify({ ...config, embedded: true, mdns: false, http_listen: "" }),
     );
-    return ["--config", join(folder, `${host}.yaml`)];
+    return ["--config", join(directory, `${host}.yaml`)];
   };
   const [h1, nas] = [configOf("h1"), configOf("nas")];
   const place = (host: string) => ["--host", host, "--listen", `/ip4/${ownLoopback()}/tcp/7946`];

@@ -120,17 +120,17 @@ function featuresElement(kind: GuestKind): XmlElement | undefined {
 }
 
 /** How much larger than it starts a guest can become while it runs. @default 4 times: what is not used costs some KiB */
-const growthMost = 4;
+const growthMax = 4;
 /** Above it QEMU needs an IOMMU in the guest. */
-const vcpusMost = 240;
+const vcpusMax = 240;
 
 /** Processors are plugged in one by one, memory as DIMMs, which need a NUMA cell to belong to. */
 function roomToGrow({ cpus = 1, memoryKib = memoryKibDefault }: BuildRequest) {
-  const most = Math.max(cpus, Math.min(vcpusMost, cpus * growthMost));
+  const most = Math.max(cpus, Math.min(vcpusMax, cpus * growthMax));
   const cell = { id: "0", cpus: most === 1 ? "0" : `0-${most - 1}`, memory: String(memoryKib), unit: "KiB" };
   return {
     vcpu: newElement("vcpu", { current: most === cpus ? undefined : String(cpus) }, [String(most)]),
-    maxMemory: newElement("maxMemory", { slots: "16", unit: "KiB" }, [String(memoryKib * growthMost)]),
+    maxMemory: newElement("maxMemory", { slots: "16", unit: "KiB" }, [String(memoryKib * growthMax)]),
     numa: newElement("numa", {}, [newElement("cell", cell)]),
   };
 }

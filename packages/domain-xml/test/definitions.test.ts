@@ -15,7 +15,7 @@ import {
   writeXml,
 } from "@berth/domain-xml";
 import { describe, expect, test } from "vitest";
-import { fixturesFolder, root } from "./support/definition-pairs.ts";
+import { fixturesDirectory, root } from "./support/definition-pairs.ts";
 
 const domain = (inside: string) => root(`<domain type='kvm'><name>g</name>${inside}</domain>`);
 
@@ -85,7 +85,7 @@ describe("a disk on the network", () => {
 
 describe("a guest that is built", () => {
   const capabilities = (driver: string) => {
-    const read = parseCapabilities(readFileSync(join(fixturesFolder, driver, "capabilities.xml"), "utf8"));
+    const read = parseCapabilities(readFileSync(join(fixturesDirectory, driver, "capabilities.xml"), "utf8"));
     if (read === undefined) throw new Error("no capabilities");
     return read;
   };

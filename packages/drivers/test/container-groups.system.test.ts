@@ -66,8 +66,8 @@ it("finds, stops, lets go and ends a container by its group, and leaves other gr
     const ended = once(bystander, "exit");
     bystander.kill("SIGKILL");
     await ended;
-    for (const folder of [threads, scope, other, slice, dirname(slice)])
-      await expect.poll(() => removed(folder)).toBe(true);
+    for (const directory of [threads, scope, other, slice, dirname(slice)])
+      await expect.poll(() => removed(directory)).toBe(true);
   }
 });
 
@@ -97,9 +97,9 @@ it("no guest is off while the control groups cannot be read", async () => {
 });
 
 /** The kernel gives a group up a moment after its last process has ended. */
-function removed(folder: string): boolean {
+function removed(directory: string): boolean {
   try {
-    rmdirSync(folder);
+    rmdirSync(directory);
     return true;
   } catch {
     return false;

@@ -16,19 +16,19 @@ import { bootNetworks, cutPower } from "../src/embedded/power.ts";
 import { StateStore } from "../src/embedded/state-store.ts";
 import type { LifecycleEvent } from "../src/hypervisor.ts";
 
-let folder: string;
+let directory: string;
 let path: string;
 beforeEach(() => {
-  folder = mkdtempSync(join(tmpdir(), "berth-processes-"));
-  path = join(folder, "embedded.json");
-  writeFileSync(join(folder, "embedded-options.json"), JSON.stringify({ journal: true }));
+  directory = mkdtempSync(join(tmpdir(), "berth-processes-"));
+  path = join(directory, "embedded.json");
+  writeFileSync(join(directory, "embedded-options.json"), JSON.stringify({ journal: true }));
 });
-afterEach(() => rmSync(folder, { recursive: true, force: true }));
+afterEach(() => rmSync(directory, { recursive: true, force: true }));
 
 const xml = (name: string) =>
   `<domain type='kvm'><name>${name}</name><memory>32768</memory><os><type>hvm</type></os></domain>`;
 const open = () => new EmbeddedHypervisor({ store: new StateStore(path) });
-const openDriver = async () => openFenceDriver({ uri: "embedded:///", stateDir: folder, places: {} });
+const openDriver = async () => openFenceDriver({ uri: "embedded:///", stateDir: directory, places: {} });
 const start = (domain: string, paused = false) => stepOf({ kind: "start-domain", domain, paused, discardSave: false });
 
 async function runningGuest(name: string): Promise<EmbeddedHypervisor> {
@@ -87,7 +87,7 @@ describe("a state file that several processes share", () => {
   });
 
   it("takes as long for a start as the simulation asks, and leaves the guest off until then", async () => {
-    writeFileSync(join(folder, "embedded-options.json"), JSON.stringify({ startMs: 300 }));
+    writeFileSync(join(directory, "embedded-options.json"), JSON.stringify({ startMs: 300 }));
     const hypervisor = open();
     await hypervisor.perform(stepOf({ kind: "define-domain", domain: "slow", xml: xml("slow") }));
     const began = performance.now();

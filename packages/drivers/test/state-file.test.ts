@@ -8,14 +8,14 @@ import { stepOf } from "../../../test/support/drivers/contract-host.ts";
 import { EmbeddedHypervisor } from "../src/embedded/embedded-hypervisor.ts";
 import { StateStore } from "../src/embedded/state-store.ts";
 
-let folder: string;
+let directory: string;
 let path: string;
 
 beforeEach(() => {
-  folder = mkdtempSync(join(tmpdir(), "berth-state-"));
-  path = join(folder, "embedded.json");
+  directory = mkdtempSync(join(tmpdir(), "berth-state-"));
+  path = join(directory, "embedded.json");
 });
-afterEach(() => rmSync(folder, { recursive: true, force: true }));
+afterEach(() => rmSync(directory, { recursive: true, force: true }));
 
 const define = (name: string) =>
   stepOf({
@@ -34,7 +34,7 @@ test("what was reported done is there for the next process", async () => {
 
 test("nothing is written by looking", async () => {
   await open().observe();
-  expect(readdirSync(folder)).toEqual([]);
+  expect(readdirSync(directory)).toEqual([]);
 });
 
 test.each([
@@ -58,7 +58,7 @@ test("two connections that change the file by turns lose nothing", async () => {
   await Promise.all(names.map((name, index) => (index % 2 === 0 ? left : right).perform(define(name))));
   expect(await namesIn(open())).toEqual(names.toSorted());
   await Promise.all([left.close(), right.close()]);
-  expect(readdirSync(folder)).toEqual(["embedded.json"]);
+  expect(readdirSync(directory)).toEqual(["embedded.json"]);
 });
 
 test("a change that is refused leaves the changes beside it alone", async () => {
@@ -80,7 +80,7 @@ test("a lock that a live process holds is waited for, then refused with its pid"
   const waiting = acquireFileLock(`${path}.lock`);
   lock.release();
   (await waiting).release();
-  expect(readdirSync(folder)).toEqual([]);
+  expect(readdirSync(directory)).toEqual([]);
 });
 
 test("the lock of a process that was killed is taken over", async () => {
@@ -90,9 +90,9 @@ test("the lock of a process that was killed is taken over", async () => {
     process.kill(process.pid, "SIGKILL");`;
   const killed = spawnSync(process.execPath, ["--input-type=module-typescript", "-e", script]);
   expect(killed.signal).toBe("SIGKILL");
-  expect(readdirSync(folder)).toContain("embedded.json.lock");
+  expect(readdirSync(directory)).toContain("embedded.json.lock");
   (await acquireFileLock(`${path}.lock`, 1000)).release();
-  expect(readdirSync(folder)).toEqual([]);
+  expect(readdirSync(directory)).toEqual([]);
 });
 
 test("a lock file that Berth did not write is not taken over", async () => {
@@ -101,11 +101,11 @@ test("a lock file that Berth did not write is not taken over", async () => {
 });
 
 test("a state folder that cannot be made fails each change with the path and what to do, and the hypervisor can be closed", async () => {
-  writeFileSync(join(folder, "file"), "");
-  const hypervisor = new EmbeddedHypervisor({ store: new StateStore(join(folder, "file", "embedded.json")) });
+  writeFileSync(join(directory, "file"), "");
+  const hypervisor = new EmbeddedHypervisor({ store: new StateStore(join(directory, "file", "embedded.json")) });
   await expect(hypervisor.perform(define("web"))).rejects.toMatchObject({
     code: "STATE_FILE_UNAVAILABLE",
-    message: expect.stringContaining(join(folder, "file")),
+    message: expect.stringContaining(join(directory, "file")),
     remedy: expect.stringContaining("--state-dir"),
   });
   await hypervisor.close();

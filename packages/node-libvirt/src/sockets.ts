@@ -6,7 +6,7 @@
 import { clientError, type LibvirtError } from "./errors.ts";
 
 /** Where sockets are looked for. */
-export interface SocketSurroundings {
+export interface SocketDependencies {
   /** Effective user id of this process. */
   readonly uid: number;
   /** `$XDG_RUNTIME_DIR`, where session daemons of a user other than root listen. */
@@ -37,8 +37,8 @@ const ownParameters: ReadonlySet<string> = new Set(["socket", "mode", "name"]);
  * `direct` (the driver's daemon); `name` replaces what the daemon is asked to open.
  * @throws LibvirtError `INVALID_URI`
  */
-export function parseUri(uri: string, readOnly: boolean, surroundings: SocketSurroundings): Target {
-  if (uri === "") return { name: "", socketPaths: [systemSocket("libvirt", readOnly, surroundings)] };
+export function parseUri(uri: string, readOnly: boolean, deps: SocketDependencies): Target {
+  if (uri === "") return { name: "", socketPaths: [systemSocket("libvirt", readOnly, deps)] };
   const parts = uriPattern.exec(uri)?.groups;
   if (parts === undefined) throw invalid(uri, "it is not of the form driver:///path");
   const { driver = "", transport, authority = "", path = "", query = "" } = parts;
@@ -57,7 +57,7 @@ export function parseUri(uri: string, readOnly: boolean, surroundings: SocketSur
   if (socket !== undefined) return { name, socketPaths: [socket] };
   return {
     name,
-    socketPaths: candidates(uri, { driver, path, transport }, own.get("mode") ?? "auto", readOnly, surroundings),
+    socketPaths: candidates(uri, { driver, path, transport }, own.get("mode") ?? "auto", readOnly, deps),
   };
 }
 
@@ -91,11 +91,11 @@ function candidates(
   { driver, path, transport }: Layout,
   mode: string,
   readOnly: boolean,
-  surroundings: SocketSurroundings,
+  deps: SocketDependencies,
 ): readonly [string, ...string[]] {
-  const session = surroundings.uid !== 0 && (path === "/session" || (driver === "test" && transport !== undefined));
+  const session = deps.uid !== 0 && (path === "/session" || (driver === "test" && transport !== undefined));
   const place = (prefix: string) =>
-    session ? sessionSocket(uri, prefix, surroundings) : systemSocket(prefix, readOnly, surroundings);
+    session ? sessionSocket(uri, prefix, deps) : systemSocket(prefix, readOnly, deps);
   const direct = place(`virt${driver.toLowerCase()}d`);
   const legacy = place("libvirt");
   switch (mode) {
@@ -113,12 +113,12 @@ function candidates(
 function systemSocket(
   prefix: string,
   readOnly: boolean,
-  { systemDirectory = "/run/libvirt" }: SocketSurroundings,
+  { systemDirectory = "/run/libvirt" }: SocketDependencies,
 ): string {
   return `${systemDirectory}/${prefix}-${readOnly ? "sock-ro" : "sock"}`;
 }
 
-function sessionSocket(uri: string, prefix: string, { runtimeDirectory }: SocketSurroundings): string {
+function sessionSocket(uri: string, prefix: string, { runtimeDirectory }: SocketDependencies): string {
   if (runtimeDirectory === undefined)
     throw invalid(uri, "XDG_RUNTIME_DIR is not set, so the session's socket cannot be located");
   return `${runtimeDirectory}/libvirt/${prefix}-sock`;

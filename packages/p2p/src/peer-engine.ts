@@ -33,7 +33,7 @@ import { guardMs, StreamGuard } from "./transport/stream-guard.ts";
 /** Consecutive holes that only pulls filled: gossip with this peer is dead although its streams appear open. */
 const deafPulls = 3;
 
-export interface PeerEngineParts {
+export interface PeerEngineDependencies {
   readonly node: PeerNode;
   readonly fleet: string;
   readonly self: HostId;
@@ -60,7 +60,7 @@ export class PeerEngine {
   readonly node: PeerNode;
   readonly links: PeerLinks;
   readonly topic: GossipTopic;
-  readonly #parts: PeerEngineParts;
+  readonly #deps: PeerEngineDependencies;
   readonly #events: PeerEngineEvents;
   readonly #records = new Map<HostId, PeerRecord>();
   readonly #pathsByRecord = new WeakMap<PeerRecord, PeerPaths>();
@@ -74,29 +74,29 @@ export class PeerEngine {
   readonly #names: NameLookup;
   #guardedMs = 0;
 
-  constructor(parts: PeerEngineParts, events: PeerEngineEvents) {
-    this.#parts = parts;
+  constructor(deps: PeerEngineDependencies, events: PeerEngineEvents) {
+    this.#deps = deps;
     this.#events = events;
-    this.node = parts.node;
-    const { node, names, tally, clock, members } = parts;
-    const { guards } = parts.internals;
+    this.node = deps.node;
+    const { node, names, tally, clock, members } = deps;
+    const { guards } = deps.internals;
     this.links = this.#createLinks();
-    this.#names = new NameLookup(parts.internals);
+    this.#names = new NameLookup(deps.internals);
     this.#clones = new CloneGuard({
-      ...parts,
+      ...deps,
       links: this.links,
       connections: (member) => this.#allConnections(member),
     });
-    this.#suspicions = new Suspicions({ ...parts, links: this.links, record: (host) => this.#records.get(host) });
+    this.#suspicions = new Suspicions({ ...deps, links: this.links, record: (host) => this.#records.get(host) });
     this.#silence = new FailureDetector({
-      ...{ clock, timing: parts.timing, links: this.links, suspicions: this.#suspicions, onDown: events.onDown },
+      ...{ clock, timing: deps.timing, links: this.links, suspicions: this.#suspicions, onDown: events.onDown },
       records: () => this.#records.values(),
       connections: (member) => this.#connections(member),
       hasUntriedAddress: (member) => this.#paths(member).lacksStandby,
       onBroken: (member, connection, isLarge) => this.#paths(member).broken(connection, isLarge),
     });
     this.topic = new GossipTopic(
-      { ...parts, guards, commonMajor: () => Math.min(...names.majors.slice(0, 1), ...this.#linkedMajors()) },
+      { ...deps, guards, commonMajor: () => Math.min(...names.majors.slice(0, 1), ...this.#linkedMajors()) },
       {
         isAllowed: (member, bytes) => {
           const { sequence, allowance } = this.#record(member);
@@ -111,11 +111,11 @@ export class PeerEngine {
     const onBatch = (member: Member, bytes: Uint8Array) => this.#onPulled(member, bytes);
     this.#pulls = new GapPulls({ node, names, members, history, tally, onBatch });
     const diagnose = (member: Member) => this.#diagnose(member);
-    const found = (member: Member) => [...(parts.lan?.addressesOf(member) ?? []), ...this.#names.addressesOf(member)];
+    const found = (member: Member) => [...(deps.lan?.addressesOf(member) ?? []), ...this.#names.addressesOf(member)];
     const isDialled = (member: Member) => members().isDialledBySelf(member, found(member).length > 0);
     const addressesOf = (member: Member) => [...member.addresses, ...found(member)];
     this.#dialler = new Dialler({
-      ...{ node, links: this.links, tally, clock, timing: parts.timing, isDialled, addressesOf, diagnose },
+      ...{ node, links: this.links, tally, clock, timing: deps.timing, isDialled, addressesOf, diagnose },
       connections: (member) => this.#connections(member),
       standby: (member) => this.#paths(member).standby(),
     });
@@ -135,7 +135,7 @@ export class PeerEngine {
     await this.links.start();
     await this.#pulls.start();
     const onPings = (stream: Stream, connection: Connection) => this.#onPings(stream, connection);
-    await this.node.handle(this.#parts.names.pings, onPings, { maxInboundStreams: 1 });
+    await this.node.handle(this.#deps.names.pings, onPings, { maxInboundStreams: 1 });
     this.node.addEventListener("connection:open", ({ detail }) => this.#onConnection(detail));
   }
 
@@ -154,7 +154,7 @@ export class PeerEngine {
   }
 
   statuses(): readonly MemberStatus[] {
-    const now = this.#parts.clock.nowMs;
+    const now = this.#deps.clock.nowMs;
     return [...this.#records].map(([host, record]) => {
       const status = {
         ...record.status(now, this.#suspicions.sinceMs(record, now), this.links.get(host)),
@@ -167,13 +167,13 @@ export class PeerEngine {
 
   /** Whether a connection comes from a second machine with the key of a reachable member. */
   isClone(peerId: PeerId, address: Multiaddr): boolean {
-    const member = this.#parts.members().peer(peerId.toString());
+    const member = this.#deps.members().peer(peerId.toString());
     return member !== undefined && this.#clones.refuses(member, address, this.#record(member).state === "up");
   }
 
   /** Compares what is remembered with the list: new members are dialled, removed ones cut. */
   membersChanged(): void {
-    const members = this.#parts.members();
+    const members = this.#deps.members();
     for (const member of members.others) this.#record(member).member = member;
     for (const [host, record] of this.#records) {
       if (members.host(host)?.peerId === record.member.peerId) continue;
@@ -187,15 +187,15 @@ export class PeerEngine {
   }
 
   tick(): void {
-    const now = this.#parts.clock.nowMs;
-    const { others } = this.#parts.members();
-    const { guards } = this.#parts.internals;
+    const now = this.#deps.clock.nowMs;
+    const { others } = this.#deps.members();
+    const { guards } = this.#deps.internals;
     this.links.tick(now);
     this.#silence.look(now);
     this.#tickPaths(now);
     if (guards.pullGaps) for (const record of this.#records.values()) this.#lookAtHoles(record, now);
     const silent = others.filter(({ hostId }) => this.#records.get(hostId)?.state !== "up");
-    this.#parts.lan?.look(now, { heard: others.length - silent.length, all: others.length });
+    this.#deps.lan?.look(now, { heard: others.length - silent.length, all: others.length });
     this.#names.look(now, silent);
     this.#dialler.tick(others);
     if (now - this.#guardedMs < guardMs * crowding(others.length)) return;
@@ -205,8 +205,8 @@ export class PeerEngine {
   }
 
   #tickPaths(now: number): void {
-    const voters = this.#parts.voters();
-    const isVoter = voters.includes(this.#parts.self);
+    const voters = this.#deps.voters();
+    const isVoter = voters.includes(this.#deps.self);
     for (const [host, record] of this.#records) {
       const link = this.links.get(host);
       const paths = this.#paths(record.member);
@@ -217,9 +217,9 @@ export class PeerEngine {
   #createLinks(): PeerLinks {
     return new PeerLinks(
       {
-        ...this.#parts,
-        greetMs: Math.max(greetingTimeoutMs, dialMs * crowding(this.#parts.members().others.length)),
-        beatPeersMax: this.#parts.internals.beatPeersMax,
+        ...this.#deps,
+        greetMs: Math.max(greetingTimeoutMs, dialMs * crowding(this.#deps.members().others.length)),
+        beatPeersMax: this.#deps.internals.beatPeersMax,
         hello: (member) => this.#hello(member),
       },
       {
@@ -228,13 +228,13 @@ export class PeerEngine {
         onHeard: (link) => this.#onHeard(link),
         onMessage: ({ member }, message) => this.#events.onMessage(member, message),
         onNotice: ({ member }, notice) => this.#events.onNotice(member, notice),
-        onProbe: (link, probe) => this.#suspicions.answer(link, probe, this.#parts.clock.nowMs),
-        onProbed: ({ member }, reply) => this.#suspicions.take(member.hostId, reply, this.#parts.clock.nowMs),
+        onProbe: (link, probe) => this.#suspicions.answer(link, probe, this.#deps.clock.nowMs),
+        onProbed: ({ member }, reply) => this.#suspicions.take(member.hostId, reply, this.#deps.clock.nowMs),
         onPaths: (link, report) => this.#paths(link.member).onReport(link, report),
         isAllowed: ({ member }, bytes) => this.#record(member).direct.take(bytes, performance.now()),
         onPosition: ({ member }, position) => this.#record(member).sequence.announce(position),
         onEnd: ({ member, hello }) => {
-          this.#record(member).lostMs = this.#parts.clock.nowMs;
+          this.#record(member).lostMs = this.#deps.clock.nowMs;
           if (hello !== undefined) this.#dialler.lost(member);
         },
       },
@@ -242,7 +242,7 @@ export class PeerEngine {
   }
 
   #hello(member: Member): Hello {
-    const { fleet, self, internals } = this.#parts;
+    const { fleet, self, internals } = this.#deps;
     const features = this.#paths(member).needsSmallPackets
       ? [...internals.features, smallPacketsRequest]
       : internals.features;
@@ -251,22 +251,22 @@ export class PeerEngine {
 
   #paths(member: Member): PeerPaths {
     const record = this.#record(member);
-    const paths = this.#pathsByRecord.get(record) ?? new PeerPaths(this.#parts, record);
+    const paths = this.#pathsByRecord.get(record) ?? new PeerPaths(this.#deps, record);
     this.#pathsByRecord.set(record, paths);
     return paths;
   }
 
   /** Both this host and a peer with these features keep standby connections. */
   #sharesPaths(features: readonly string[]): boolean {
-    return features.includes("paths") && this.#parts.internals.features.includes("paths");
+    return features.includes("paths") && this.#deps.internals.features.includes("paths");
   }
 
   #record(member: Member): PeerRecord {
     const known = this.#records.get(member.hostId);
     if (known !== undefined) return known;
-    const made = new PeerRecord(member, this.#parts.clock.nowMs);
+    const made = new PeerRecord(member, this.#deps.clock.nowMs);
     // A message of a removed member may still be on its way in; it must not bring the member back.
-    if (this.#parts.members().host(member.hostId) !== undefined) this.#records.set(member.hostId, made);
+    if (this.#deps.members().host(member.hostId) !== undefined) this.#records.set(member.hostId, made);
     return made;
   }
 
@@ -295,7 +295,7 @@ export class PeerEngine {
 
   #onHeard({ member, hello }: PeerLink): void {
     const record = this.#record(member);
-    const now = this.#parts.clock.nowMs;
+    const now = this.#deps.clock.nowMs;
     record.heard(now);
     // Called down for its silence, and here it is.
     const event = record.state === "down" && hello ? record.up(now, hello.features, true) : undefined;
@@ -310,7 +310,7 @@ export class PeerEngine {
     this.#paths(member).greeted(link, hello);
     // Frames were lost with the former link, however briefly it was gone. Both sides must know, so that each repeats what it sent.
     if (this.#sharesPaths(hello.features)) this.#silence.tellDown(record, "closed");
-    const event = record.up(this.#parts.clock.nowMs, hello.features, false);
+    const event = record.up(this.#deps.clock.nowMs, hello.features, false);
     this.#dialler.succeeded(member);
     if (event !== undefined) this.#events.onUp(event);
   }
@@ -321,13 +321,13 @@ export class PeerEngine {
     const wasStandby = this.#paths(member).opened(link, former);
     // Otherwise this host dialled beside an open connection to find a clone, and the hello decides which one stays.
     const replaces = wasStandby || connection.direction === "inbound";
-    if (replaces && this.#parts.internals.guards.endOlder) cut(former, "replaced by a newer connection");
+    if (replaces && this.#deps.internals.guards.endOlder) cut(former, "replaced by a newer connection");
     // Starts gossip on this connection. If it fails, the stream guard steps in.
     this.node.services.identify.identify(connection).catch(() => {});
   }
 
   #onPings(stream: Stream, connection: Connection): void {
-    const member = this.#parts.members().peer(connection.remotePeer.toString());
+    const member = this.#deps.members().peer(connection.remotePeer.toString());
     if (member === undefined || this.links.get(member.hostId)?.connection === connection)
       stream.abort(new AgentError("ABORTED", "not a standby connection"));
     else this.#paths(member).accept(stream, connection);
@@ -338,8 +338,8 @@ export class PeerEngine {
    * standbys a connection proves nothing; only a new link does.
    */
   #onConnection(connection: Connection): void {
-    if (connection.direction !== "inbound" || !this.#parts.internals.guards.endOlder) return;
-    const member = this.#parts.members().peer(connection.remotePeer.toString());
+    if (connection.direction !== "inbound" || !this.#deps.internals.guards.endOlder) return;
+    const member = this.#deps.members().peer(connection.remotePeer.toString());
     if (member !== undefined && this.#sharesPaths(this.#record(member).features)) return;
     const older = this.node.getConnections(connection.remotePeer).filter(({ id }) => id !== connection.id);
     cut(older, "replaced by a newer connection");
@@ -358,7 +358,7 @@ export class PeerEngine {
     const hole = sequence.takeHole(now, crowding(this.#records.size));
     if (hole !== undefined) void this.#pulls.pull(member, link.connection, link.major, hole);
     const lost = sequence.takeLost();
-    if (lost > 0) this.#parts.tally.count("gap-lost", lost);
+    if (lost > 0) this.#deps.tally.count("gap-lost", lost);
   }
 
   /** Unreachable from here but reachable from another host, so its gossip must be relayed. */
@@ -384,7 +384,7 @@ export class PeerEngine {
   async #diagnose(member: Member): Promise<string | undefined> {
     const connection = this.#connections(member)[0];
     if (connection === undefined || this.links.get(member.hostId) !== undefined) return undefined;
-    const { names, tally, clock } = this.#parts;
+    const { names, tally, clock } = this.#deps;
     try {
       const signal = AbortSignal.timeout(negotiationMs);
       const { protocols } = await this.node.services.identify.identify(connection, { signal });

@@ -4,11 +4,11 @@ import { frameBytesMax } from "./schemas/wire-codec.ts";
 
 /**
  * One dial, up to the link: a host that answers does so in milliseconds. Doubled after each dial that took longer, up to
- * `dialMostMs`: two hosts that are overloaded meet in the end, where giving up early costs both the handshake again and again.
+ * `dialMaxMs`: two hosts that are overloaded meet in the end, where giving up early costs both the handshake again and again.
  */
 export const dialMs = 2_000;
 /** The longest dial; as long a host that was stopped is still waited for when it goes on. */
-export const dialMostMs = 16_000;
+export const dialMaxMs = 16_000;
 /** From an accepted socket to an encrypted, multiplexed connection: what a host needs that does other work for seconds. */
 export const upgradeMs = 8_000;
 /** Time for a peer to choose a protocol on a stream that it opened and to send its hello. Waiting costs nothing. */

@@ -7,46 +7,46 @@ import { createHostKey, hostKeyFile, loadHostKey } from "../src/identity/host-ke
 import { createNetworkKey, loadNetworkKey } from "../src/identity/network-key.ts";
 import { Libp2pNetwork } from "../src/libp2p-network.ts";
 
-let folder: string;
+let directory: string;
 beforeEach(() => {
-  folder = mkdtempSync(join(tmpdir(), "berth-key-"));
+  directory = mkdtempSync(join(tmpdir(), "berth-key-"));
 });
-afterEach(() => rmSync(folder, { recursive: true }));
+afterEach(() => rmSync(directory, { recursive: true }));
 
-const path = () => join(folder, hostKeyFile);
+const path = () => join(directory, hostKeyFile);
 
 describe("a host's key", () => {
   it("is made once, for no other user to read, and is the same for ever", async () => {
-    const made = await loadHostKey(folder);
+    const made = await loadHostKey(directory);
     expect(statSync(path()).mode & 0o777).toBe(0o600);
-    expect((await loadHostKey(folder)).peerId).toBe(made.peerId);
+    expect((await loadHostKey(directory)).peerId).toBe(made.peerId);
   });
 
   it("is one and the same for two that ask at the same moment", async () => {
-    const keys = await Promise.all([1, 2, 3, 4].map(() => loadHostKey(folder)));
+    const keys = await Promise.all([1, 2, 3, 4].map(() => loadHostKey(directory)));
     expect(new Set(keys.map(({ peerId }) => peerId)).size).toBe(1);
   });
 
   it("is refused when a byte of it is another, and not replaced", async () => {
-    await loadHostKey(folder);
+    await loadHostKey(directory);
     const text = readFileSync(path(), "utf8");
     const at = text.indexOf(" ") + 10;
     const damaged = text.slice(0, at) + (text[at] === "A" ? "B" : "A") + text.slice(at + 1);
     writeFileSync(path(), damaged);
-    await expect(loadHostKey(folder)).rejects.toMatchObject({ code: "STATE_FILE_CORRUPT" });
+    await expect(loadHostKey(directory)).rejects.toMatchObject({ code: "STATE_FILE_CORRUPT" });
     expect(readFileSync(path(), "utf8")).toBe(damaged);
   });
 
   it.each(["", "berth-host-key-1", "something else entirely\n"])("is refused when the file says %j", async (text) => {
     writeFileSync(path(), text, { mode: 0o600 });
-    await expect(loadHostKey(folder)).rejects.toMatchObject({ code: "STATE_FILE_CORRUPT" });
+    await expect(loadHostKey(directory)).rejects.toMatchObject({ code: "STATE_FILE_CORRUPT" });
   });
 
   it("is refused when others may read it, with the way to mend it", async () => {
-    await loadHostKey(folder);
+    await loadHostKey(directory);
     chmodSync(path(), 0o640);
     const refused = { code: "STATE_FILE_CORRUPT", remedy: expect.stringContaining("chmod 0600") };
-    await expect(loadHostKey(folder)).rejects.toMatchObject(refused);
+    await expect(loadHostKey(directory)).rejects.toMatchObject(refused);
   });
 
   it("signs the very bytes that libp2p would sign", async () => {
@@ -60,7 +60,7 @@ describe("a host's key", () => {
 
 describe("the private-network key", () => {
   it("is read as it was made, and anything else is refused", () => {
-    const file = join(folder, "network.key");
+    const file = join(directory, "network.key");
     writeFileSync(file, createNetworkKey());
     expect(loadNetworkKey(file).length).toBe(95);
     writeFileSync(file, "secret\n");

@@ -5,7 +5,7 @@ import { AwakeClock } from "../src/failure-detection/awake-clock.ts";
 import type { Member } from "../src/peer-network.ts";
 import { PeerTally } from "../src/peer-tally.ts";
 import { peerTiming } from "../src/peer-timing.ts";
-import { Dialler, type DiallerParts } from "../src/transport/dialler.ts";
+import { Dialler, type DiallerDependencies } from "../src/transport/dialler.ts";
 import { StreamGuard } from "../src/transport/stream-guard.ts";
 
 const peerId = "12D3KooWRSUeP2tpn8p6p6E9bL8Azsm1eY1CgvtX1ukGVTWaJPT1";
@@ -53,7 +53,7 @@ function diallingHost({
     isDialled: () => true,
     addressesOf: ({ addresses }: Member) => addresses,
     diagnose: async () => undefined,
-  } as unknown as DiallerParts;
+  } as unknown as DiallerDependencies;
   const dialler = new Dialler(parts);
   /** Lets time pass, in ticks of this length. */
   const pass = async (ms: number, everyMs = tickMs, listed = member) => {

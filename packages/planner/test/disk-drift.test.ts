@@ -172,11 +172,11 @@ describe("a guest built from resources", () => {
     guest("g", { resources: { memoryKib, diskMb, baseline: "/base.qcow2" } });
   const inDefault = "/var/lib/libvirt/images/g.qcow2";
 
-  function convergeIn(volumeFolder: string, model: LibvirtModel, promise: GuestPromise = built()) {
+  function convergeIn(volumeDirectory: string, model: LibvirtModel, promise: GuestPromise = built()) {
     const made = planPass(model, {
       promises: [promise],
       ownership,
-      settings: { ...defaultPlannerSettings, volumeFolder },
+      settings: { ...defaultPlannerSettings, volumeFolder: volumeDirectory },
     });
     performPlan(model, made);
     return made.items[0];

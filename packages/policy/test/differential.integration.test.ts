@@ -19,14 +19,14 @@ const seed = Number(process.env.BERTH_SEED ?? 1);
 
 const seedPolicies = new URL("../../../test/fixtures/seed/", import.meta.url);
 const explained = new Map<Difference, number>();
-let folder = "";
+let directory = "";
 
 beforeAll(async () => {
-  folder = await mkdtemp(join(tmpdir(), "berth-differential-"));
+  directory = await mkdtemp(join(tmpdir(), "berth-differential-"));
 });
 
 afterAll(async () => {
-  await rm(folder, { recursive: true, force: true });
+  await rm(directory, { recursive: true, force: true });
 });
 
 /** The errors that Berth has about a policy on its own. */
@@ -52,7 +52,7 @@ function disagreement(policy: string, verdict: Verdict): string | undefined {
 }
 
 async function compare(name: string, policies: readonly string[]): Promise<readonly Verdict[]> {
-  const own = await mkdtemp(join(folder, `${name}-`));
+  const own = await mkdtemp(join(directory, `${name}-`));
   const verdicts = await askCfPromises(own, policies);
   const found = policies.map((policy, index) =>
     disagreement(policy, verdicts[index] ?? { accepted: false, output: "" }),
@@ -63,7 +63,7 @@ async function compare(name: string, policies: readonly string[]): Promise<reado
 
 describe("cf-agent and berth", () => {
   it("come to the same reports, in the same order, on 40 generated policies", async () => {
-    const agent = await CfAgent.prepare(await mkdtemp(join(folder, "agent-")));
+    const agent = await CfAgent.prepare(await mkdtemp(join(directory, "agent-")));
     const random = new Random(seed + 2_000_000);
     let shown = 0;
     for (let index = 0; index < 40; index++) {

@@ -16,27 +16,27 @@ import { randomBundle } from "./random-evaluation.ts";
 /** Another seed tries other policies: `BERTH_SEED=7 npx vitest run packages/policy/test/evaluation-comparison.integration.test.ts`. */
 const seed = Number(process.env.BERTH_SEED ?? 1);
 
-let folder = "";
+let directory = "";
 
 beforeAll(async () => {
-  folder = await mkdtemp(join(tmpdir(), "berth-evaluation-"));
-  const folders = ["bin", "inputs", "outputs", "modules", "ppkeys", "state", "lastseen", "masterfiles"];
-  for (const name of folders) await mkdir(join(folder, name), { mode: 0o700 });
-  await copyFile("/usr/bin/cf-promises", join(folder, "bin", "cf-promises"));
+  directory = await mkdtemp(join(tmpdir(), "berth-evaluation-"));
+  const directories = ["bin", "inputs", "outputs", "modules", "ppkeys", "state", "lastseen", "masterfiles"];
+  for (const name of directories) await mkdir(join(directory, name), { mode: 0o700 });
+  await copyFile("/usr/bin/cf-promises", join(directory, "bin", "cf-promises"));
   // Its own failsafe policy would look for a policy server.
-  await writeFile(join(folder, "inputs", "failsafe.cf"), 'bundle agent main { reports: "refused"; }', { mode: 0o600 });
+  await writeFile(join(directory, "inputs", "failsafe.cf"), 'bundle agent main { reports: "refused"; }', { mode: 0o600 });
   await run("cf-key", []);
 });
 
 afterAll(async () => {
-  await rm(folder, { recursive: true, force: true });
+  await rm(directory, { recursive: true, force: true });
 });
 
 /** Runs a command of CFEngine's in a work directory of our own, to its end. */
 function run(command: string, args: readonly string[]): Promise<string> {
   return new Promise((resolve, reject) => {
     const child = spawn(command, args, {
-      env: { ...process.env, CFENGINE_TEST_OVERRIDE_WORKDIR: folder },
+      env: { ...process.env, CFENGINE_TEST_OVERRIDE_WORKDIR: directory },
       stdio: ["ignore", "pipe", "pipe"],
     });
     let output = "";
@@ -49,7 +49,7 @@ function run(command: string, args: readonly string[]): Promise<string> {
 
 /** Reports of cf-agent, which first must find the policy valid: otherwise it would run its own failsafe policy. */
 async function reportsOfCfAgent(name: string, text: string): Promise<readonly string[]> {
-  const path = join(folder, `${name}.cf`);
+  const path = join(directory, `${name}.cf`);
   await writeFile(path, text, { mode: 0o600 });
   await chmod(path, 0o600);
   const verdict = await run("cf-promises", ["-cf", path]);
@@ -103,12 +103,12 @@ describe("cf-agent and we report the same", () => {
     for (const name of names) {
       const text = await readFile(new URL(name, fixtures), "utf8");
       const theirs = await reportsOfCfAgent(name.replace(/\.cf$/, ""), text);
-      expect(ourReports(text, join(folder, name)), name).toEqual(theirs);
+      expect(ourReports(text, join(directory, name)), name).toEqual(theirs);
     }
     expect(names.length).toBeGreaterThan(4);
   });
 });
 
 test("cf-agent left nothing running and its work directory is ours", async () => {
-  expect((await stat(join(folder, "ppkeys"))).mode & 0o077).toBe(0);
+  expect((await stat(join(directory, "ppkeys"))).mode & 0o077).toBe(0);
 });

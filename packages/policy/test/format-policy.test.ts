@@ -107,11 +107,11 @@ vars:
 
 describe("every policy of this repository", () => {
   const root = fileURLToPath(new URL("../../..", import.meta.url));
-  const folders = ["deploy", "test/fixtures", "packages/policy/test"];
-  const files = folders.flatMap((folder) =>
-    readdirSync(`${root}/${folder}`, { recursive: true, encoding: "utf8" })
+  const directories = ["deploy", "test/fixtures", "packages/policy/test"];
+  const files = directories.flatMap((directory) =>
+    readdirSync(`${root}/${directory}`, { recursive: true, encoding: "utf8" })
       .filter((name) => name.endsWith(".cf"))
-      .map((name) => `${root}/${folder}/${name}`),
+      .map((name) => `${root}/${directory}/${name}`),
   );
 
   it("means the same afterwards, and has one layout only", () => {

@@ -33,9 +33,9 @@ test("functions give what cf-agent gives, whatever texts, lists and containers t
     .filter(({ text }) => !text.startsWith('countclassesmatching(".*"'))
     .filter((call) => evaluate(policyOfCalls([call])).diagnostics.every(({ severity }) => severity !== "error"));
   expect(calls.length).toBeGreaterThan(comparedFunctions.length * 2);
-  const folder = await mkdtemp(join(tmpdir(), "berth-functions-"));
+  const directory = await mkdtemp(join(tmpdir(), "berth-functions-"));
   try {
-    const agent = await CfAgent.prepare(folder);
+    const agent = await CfAgent.prepare(directory);
     for (let from = 0; from < calls.length; from += callsInPolicy) {
       const some = calls.slice(from, from + callsInPolicy);
       const policy = policyOfCalls(some);
@@ -45,6 +45,6 @@ test("functions give what cf-agent gives, whatever texts, lists and containers t
       expect(ourReports(policy), `BERTH_SEED=${seed}\n${told}`).toEqual(theirs);
     }
   } finally {
-    await rm(folder, { recursive: true, force: true });
+    await rm(directory, { recursive: true, force: true });
   }
 });

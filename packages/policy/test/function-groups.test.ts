@@ -327,9 +327,9 @@ test("what other hosts would answer stays unknown where they may not be asked", 
 });
 
 test("every function that is carried out is called in these tests", () => {
-  const folder = fileURLToPath(new URL(".", import.meta.url));
-  const tests = readdirSync(folder).filter((name) => /^function.*\.test\.ts$/.test(name));
-  const calls = tests.map((name) => readFileSync(`${folder}/${name}`, "utf8")).join("\n");
+  const directory = fileURLToPath(new URL(".", import.meta.url));
+  const tests = readdirSync(directory).filter((name) => /^function.*\.test\.ts$/.test(name));
+  const calls = tests.map((name) => readFileSync(`${directory}/${name}`, "utf8")).join("\n");
   const untested = [...functionTable].filter(
     ([name, { absent }]) => absent === undefined && !calls.includes(`${name}(`),
   );

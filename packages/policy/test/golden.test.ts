@@ -3,8 +3,8 @@ import { describe, expect, it } from "vitest";
 import { report } from "./support.ts";
 
 /** What a person reads. A change here is a change of what users see: look at the text, then run `npx vitest run -u`. */
-function cases(folder: string): readonly { readonly name: string; readonly text: string }[] {
-  const url = new URL(`${folder}/`, import.meta.url);
+function cases(directory: string): readonly { readonly name: string; readonly text: string }[] {
+  const url = new URL(`${directory}/`, import.meta.url);
   const names = readdirSync(url).filter((name) => name.endsWith(".cf"));
   return names.sort().map((name) => ({ name, text: readFileSync(new URL(name, url), "utf8") }));
 }

@@ -30,9 +30,9 @@ test("a random policy that is written out again from its tree is the same tree",
 });
 
 test("so are policies that people wrote", () => {
-  const folders = ["../../../test/fixtures/seed/", "fixtures/evaluation/", "golden/evaluation/"];
-  const texts = folders.flatMap((folder) => {
-    const url = new URL(folder, import.meta.url);
+  const directories = ["../../../test/fixtures/seed/", "fixtures/evaluation/", "golden/evaluation/"];
+  const texts = directories.flatMap((directory) => {
+    const url = new URL(directory, import.meta.url);
     return readdirSync(url).flatMap((name) => (name.endsWith(".cf") ? [readFileSync(new URL(name, url), "utf8")] : []));
   });
   const sound = texts.filter(isSound);

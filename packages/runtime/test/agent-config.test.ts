@@ -6,15 +6,15 @@ import { defaultAgentConfig } from "../src/config/agent-config.ts";
 import { agentFileShape } from "../src/config/agent-config-file.ts";
 import { readAgentConfig } from "../src/config/config-reader.ts";
 
-let folder: string;
+let directory: string;
 let file: string;
 
 beforeEach(() => {
-  folder = mkdtempSync(join(tmpdir(), "berth-agent-config-"));
-  file = join(folder, "config.yaml");
-  mkdirSync(join(folder, "conf.d"));
+  directory = mkdtempSync(join(tmpdir(), "berth-agent-config-"));
+  file = join(directory, "config.yaml");
+  mkdirSync(join(directory, "conf.d"));
 });
-afterEach(() => rmSync(folder, { recursive: true, force: true }));
+afterEach(() => rmSync(directory, { recursive: true, force: true }));
 
 test("every key of the daemon reaches its setting", async () => {
   writeFileSync(
@@ -94,7 +94,7 @@ test("without any source the defaults hold", async () => {
 
 test("a flag wins over the environment, that over a fragment, that over the file", async () => {
   writeFileSync(file, "run_dir: /file\npass_period: 1\nlog_level: warn\nweight: 1\n");
-  writeFileSync(join(folder, "conf.d", "10.yaml"), "pass_period: 2\nlog_level: error\nweight: 2\n");
+  writeFileSync(join(directory, "conf.d", "10.yaml"), "pass_period: 2\nlog_level: error\nweight: 2\n");
   const env = { BERTH_LOG_LEVEL: "debug", BERTH_WEIGHT: "3", BERTH_HTTP_LISTEN: "off" };
   const { agent } = await readAgentConfig({ file, env, agentFlags: { weight: 4 } });
   expect(agent).toMatchObject({

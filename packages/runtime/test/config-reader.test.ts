@@ -6,21 +6,21 @@ import { defaultConfig, uriOf } from "../src/config/berth-config.ts";
 import { readAgentConfig, readAgentPaths, readConfig } from "../src/config/config-reader.ts";
 import { parseUriSetting } from "../src/config/config-sources.ts";
 
-let folder: string;
+let directory: string;
 let file: string;
 
 beforeEach(() => {
-  folder = mkdtempSync(join(tmpdir(), "berth-config-"));
-  file = join(folder, "config.yaml");
-  mkdirSync(join(folder, "conf.d"));
+  directory = mkdtempSync(join(tmpdir(), "berth-config-"));
+  file = join(directory, "config.yaml");
+  mkdirSync(join(directory, "conf.d"));
 });
-afterEach(() => rmSync(folder, { recursive: true, force: true }));
+afterEach(() => rmSync(directory, { recursive: true, force: true }));
 
 const findingsOf = (text: string) => {
   writeFileSync(file, text);
   return readConfig({ file, env: {} }).then(
     () => "accepted",
-    (error: { code: string; message: string }) => `${error.code} ${error.message}`.replaceAll(folder, ""),
+    (error: { code: string; message: string }) => `${error.code} ${error.message}`.replaceAll(directory, ""),
   );
 };
 
@@ -59,18 +59,18 @@ embedded: false
 
 test("an empty file and an absent conf.d leave the defaults", async () => {
   writeFileSync(file, "# nothing yet\n");
-  rmSync(join(folder, "conf.d"), { recursive: true });
+  rmSync(join(directory, "conf.d"), { recursive: true });
   expect(await readConfig({ file, env: {} })).toEqual(defaultConfig);
 });
 
 test("a flag wins over the environment, that over conf.d in name order, that over the file; classes add up", async () => {
   writeFileSync(file, "shutdown_timeout: 1\nstate_dir: /file\npolicy: /file\nclasses: [from_file]\n");
-  writeFileSync(join(folder, "conf.d", "10-a.yaml"), "shutdown_timeout: 2\nstate_dir: /a\npolicy: /a\n");
+  writeFileSync(join(directory, "conf.d", "10-a.yaml"), "shutdown_timeout: 2\nstate_dir: /a\npolicy: /a\n");
   writeFileSync(
-    join(folder, "conf.d", "20-b.yaml"),
+    join(directory, "conf.d", "20-b.yaml"),
     "shutdown_timeout: 3\nuris: { kvm: 'qemu:///b', xen: 'xen:///b' }\n",
   );
-  writeFileSync(join(folder, "conf.d", "30-c.yaml.off"), "nonsense: true\n");
+  writeFileSync(join(directory, "conf.d", "30-c.yaml.off"), "nonsense: true\n");
   const env = { BERTH_STATE_DIR: "/env", BERTH_CLASSES: "from_env, other", BERTH_URIS: "kvm=qemu:///env" };
   const config = await readConfig({ file, env, flags: { policyPath: "/flag", classes: ["from_flag"] } });
   expect(config).toMatchObject({ shutdownTimeoutMs: 3000, stateDir: "/env", policyPath: "/flag" });
@@ -95,17 +95,17 @@ test.each([
 });
 
 test("all mistakes of all files are told at once", async () => {
-  writeFileSync(join(folder, "conf.d", "a.yaml"), "\nwrong: 1\n");
+  writeFileSync(join(directory, "conf.d", "a.yaml"), "\nwrong: 1\n");
   expect(await findingsOf("also_wrong: 2\n")).toBe(
     'CONFIG_INVALID /config.yaml:1:1: unknown key "also_wrong"\n/conf.d/a.yaml:2:1: unknown key "wrong"',
   );
 });
 
 test("a file that is named must exist; the default one need not", async () => {
-  await expect(readConfig({ file: join(folder, "absent.yaml"), env: {} })).rejects.toMatchObject({
+  await expect(readConfig({ file: join(directory, "absent.yaml"), env: {} })).rejects.toMatchObject({
     code: "CONFIG_INVALID",
   });
-  await expect(readConfig({ env: { BERTH_CONFIG: join(folder, "absent.yaml") } })).rejects.toThrow("absent.yaml");
+  await expect(readConfig({ env: { BERTH_CONFIG: join(directory, "absent.yaml") } })).rejects.toThrow("absent.yaml");
 });
 
 test.each([

@@ -1,7 +1,7 @@
 import { parseArgs } from "node:util";
 import { measure, measurementNames } from "./measure/measure.ts";
 import { mutantNamed, mutants, runMutant } from "./mutants/all.ts";
-import { scenarioFolder, scenarioNames } from "./scenario/folders.ts";
+import { scenarioDirectory, scenarioNames } from "./scenario/folders.ts";
 import { checkScenario } from "./scenario/scenario.ts";
 import { type GeneratorOptions, generateFleet } from "./seeds/generate-fleet.ts";
 import { type ManySeeds, runManySeeds } from "./seeds/many-seeds.ts";
@@ -190,7 +190,7 @@ function scenarios(name: string, update: boolean): number {
     return 64;
   }
   for (const each of name === "all" ? scenarioNames() : [name]) {
-    const failures = checkScenario(scenarioFolder(each), update);
+    const failures = checkScenario(scenarioDirectory(each), update);
     if (failures.length === 0) say(`ok    ${each}`, 0);
     else {
       failed += 1;

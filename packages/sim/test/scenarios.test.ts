@@ -2,13 +2,13 @@ import { spawnSync } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { describe, expect, test } from "vitest";
 import { parseScenario } from "../src/scenario/commands.ts";
-import { scenarioFolder, scenarioNames } from "../src/scenario/folders.ts";
+import { scenarioDirectory, scenarioNames } from "../src/scenario/folders.ts";
 import { checkScenario } from "../src/scenario/scenario.ts";
 
 describe("each story ends as expected and reads as its golden log", () => {
   for (const name of scenarioNames()) {
     test(`${name}: ${sentence(name)}`, () => {
-      expect(checkScenario(scenarioFolder(name), false)).toEqual([]);
+      expect(checkScenario(scenarioDirectory(name), false)).toEqual([]);
     });
   }
 });
@@ -25,7 +25,7 @@ test("a command that is not understood is refused with its line", () => {
 });
 
 function sentence(name: string): string {
-  return readFileSync(`${scenarioFolder(name)}/README`, "utf8").trim();
+  return readFileSync(`${scenarioDirectory(name)}/README`, "utf8").trim();
 }
 
 test("a scenario that does not exist is a mistake of the command line, with the names of those that do", () => {

@@ -6,12 +6,12 @@ import { diskFenceFault, diskFencePattern } from "@berth/runtime/config/disk-fen
 import { afterAll, describe, expect, test } from "vitest";
 import { runDiskFence } from "../src/fencing/fence-command.ts";
 
-const folder = mkdtempSync(join(tmpdir(), "disk-fence-"));
-afterAll(() => rmSync(folder, { recursive: true }));
+const directory = mkdtempSync(join(tmpdir(), "disk-fence-"));
+afterAll(() => rmSync(directory, { recursive: true }));
 
 /** A real command of an operator's. */
 function command(name: string, lines: string): string {
-  const file = join(folder, name);
+  const file = join(directory, name);
   writeFileSync(file, `#!/bin/sh\n${lines}\n`);
   chmodSync(file, 0o755);
   return file;
@@ -23,7 +23,7 @@ describe("the command that keeps a host from a guest's disks", () => {
     [String.raw`it's a"b"c "open back\slash`, String.raw`it's|a"b"c|"open|back\slash|`],
     [`'"kept"'`, '"kept"|'],
   ])("has quotes removed only around a whole argument: %s", async (args, expected) => {
-    const received = join(folder, "received");
+    const received = join(directory, "received");
     const setting = `"${command("my fence", `printf '%s|' "$@" > ${received}`)}" ${args}`;
     expect(setting).toMatch(diskFencePattern);
     expect(diskFenceFault(setting)).toBeUndefined();
@@ -43,7 +43,7 @@ describe("the command that keeps a host from a guest's disks", () => {
   });
 
   test("is given its own arguments, the host and the guest, none of them read by a shell", async () => {
-    const told = join(folder, "told");
+    const told = join(directory, "told");
     const file = command("fence", `printf '%s|' "$@" > ${told}`);
     await runDiskFence(`${file} --pdu 3`, "h1", "web $(date)");
     expect(readFileSync(told, "utf8")).toBe("--pdu|3|h1|web $(date)|");
@@ -64,13 +64,13 @@ describe("the command that keeps a host from a guest's disks", () => {
   });
 
   test("that is not there is told as that", async () => {
-    await expect(runDiskFence(join(folder, "none"), "h1", "web1")).rejects.toThrow(/cannot be run \(ENOENT\)/);
+    await expect(runDiskFence(join(directory, "none"), "h1", "web1")).rejects.toThrow(/cannot be run \(ENOENT\)/);
   });
 });
 
 describe("the setting disk_fence", () => {
   const read = (value: string) => {
-    const file = join(folder, "config.yaml");
+    const file = join(directory, "config.yaml");
     writeFileSync(file, `disk_fence: ${value}\n`);
     return readAgentConfig({ file, env: {} });
   };
@@ -79,7 +79,7 @@ describe("the setting disk_fence", () => {
     for (const value of ["none", "wait", "/usr/sbin/fence-disk --pdu 3"])
       expect((await read(value)).agent.diskFence).toBe(value);
     expect(
-      (await readAgentConfig({ file: join(folder, "config.yaml"), env: { BERTH_DISK_FENCE: "wait" } })).agent,
+      (await readAgentConfig({ file: join(directory, "config.yaml"), env: { BERTH_DISK_FENCE: "wait" } })).agent,
     ).toMatchObject({ diskFence: "wait" });
   });
 
@@ -88,17 +88,17 @@ describe("the setting disk_fence", () => {
       await expect(read(value)).rejects.toThrow(/config\.yaml:1:\d+: .*disk_fence/);
     await expect(read("fence-disk")).rejects.toThrow(/one of none, wait, or a command with its absolute path/);
     await expect(
-      readAgentConfig({ file: join(folder, "config.yaml"), env: { BERTH_DISK_FENCE: "x" } }),
+      readAgentConfig({ file: join(directory, "config.yaml"), env: { BERTH_DISK_FENCE: "x" } }),
     ).rejects.toThrow();
   });
 
   test("names a command that this host cannot run", () => {
-    const file = join(folder, "plain");
+    const file = join(directory, "plain");
     writeFileSync(file, "");
     expect(diskFenceFault("none")).toBeUndefined();
     expect(diskFenceFault(`${command("good", "")} --pdu 3`)).toBeUndefined();
-    expect(diskFenceFault(join(folder, "none"))).toMatch(/does not exist/);
-    expect(diskFenceFault(folder)).toMatch(/is not a file/);
+    expect(diskFenceFault(join(directory, "none"))).toMatch(/does not exist/);
+    expect(diskFenceFault(directory)).toMatch(/is not a file/);
     expect(diskFenceFault(file)).toMatch(/is not executable/);
   });
 });

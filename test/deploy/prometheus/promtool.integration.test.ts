@@ -20,17 +20,17 @@ describe("promtool", () => {
   });
 
   it("sees one alert for a guest that runs nowhere, whichever host tells it, and none while the fleet mends it", () => {
-    const folder = mkdtempSync(join(tmpdir(), "berth-promtool-"));
-    onTestFinished(() => rmSync(folder, { recursive: true }));
-    const file = join(folder, "alerts.yaml");
+    const directory = mkdtempSync(join(tmpdir(), "berth-promtool-"));
+    onTestFinished(() => rmSync(directory, { recursive: true }));
+    const file = join(directory, "alerts.yaml");
     writeFileSync(file, JSON.stringify(outage));
     expect(check(["test", "rules", file])).toBe("");
   });
 
   it("understands the dashboard's expressions", () => {
-    const folder = mkdtempSync(join(tmpdir(), "berth-promtool-"));
-    onTestFinished(() => rmSync(folder, { recursive: true }));
-    const file = join(folder, "rules.yaml");
+    const directory = mkdtempSync(join(tmpdir(), "berth-promtool-"));
+    onTestFinished(() => rmSync(directory, { recursive: true }));
+    const file = join(directory, "rules.yaml");
     const rules = expressions.map((expr, index) => ({
       record: `panel:${index}`,
       expr: expr.replaceAll("$__rate_interval", "5m"),

@@ -35,12 +35,12 @@ export class XenLab {
 
   /** A host whose libvirt answers. @param guests those whose signs of life have a way out */
   async host(name: string, guests: readonly string[] = []): Promise<Machine> {
-    const [image, folder] = [debianImage("xen"), join(this.folder, name)];
-    mkdirSync(folder);
-    execFileSync("cp", ["--sparse=always", "--reflink=auto", join(image, "root.img"), join(folder, "disk.img")]);
+    const [image, directory] = [debianImage("xen"), join(this.folder, name)];
+    mkdirSync(directory);
+    execFileSync("cp", ["--sparse=always", "--reflink=auto", join(image, "root.img"), join(directory, "disk.img")]);
     this.run("sh", "-c", `ip tuntap add ${name} mode tap && ip link set ${name} master wire up`);
     const number = this.#machines.length + 1;
-    const places = { image, folder, load: join(this.folder, "load.tar"), wire: { namespace: this.#namespace } };
+    const places = { image, folder: directory, load: join(this.folder, "load.tar"), wire: { namespace: this.#namespace } };
     const machine = new Machine({ name, number, watchdog: false, guests, ...hostMemory, ...places });
     this.#machines.push(machine);
     await machine.powerOn();

@@ -21,14 +21,14 @@ const patient = { timeout: 120_000, interval: 1_000 };
 export function describeXenWays(booted: () => { readonly shells: Shells; readonly uri: string }): void {
   describe("Xen's own ways", () => {
     const ground = new ContractGround();
-    let folder: string;
+    let directory: string;
     beforeAll(async () => {
-      folder = mkdtempSync(join(tmpdir(), "berth-xen-ways-"));
+      directory = mkdtempSync(join(tmpdir(), "berth-xen-ways-"));
       await ground.open(async () => xenHost(booted().shells, booted().uri));
     });
     afterAll(async () => {
       await ground.close();
-      rmSync(folder, { recursive: true });
+      rmSync(directory, { recursive: true });
     });
     const inside = (line: string) => booted().shells.must(line);
     const stateOf = async (name: string) => inWords(await ground.domainNamed(name));
@@ -40,10 +40,10 @@ export function describeXenWays(booted: () => { readonly shells: Shells; readonl
     });
 
     async function converge(...lines: readonly GuestLine[]) {
-      const config = { ...defaultConfig, stateDir: folder, uris: { xen: booted().uri } };
+      const config = { ...defaultConfig, stateDir: directory, uris: { xen: booted().uri } };
       await using berth = new BerthHost({ config, openHypervisor: () => ground.host.open() });
-      writeFileSync(join(folder, "policy.cf"), fleetPolicy(lines));
-      const report = await berth.converge({ files: [join(folder, "policy.cf")], ignoreLocks: true });
+      writeFileSync(join(directory, "policy.cf"), fleetPolicy(lines));
+      const report = await berth.converge({ files: [join(directory, "policy.cf")], ignoreLocks: true });
       for (const { outcome, reason } of report.promises) expect(outcome, reason).not.toBe("failed");
       expect(report.promises).toHaveLength(lines.length);
       return report;
@@ -64,7 +64,7 @@ export function describeXenWays(booted: () => { readonly shells: Shells; readonl
 
     test("the dead-man pauses and ends a guest while libvirtd hangs, and only a lease lets it go on", async () => {
       const driver = new XenFenceDriver({
-        rest: openContainerFenceDriver({ cgroupRoot: folder }),
+        rest: openContainerFenceDriver({ cgroupRoot: directory }),
         xl: xlOf(booted().shells),
       });
       // xl would take this name for the host itself.

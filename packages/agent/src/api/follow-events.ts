@@ -5,11 +5,11 @@ import { type EventsQuery, isAskedFor } from "./event-query.ts";
 import type { RunningAgent } from "./running-agent.ts";
 
 /** What may come for a reader that does not read, before it is cut off. */
-const waitingBytesMost = 1_048_576;
+const waitingBytesMax = 1_048_576;
 /** A line without content, so that a reader notices an agent that went away, and the agent a reader that did. */
 const pulseMs = 5_000;
 /** Pulses that a reader may let pass without reading anything at all. @default 12: a minute */
-const stalledMost = 12;
+const stalledMax = 12;
 
 /**
  * Streams events as one JSON object per line: first those that were there already, at the pace of the reader, then each as it comes. A
@@ -40,12 +40,12 @@ export function followEvents(agent: RunningAgent, query: EventsQuery, response: 
     waiting.push(event);
     if (!isFull) return handOver();
     cameBytes += lineOf(event).length;
-    if (cameBytes > waitingBytesMost) response.destroy();
+    if (cameBytes > waitingBytesMax) response.destroy();
   });
   const pulse = setInterval(() => {
     stalled = isFull ? stalled + 1 : 0;
     if (!isFull) response.write("\n");
-    else if (stalled > stalledMost) response.destroy();
+    else if (stalled > stalledMax) response.destroy();
   }, pulseMs);
   response.on("close", () => {
     clearInterval(pulse);

@@ -21,14 +21,14 @@ export const requestLimits = {
 const headersMs = 5_000;
 const requestMs = 10_000;
 /** People, scripts, a scraper, the hook of every guest that starts: none of them keeps a connection. */
-const connectionsMost = 128;
+const connectionsMax = 128;
 
 /** Sets what a server bears; the header limit goes into its options ({@link serverOptions}). */
 export function limitServer(server: Server): void {
   server.headersTimeout = headersMs;
   server.requestTimeout = requestMs;
   server.keepAliveTimeout = headersMs;
-  server.maxConnections = connectionsMost;
+  server.maxConnections = connectionsMax;
   server.maxHeadersCount = 64;
   server.on("clientError", refuseConnection);
 }

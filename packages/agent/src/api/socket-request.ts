@@ -15,7 +15,7 @@ export interface SocketTarget {
 /** An agent that answers from memory and takes this long is as good as gone. */
 const defaultDeadlineMs = 5_000;
 /** A snapshot of 10,000 guests is some 20 MB. */
-const answerBytesMost = 268_435_456;
+const answerBytesMax = 268_435_456;
 
 /** The body of a successful answer. @throws AgentError see {@link failure} */
 export async function textRequest(target: SocketTarget, path: string): Promise<string> {
@@ -92,7 +92,7 @@ async function read(response: IncomingMessage): Promise<string> {
   let size = 0;
   for await (const chunk of response as AsyncIterable<Buffer>) {
     size += chunk.length;
-    if (size > answerBytesMost) throw new AgentError("OPERATION_FAILED", "the agent's response is too large");
+    if (size > answerBytesMax) throw new AgentError("OPERATION_FAILED", "the agent's response is too large");
     chunks.push(chunk);
   }
   return Buffer.concat(chunks).toString("utf8");

@@ -10,7 +10,7 @@ import { AgentError } from "@berth/runtime/agent-error";
 import { readUtf8 } from "@berth/runtime/state/read-file";
 
 /** Bytes that the kernel's `sun_path` holds, its last zero left out (unix(7)). */
-const pathBytesMost = 107;
+const pathBytesMax = 107;
 /** Owner and group; others have no business there. */
 const socketMode = 0o660;
 
@@ -21,8 +21,8 @@ const socketMode = 0o660;
  *   path that is too long or no socket
  */
 export async function listenOnSocket(server: Server, path: string): Promise<void> {
-  if (Buffer.byteLength(path) > pathBytesMost) {
-    throw new AgentError("CONFIG_INVALID", `${path}: a socket path can have at most ${pathBytesMost} bytes`);
+  if (Buffer.byteLength(path) > pathBytesMax) {
+    throw new AgentError("CONFIG_INVALID", `${path}: a socket path can have at most ${pathBytesMax} bytes`);
   }
   await clearPath(path);
   await new Promise<void>((resolve, reject) => {

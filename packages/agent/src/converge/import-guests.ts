@@ -144,9 +144,9 @@ function networksIn(xml: string): readonly string[] {
 
 /** What a pass with this policy would change, in words: it is to be nothing. */
 async function changesOf(host: BerthHost, policy: string, environmentHost: string): Promise<readonly string[]> {
-  const folder = await mkdtemp(join(tmpdir(), "berth-import-"));
+  const directory = await mkdtemp(join(tmpdir(), "berth-import-"));
   try {
-    const file = join(folder, "imported.cf");
+    const file = join(directory, "imported.cf");
     await writeFile(file, policy, { mode: 0o600 });
     const classes = /^\w+$/.test(environmentHost) ? [environmentHost] : [];
     const report = await host.converge({ files: [file], classes, dryRun: true });
@@ -160,6 +160,6 @@ async function changesOf(host: BerthHost, policy: string, environmentHost: strin
       ]),
     ];
   } finally {
-    await rm(folder, { recursive: true });
+    await rm(directory, { recursive: true });
   }
 }

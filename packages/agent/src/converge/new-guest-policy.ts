@@ -51,8 +51,8 @@ body environment_interface ${label}
 }
 
 /** The disks that a promised guest writes to. */
-export function writtenPaths(promise: GuestPromise, volumeFolder: string): readonly string[] {
-  const built = volumePath(promise, { ...defaultPlannerSettings, volumeFolder });
+export function writtenPaths(promise: GuestPromise, volumeDirectory: string): readonly string[] {
+  const built = volumePath(promise, { ...defaultPlannerSettings, volumeFolder: volumeDirectory });
   if (built !== undefined) return [built];
   return promisedDefinition(promise).disks.flatMap(({ exclusive, place }) => (exclusive ? [place] : []));
 }

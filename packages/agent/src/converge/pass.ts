@@ -14,7 +14,7 @@ import { type ExecutionInit, failureOf, type ItemResult, performPlan } from "./p
 import { plannerSettings } from "./planner-settings.ts";
 import { reportItem, reportUnplanned } from "./promise-outcome.ts";
 
-export interface PassComponents {
+export interface PassDependencies {
   readonly config: BerthConfig;
   readonly connections: HypervisorConnections;
   readonly caches: ConnectionCaches;
@@ -41,11 +41,11 @@ export interface PassInit {
  */
 export class Pass {
   readonly hypervisors: HypervisorReport[] = [];
-  readonly #components: PassComponents;
+  readonly #deps: PassDependencies;
   readonly #init: PassInit;
 
-  constructor(components: PassComponents, init: PassInit) {
-    this.#components = components;
+  constructor(deps: PassDependencies, init: PassInit) {
+    this.#deps = deps;
     this.#init = init;
   }
 
@@ -69,7 +69,7 @@ export class Pass {
   /** Types with one URI are planned together, since they share one set of names. */
   #uriOrType(type: GuestType): string {
     try {
-      return this.#components.connections.uriOf(type);
+      return this.#deps.connections.uriOf(type);
     } catch {
       return type;
     }
@@ -81,8 +81,8 @@ export class Pass {
   ): Promise<readonly (readonly [EnvironmentPromise, PromiseReport])[]> {
     let uri: string | undefined;
     try {
-      uri = this.#components.connections.uriOf(types[0] ?? "test");
-      const hypervisor = await this.#components.connections.get(uri);
+      uri = this.#deps.connections.uriOf(types[0] ?? "test");
+      const hypervisor = await this.#deps.connections.get(uri);
       this.#noteHypervisors(types, uri);
       return await this.#converge(hypervisor, promises);
     } catch (error) {
@@ -126,7 +126,7 @@ export class Pass {
     if (willPerform) {
       await rememberApplied({
         hypervisor,
-        applied: this.#components.caches.applied,
+        applied: this.#deps.caches.applied,
         items,
         results,
         redacted,
@@ -154,8 +154,8 @@ export class Pass {
   async #plan(hypervisor: Hypervisor, promises: readonly EnvironmentPromise[]) {
     const observation = await hypervisor.observe(this.#init.look);
     const ownership = (this.#init.ownership ?? soleOwnership)(promises);
-    const settings = plannerSettings(this.#components.config);
-    const texts = { hypervisor, applied: this.#components.caches.applied, promises, observation };
+    const settings = plannerSettings(this.#deps.config);
+    const texts = { hypervisor, applied: this.#deps.caches.applied, promises, observation };
     const needed = neededXml({ promises, ownership, observation, settings });
     const [inactive, networksInactive, networksActive, existingVolumes, volumeBytes, efiImages, capabilitiesXml] =
       await Promise.all([
@@ -191,7 +191,7 @@ export class Pass {
       },
       ...(capabilitiesXml !== undefined && { capabilitiesXml }),
       settings,
-      cache: this.#components.caches.of(hypervisor.uri),
+      cache: this.#deps.caches.of(hypervisor.uri),
     });
     const planned = await runInSlices(work);
     const redacted = new Set([...(inactive.redacted ?? []), ...(active.redacted ?? [])]);

@@ -29,7 +29,7 @@ export interface LoopDependencies extends Pick<HostContext, "clock" | "events"> 
 /** `os.uptime()` ticks every 10 ms: to wake between two ticks would be too early by the clock that decides. */
 const tickMs = 10;
 /** Node's timers end here; the machine asks for seconds. */
-const timerMostMs = 60_000;
+const timerMaxMs = 60_000;
 
 export class ProtocolLoop {
   readonly #deps: LoopDependencies;
@@ -138,7 +138,7 @@ export class ProtocolLoop {
     clearTimeout(this.#timer);
     const visible = Math.ceil(nextWakeMs / tickMs) * tickMs;
     const leftMs = visible - now.bootMs - (performance.now() - this.#beganMs);
-    const waitMs = Math.min(timerMostMs, Math.max(1, leftMs));
+    const waitMs = Math.min(timerMaxMs, Math.max(1, leftMs));
     this.#timer = setTimeout(() => this.handle({ kind: "wake" }), waitMs);
   }
 

@@ -6,13 +6,13 @@
 import type { Writable } from "node:stream";
 
 /** Bytes that may wait for the reader. @default 256 KiB: thousands of lines */
-const waitingMost = 256 * 1024;
+const waitingMax = 256 * 1024;
 
 export function boundedLog(stream: Writable): (line: string) => void {
   let dropped = 0;
   stream.on("error", () => {});
   return (line) => {
-    if (stream.writableLength > waitingMost) {
+    if (stream.writableLength > waitingMax) {
       dropped += 1;
       return;
     }

@@ -12,9 +12,9 @@ import { portCheck } from "./port-check.ts";
 const volatile: ReadonlySet<string> = new Set(["tmpfs", "ramfs"]);
 
 async function state({ config, root }: CheckedHost): Promise<readonly CheckResult[]> {
-  const folder = join(root, config.stateDir);
-  if (!existsSync(folder)) return ok(`${config.stateDir} will be created when the host joins or creates a fleet`);
-  const mount = locatePath(folder, diskHost())?.mount;
+  const directory = join(root, config.stateDir);
+  if (!existsSync(directory)) return ok(`${config.stateDir} will be created when the host joins or creates a fleet`);
+  const mount = locatePath(directory, diskHost())?.mount;
   if (mount !== undefined && volatile.has(mount.type))
     return failure(
       `${config.stateDir} is in memory (${mount.type}): a power failure loses this host's key and voter state`,
@@ -25,7 +25,7 @@ async function state({ config, root }: CheckedHost): Promise<readonly CheckResul
       `${config.stateDir} is on shared storage (${mount.source}): a storage outage would also stop this host's voter`,
       "set `state_dir` in the configuration to a directory on a local disk",
     );
-  const problem = spaceProblem(config.stateDir, await readDiskSpace(folder));
+  const problem = spaceProblem(config.stateDir, await readDiskSpace(directory));
   return problem === undefined ? ok(config.stateDir) : warning(problem, "free space on that disk");
 }
 

@@ -32,7 +32,7 @@ export interface ActionResult {
   readonly boots?: true;
 }
 
-export interface ActComponents {
+export interface ActDependencies {
   readonly clock: HostClock;
   readonly hypervisorOf: (guest: GuestId, which: ConnectionName) => Promise<Hypervisor>;
   readonly retire: (guest: GuestId, which: ConnectionName) => void;
@@ -63,7 +63,7 @@ const fewActs = 4;
 const resumeShare = 1 / 8;
 
 /** A guest that was asked to shut down is waited for so long at most, then the protocol asks again. @default 10 s, as the protocol does */
-const askedMostMs = 10_000;
+const askedMaxMs = 10_000;
 
 const why = { tag: "live" } as const;
 
@@ -72,16 +72,16 @@ const why = { tag: "live" } as const;
  * kind has its own few places.
  */
 export class ActionExecutor {
-  readonly #parts: ActComponents;
+  readonly #deps: ActDependencies;
   readonly #lanes: ActionLimiter;
   readonly #loop: Pick<LoopBackpressure, "whenResponsive">;
   readonly #underWay = new Map<Action, number>();
   readonly #forces = new Map<string, Promise<void>>();
 
-  constructor(components: ActComponents) {
-    this.#parts = components;
-    this.#lanes = new ActionLimiter(components.lanePlaces ?? lanePlaces);
-    this.#loop = components.loop ?? new LoopBackpressure();
+  constructor(deps: ActDependencies) {
+    this.#deps = deps;
+    this.#lanes = new ActionLimiter(deps.lanePlaces ?? lanePlaces);
+    this.#loop = deps.loop ?? new LoopBackpressure();
   }
 
   /** Acts that have begun or wait for a place, with the boot time at which they were ordered. */
@@ -91,7 +91,7 @@ export class ActionExecutor {
 
   /** Never rejects, and never answers in the turn in which it was called. */
   async perform(act: Action): Promise<ActionResult> {
-    this.#underWay.set(act, this.#parts.clock.now().bootMs);
+    this.#underWay.set(act, this.#deps.clock.now().bootMs);
     const repeat = this.#forces.has(forceKey(act)) && { isRepeat: true };
     try {
       if (act.kind === "fence-disk") return { outcome: "done", reason: await this.#fence(act) };
@@ -114,7 +114,7 @@ export class ActionExecutor {
   }
 
   #fence(act: Extract<Action, { kind: "fence-disk" }>): Promise<string> {
-    return this.#lanes.run(laneOf(act), () => this.#parts.fenceDisk({ host: act.host, inc: act.inc }, act.guest));
+    return this.#lanes.run(laneOf(act), () => this.#deps.fenceDisk({ host: act.host, inc: act.inc }, act.guest));
   }
 
   /**
@@ -145,7 +145,7 @@ export class ActionExecutor {
   #patienceMs(act: Action): number | undefined {
     if (act.kind !== "resume") return undefined;
     this.#requireTime(act);
-    return holderRemainingMs(act.notAfter, this.#parts.clock.now()) * resumeShare;
+    return holderRemainingMs(act.notAfter, this.#deps.clock.now()) * resumeShare;
   }
 
   async #carryOut(act: Action): Promise<void> {
@@ -155,7 +155,7 @@ export class ActionExecutor {
       case "start-paused":
         return this.#within(act, "calm", (hypervisor) => this.#startPaused(act, hypervisor));
       case "resume": {
-        const kind = this.#parts.stateOf(guest) === "pm-suspended" ? "wake-domain" : "resume-domain";
+        const kind = this.#deps.stateOf(guest) === "pm-suspended" ? "wake-domain" : "resume-domain";
         return this.#within(act, "urgent", (hypervisor) => {
           return hypervisor.perform({ kind, ...base }, undefined, () => this.#requireTime(act));
         });
@@ -179,14 +179,14 @@ export class ActionExecutor {
    */
   async #startPaused(act: Extract<Action, { kind: "start-paused" }>, hypervisor: Hypervisor): Promise<void> {
     const base = { domain: act.guest, reason: act.why, ...why };
-    if (this.#parts.stateOf(act.guest) === "crashed") await hypervisor.perform({ kind: "destroy-domain", ...base });
+    if (this.#deps.stateOf(act.guest) === "crashed") await hypervisor.perform({ kind: "destroy-domain", ...base });
     if (act.restores === true) await requireSave(act.guest, hypervisor);
     const step: Step = { kind: "start-domain", paused: true, discardSave: act.restores !== true, ...base };
-    await this.#parts.prepare(act.guest, act.requires, () => {
+    await this.#deps.prepare(act.guest, act.requires, () => {
       this.#requireHeard(act);
-      return this.#parts.ownStart(act.guest, () => hypervisor.perform(step));
+      return this.#deps.ownStart(act.guest, () => hypervisor.perform(step));
     });
-    await this.#parts.onStarted?.(act.guest);
+    await this.#deps.onStarted?.(act.guest);
   }
 
   #requireHeard(act: Action): void {
@@ -196,7 +196,7 @@ export class ActionExecutor {
   /** Looked at right before the call that resumes: whatever came before it may have taken too long. */
   #requireTime(act: Extract<Action, { kind: "resume" }>): void {
     this.#requireHeard(act);
-    if (eitherPassed(act.notAfter, this.#parts.clock.now())) {
+    if (eitherPassed(act.notAfter, this.#deps.clock.now())) {
       throw new TooLate("ABORTED", "the lease expires before the resume could begin");
     }
   }
@@ -206,8 +206,8 @@ export class ActionExecutor {
    * protocol decides: a drain may have been taken back meanwhile. The wait holds no place that others need.
    */
   async #shutDown(act: Action): Promise<void> {
-    const hypervisor = await this.#parts.hypervisorOf(act.guest, "calm");
-    const timeoutMs = Math.min(askedMostMs, this.#parts.shutdownTimeoutMs / 6);
+    const hypervisor = await this.#deps.hypervisorOf(act.guest, "calm");
+    const timeoutMs = Math.min(askedMaxMs, this.#deps.shutdownTimeoutMs / 6);
     const step: Step = {
       kind: "shutdown-domain",
       domain: act.guest,
@@ -230,13 +230,13 @@ export class ActionExecutor {
     work: (hypervisor: Hypervisor) => Promise<void>,
   ): Promise<void> {
     const { guest, kind } = act;
-    const run = async () => work(await this.#parts.hypervisorOf(guest, which));
+    const run = async () => work(await this.#deps.hypervisorOf(guest, which));
     const ms = deadlines[kind];
     const late = `the hypervisor did not respond for ${ms / 1000} s`;
     try {
       await withDeadline(run(), ms, late);
     } catch (error) {
-      if (error instanceof AgentError && error.message === late) this.#parts.retire(guest, which);
+      if (error instanceof AgentError && error.message === late) this.#deps.retire(guest, which);
       throw error;
     }
   }

@@ -8,7 +8,7 @@ import { ObservationOrder } from "@berth/claims";
 import { reasonOf } from "@berth/runtime/agent-error";
 import type { HostLook } from "./host-hypervisors.ts";
 
-export interface ObserverComponents {
+export interface ObserverDependencies {
   readonly look: () => Promise<HostLook>;
   readonly onLook: (look: HostLook) => void;
   /** Whether all hypervisors answer; with the reason when not. Told at every look. */
@@ -19,25 +19,25 @@ export interface ObserverComponents {
 
 /** A hypervisor that does not answer is asked again this soon, and later with each further time. */
 const retryFirstMs = 250;
-const retryMostMs = 2_000;
+const retryMaxMs = 2_000;
 
 /**
  * How much longer than a look the rest after it is, and how long it is at most: the protocol repeats force whose effect it does
  * not see within a second.
  */
 const restFactor = 3;
-const restMostMs = 300;
+const restMaxMs = 300;
 
 export class Observer {
-  readonly #parts: ObserverComponents;
+  readonly #deps: ObserverDependencies;
   readonly #order = new ObservationOrder();
   #timer: NodeJS.Timeout | undefined;
   #stopped = false;
   #failures = 0;
   #restUntilMs = 0;
 
-  constructor(components: ObserverComponents) {
-    this.#parts = components;
+  constructor(deps: ObserverDependencies) {
+    this.#deps = deps;
   }
 
   request(): void {
@@ -64,31 +64,31 @@ export class Observer {
     if (!this.#order.request() || this.#stopped) return;
     this.#order.begin();
     const began = performance.now();
-    const found = await this.#parts.look().then(
+    const found = await this.#deps.look().then(
       (look) => ({ look }),
       (error: unknown) => ({ problem: reasonOf(error) }),
     );
     if (this.#stopped) return;
     const again = this.#order.end(() => this.#tell(found));
     const now = performance.now();
-    this.#restUntilMs = now + Math.min(restMostMs, restFactor * (now - began));
+    this.#restUntilMs = now + Math.min(restMaxMs, restFactor * (now - began));
     this.#planNext(again);
   }
 
   #tell(found: { readonly look: HostLook } | { readonly problem: string }): void {
     if ("look" in found) {
       this.#failures = 0;
-      this.#parts.onReach(undefined);
-      this.#parts.onLook(found.look);
+      this.#deps.onReach(undefined);
+      this.#deps.onLook(found.look);
     } else {
       this.#failures += 1;
-      this.#parts.onReach(found.problem);
+      this.#deps.onReach(found.problem);
     }
   }
 
   #planNext(again: boolean): void {
-    if (this.#failures > 0) this.#plan(Math.min(retryMostMs, retryFirstMs * 2 ** (this.#failures - 1)));
+    if (this.#failures > 0) this.#plan(Math.min(retryMaxMs, retryFirstMs * 2 ** (this.#failures - 1)));
     else if (again) this.#plan(Math.max(0, this.#restUntilMs - performance.now()));
-    else this.#plan(this.#parts.idleMs());
+    else this.#plan(this.#deps.idleMs());
   }
 }

@@ -2,7 +2,7 @@
  * What a policy or a setting asks for that a fleet does not do. On one host both have an effect, so they are no mistakes; a fleet that says nothing
  * about them would be wrong. Shown by `berth check` on a host of a fleet, by its agent's status, and in its log.
  */
-import { matchesMost } from "@berth/claims";
+import { matchesMax } from "@berth/claims";
 import { type Diagnostic, type EnvironmentPromise, hypervisorOf } from "@berth/model";
 import { dependenciesOf } from "@berth/policy";
 import type { BerthConfig } from "@berth/runtime/config/berth-config";
@@ -57,10 +57,10 @@ function nameFindings(promises: readonly EnvironmentPromise[]): readonly Diagnos
 /** Hosts tell each other for which classes they may run guests, and only so many: once, at the first class beyond that. */
 function classesFinding(promises: readonly EnvironmentPromise[]): readonly Diagnostic[] {
   const classes = new Map(promises.filter(({ kind }) => kind === "guest").map((p) => [p.hostClass, p.position]));
-  const position = [...classes.values()][matchesMost];
+  const position = [...classes.values()][matchesMax];
   if (position === undefined) return [];
   const message =
-    `guests have ${classes.size} different values of environment_host, but a host advertises at most ${matchesMost} matching values: ` +
+    `guests have ${classes.size} different values of environment_host, but a host advertises at most ${matchesMax} matching values: ` +
     "guests with the other values move to it late or not at all; use one class for guests that may run on the same hosts";
   return [{ severity: "warning", code: "FLEET_CLASSES_MANY", message, position }];
 }

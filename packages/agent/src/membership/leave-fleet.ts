@@ -46,9 +46,9 @@ export async function leaveFleet(stateDir: string, nowMs: number): Promise<strin
   try {
     const { fleet } = openFleetHome(stateDir);
     await readDiskView(stateDir);
-    const folder = join(stateDir, `left-${fleet}-${new Date(nowMs).toISOString().replaceAll(":", "")}`);
-    if (existsSync(folder)) throw new AgentError("FLEET_EXISTS", `${folder} already exists`);
-    mkdirSync(folder, { mode: 0o700 });
+    const directory = join(stateDir, `left-${fleet}-${new Date(nowMs).toISOString().replaceAll(":", "")}`);
+    if (existsSync(directory)) throw new AgentError("FLEET_EXISTS", `${directory} already exists`);
+    mkdirSync(directory, { mode: 0o700 });
     const paths = fleetPaths(stateDir);
     // First the file that makes it a member: after a crash in between the host is out, and the rest lies where it lay.
     const parts = [
@@ -64,9 +64,9 @@ export async function leaveFleet(stateDir: string, nowMs: number): Promise<strin
     // Without an agent the hook would refuse those names for ever; and the epochs of definitions mean nothing in another fleet.
     const known = [ownedGuestsPath(stateDir), promisedGuestsPath(stateDir), definitionsPath(stateDir)];
     for (const path of [...parts, paths.store, ...known]) {
-      if (existsSync(path)) renameSync(path, join(folder, basename(path)));
+      if (existsSync(path)) renameSync(path, join(directory, basename(path)));
     }
-    return folder;
+    return directory;
   } finally {
     lock.release();
   }

@@ -8,7 +8,7 @@ const askMs = 1_000;
 /** Looks between two words about the list's number to one random peer: a notice may get lost, and no host would say it again. */
 const looksPerWord = 8;
 
-export interface ListNumbersParts {
+export interface ListNumbersDependencies {
   readonly network: PeerNetwork & NoticeChannel;
   readonly members: () => MemberDocument;
 }
@@ -18,24 +18,24 @@ export interface ListNumbersParts {
  * than its own answers with the whole list.
  */
 export class ListNumbers {
-  readonly #parts: ListNumbersParts;
+  readonly #deps: ListNumbersDependencies;
   #askedMs = Number.NEGATIVE_INFINITY;
   #looks = 0;
 
-  constructor(parts: ListNumbersParts) {
-    this.#parts = parts;
+  constructor(deps: ListNumbersDependencies) {
+    this.#deps = deps;
   }
 
   /** The word about the list in force. */
   get own(): AgentNotice {
-    return { kind: "members-number", number: this.#parts.members().number };
+    return { kind: "members-number", number: this.#deps.members().number };
   }
 
   /** Now and then tells one peer. */
   look(): void {
     this.#looks += 1;
     if (this.#looks % looksPerWord !== 0) return;
-    const { network } = this.#parts;
+    const { network } = this.#deps;
     const up = network.members().filter(({ state, member }) => state === "up" && member.hostId !== network.self);
     const host = up[Math.floor(Math.random() * up.length)]?.member.hostId;
     if (host !== undefined) network.sendNotice(host, this.own);
@@ -43,7 +43,7 @@ export class ListNumbers {
 
   /** Another host has the list of this number. */
   heard(from: HostId, number: number): void {
-    const { network, members } = this.#parts;
+    const { network, members } = this.#deps;
     const document = members();
     if (number < document.number) {
       network.sendNotice(from, { kind: "members", document });

@@ -39,7 +39,7 @@ export interface KeeperLog {
   error(code: string, text: string): void;
 }
 
-export interface FleetKeeperParts {
+export interface FleetKeeperDependencies {
   readonly home: FleetHome;
   readonly key: HostKey;
   /** `RecordStore.diskId`: when the list says another one, this disk is new and wants to be known. */
@@ -58,7 +58,7 @@ export interface FleetKeeperParts {
 }
 
 export class MembershipManager {
-  readonly #parts: FleetKeeperParts;
+  readonly #deps: FleetKeeperDependencies;
   readonly #listeners = new Set<(document: MemberDocument) => void>();
   readonly #ends: (() => void)[] = [];
   readonly #watch: FileWatch;
@@ -72,10 +72,10 @@ export class MembershipManager {
   #disconnect: NodeJS.Timeout | undefined;
   #saving: Promise<void> = Promise.resolve();
 
-  constructor(parts: FleetKeeperParts) {
-    const { home, log, config, operate, network, key, networkKey } = parts;
+  constructor(deps: FleetKeeperDependencies) {
+    const { home, log, config, operate, network, key, networkKey } = deps;
     const { stateDir, fleet } = home;
-    this.#parts = parts;
+    this.#deps = deps;
     this.#members = home.members;
     this.#watch = new FileWatch(fleetPaths(stateDir).members);
     this.#joins = new JoinService({
@@ -107,7 +107,7 @@ export class MembershipManager {
 
   /** Whether this host is no longer on the list: it renews nothing and is heard by no other host. */
   get isRemoved(): boolean {
-    return this.#members.members.every(({ peerId }) => peerId !== this.#parts.key.peerId);
+    return this.#members.members.every(({ peerId }) => peerId !== this.#deps.key.peerId);
   }
 
   /** Empty while the join listener is stopped. */
@@ -120,14 +120,14 @@ export class MembershipManager {
    * as one without an address, which dials all others.
    */
   get peers(): readonly Member[] {
-    const peers = peersOf(this.#members.members, this.#parts.peerAddresses);
-    const { home, key } = this.#parts;
+    const peers = peersOf(this.#members.members, this.#deps.peerAddresses);
+    const { home, key } = this.#deps;
     if (home.advertise === undefined || this.#selfReport() === undefined) return peers;
     return peers.map((peer) => (peer.peerId === key.peerId ? { ...peer, addresses: [] } : peer));
   }
 
   start(): void {
-    const { network } = this.#parts;
+    const { network } = this.#deps;
     this.#ends.push(
       network.onNotice((from, notice) => this.#onNotice(from, notice)),
       network.onPeerUp(({ host, isSameLink }) => isSameLink || this.#greet(host)),
@@ -158,18 +158,18 @@ export class MembershipManager {
   #tick(): void {
     if (this.#watch.hasChanged()) this.#readFile();
     this.#numbers.look();
-    const canSign = !this.isRemoved && existsSync(join(this.#parts.home.stateDir, fleetKeyFile));
+    const canSign = !this.isRemoved && existsSync(join(this.#deps.home.stateDir, fleetKeyFile));
     this.#joins.tick(canSign);
     if (!canSign) return;
     const report = this.#selfReport();
-    if (report !== undefined) this.#onSelfReport(this.#parts.home.self, report);
-    if (this.#parts.isHeld?.() !== true) this.#voters.look(performance.now());
+    if (report !== undefined) this.#onSelfReport(this.#deps.home.self, report);
+    if (this.#deps.isHeld?.() !== true) this.#voters.look(performance.now());
     this.#removals.tick(performance.now());
   }
 
   /** A command on this host may have signed a new list. */
   #readFile(): void {
-    const { home, log } = this.#parts;
+    const { home, log } = this.#deps;
     try {
       this.#apply(openFleetHome(home.stateDir).members);
     } catch (error) {
@@ -180,7 +180,7 @@ export class MembershipManager {
   /** `document` is verified and on the disk. */
   #apply(document: MemberDocument): void {
     if (document.number <= this.#members.number) return;
-    const { network, log, home } = this.#parts;
+    const { network, log, home } = this.#deps;
     const before = this.#members;
     this.#members = document;
     log.info("FLEET_MEMBERS", `member list ${document.number} is in force: ${changesOf(before, document)}`);
@@ -204,20 +204,20 @@ export class MembershipManager {
 
   #sayIfRemoved(): void {
     if (!this.isRemoved) return;
-    const { home, log } = this.#parts;
+    const { home, log } = this.#deps;
     const text = `${home.self} was removed from fleet ${home.fleet}: it no longer gets a lease, and its guests pause`;
     log.error("FLEET_REMOVED", text);
   }
 
   #greet(host: HostId): void {
-    const { network } = this.#parts;
+    const { network } = this.#deps;
     network.sendNotice(host, this.#numbers.own);
     const report = this.#selfReport();
     if (report !== undefined) network.sendNotice(host, { kind: "self", ...report });
   }
 
   #selfReport(): SelfReport | undefined {
-    const { disk, key, home } = this.#parts;
+    const { disk, key, home } = this.#deps;
     return selfReport(this.#members, key.peerId, { disk, addresses: home.advertise });
   }
 
@@ -228,7 +228,7 @@ export class MembershipManager {
   }
 
   #onDocument(from: HostId, document: MemberDocument): void {
-    const { network, home } = this.#parts;
+    const { network, home } = this.#deps;
     if (document.number <= this.#members.number) {
       if (document.number === this.#members.number && document.signature === this.#members.signature) return;
       network.report("replayed", `${from} sent member list ${document.number}, which is not newer`, from);
@@ -251,7 +251,7 @@ export class MembershipManager {
 
   /** A member has another disk or another address than the list says: signed anew where the fleet key is. */
   #onSelfReport(from: HostId, report: SelfReport): void {
-    const { home, log } = this.#parts;
+    const { home, log } = this.#deps;
     if (!existsSync(join(home.stateDir, fleetKeyFile))) return;
     const now = performance.now();
     if (now - (this.#reportedMs.get(from) ?? Number.NEGATIVE_INFINITY) < selfReportMs) return;
@@ -271,7 +271,7 @@ export class MembershipManager {
   }
 
   #up(): ReadonlySet<HostId> {
-    const { network } = this.#parts;
+    const { network } = this.#deps;
     const up = network.members().filter(({ state }) => state === "up");
     return new Set([network.self, ...up.map(({ member }) => member.hostId)]);
   }

@@ -7,7 +7,7 @@ const settleMs = 3_000;
 /** Between two wishes: a change copies registers to all new voters, and may meet another one. Milliseconds. */
 const pauseMs = 15_000;
 
-export interface VoterKeeperParts {
+export interface VoterKeeperDependencies {
   readonly members: () => MemberDocument;
   readonly config: () => Configuration;
   /** Hosts that are heard now, this one included. */
@@ -18,18 +18,18 @@ export interface VoterKeeperParts {
 
 /** Asks the protocol for another set of voters when the list calls for one. Runs where the fleet key is. */
 export class VoterManager {
-  readonly #parts: VoterKeeperParts;
+  readonly #deps: VoterKeeperDependencies;
   #wished = "";
   #sinceMs = 0;
   #notBeforeMs = 0;
 
-  constructor(parts: VoterKeeperParts) {
-    this.#parts = parts;
+  constructor(deps: VoterKeeperDependencies) {
+    this.#deps = deps;
   }
 
   /** One look; `nowMs` is of a monotonic clock. */
   look(nowMs: number): void {
-    const { members, config, up, operate, onWish } = this.#parts;
+    const { members, config, up, operate, onWish } = this.#deps;
     const voters = chooseVoters({ members: members(), config: config(), up: up() });
     const wished = voters === undefined ? "" : voters.map(({ voter }) => voter).join();
     if (wished !== this.#wished) {

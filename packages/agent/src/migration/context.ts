@@ -45,11 +45,11 @@ export async function openMover({ config, hypervisors, agent }: MigrationDepende
 
 /** Does `work` with a mover that lasts as long. */
 export async function withMover<Result>(
-  parts: MigrationDependencies,
+  deps: MigrationDependencies,
   guest: GuestId,
   work: (mover: MigrationDriver) => Promise<Result>,
 ): Promise<Result> {
-  const mover = await openMover(parts, guest);
+  const mover = await openMover(deps, guest);
   try {
     return await work(mover);
   } finally {

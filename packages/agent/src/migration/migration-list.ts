@@ -2,7 +2,7 @@ import type { GuestId, HostId } from "@berth/claims";
 import type { MoveItem } from "./calls.ts";
 
 /** Moves that are listed: as many fit into one answer. */
-const keptMost = 1_000;
+const keptMax = 1_000;
 
 /** The last move of each guest that left this host, or is to. For people; nothing is decided by it. */
 export class MigrationList {
@@ -14,7 +14,7 @@ export class MigrationList {
   }
 
   get items(): MoveItem[] {
-    return [...this.#items.values()].slice(-keptMost);
+    return [...this.#items.values()].slice(-keptMax);
   }
 
   get(guest: GuestId): MoveItem | undefined {
@@ -30,7 +30,7 @@ export class MigrationList {
   begin(guest: GuestId, to: HostId | undefined, phase: MoveItem["phase"]): void {
     this.#items.delete(guest);
     for (const [name, item] of this.#items) {
-      if (this.#items.size < keptMost) break;
+      if (this.#items.size < keptMax) break;
       if (["arrived", "boot", "failed"].includes(item.phase)) this.#items.delete(name);
     }
     this.#items.set(guest, {

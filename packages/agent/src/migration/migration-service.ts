@@ -30,7 +30,7 @@ export class MigrationService implements Service {
   readonly exchange: MigrationRpc;
   readonly arrivals: Arrivals;
   readonly departures: Departures;
-  readonly #parts: MigrationContext;
+  readonly #context: MigrationContext;
   readonly #commands = Promise.withResolvers<Pick<CallHandlers, "start" | "cancel">>();
   readonly #portChecks = Promise.withResolvers<CallHandlers["probePorts"]>();
   readonly #settling = new Map<string, Promise<string | undefined>>();
@@ -40,7 +40,7 @@ export class MigrationService implements Service {
     const { config, agent, home, network, key } = dependencies;
     const listen = agent.listen.length > 0 ? agent.listen : home.listen;
     this.exchange = new MigrationRpc(network, this.#answerers());
-    this.#parts = {
+    this.#context = {
       ...dependencies,
       self: home.self,
       exchange: this.exchange,
@@ -48,8 +48,8 @@ export class MigrationService implements Service {
       ledger: new DiskLedger(config.stateDir),
       board: new MigrationList(home.self),
     };
-    this.arrivals = new Arrivals(this.#parts);
-    this.departures = new Departures(this.#parts);
+    this.arrivals = new Arrivals(this.#context);
+    this.departures = new Departures(this.#context);
   }
 
   /** Registers who authorises and audits operators' commands from other hosts. */
@@ -72,7 +72,7 @@ export class MigrationService implements Service {
     const arrival = this.arrivals.of(guest);
     if (act.kind === "resume" && arrival !== undefined) {
       if (!arrival.isPostCopy) return plainly();
-      if (eitherPassed(act.notAfter, this.#parts.clock.now())) return { outcome: "too-late" };
+      if (eitherPassed(act.notAfter, this.#context.clock.now())) return { outcome: "too-late" };
       await arrival.land();
       return { outcome: "done" };
     }
@@ -91,7 +91,7 @@ export class MigrationService implements Service {
 
   /** Whether it is open on which host the guest's local disks are the current ones. */
   doubtsDisks(guest: GuestId): boolean {
-    return this.#parts.ledger.open.some((entry) => entry.guest === guest);
+    return this.#context.ledger.open.some((entry) => entry.guest === guest);
   }
 
   /** To be called with each note of the protocol. */
@@ -100,27 +100,27 @@ export class MigrationService implements Service {
   }
 
   start(): void {
-    void this.#parts.links.direct.cutLeftovers();
+    void this.#context.links.direct.cutLeftovers();
     this.departures.requests.resumeDrain();
   }
 
   tick(): void {
     this.arrivals.tick();
     this.departures.requests.tick();
-    for (const entry of this.#parts.ledger.open) void this.#settle(entry);
+    for (const entry of this.#context.ledger.open) void this.#settle(entry);
   }
 
   async stop(): Promise<void> {
     const ended = Promise.all([this.departures.stop(), this.arrivals.stop()]);
-    this.#parts.links.stop();
+    this.#context.links.stop();
     await ended;
-    this.#parts.links.stop();
+    this.#context.links.stop();
   }
 
   /** Waits for what is left of the guest's last move. @returns why its disks here must not be used */
   async #clear(guest: GuestId): Promise<string | undefined> {
     if (this.hasLeft(guest)) await this.departures.of(guest)?.over;
-    const open = this.#parts.ledger.open.filter((entry) => entry.guest === guest);
+    const open = this.#context.ledger.open.filter((entry) => entry.guest === guest);
     return (await Promise.all(open.map((entry) => this.#settle(entry)))).find((reason) => reason !== undefined);
   }
 
@@ -130,10 +130,10 @@ export class MigrationService implements Service {
     const marks = entry.side === "arriving" ? entry.paths.map(unfinishedMarkPath) : [];
     const doubt = (error: unknown) =>
       `a migration was interrupted, and its disks here may be incomplete or older than those on ${peer} (${reasonOf(error)}); ` +
-      `to use them anyway, remove ${[this.#parts.ledger.fileOf(id), ...marks].join(" ")}`;
+      `to use them anyway, remove ${[this.#context.ledger.fileOf(id), ...marks].join(" ")}`;
     const settling =
       this.#settling.get(id) ??
-      settleDisks(this.#parts, entry)
+      settleDisks(this.#context, entry)
         .then(() => undefined, doubt)
         .finally(() => this.#settling.delete(id));
     this.#settling.set(id, settling);
@@ -143,14 +143,14 @@ export class MigrationService implements Service {
   #answerers(): CallHandlers {
     const taken = () => ({});
     return {
-      plan: (_from, question) => planMove(this.#parts, question),
+      plan: (_from, question) => planMove(this.#context, question),
       start: (from, question) => this.#commands.promise.then(({ start }) => start(from, question)),
       cancel: (from, question) => this.#commands.promise.then(({ cancel }) => cancel(from, question)),
-      list: () => ({ items: this.#parts.board.items }),
-      examine: (from, question) => this.#clear(question.guest).then(() => examine(this.#parts, from, question)),
+      list: () => ({ items: this.#context.board.items }),
+      examine: (from, question) => this.#clear(question.guest).then(() => examine(this.#context, from, question)),
       probePorts: async (from, question) => (await this.#portChecks.promise)(from, question),
-      knock: (from, { id }) => this.#parts.links.admitTrial(id, from),
-      knockDirect: (_from, { id }) => this.#parts.links.admitDirectTrial(id),
+      knock: (from, { id }) => this.#context.links.admitTrial(id, from),
+      knockDirect: (_from, { id }) => this.#context.links.admitDirectTrial(id),
       prepare: (from, question) => this.arrivals.prepare(from, question),
       finish: (from, question) => this.arrivals.finish(from, question),
       landed: (from, { id }) => this.arrivals.landed(from, id),

@@ -31,7 +31,7 @@ export type RemoteOutcome =
   /** Sent, and no answer came. It may have been taken. */
   | { readonly kind: "unanswered"; readonly afterMs: number };
 
-export interface OrderParts {
+export interface OrderDependencies {
   readonly channel: NoticeChannel;
   readonly self: HostId;
   readonly members: () => readonly FleetMember[];
@@ -61,20 +61,20 @@ const burst = 20;
 const perSecond = 2;
 
 export class RemoteCommands {
-  readonly #parts: OrderParts;
+  readonly #deps: OrderDependencies;
   readonly #requests: Requests<Extract<AgentNotice, { kind: "order-answer" }>>;
   readonly #allowances = new Map<HostId, { left: number; readMs: number }>();
 
-  constructor(parts: OrderParts) {
-    this.#parts = parts;
-    this.#requests = new Requests(parts.channel);
+  constructor(deps: OrderDependencies) {
+    this.#deps = deps;
+    this.#requests = new Requests(deps.channel);
   }
 
   /** Asks another host; resolves with its answer, or with why there is none. Never rejects. */
   async ask(host: HostId, command: RemoteCommand, operator: string): Promise<RemoteOutcome> {
     const outcome = this.#obstacle(host) ?? (await this.#send(host, command, operator));
     const { text, level } = toldOutcome(outcome);
-    this.#parts.note(`${operator} asked ${host} to ${actOf(command)}: ${text}`, host, level);
+    this.#deps.note(`${operator} asked ${host} to ${actOf(command)}: ${text}`, host, level);
     return outcome;
   }
 
@@ -89,7 +89,7 @@ export class RemoteCommands {
   }
 
   #obstacle(host: HostId): RemoteOutcome | undefined {
-    const { members, self, peers } = this.#parts;
+    const { members, self, peers } = this.#deps;
     const byName = new Map(members().map((member) => [member.hostId, member]));
     const own = byName.get(self);
     if (own === undefined || own.role === "observer") return { kind: "not-entitled", who: self };
@@ -104,7 +104,7 @@ export class RemoteCommands {
   }
 
   async #send(host: HostId, command: RemoteCommand, operator: string): Promise<RemoteOutcome> {
-    const { record, self, answerMs: timeoutMs = answerMs } = this.#parts;
+    const { record, self, answerMs: timeoutMs = answerMs } = this.#deps;
     if (this.#requests.pending >= maxPending)
       return { kind: "not-recorded", reason: "too many remote commands are waiting for a reply" };
     try {
@@ -129,7 +129,7 @@ export class RemoteCommands {
     from: HostId,
     { id, command, operator }: Extract<AgentNotice, { readonly kind: "order" }>,
   ): Promise<void> {
-    const { channel, note } = this.#parts;
+    const { channel, note } = this.#deps;
     if (this.#isTooFast(from)) {
       // Nothing is written of these: a line for each frame of a flood would be another flood.
       channel.sendNotice(from, { kind: "order-answer", id, refusal: "too many remote commands from that host" });
@@ -142,7 +142,7 @@ export class RemoteCommands {
   }
 
   async #recordAndDo(from: HostId, command: RemoteCommand, operator: string): Promise<string | undefined> {
-    const { record, carryOut, peers } = this.#parts;
+    const { record, carryOut, peers } = this.#deps;
     try {
       await record({ operator, act: actOf(command), reason: `requested on ${from}` });
     } catch (error) {
@@ -155,7 +155,7 @@ export class RemoteCommands {
   }
 
   #isTooFast(from: HostId): boolean {
-    const now = this.#parts.nowMs();
+    const now = this.#deps.nowMs();
     const { left, readMs } = this.#allowances.get(from) ?? { left: burst, readMs: now };
     const filled = Math.min(burst, left + (Math.max(0, now - readMs) * perSecond) / 1_000);
     this.#allowances.set(from, { left: Math.max(0, filled - 1), readMs: now });

@@ -94,11 +94,11 @@ export class EditedPolicies {
 }
 
 function startOf(file: string): string | undefined {
-  let folder = dirname(file);
+  let directory = dirname(file);
   for (let level = 0; level < levelsMax; level++) {
-    const start = join(folder, "promises.cf");
+    const start = join(directory, "promises.cf");
     if (start !== file && existsSync(start)) return start;
-    folder = dirname(folder);
+    directory = dirname(directory);
   }
   return undefined;
 }

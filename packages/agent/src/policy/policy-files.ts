@@ -49,7 +49,7 @@ function linkOf(path: string): NonNullable<FileDetails["link"]> {
   return { text, target: answerOf(() => realpathSync(path)) ?? text };
 }
 
-export const folderNames: Answer<"folderNames"> = (path) => answerOf(() => readdirSync(path));
+export const directoryNames: Answer<"folderNames"> = (path) => answerOf(() => readdirSync(path));
 
 /** What is free for programs that are not root's. */
 export const freeKibibytes: Answer<"freeKibibytes"> = (path) => {

@@ -17,7 +17,7 @@ export const levelMemory = { cacheSize: 64 * 1024, writeBufferSize: 1024 * 1024 
 /** Bytes that must be free before level is made anew, beside four times what it is to hold. @default 4 MiB: its own log and tables */
 const roomLeast = 4_194_304;
 
-export interface LevelKeeperParts {
+export interface LevelKeeperDependencies {
   readonly folder: string;
   /** Absent where the disk has no room to open it. */
   readonly level: Pick<Level<string, string>, "batch" | "close"> | undefined;
@@ -25,14 +25,14 @@ export interface LevelKeeperParts {
 }
 
 export class Checkpointer {
-  readonly #folder: string;
-  readonly #spare: LevelKeeperParts["spare"];
-  #level: LevelKeeperParts["level"];
+  readonly #directory: string;
+  readonly #spare: LevelKeeperDependencies["spare"];
+  #level: LevelKeeperDependencies["level"];
   /** The spare files hold the truth. */
   #isSaved = false;
 
-  constructor({ folder, level, spare }: LevelKeeperParts) {
-    this.#folder = folder;
+  constructor({ folder, level, spare }: LevelKeeperDependencies) {
+    this.#directory = folder;
     this.#level = level;
     this.#spare = spare;
   }
@@ -74,11 +74,11 @@ export class Checkpointer {
 
   /** False where there is no room for it yet. */
   async #makesLevelAnew(contents: StoreContents): Promise<boolean> {
-    const { bavail, bsize } = await statfs(this.#folder).catch(() => statfs(`${this.#folder}/..`));
+    const { bavail, bsize } = await statfs(this.#directory).catch(() => statfs(`${this.#directory}/..`));
     if (bavail * bsize < roomLeast + 4 * contents.bytes) return false;
     if (!this.#isSaved) await this.#save(contents);
-    await rm(this.#folder, { recursive: true, force: true });
-    const level = new Level<string, string>(this.#folder, { compression: false, ...levelMemory });
+    await rm(this.#directory, { recursive: true, force: true });
+    const level = new Level<string, string>(this.#directory, { compression: false, ...levelMemory });
     try {
       await level.open();
       const all = contents.entries().map(([key, value]) => ({ type: "put", key, value }) as const);

@@ -12,7 +12,7 @@ interface Waiting {
   readonly reject: (error: AgentError) => void;
 }
 
-export interface StoreComponents {
+export interface StoreDependencies {
   readonly path: string;
   readonly level: Checkpointer;
   readonly journal: WriteAheadLog;
@@ -29,7 +29,7 @@ export interface StoreComponents {
 export class LevelRecordStore implements RecordStore {
   readonly diskId: string;
   readonly founded: boolean;
-  readonly #parts: StoreComponents;
+  readonly #deps: StoreDependencies;
   #waiting: Waiting[] = [];
   #writing: Promise<void> | undefined;
   /** Changes that the journal has and level has not, the latest of each key. */
@@ -38,11 +38,11 @@ export class LevelRecordStore implements RecordStore {
   #refusal: AgentError | undefined;
   #commitDone: number;
 
-  constructor(components: StoreComponents) {
-    this.#parts = components;
-    this.diskId = components.contents.diskId;
-    this.founded = components.founded;
-    this.#commitDone = components.contents.commit;
+  constructor(deps: StoreDependencies) {
+    this.#deps = deps;
+    this.diskId = deps.contents.diskId;
+    this.founded = deps.founded;
+    this.#commitDone = deps.contents.commit;
   }
 
   get commit(): number {
@@ -51,7 +51,7 @@ export class LevelRecordStore implements RecordStore {
 
   load(): readonly DurableRecord[] {
     if (this.#refusal !== undefined) throw this.#refusal;
-    return this.#parts.contents.records();
+    return this.#deps.contents.records();
   }
 
   put(batch: readonly DurableRecord[]): Promise<void> {
@@ -67,16 +67,16 @@ export class LevelRecordStore implements RecordStore {
     await this.#writing;
     if (this.#refusal?.code === "STORE_CLOSED") return;
     const isSound = this.#refusal === undefined;
-    this.#refusal = new AgentError("STORE_CLOSED", `the store ${this.#parts.path} is closed`);
+    this.#refusal = new AgentError("STORE_CLOSED", `the store ${this.#deps.path} is closed`);
     const isTaken = await this.#settling.then(
       () => true,
       () => false,
     );
     // What level does not take now the journal gives it at the next opening. It must get all or nothing: a head without what it counts is damage.
     if (isSound && isTaken && this.#unsettled.size > 0) await this.#settle().catch(() => {});
-    await this.#parts.journal.close();
-    await this.#parts.level.close();
-    this.#parts.lock.release();
+    await this.#deps.journal.close();
+    await this.#deps.level.close();
+    this.#deps.lock.release();
   }
 
   async #write(): Promise<void> {
@@ -85,7 +85,7 @@ export class LevelRecordStore implements RecordStore {
       this.#waiting = [];
       try {
         await this.#commit(group.flatMap(({ batch }) => batch));
-        this.#commitDone = this.#parts.contents.commit;
+        this.#commitDone = this.#deps.contents.commit;
         for (const { resolve } of group) resolve();
       } catch (cause) {
         this.#fail(group, cause);
@@ -95,7 +95,7 @@ export class LevelRecordStore implements RecordStore {
   }
 
   async #commit(batch: readonly DurableRecord[]): Promise<void> {
-    const { journal, contents } = this.#parts;
+    const { journal, contents } = this.#deps;
     const changes = contents.apply(batch);
     for (const change of changes) this.#unsettled.set(change.key, change);
     const entry = journal.encode({ commit: contents.commit, changes });
@@ -115,7 +115,7 @@ export class LevelRecordStore implements RecordStore {
 
   /** Too big for the journal: level first, and then the journal says that it was. */
   async #commitToLevel(): Promise<void> {
-    const { journal, contents } = this.#parts;
+    const { journal, contents } = this.#deps;
     await this.#settling;
     await this.#settle();
     const entry = journal.encode({ commit: contents.commit });
@@ -128,14 +128,14 @@ export class LevelRecordStore implements RecordStore {
    * not acknowledged then, and whole if it is found.
    */
   async #settle(): Promise<void> {
-    const { level, contents } = this.#parts;
+    const { level, contents } = this.#deps;
     const changes = [...this.#unsettled.values()];
     this.#unsettled = new Map();
     await level.take(changes, contents);
   }
 
   #fail(group: readonly Waiting[], cause: unknown): void {
-    const { path } = this.#parts;
+    const { path } = this.#deps;
     const message = `${path}: a write may not have reached the disk: ${reasonOf(cause)}`;
     const remedy = "repair the disk or free space on it, then restart the agent: no acknowledged record is lost";
     const failure = this.#refusal ?? new AgentError("STORE_WRITE_FAILED", message, { cause, remedy });

@@ -39,7 +39,7 @@ export async function openRecordStore(path: string, options: StoreOpening = {}):
     const marker = await markerOf(path);
     const journal = await openJournal(path, marker);
     opened.push(journal);
-    const { level: folder, spares } = storePaths(path);
+    const { level: directory, spares } = storePaths(path);
     const spare = await SpareFiles.open(spares, marker.diskId);
     opened.push(spare);
     const saved = await spare.read();
@@ -47,7 +47,7 @@ export async function openRecordStore(path: string, options: StoreOpening = {}):
       saved === undefined
         ? await levelContents(path, marker, options.scratch ?? "/dev/shm")
         : savedContents(path, saved, marker);
-    const keeper = new Checkpointer({ folder, level, spare });
+    const keeper = new Checkpointer({ folder: directory, level, spare });
     opened.splice(1, 1, keeper);
     const replay = replayOf(contents, await journal.read());
     if (replay.kind === "damaged") throw corrupt(path, replay.why);

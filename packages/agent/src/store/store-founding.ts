@@ -39,16 +39,16 @@ export async function foundStore(path: string): Promise<void> {
   await level.close();
   await WriteAheadLog.found(paths.journals);
   await writeMarker(paths.marker, { schema: storeSchema, diskId });
-  await syncFolder(draft);
+  await syncDirectory(draft);
   await rename(draft, path);
-  await syncFolder(dirname(path));
+  await syncDirectory(dirname(path));
 }
 
-async function syncFolder(path: string): Promise<void> {
-  const folder = await open(path, "r");
+async function syncDirectory(path: string): Promise<void> {
+  const directory = await open(path, "r");
   try {
-    await folder.sync();
+    await directory.sync();
   } finally {
-    await folder.close();
+    await directory.close();
   }
 }

@@ -33,10 +33,10 @@ export function savedContents(path: string, saved: SavedRecords, { diskId }: Sto
  * @throws AgentError STORE_CORRUPT, STORE_LOCKED, STORE_UNAVAILABLE
  */
 export async function levelContents(path: string, marker: StoreMarker, scratch: string): Promise<StoredContents> {
-  const folder = storePaths(path).level;
+  const directory = storePaths(path).level;
   let level: Level<string, string>;
   try {
-    level = await openLevel(path, folder);
+    level = await openLevel(path, directory);
   } catch (error) {
     if (!isNoSpace(error)) throw error;
     return { contents: await copiedContents(path, marker, scratch), level: undefined };
@@ -64,9 +64,9 @@ async function copiedContents(path: string, marker: StoreMarker, scratch: string
   }
 }
 
-async function openLevel(path: string, folder: string): Promise<Level<string, string>> {
+async function openLevel(path: string, directory: string): Promise<Level<string, string>> {
   // Level would make a new, empty database where the folder is gone, if it were allowed to.
-  const level = new Level<string, string>(folder, { createIfMissing: false, compression: false, ...levelMemory });
+  const level = new Level<string, string>(directory, { createIfMissing: false, compression: false, ...levelMemory });
   try {
     await level.open();
     return level;

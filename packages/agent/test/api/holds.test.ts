@@ -1,5 +1,5 @@
 /** Holds that are refused or warned of, at moments that real agents take long to reach. */
-import { type HoldOrder, holdsMost } from "@berth/claims";
+import { type HoldOrder, holdsMax } from "@berth/claims";
 import { expect, it } from "vitest";
 import type { AgentSnapshot } from "../../src/status/agent-snapshot.ts";
 import type { HoldRequest } from "../../src/status/items/hold-items.ts";
@@ -31,7 +31,7 @@ it("promises no takeover from a silent host that is held, and warns in the last 
 
 it("refuses one hold more than travel in a message, for that would push another one out", () => {
   const orders = Array.from(
-    { length: holdsMost },
+    { length: holdsMax },
     (_, serial): HoldOrder => ({ subject: `guest/web${serial}`, serial, remainingMs: 1_000 }),
   );
   const snapshot = heldFleet(orders);

@@ -15,14 +15,14 @@ const image = "ami-01234560";
 const sized = { env_baseline: image, env_cpus: "2", env_memory: "2097152" };
 
 let cloud: CloudStandin;
-let folder: string;
+let directory: string;
 beforeEach(async () => {
-  folder = mkdtempSync(join(tmpdir(), "berth-cloud-guests-"));
+  directory = mkdtempSync(join(tmpdir(), "berth-cloud-guests-"));
   cloud = await startCloud();
 });
 afterEach(async () => {
   await cloud.close();
-  rmSync(folder, { recursive: true, force: true });
+  rmSync(directory, { recursive: true, force: true });
 });
 
 const web1 = (state: string, resources: GuestLine["resources"] = sized, more: Partial<GuestLine> = {}): GuestLine => ({
@@ -33,9 +33,9 @@ const web1 = (state: string, resources: GuestLine["resources"] = sized, more: Pa
 
 /** One pass of a host that remembers nothing of those before it. */
 async function pass(line: GuestLine, dryRun = false, differences: Partial<BerthConfig> = {}): Promise<PassReport> {
-  const file = join(folder, "policy.cf");
+  const file = join(directory, "policy.cf");
   writeFileSync(file, fleetPolicy([line]));
-  const config = { ...defaultConfig, stateDir: folder, uris: { ec2: cloud.endpoint }, ...differences };
+  const config = { ...defaultConfig, stateDir: directory, uris: { ec2: cloud.endpoint }, ...differences };
   const openHypervisor = async (uri: string, { clouds }: BerthConfig) => {
     const settings = clouds.ec2 ?? {};
     const client = await openCloudClient("ec2", uri, settings);
@@ -181,9 +181,9 @@ describe("what a promise cannot say", () => {
 });
 
 test("a guest of Eucalyptus is made, stopped and deleted at the configured address", async () => {
-  const file = join(folder, "policy.cf");
+  const file = join(directory, "policy.cf");
   await using host = new BerthHost({
-    config: { ...defaultConfig, stateDir: folder, uris: { eucalyptus: cloud.endpoint } },
+    config: { ...defaultConfig, stateDir: directory, uris: { eucalyptus: cloud.endpoint } },
   });
   for (const [state, reached] of Object.entries({ create: ["running"], down: ["stopped"], delete: [] })) {
     writeFileSync(file, fleetPolicy([web1(state, sized, { type: "eucalyptus" })]));

@@ -58,11 +58,11 @@ export async function startCloud(timing: Partial<AccountTiming> = {}): Promise<C
 
 /** The variables that the SDK reads, all of them set. @returns puts back what was there */
 export function enclose(endpoint: string, region = "test-1"): () => void {
-  const folder = mkdtempSync(join(tmpdir(), "berth-cloud-"));
+  const directory = mkdtempSync(join(tmpdir(), "berth-cloud-"));
   const variables: Readonly<Record<string, string>> = {
-    HOME: folder,
-    AWS_CONFIG_FILE: join(folder, "config"),
-    AWS_SHARED_CREDENTIALS_FILE: join(folder, "credentials"),
+    HOME: directory,
+    AWS_CONFIG_FILE: join(directory, "config"),
+    AWS_SHARED_CREDENTIALS_FILE: join(directory, "credentials"),
     AWS_EC2_METADATA_DISABLED: "true",
     AWS_ACCESS_KEY_ID: "AKIDEXAMPLE",
     AWS_SECRET_ACCESS_KEY: "not-a-secret",
@@ -76,7 +76,7 @@ export function enclose(endpoint: string, region = "test-1"): () => void {
       if (value === undefined) delete process.env[name];
       else process.env[name] = value;
     }
-    rmSync(folder, { recursive: true, force: true });
+    rmSync(directory, { recursive: true, force: true });
   };
 }
 

@@ -5,12 +5,12 @@ import { defaultAgentConfig } from "@berth/runtime/config/agent-config";
 import { defaultConfig } from "@berth/runtime/config/berth-config";
 import { runDaemon } from "../../src/daemon/run-daemon.ts";
 
-const folder = process.argv[2] ?? "";
-const policyPath = join(folder, "promises.cf");
+const directory = process.argv[2] ?? "";
+const policyPath = join(directory, "promises.cf");
 const begun = runDaemon({
-  config: { ...defaultConfig, stateDir: folder, policyPath, embedded: true, allowExecresult: true },
+  config: { ...defaultConfig, stateDir: directory, policyPath, embedded: true, allowExecresult: true },
   // A pass loads the policy too. After the first one there is none, so that a test sees who else does.
-  agent: { ...defaultAgentConfig(join(folder, "run")), httpListen: "", passPeriodSeconds: 86_400 },
+  agent: { ...defaultAgentConfig(join(directory, "run")), httpListen: "", passPeriodSeconds: 86_400 },
   withDeadMan: false,
 });
 // In one write, so that the test that waits for it knows that the signals are taken from here on.

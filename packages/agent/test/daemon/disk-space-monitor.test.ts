@@ -10,8 +10,8 @@ import { afterAll, describe, expect, it } from "vitest";
 import { DiskSpaceMonitor } from "../../src/status/health/disk-space-monitor.ts";
 
 const mebibyte = 1_048_576;
-const folder = mkdtempSync(join(tmpdir(), "berth-room-"));
-afterAll(() => rmSync(folder, { recursive: true, force: true }));
+const directory = mkdtempSync(join(tmpdir(), "berth-room-"));
+afterAll(() => rmSync(directory, { recursive: true, force: true }));
 
 const room = (freeMebibytes: number, totalMebibytes = 10_000, freeFiles?: number): DiskSpace => ({
   freeBytes: freeMebibytes * mebibyte,
@@ -66,29 +66,29 @@ describe("the reserve", () => {
   const full = Object.assign(new Error("write"), { code: "ENOSPC" });
 
   it("gives up a piece for each write that finds no room, and the write is done", async () => {
-    await fillReserve(folder);
-    expect(statSync(reservePath(folder)).size).toBe(reserveBytes);
-    const path = join(folder, "small");
+    await fillReserve(directory);
+    expect(statSync(reservePath(directory)).size).toBe(reserveBytes);
+    const path = join(directory, "small");
     let refusals = 2;
     withReserve(path, () => {
       if (refusals-- > 0) throw full;
       writeFileSync(path, "written");
     });
     expect(readFileSync(path, "utf8")).toBe("written");
-    expect(statSync(reservePath(folder)).size).toBe(reserveBytes - 2 * 8_192);
-    await fillReserve(folder);
-    expect(statSync(reservePath(folder)).size).toBe(reserveBytes);
+    expect(statSync(reservePath(directory)).size).toBe(reserveBytes - 2 * 8_192);
+    await fillReserve(directory);
+    expect(statSync(reservePath(directory)).size).toBe(reserveBytes);
   });
 
   it("passes on that there is no room once it is used up, and every other failure at once", async () => {
-    truncateSync(reservePath(folder), 10_000);
+    truncateSync(reservePath(directory), 10_000);
     const refuse = (error: Error) => () =>
-      withReserve(join(folder, "small"), () => {
+      withReserve(join(directory, "small"), () => {
         throw error;
       });
     expect(refuse(new Error("read-only"))).toThrow("read-only");
-    expect(statSync(reservePath(folder)).size).toBe(10_000);
+    expect(statSync(reservePath(directory)).size).toBe(10_000);
     expect(refuse(full)).toThrow(full);
-    expect(statSync(reservePath(folder)).size).toBe(0);
+    expect(statSync(reservePath(directory)).size).toBe(0);
   });
 });

@@ -149,15 +149,15 @@ describe("a dead-man that the agent keeps running", () => {
   });
 
   test("is started once, started again when it was killed, and lives on when the agent ends", async () => {
-    const folder = mkdtempSync(join(tmpdir(), "berth-dead-man-child-"));
+    const directory = mkdtempSync(join(tmpdir(), "berth-dead-man-child-"));
     const child = new DeadManChild({
       ...defaultDeadManSettings,
-      runDir: folder,
-      stateDir: folder,
+      runDir: directory,
+      stateDir: directory,
       uri: "embedded:///",
     });
     const pidNow = () => {
-      const heartbeat = readTmpfsFile(deadManPaths(folder).heartbeat) as DeadManHeartbeat | undefined;
+      const heartbeat = readTmpfsFile(deadManPaths(directory).heartbeat) as DeadManHeartbeat | undefined;
       if (heartbeat !== undefined && !pids.includes(heartbeat.pid)) pids.push(heartbeat.pid);
       return heartbeat?.pid;
     };
@@ -172,7 +172,7 @@ describe("a dead-man that the agent keeps running", () => {
       expect(processAt(pidNow() ?? 0)).toBeDefined();
     } finally {
       child.stop();
-      rmSync(folder, { recursive: true, force: true });
+      rmSync(directory, { recursive: true, force: true });
     }
   });
 });

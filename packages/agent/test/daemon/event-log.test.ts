@@ -16,18 +16,18 @@ import { EventFile, type KeptEvent } from "../../src/core/events/event-file.ts";
 import { EventLog, type EventLogInit } from "../../src/core/events/event-log.ts";
 import { keptLog } from "../api/fake-agent.ts";
 
-let folder = "";
+let directory = "";
 let path = "";
 /** Closed before their folder goes: reading may write an entry too. */
 let journals: EventLog[] = [];
 beforeEach(() => {
-  folder = mkdtempSync(join(tmpdir(), "berth-journal-"));
-  path = join(folder, "events.jsonl");
+  directory = mkdtempSync(join(tmpdir(), "berth-journal-"));
+  path = join(directory, "events.jsonl");
   const opened: EventLog[] = [];
   journals = opened;
   onTestFinished(async () => {
     for (const journal of opened) await journal.close();
-    rmSync(folder, { recursive: true });
+    rmSync(directory, { recursive: true });
   });
 });
 
@@ -119,7 +119,7 @@ describe("a journal", () => {
 
   it("works without the disk, and says so in the log once", async () => {
     const { log, lines } = keptLog();
-    const journal = open({ log, path: join(folder, "absent", "events.jsonl") });
+    const journal = open({ log, path: join(directory, "absent", "events.jsonl") });
     journal.write(note("a"));
     await journal.close();
     journal.write(note("b"));
@@ -185,7 +185,7 @@ describe("the files of the journal", () => {
   });
 
   it("hold what is written once a full disk has room again, whatever of a line came on it before", async () => {
-    const away = join(folder, "away");
+    const away = join(directory, "away");
     const problems: number[] = [];
     const file = new EventFile({ path: join(away, "e"), onProblem: (_error, dropped) => void problems.push(dropped) });
     const event = (id: number): KeptEvent => ({ ...note("x"), id, life: 1, at: "t", boot: "b", bootMs: id });

@@ -30,14 +30,14 @@ class CountingHypervisor extends EmbeddedHypervisor {
 
 /** The pass of one host of a fleet, with what the protocol says of its guests in the test's hand. */
 export class PassGround {
-  readonly #folder = mkdtempSync(join(tmpdir(), "berth-pass-"));
+  readonly #directory = mkdtempSync(join(tmpdir(), "berth-pass-"));
   readonly #config = {
     ...defaultConfig,
     embedded: true,
-    stateDir: this.#folder,
-    policyPath: join(this.#folder, "p.cf"),
+    stateDir: this.#directory,
+    policyPath: join(this.#directory, "p.cf"),
   };
-  readonly hypervisor = new CountingHypervisor({ store: new StateStore(join(this.#folder, "embedded.json")) });
+  readonly hypervisor = new CountingHypervisor({ store: new StateStore(join(this.#directory, "embedded.json")) });
   readonly #pass: FleetPass;
   readonly #policy = new PolicyState();
   /** Whether the protocol holds claims for the guests here. */
@@ -80,7 +80,7 @@ export class PassGround {
   }
 
   close(): void {
-    rmSync(this.#folder, { recursive: true, force: true });
+    rmSync(this.#directory, { recursive: true, force: true });
   }
 
   async #promise(lines: readonly GuestLine[]): Promise<void> {

@@ -13,24 +13,24 @@ import { promisedGuestsPath, readPromisedGuests, writePromisedGuests } from "../
 import { fleetPolicy } from "../fleet-policy.ts";
 import { hostContext } from "./host-context.ts";
 
-let folder = "";
+let directory = "";
 beforeEach(() => {
-  folder = mkdtempSync(join(tmpdir(), "berth-policy-"));
+  directory = mkdtempSync(join(tmpdir(), "berth-policy-"));
   const lines = [{ name: "web1", type: "test", state: "running", resources: { env_memory: "512000" } }];
-  writeFileSync(join(folder, "promises.cf"), fleetPolicy(lines));
+  writeFileSync(join(directory, "promises.cf"), fleetPolicy(lines));
 });
-afterEach(() => rmSync(folder, { recursive: true }));
+afterEach(() => rmSync(directory, { recursive: true }));
 
 function service() {
   const told: string[][] = [];
   const problems: string[] = [];
   const changed = vi.fn();
-  const config = { ...defaultConfig, stateDir: folder, policyPath: join(folder, "promises.cf"), allowExecresult: true };
+  const config = { ...defaultConfig, stateDir: directory, policyPath: join(directory, "promises.cf"), allowExecresult: true };
   const context = { ...hostContext(), config };
   context.events.on("policy-changed", changed);
   const parts = new PolicyService({
     ...context,
-    agent: defaultAgentConfig(folder),
+    agent: defaultAgentConfig(directory),
     eventLog: { write: ({ code }) => problems.push(code) },
     protocol: { handle: (event) => event.kind === "policy" && told.push(event.guests.map(({ guest }) => guest)) },
     hypervisors: new HostHypervisors(context),
@@ -42,41 +42,41 @@ function service() {
 
 test("names that the disk refused are written at the next pass, although policy is still the same", async () => {
   const { parts, told, problems } = service();
-  mkdirSync(`${promisedGuestsPath(folder)}.new`);
+  mkdirSync(`${promisedGuestsPath(directory)}.new`);
   await parts.reload();
   expect(problems).toContain("POLICY_PROBLEM");
   expect(told).toEqual([["web1"]]);
-  expect(readPromisedGuests(folder)).toEqual({ kind: "absent" });
-  rmSync(`${promisedGuestsPath(folder)}.new`, { recursive: true, force: true });
+  expect(readPromisedGuests(directory)).toEqual({ kind: "absent" });
+  rmSync(`${promisedGuestsPath(directory)}.new`, { recursive: true, force: true });
   await parts.reload();
-  expect(readPromisedGuests(folder)).toEqual({ kind: "known", guests: ["web1"] });
+  expect(readPromisedGuests(directory)).toEqual({ kind: "known", guests: ["web1"] });
   expect(told).toEqual([["web1"]]);
 });
 
 test("what is promised is told at the next pass where a hypervisor could not be written down before", async () => {
   const { parts, told } = service();
-  mkdirSync(`${knownTypesPath(folder)}.new`);
+  mkdirSync(`${knownTypesPath(directory)}.new`);
   await parts.reload();
   expect(told).toEqual([]);
-  rmSync(`${knownTypesPath(folder)}.new`, { recursive: true, force: true });
+  rmSync(`${knownTypesPath(directory)}.new`, { recursive: true, force: true });
   await parts.reload();
   expect(told).toEqual([["web1"]]);
-  expect(readFileSync(knownTypesPath(folder), "utf8")).toBe("test\n");
+  expect(readFileSync(knownTypesPath(directory), "utf8")).toBe("test\n");
 });
 
 test("names that an earlier life left are replaced, also where nothing is promised any more", async () => {
-  writePromisedGuests(folder, ["old1"]);
-  writeFileSync(join(folder, "promises.cf"), 'body common control { bundlesequence => { "x" }; } bundle agent x { }');
+  writePromisedGuests(directory, ["old1"]);
+  writeFileSync(join(directory, "promises.cf"), 'body common control { bundlesequence => { "x" }; } bundle agent x { }');
   await service().parts.reload();
-  expect(readPromisedGuests(folder)).toEqual({ kind: "known", guests: [] });
+  expect(readPromisedGuests(directory)).toEqual({ kind: "known", guests: [] });
 });
 
 test("a policy that runs commands is another one only where it comes to other promises", async () => {
-  const answer = join(folder, "answer");
+  const answer = join(directory, "answer");
   writeFileSync(answer, "running");
   const line = fleetPolicy([{ name: "web1", type: "test", state: "$(answer)" }]);
   const command = `vars: "answer" string => execresult("/bin/cat ${answer}", "noshell");`;
-  writeFileSync(join(folder, "promises.cf"), line.replace("guest_environments:", `${command}\n$&`));
+  writeFileSync(join(directory, "promises.cf"), line.replace("guest_environments:", `${command}\n$&`));
   const { parts, changed } = service();
   for (let pass = 0; pass < 3; pass += 1) expect(await parts.reload()).toMatchObject({ generation: 1, bad: false });
   expect(changed).toHaveBeenCalledTimes(1);

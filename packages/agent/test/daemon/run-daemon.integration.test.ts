@@ -13,9 +13,9 @@ import { builtGuest } from "./daemon-guests.ts";
 
 const main = fileURLToPath(new URL("daemon-process.ts", import.meta.url));
 
-/** Starts the agent whose state is in `folder`; it takes signals when this resolves, and is started once `hasStarted` says so. */
-async function startDaemon(folder: string) {
-  const child = spawn(process.execPath, [main, folder], { stdio: ["ignore", "pipe", "pipe"] });
+/** Starts the agent whose state is in `directory`; it takes signals when this resolves, and is started once `hasStarted` says so. */
+async function startDaemon(directory: string) {
+  const child = spawn(process.execPath, [main, directory], { stdio: ["ignore", "pipe", "pipe"] });
   onTestFinished(() => void child.kill("SIGKILL"));
   const ended = once(child, "exit");
   let log = "";
@@ -27,31 +27,31 @@ async function startDaemon(folder: string) {
   return { child, ended, hasStarted };
 }
 
-let folder: string;
+let directory: string;
 
 beforeEach(async () => {
-  folder = mkdtempSync(join(tmpdir(), "berth-daemon-"));
-  await foundFleet(folder, { host: "h1", listen: ["/ip4/127.0.0.1/tcp/0"], advertise: [] });
+  directory = mkdtempSync(join(tmpdir(), "berth-daemon-"));
+  await foundFleet(directory, { host: "h1", listen: ["/ip4/127.0.0.1/tcp/0"], advertise: [] });
   // The agent may be writing there until its kill has reached it.
-  return () => rmSync(folder, { recursive: true, force: true, maxRetries: 10, retryDelay: 50 });
+  return () => rmSync(directory, { recursive: true, force: true, maxRetries: 10, retryDelay: 50 });
 });
 
 /** Writes a policy with one guest, whose comment is what a command answers. */
 function promiseGuest(command: string): void {
   const line = fleetPolicy([{ ...builtGuest("web1", { state: "down" }), extra: { comment: "$(answer)" } }]);
   const answer = `vars: "answer" string => execresult("${command}", "noshell");`;
-  writeFileSync(join(folder, "promises.cf"), line.replace("guest_environments:", `${answer}\n$&`));
+  writeFileSync(join(directory, "promises.cf"), line.replace("guest_environments:", `${answer}\n$&`));
 }
 
 /** The comment of the guest's promise that is in force. */
 async function comment(): Promise<string | undefined> {
-  const { socketPath } = defaultAgentConfig(join(folder, "run"));
+  const { socketPath } = defaultAgentConfig(join(directory, "run"));
   return (await agentClient({ socketPath }).snapshot()).policy.promises[0]?.comment;
 }
 
 describe("a request to load the policy anew, SIGHUP,", () => {
   test("that comes while the agent starts does not end it", async () => {
-    const { child, ended, hasStarted } = await startDaemon(folder);
+    const { child, ended, hasStarted } = await startDaemon(directory);
     child.kill("SIGHUP");
     await expect.poll(hasStarted).toBe(true);
     child.kill("SIGTERM");
@@ -59,12 +59,12 @@ describe("a request to load the policy anew, SIGHUP,", () => {
   });
 
   test("brings into force what no look at the policy's files shows, such as another answer of a command", async () => {
-    writeFileSync(join(folder, "answer"), "before");
-    promiseGuest(`/bin/cat ${folder}/answer`);
-    const { child, hasStarted } = await startDaemon(folder);
+    writeFileSync(join(directory, "answer"), "before");
+    promiseGuest(`/bin/cat ${directory}/answer`);
+    const { child, hasStarted } = await startDaemon(directory);
     await expect.poll(hasStarted).toBe(true);
     await expect.poll(comment).toBe("before");
-    writeFileSync(join(folder, "answer"), "after");
+    writeFileSync(join(directory, "answer"), "after");
     child.kill("SIGHUP");
     await expect.poll(comment).toBe("after");
   });
@@ -72,7 +72,7 @@ describe("a request to load the policy anew, SIGHUP,", () => {
 
 test("a policy that comes out differently each time does not keep the agent from everything else", async () => {
   promiseGuest("/bin/date +%N");
-  const { child, ended, hasStarted } = await startDaemon(folder);
+  const { child, ended, hasStarted } = await startDaemon(directory);
   await expect.poll(hasStarted).toBe(true);
   await expect.poll(comment).toMatch(/^[0-9]+$/);
   child.kill("SIGTERM");
@@ -81,10 +81,10 @@ test("a policy that comes out differently each time does not keep the agent from
 
 test("the last host of a fleet puts the fleet's files away as its agent's last act, when it is told to leave", async () => {
   promiseGuest("/bin/echo here");
-  const { ended, hasStarted } = await startDaemon(folder);
+  const { ended, hasStarted } = await startDaemon(directory);
   await expect.poll(hasStarted).toBe(true);
-  await agentClient({ socketPath: defaultAgentConfig(join(folder, "run")).socketPath }).leave("anna");
+  await agentClient({ socketPath: defaultAgentConfig(join(directory, "run")).socketPath }).leave("anna");
   expect(await ended).toEqual([0, null]);
-  expect(() => openFleetHome(folder)).toThrow(expect.objectContaining({ code: "FLEET_ABSENT" }));
-  expect(readdirSync(folder).some((name) => name.startsWith("left-"))).toBe(true);
+  expect(() => openFleetHome(directory)).toThrow(expect.objectContaining({ code: "FLEET_ABSENT" }));
+  expect(readdirSync(directory).some((name) => name.startsWith("left-"))).toBe(true);
 });

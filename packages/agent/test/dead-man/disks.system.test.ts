@@ -5,13 +5,13 @@ import { tinyGuestXml } from "../../../../test/support/tiny-guest.ts";
 import { DeadManHost, type DeadManRun, listed } from "../dead-man-host.ts";
 
 const generous = { timeout: 30_000, interval: 50 };
-const folder = "/run/disks";
+const directory = "/run/disks";
 let host: DeadManHost;
 let run: DeadManRun;
 
 beforeAll(async () => {
   host = await DeadManHost.start();
-  await host.libvirtd.run("mkdir", folder);
+  await host.libvirtd.run("mkdir", directory);
 });
 
 afterEach(async () => {
@@ -25,7 +25,7 @@ afterAll(async () => {
 });
 
 const disk = (file: string, format: string, more = "<target dev='vda' bus='virtio'/>") =>
-  `<disk type='file'><driver name='qemu' type='${format}'/><source file='${folder}/${file}'/>${more}</disk>`;
+  `<disk type='file'><driver name='qemu' type='${format}'/><source file='${directory}/${file}'/>${more}</disk>`;
 
 async function start(name: string, devices: string, extra = ""): Promise<void> {
   await host.connection.domains.createXml(tinyGuestXml({ name, devices, extra }));
@@ -39,7 +39,7 @@ async function image(file: string, ...options: readonly string[]): Promise<void>
     "-f",
     file.endsWith("raw") ? "raw" : "qcow2",
     ...options,
-    `${folder}/${file}`,
+    `${directory}/${file}`,
     "16M",
   );
 }
@@ -47,7 +47,7 @@ async function image(file: string, ...options: readonly string[]): Promise<void>
 /** Whether another QEMU could write to an image now. It asks for the locks that another host would ask for. */
 function isFree(file: string): Promise<boolean> {
   const format = file.endsWith("raw") ? "raw" : "qcow2";
-  const write = host.libvirtd.run("qemu-io", "-f", format, "-c", "write 0 512", `${folder}/${file}`);
+  const write = host.libvirtd.run("qemu-io", "-f", format, "-c", "write 0 512", `${directory}/${file}`);
   return write.then(
     () => true,
     () => false,
@@ -80,9 +80,9 @@ describe("a guest whose host has no lease", () => {
     run = host.newRun();
     await image("plain.raw");
     await image("base.qcow2");
-    await image("chain.qcow2", "-b", `${folder}/base.qcow2`, "-F", "qcow2");
+    await image("chain.qcow2", "-b", `${directory}/base.qcow2`, "-F", "qcow2");
     await image("copied.qcow2");
-    await host.libvirtd.run("qemu-io", "-c", "write 0 16M", `${folder}/copied.qcow2`);
+    await host.libvirtd.run("qemu-io", "-c", "write 0 16M", `${directory}/copied.qcow2`);
     await start(
       "plain",
       `${disk("plain.raw", "raw")}<disk type='file' device='cdrom'><target dev='hda' bus='ide'/></disk>`,
@@ -99,7 +99,7 @@ describe("a guest whose host has no lease", () => {
       "blockcopy",
       "copied",
       "vda",
-      `${folder}/copy.qcow2`,
+      `${directory}/copy.qcow2`,
       "--transient-job",
       "--bytes",
       "65536",
@@ -196,7 +196,7 @@ describe("a guest whose network storage hangs when the lease ends", () => {
   it("loses its connections and keeps its memory: nothing that was under way is left to be sent", async () => {
     run = host.newRun();
     await image("served.raw");
-    const options = ["-t", "-e", "8", "-f", "raw", "-x", "disk", "-b", "127.0.0.1", `${folder}/served.raw`];
+    const options = ["-t", "-e", "8", "-f", "raw", "-x", "disk", "-b", "127.0.0.1", `${directory}/served.raw`];
     const [file, ...args] = host.libvirtd.inside("qemu-nbd", ...options);
     const server = spawn(file, args, { stdio: "ignore" });
     const { stdout: pid } = await vi.waitFor(() => host.libvirtd.run("pidof", "qemu-nbd"), generous);

@@ -15,15 +15,15 @@ export interface DefinitionGround {
 
 export async function openGround(start: () => Promise<PrivateLibvirtd> = startLibvirtd): Promise<DefinitionGround> {
   const libvirtd = await start();
-  const folder = mkdtempSync(join(tmpdir(), "berth-definitions-"));
+  const directory = mkdtempSync(join(tmpdir(), "berth-definitions-"));
   // QEMU is not root, and reads images there.
-  chmodSync(folder, 0o755);
-  const config = { ...defaultConfig, uris: { kvm: libvirtd.qemuUri() }, stateDir: join(folder, "state") };
+  chmodSync(directory, 0o755);
+  const config = { ...defaultConfig, uris: { kvm: libvirtd.qemuUri() }, stateDir: join(directory, "state") };
   const berth = new BerthHost({ config: { ...config, shutdownTimeoutMs: 200 } });
   const close = async () => {
     await berth.close();
     await libvirtd.stop();
-    rmSync(folder, { recursive: true, force: true });
+    rmSync(directory, { recursive: true, force: true });
   };
-  return { libvirtd, berth, folder, close };
+  return { libvirtd, berth, folder: directory, close };
 }

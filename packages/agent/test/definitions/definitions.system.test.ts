@@ -16,23 +16,23 @@ import { type DefinitionGround, openGround } from "./definition-ground.ts";
 let ground: DefinitionGround;
 let libvirtd: PrivateLibvirtd;
 let berth: BerthHost;
-let folder: string;
+let directory: string;
 
 beforeAll(async () => {
   tinyRomFile();
   ground = await openGround();
-  ({ libvirtd, berth, folder } = ground);
+  ({ libvirtd, berth, folder: directory } = ground);
 });
 afterAll(() => ground?.close());
 
 async function converge(lines: readonly GuestLine[], dryRun = false): Promise<PassReport> {
-  const file = join(folder, "policy.cf");
+  const file = join(directory, "policy.cf");
   writeFileSync(file, fleetPolicy(lines));
   return berth.converge({ files: [file], ignoreLocks: true, dryRun });
 }
 
 const spec = (name: string, xml: string): string => {
-  const file = join(folder, `${name}.xml`);
+  const file = join(directory, `${name}.xml`);
   writeFileSync(file, xml);
   return file;
 };
@@ -62,7 +62,7 @@ describe("each feature of libvirt's XML, alone in a definition that libvirt has 
 
   test("is taken over once, and then there is nothing to do: guests", async () => {
     const lines = guests.map((xml) => line(nameOf(xml), xml, "down"));
-    await libvirtd.virsh(lines.map(({ name }) => `define ${join(folder, `${name}.xml`)}`).join("; "));
+    await libvirtd.virsh(lines.map(({ name }) => `define ${join(directory, `${name}.xml`)}`).join("; "));
     const first = await converge(lines);
     expect(first.promises.filter(({ outcome }) => outcome === "failed").map(({ reason }) => reason)).toEqual([]);
     expect(troubles(await converge(lines, true))).toEqual([]);
@@ -168,7 +168,7 @@ describe("a guest that runs", () => {
   });
 
   test("does not start from a disk that is marked as an unfinished copy", async () => {
-    const shared = join(folder, "half.qcow2");
+    const shared = join(directory, "half.qcow2");
     await libvirtd.run("qemu-img", "create", "-q", "-f", "qcow2", shared, "1M");
     await markUnfinished(shared, "");
     const lines = [line("half", guest("half", "", disk("vda", shared)))];
@@ -186,7 +186,7 @@ test("what an operator added a moment ago, of which libvirt sends no event, outl
   await libvirtd.virsh("define", spec("own", guest("own", "<title>a</title>")));
   await converge(titled("a"));
   expect(troubles(await converge(titled("a")))).toEqual([]);
-  const device = join(folder, "rng.xml");
+  const device = join(directory, "rng.xml");
   writeFileSync(device, "<rng model='virtio'><backend model='random'>/dev/urandom</backend></rng>");
   await libvirtd.virsh("attach-device", "own", device, "--config");
   await converge(titled("b"));
@@ -216,9 +216,9 @@ describe("a guest of sizes alone", () => {
 
   test("has the firmware that its image needs, and the seed that lies beside its disk", async () => {
     const images = "/var/lib/libvirt/images";
-    writeFileSync(join(folder, "efi.raw"), diskStart(["efiSystem", "linux"]));
-    const image = join(folder, "efi.qcow2");
-    await libvirtd.run("qemu-img", "convert", "-c", "-O", "qcow2", join(folder, "efi.raw"), image);
+    writeFileSync(join(directory, "efi.raw"), diskStart(["efiSystem", "linux"]));
+    const image = join(directory, "efi.qcow2");
+    await libvirtd.run("qemu-img", "convert", "-c", "-O", "qcow2", join(directory, "efi.raw"), image);
     writeFileSync(libvirtd.outsidePath(`${images}/modern.seed.iso`), "seed");
     // This process does not see the private host's files, but libvirt tells of those in its pools.
     await libvirtd.virsh("pool-refresh", "images");

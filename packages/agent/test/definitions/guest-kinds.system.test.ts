@@ -12,22 +12,22 @@ const hasCgroups = existsSync("/sys/fs/cgroup/freezer");
 let ground: DefinitionGround;
 let libvirtd: PrivateLibvirtd;
 let berth: BerthHost;
-let folder: string;
+let directory: string;
 
 beforeAll(async () => {
   ground = await openGround(hasCgroups ? startLimitingLibvirtd : startLibvirtd);
-  ({ libvirtd, berth, folder } = ground);
+  ({ libvirtd, berth, folder: directory } = ground);
 });
 afterAll(() => ground?.close());
 
 /** One pass over these guests, by name with their definitions. */
 async function pass(state: string, guests: Readonly<Record<string, string>>) {
   const lines = Object.entries(guests).map(([name, xml]) => {
-    const file = join(folder, `${name}.xml`);
+    const file = join(directory, `${name}.xml`);
     writeFileSync(file, xml);
     return { name, type: "kvm", state, ...(state === "delete" ? {} : { resources: { env_spec: file } }) };
   });
-  const policy = join(folder, "policy.cf");
+  const policy = join(directory, "policy.cf");
   writeFileSync(policy, fleetPolicy(lines));
   return (await berth.converge({ files: [policy], ignoreLocks: true })).promises;
 }
@@ -119,7 +119,7 @@ test("a place that policy states, and libvirt had given to another device, is ma
   const card = (place = "") => `<rng model='virtio'><backend model='random'>/dev/urandom</backend>${place}</rng>`;
   const full = (device: string) =>
     `<domain type='qemu'><name>full</name><memory unit='MiB'>64</memory><os><type arch='x86_64' machine='pc'>hvm</type></os><devices>${device}</devices></domain>`;
-  const file = join(folder, "full.xml");
+  const file = join(directory, "full.xml");
   writeFileSync(file, full(""));
   await libvirtd.virsh("define", file);
   await pass("down", { full: full("") });

@@ -3,7 +3,7 @@
 import type { AgentNotice, RemoteCommand } from "@berth/p2p/agent-notice";
 import type { MemberRole, MemberStatus, SendOutcome } from "@berth/p2p/peer-network";
 import { describe, expect, it } from "vitest";
-import { RemoteCommands, type OrderParts } from "../../src/operations/remote-commands.ts";
+import { RemoteCommands, type OrderDependencies } from "../../src/operations/remote-commands.ts";
 
 type Told = { readonly to: string; readonly notice: AgentNotice };
 const queued: SendOutcome = { kind: "queued" };
@@ -26,7 +26,7 @@ function peer(hostId: string, change: Partial<MemberStatus> = {}): MemberStatus 
 }
 
 /** h1's exchange, with everything that it does. */
-function h1(change: Partial<OrderParts> & { readonly sent?: SendOutcome } = {}) {
+function h1(change: Partial<OrderDependencies> & { readonly sent?: SendOutcome } = {}) {
   const { sent = queued, ...parts } = change;
   const told: Told[] = [];
   const done: RemoteCommand[] = [];
@@ -93,7 +93,7 @@ describe("an order for another host", () => {
     expect(await outcome).toEqual({ kind: "unanswered", afterMs: 20 });
   });
 
-  it.each<[string, Partial<OrderParts> & { readonly sent?: SendOutcome }, object]>([
+  it.each<[string, Partial<OrderDependencies> & { readonly sent?: SendOutcome }, object]>([
     ["h9", {}, { kind: "unknown-host" }],
     ["o", {}, { kind: "not-entitled", who: "o" }],
     ["h3", {}, { kind: "not-reached", heardAgeMs: 42_000, heardBy: ["h2"] }],

@@ -69,32 +69,32 @@ describe("a token as text", () => {
 });
 
 describe("the book of tokens", () => {
-  let folder: string;
+  let directory: string;
   beforeEach(() => {
-    folder = mkdtempSync(join(tmpdir(), "berth-tokens-"));
+    directory = mkdtempSync(join(tmpdir(), "berth-tokens-"));
   });
-  afterEach(() => rmSync(folder, { recursive: true }));
+  afterEach(() => rmSync(directory, { recursive: true }));
 
   const h2 = { host: "h2", peerId: "peer-2", role: "voter" } as const;
   const make = (change: Partial<Parameters<typeof createToken>[1]> = {}) =>
-    createToken(folder, { ttlMs: 1_000, role: "voter", nowMs: 0, ...change });
+    createToken(directory, { ttlMs: 1_000, role: "voter", nowMs: 0, ...change });
 
   it("keeps hashes and never a secret", async () => {
     const { secret, record } = await make();
-    const text = readFileSync(join(folder, "tokens.json"), "utf8");
+    const text = readFileSync(join(directory, "tokens.json"), "utf8");
     expect(text).toContain(record.id);
     expect(text).not.toContain(secret);
   });
 
   it("admits one host once, who may ask again because it did not hear the answer", async () => {
     const { secret, record } = await make();
-    expect(judgeSecret(readTokens(folder), secret, h2, 10)).toEqual({ kind: "granted", token: record });
-    writeTokens(folder, markUsed(readTokens(folder), record.id, h2, 10), 10);
-    expect(judgeSecret(readTokens(folder), secret, h2, 20).kind).toBe("granted");
+    expect(judgeSecret(readTokens(directory), secret, h2, 10)).toEqual({ kind: "granted", token: record });
+    writeTokens(directory, markUsed(readTokens(directory), record.id, h2, 10), 10);
+    expect(judgeSecret(readTokens(directory), secret, h2, 20).kind).toBe("granted");
     const other = { host: "h3", peerId: "peer-3", role: "voter" } as const;
-    expect(judgeSecret(readTokens(folder), secret, other, 20)).toMatchObject({ why: expect.stringMatching(/once/) });
-    writeTokens(folder, revokeUsedBy(readTokens(folder), "peer-2", 30), 30);
-    expect(judgeSecret(readTokens(folder), secret, h2, 40)).toMatchObject({ why: expect.stringMatching(/revoked/) });
+    expect(judgeSecret(readTokens(directory), secret, other, 20)).toMatchObject({ why: expect.stringMatching(/once/) });
+    writeTokens(directory, revokeUsedBy(readTokens(directory), "peer-2", 30), 30);
+    expect(judgeSecret(readTokens(directory), secret, h2, 40)).toMatchObject({ why: expect.stringMatching(/revoked/) });
   });
 
   it.each<[string, Parameters<typeof make>[0], Partial<typeof h2> & { role?: string }, number, RegExp]>([
@@ -103,7 +103,7 @@ describe("the book of tokens", () => {
     ["that allows less", { role: "observer" }, {}, 1, /as observer, not as voter/],
   ])("refuses a token %s", async (_title, init, _who, nowMs, why) => {
     const { secret } = await make(init);
-    expect(judgeSecret(readTokens(folder), secret, h2, nowMs)).toEqual({
+    expect(judgeSecret(readTokens(directory), secret, h2, nowMs)).toEqual({
       kind: "refused",
       why: expect.stringMatching(why),
     });
@@ -111,37 +111,37 @@ describe("the book of tokens", () => {
 
   it("does not know a secret that was made elsewhere", async () => {
     await make();
-    expect(judgeSecret(readTokens(folder), "x".repeat(43), h2, 1)).toMatchObject({
+    expect(judgeSecret(readTokens(directory), "x".repeat(43), h2, 1)).toMatchObject({
       why: expect.stringMatching(/not know/),
     });
   });
 
   it("revokes one by its id, or all that are open, and says what it does not know", async () => {
     const [a, b, c] = [await make(), await make(), await make()];
-    expect(await revokeTokens(folder, { id: a.record.id, nowMs: 5 })).toEqual([a.record.id]);
-    expect(await revokeTokens(folder, { nowMs: 6 })).toHaveLength(2);
-    expect(readTokens(folder).map((one) => tokenState(one, 7))).toEqual(["revoked", "revoked", "revoked"]);
+    expect(await revokeTokens(directory, { id: a.record.id, nowMs: 5 })).toEqual([a.record.id]);
+    expect(await revokeTokens(directory, { nowMs: 6 })).toHaveLength(2);
+    expect(readTokens(directory).map((one) => tokenState(one, 7))).toEqual(["revoked", "revoked", "revoked"]);
     expect(new Set([a, b, c].map(({ record }) => record.id)).size).toBe(3);
-    await expect(revokeTokens(folder, { id: "none", nowMs: 7 })).rejects.toMatchObject({ code: "NOT_FOUND" });
+    await expect(revokeTokens(directory, { id: "none", nowMs: 7 })).rejects.toMatchObject({ code: "NOT_FOUND" });
   });
 
   it("needs the join listener while a token is open, and a little after its use", async () => {
     const { record } = await make({ ttlMs: 3_600_000 });
-    expect(isJoinExpected(readTokens(folder), 10)).toBe(true);
-    const used = markUsed(readTokens(folder), record.id, h2, 10);
+    expect(isJoinExpected(readTokens(directory), 10)).toBe(true);
+    const used = markUsed(readTokens(directory), record.id, h2, 10);
     expect(isJoinExpected(used, 20)).toBe(true);
     expect(isJoinExpected(used, 200_000)).toBe(false);
-    expect(isJoinExpected(readTokens(folder), 3_600_000)).toBe(false);
+    expect(isJoinExpected(readTokens(directory), 3_600_000)).toBe(false);
   });
 
   it("forgets what is long over", async () => {
     await make();
     await make({ nowMs: 30 * 24 * 3_600_000 });
-    expect(readTokens(folder)).toHaveLength(1);
+    expect(readTokens(directory)).toHaveLength(1);
   });
 
   it("loses nothing when tokens are made at the same moment", async () => {
     await Promise.all(Array.from({ length: 8 }, () => make()));
-    expect(readTokens(folder)).toHaveLength(8);
+    expect(readTokens(directory)).toHaveLength(8);
   });
 });

@@ -2,7 +2,7 @@ import { existsSync, mkdtempSync, readFileSync, renameSync, rmSync, symlinkSync,
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { describe, expect, it, onTestFinished } from "vitest";
-import { folderObstacle, imageAt, roomObstacle } from "../../src/migration/disks/disk-images.ts";
+import { directoryObstacle, imageAt, roomObstacle } from "../../src/migration/disks/disk-images.ts";
 import { asidePath, type DiskEntry, DiskLedger, isDecided, setAside } from "../../src/migration/disks/disk-ledger.ts";
 import { diskWay } from "../../src/migration/disks/disk-way.ts";
 import type { Image, OfferedDisk } from "../../src/migration/calls.ts";
@@ -47,14 +47,14 @@ it("a disk needs its folder, and room for what its copy takes", async () => {
   const huge = { ...disk, path: join(tmpdir(), "a"), capacityBytes: 2 ** 52 };
   expect((await roomObstacle([huge]))?.why).toMatch(/needs \d+ MiB more/);
   expect(await roomObstacle([{ ...huge, format: "qcow2" }])).toBeUndefined();
-  expect((await folderObstacle([disk]))?.why).toBe("directory /d does not exist");
+  expect((await directoryObstacle([disk]))?.why).toBe("directory /d does not exist");
 });
 
 describe("the ledger of copied disks", () => {
   async function noted() {
-    const folder = mkdtempSync(join(tmpdir(), "berth-ledger-"));
-    onTestFinished(() => rmSync(folder, { recursive: true }));
-    const paths = ["a", "b"].map((name) => join(folder, name));
+    const directory = mkdtempSync(join(tmpdir(), "berth-ledger-"));
+    onTestFinished(() => rmSync(directory, { recursive: true }));
+    const paths = ["a", "b"].map((name) => join(directory, name));
     for (const path of paths) writeFileSync(path, path);
     const entry: DiskEntry = {
       id: "c0ffee",
@@ -64,22 +64,22 @@ describe("the ledger of copied disks", () => {
       paths,
       at: new Date().toISOString(),
     };
-    await new DiskLedger(folder).put(entry);
-    return { folder, entry };
+    await new DiskLedger(directory).put(entry);
+    return { folder: directory, entry };
   }
 
   it("finishes after a crash what the first rename has decided", async () => {
-    const { folder, entry } = await noted();
+    const { folder: directory, entry } = await noted();
     expect(await isDecided(entry)).toBe(false);
-    renameSync(join(folder, "a"), asidePath(entry, join(folder, "a")));
-    expect(await Promise.all(new DiskLedger(folder).open.map(isDecided))).toEqual([true]);
+    renameSync(join(directory, "a"), asidePath(entry, join(directory, "a")));
+    expect(await Promise.all(new DiskLedger(directory).open.map(isDecided))).toEqual([true]);
     expect((await setAside(entry)).map((path) => readFileSync(path, "utf8"))).toEqual(entry.paths);
     expect(entry.paths.filter(existsSync)).toEqual([]);
   });
 
   it("decides and renames nothing while the storage cannot say whether a disk was renamed", async () => {
-    const { folder, entry } = await noted();
-    const aside = asidePath(entry, join(folder, "a"));
+    const { folder: directory, entry } = await noted();
+    const aside = asidePath(entry, join(directory, "a"));
     symlinkSync(aside, aside);
     await expect(isDecided(entry)).rejects.toThrow(/cannot be inspected/);
     await expect(setAside(entry)).rejects.toThrow(/cannot be inspected/);
@@ -87,9 +87,9 @@ describe("the ledger of copied disks", () => {
   });
 
   it("is refused when it is damaged: read as empty, a guest could boot from half a disk", async () => {
-    const { folder, entry } = await noted();
-    writeFileSync(new DiskLedger(folder).fileOf(entry.id), "{");
-    expect(() => new DiskLedger(folder)).toThrow("c0ffee.json cannot be read");
+    const { folder: directory, entry } = await noted();
+    writeFileSync(new DiskLedger(directory).fileOf(entry.id), "{");
+    expect(() => new DiskLedger(directory)).toThrow("c0ffee.json cannot be read");
   });
 });
 

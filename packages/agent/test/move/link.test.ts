@@ -12,8 +12,8 @@ const [source, destination, other] = [pair(), pair(), pair()];
 
 /** A destination that has admitted the move `one`, with an echo in QEMU's place. */
 async function admitted() {
-  const folder = mkdtempSync(join(tmpdir(), "berth-link-"));
-  const [near, far, addresses] = [join(folder, "near"), join(folder, "far"), ["127.0.0.1"]];
+  const directory = mkdtempSync(join(tmpdir(), "berth-link-"));
+  const [near, far, addresses] = [join(directory, "near"), join(directory, "far"), ["127.0.0.1"]];
   const there = new LinkEnds(destination.privateKey);
   const port = await there.admit(
     { id: "one", key: source.publicKey, sockets: { memory: far } },
@@ -24,7 +24,7 @@ async function admitted() {
   onTestFinished(() => {
     there.close("one");
     echo.close();
-    rmSync(folder, { recursive: true });
+    rmSync(directory, { recursive: true });
   });
   const dial = ({ own = source, expected = destination, id = "one" } = {}) => {
     const here = new LinkEnds(own.privateKey);

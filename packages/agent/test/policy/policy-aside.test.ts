@@ -7,16 +7,16 @@ import { afterEach, beforeEach, expect, onTestFinished, test, vi } from "vitest"
 import { loadPolicy } from "../../src/policy/policy-load.ts";
 import { PolicyMemo } from "../../src/policy/policy-memo.ts";
 
-let folder: string;
+let directory: string;
 beforeEach(() => {
-  folder = mkdtempSync(join(tmpdir(), "berth-aside-"));
+  directory = mkdtempSync(join(tmpdir(), "berth-aside-"));
 });
-afterEach(() => rmSync(folder, { recursive: true, force: true }));
+afterEach(() => rmSync(directory, { recursive: true, force: true }));
 
 const config = { ...defaultConfig, allowExecresult: true };
 
 function load(body: string, memo = new PolicyMemo()) {
-  const file = join(folder, "p.cf");
+  const file = join(directory, "p.cf");
   writeFileSync(file, `bundle agent main\n{\n${body}\n}\n`);
   return loadPolicy({ files: [file], config, othersWait: true }, memo);
 }
@@ -52,7 +52,7 @@ test("a policy that multiplies is evaluated whole, and the thread has its turns"
 
 test("what was read there is watched here", async () => {
   const memo = new PolicyMemo();
-  const other = join(folder, "other.txt");
+  const other = join(directory, "other.txt");
   writeFileSync(other, "one");
   const text = `vars: "c" string => execresult("echo c", "useshell"); "x" string => readfile("${other}", 9); reports: "$(c) $(x)";`;
   expect((await load(text, memo)).reports).toEqual(["c one"]);

@@ -8,8 +8,8 @@ import { afterAll, beforeAll, expect, test } from "vitest";
 import { loadPolicy } from "../../src/policy/policy-load.ts";
 import { createServerAsker } from "../../src/policy/policy-servers.ts";
 
-const folder = mkdtempSync(join(tmpdir(), "berth-servers-"));
-const files = [join(folder, "p.cf")] as const;
+const directory = mkdtempSync(join(tmpdir(), "berth-servers-"));
+const files = [join(directory, "p.cf")] as const;
 const queries: string[] = [];
 /** It lives in this thread, so it answers only if the evaluation leaves the thread free. */
 const server = createServer((socket) => {
@@ -32,7 +32,7 @@ beforeAll(async () => {
 
 afterAll(() => {
   server.close();
-  rmSync(folder, { recursive: true });
+  rmSync(directory, { recursive: true });
 });
 
 test("policy asks no host unless the configuration allows it, and says so", async () => {

@@ -35,14 +35,14 @@ import { deliver } from "../daemon/host-context.ts";
 const hosts = ["h1", "h2", "h3"] as const;
 type Name = (typeof hosts)[number];
 const ada = { by: "ada", nowMs: 0 };
-let folder = "";
+let directory = "";
 let keepers = new Map<string, RolloutController>();
 let away = new Set<string>();
 let notes: string[] = [];
 let reports: string[] = [];
 
-const stateDir = (host: Name) => join(folder, host);
-const ownPolicy = () => join(folder, "own.cf");
+const stateDir = (host: Name) => join(directory, host);
+const ownPolicy = () => join(directory, "own.cf");
 const policy = (
   guest: string,
 ) => `bundle agent main { guest_environments: "${guest}" environment_state => "running", environment_type => "test",
@@ -50,11 +50,11 @@ const policy = (
 body environment_resources r { env_memory => "262144"; env_cpus => "1"; }\n`;
 
 beforeAll(async () => {
-  folder = mkdtempSync(join(tmpdir(), "berth-rollout-"));
+  directory = mkdtempSync(join(tmpdir(), "berth-rollout-"));
   await makeFleet(hosts.map((host) => ({ host, stateDir: stateDir(host), listen: ["/ip4/192.0.2.1/tcp/7946"] })));
   writeFileSync(ownPolicy(), policy("own"));
 }, 60_000);
-afterAll(() => rmSync(folder, { recursive: true }));
+afterAll(() => rmSync(directory, { recursive: true }));
 
 afterEach(() => Promise.all([...keepers.values()].map((keeper) => keeper.stop())));
 beforeEach(() => {
@@ -124,7 +124,7 @@ async function receives(host: Name, number: number): Promise<void> {
 }
 
 function packed(guest: string) {
-  const site = join(folder, "site");
+  const site = join(directory, "site");
   mkdirSync(join(site, "lib"), { recursive: true });
   writeFileSync(join(site, "promises.cf"), `body common control { inputs => { "lib/guests.cf" }; }\n`);
   writeFileSync(join(site, "lib", "guests.cf"), policy(guest));
@@ -203,7 +203,7 @@ describe("a pushed policy", () => {
     await pushPolicy(stateDir("h1"), ada, () => packed("web1"));
     await follows(1, 1, 1);
     await keepers.get("h2")?.stop();
-    const moved = join(folder, "moved");
+    const moved = join(directory, "moved");
     cpSync(stateDir("h2"), moved, { recursive: true });
     rmSync(join(stateDir("h2"), "pushed-policy", "files"), { recursive: true });
     const guests = (dir: string) => readFileSync(join(readFollowed(dir)?.path ?? "", "../lib/guests.cf"), "utf8");
@@ -217,7 +217,7 @@ describe("a pushed policy", () => {
   it("that a host finds an error in is not followed there, and every host knows why", async () => {
     await pushPolicy(stateDir("h1"), ada, () => packed("web1"));
     await follows(1, 1, 1);
-    const site = join(folder, "bad.cf");
+    const site = join(directory, "bad.cf");
     writeFileSync(site, "bundle agent main {");
     await pushPolicy(stateDir("h1"), ada, () => packPolicy(site, []));
     await expect
@@ -264,19 +264,19 @@ describe("a pushed policy", () => {
 
 describe("the files of a policy", () => {
   it("come back byte by byte, and those outside of its folder are left out", async () => {
-    const site = join(folder, "bytes");
+    const site = join(directory, "bytes");
     mkdirSync(site, { recursive: true });
     const bytes = Buffer.from(Array.from({ length: 256 }, (_, index) => index));
     writeFileSync(join(site, "promises.cf"), bytes);
     const { entry, ...content } = packPolicy(join(site, "promises.cf"), [ownPolicy()]);
-    const copy = join(folder, "copy");
+    const copy = join(directory, "copy");
     const path = await unpackPolicy({ ...content, entry: entry ?? "" }, copy);
     expect(readFileSync(path)).toEqual(bytes);
     expect(filesBelow(copy)).toEqual([path]);
   });
 
   it("stay executable, in a bundle that is still a plain map of file names to texts", async () => {
-    const site = mkdtempSync(join(folder, "scripts-"));
+    const site = mkdtempSync(join(directory, "scripts-"));
     for (const name of ["promises.cf", "prüfe.sh"]) writeFileSync(join(site, name), "");
     const pack = () => packPolicy(join(site, "promises.cf"), filesBelow(site));
     const plain = pack();
@@ -295,7 +295,7 @@ describe("the files of a policy", () => {
     ["on disk", 8 * 1024],
     ["once encoded", 12],
   ])("that exceed the receivers' limit %s are refused, with the largest one's name", (_, mib) => {
-    const site = mkdtempSync(join(folder, "image-"));
+    const site = mkdtempSync(join(directory, "image-"));
     for (const name of ["promises.cf", "base.img"]) writeFileSync(join(site, name), "");
     truncateSync(join(site, "base.img"), mib * 1024 ** 2);
     expect(() => packPolicy(join(site, "promises.cf"), filesBelow(site))).toThrow(
@@ -307,7 +307,7 @@ describe("the files of a policy", () => {
   });
 
   it("are unpacked while the event loop turns, and never missing when they replace themselves", async () => {
-    const site = mkdtempSync(join(folder, "many-"));
+    const site = mkdtempSync(join(directory, "many-"));
     const count = 30;
     for (let part = 0; part < count; part += 1) writeFileSync(join(site, `${part}.cf`), "");
     const content = { ...packPolicy(join(site, "0.cf"), filesBelow(site)), entry: "0.cf" };
@@ -327,7 +327,7 @@ describe("the files of a policy", () => {
 
   it("that would land outside of the policy's folder are refused", async () => {
     const bundle = gzipSync(JSON.stringify({ "../outside.cf": "x" })).toString("base64");
-    await expect(unpackPolicy({ entry: "../outside.cf", bundle, digest: "" }, join(folder, "x"))).rejects.toThrow(
+    await expect(unpackPolicy({ entry: "../outside.cf", bundle, digest: "" }, join(directory, "x"))).rejects.toThrow(
       /not a valid relative file name/,
     );
   });

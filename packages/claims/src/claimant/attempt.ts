@@ -3,7 +3,7 @@ import { type Accept, guestsPerMessage, largeRequestFrom, type Prepare } from ".
 import type { Now } from "../time.ts";
 import type { Ballot, GuestId, VoterId } from "../types.ts";
 import type { ResourceId } from "./resource-claims.ts";
-import type { ClaimantParts } from "./parts.ts";
+import type { ClaimantDependencies } from "./parts.ts";
 import type { Intent, SideIntent, Proposal } from "./proposal.ts";
 
 /** A large request is first repeated after so long. */
@@ -71,47 +71,47 @@ export class Attempt {
     this.#toAccept.add(guest);
   }
 
-  #sendPrepare(parts: ClaimantParts, which: (t: Proposal) => boolean): void {
-    const { outbox, membership } = parts;
+  #sendPrepare(deps: ClaimantDependencies, which: (t: Proposal) => boolean): void {
+    const { outbox, membership } = deps;
     for (const { voter, host } of membership.config.voters) {
       const open = [...this.tries.values()].filter((t) => t.phase === "preparing" && which(t) && !answered(t, voter));
       for (let at = 0; at < open.length; at += guestsPerMessage) {
         const guests = open.slice(at, at + guestsPerMessage).map((t) => t.guest);
-        const request: Prepare = { kind: "prepare", ...head(parts), ballot: this.ballot, guests };
+        const request: Prepare = { kind: "prepare", ...head(deps), ballot: this.ballot, guests };
         outbox.send(host, request);
       }
     }
   }
 
   /** Sends what was added or became ready since the last time. */
-  flush(parts: ClaimantParts): void {
-    if (this.#toPrepare.size > 0) this.#sendPrepare(parts, (t) => this.#toPrepare.has(t.guest));
+  flush(deps: ClaimantDependencies): void {
+    if (this.#toPrepare.size > 0) this.#sendPrepare(deps, (t) => this.#toPrepare.has(t.guest));
     this.#toPrepare.clear();
     if (this.#toAccept.size === 0) return;
-    this.#sendAccept(parts, (t) => this.#toAccept.has(t.guest));
+    this.#sendAccept(deps, (t) => this.#toAccept.has(t.guest));
     this.#toAccept.clear();
   }
 
   /** Repeats to each voter what it has not answered; a large request ever more rarely, since it may be what keeps the voter busy. */
-  resend(parts: ClaimantParts, afterMs: number): void {
+  resend(deps: ClaimantDependencies, afterMs: number): void {
     if (
       this.tries.size >= largeRequestFrom &&
-      afterMs < Math.max(largeResendMs, parts.membership.config.profile.renewMs, 3 * this.#resentAfterMs)
+      afterMs < Math.max(largeResendMs, deps.membership.config.profile.renewMs, 3 * this.#resentAfterMs)
     )
       return;
     this.#resentAfterMs = afterMs;
-    this.#sendPrepare(parts, () => true);
-    this.#sendAccept(parts, () => true);
+    this.#sendPrepare(deps, () => true);
+    this.#sendAccept(deps, () => true);
   }
 
-  #sendAccept(parts: ClaimantParts, which: (t: Proposal) => boolean): void {
-    const { outbox, membership } = parts;
+  #sendAccept(deps: ClaimantDependencies, which: (t: Proposal) => boolean): void {
+    const { outbox, membership } = deps;
     for (const { voter, host } of membership.config.voters) {
       const values: Accept["values"][number][] = [];
       for (const t of this.tries.values())
         if (t.phase === "accepting" && t.value !== undefined && which(t) && !t.accepts.includes(voter))
           values.push({ guest: t.guest, value: t.value });
-      if (values.length > 0) outbox.send(host, { kind: "accept", ...head(parts), ballot: this.ballot, values });
+      if (values.length > 0) outbox.send(host, { kind: "accept", ...head(deps), ballot: this.ballot, values });
     }
   }
 }
@@ -125,6 +125,6 @@ function answered(t: Proposal, voter: VoterId): boolean {
   return t.promises.includes(voter) || t.rejections.includes(voter);
 }
 
-function head({ membership, holder }: ClaimantParts) {
+function head({ membership, holder }: ClaimantDependencies) {
   return { fleet: membership.fleet, cfg: membership.config.number, life: holder.identity.life };
 }

@@ -17,7 +17,7 @@ import { type ResourceId, markHolder, markText } from "./resource-claims.ts";
 import { onAcceptReply } from "./on-accept-reply.ts";
 import { onFenceStand } from "./on-fence-reply.ts";
 import { onPrepareReply } from "./on-prepare-reply.ts";
-import type { ClaimantParts } from "./parts.ts";
+import type { ClaimantDependencies } from "./parts.ts";
 import type { Ended, Intent, Outcome, SideIntent, Proposal } from "./proposal.ts";
 import { write } from "./accept-phase.ts";
 
@@ -26,7 +26,7 @@ const resendMs = 400;
 
 /** The claims, releases and repairs of one host that are under way. */
 export class Claimant implements Claiming {
-  readonly parts: ClaimantParts;
+  readonly parts: ClaimantDependencies;
   readonly fences: Fences;
   readonly lateAccepts = new LateAccepts();
   readonly attempts = new Map<string, Attempt>();
@@ -39,9 +39,9 @@ export class Claimant implements Claiming {
   #runs = 0;
   #nextResendMs = Number.POSITIVE_INFINITY;
 
-  constructor(parts: ClaimantParts) {
-    this.parts = parts;
-    this.fences = new Fences(parts);
+  constructor(deps: ClaimantDependencies) {
+    this.parts = deps;
+    this.fences = new Fences(deps);
   }
 
   /** Boot-time moment of the next {@link tick}. */

@@ -3,12 +3,12 @@ import type { Ballot, GuestId } from "../types.ts";
 import type { Attempt } from "./attempt.ts";
 import type { Fences } from "./fences.ts";
 import type { LateAccepts } from "./late-accepts.ts";
-import type { ClaimantParts } from "./parts.ts";
+import type { ClaimantDependencies } from "./parts.ts";
 import type { Ended, SideIntent, Proposal } from "./proposal.ts";
 
 /** What the handlers of the single answers need of the claimant. */
 export interface Claiming {
-  readonly parts: ClaimantParts;
+  readonly parts: ClaimantDependencies;
   readonly fences: Fences;
   readonly lateAccepts: LateAccepts;
   readonly attempts: ReadonlyMap<string, Attempt>;

@@ -7,7 +7,7 @@ import type { Fence, FenceReply } from "../messages.ts";
 import { majority } from "../quorum.ts";
 import type { Now } from "../time.ts";
 import type { HostId, VoterId } from "../types.ts";
-import type { ClaimantParts } from "./parts.ts";
+import type { ClaimantDependencies } from "./parts.ts";
 
 interface Round {
   readonly host: HostId;
@@ -34,12 +34,12 @@ export type FenceStand =
 
 /** The FENCE rounds of one host, and the fences it has seen complete. */
 export class Fences {
-  readonly #parts: ClaimantParts;
+  readonly #deps: ClaimantDependencies;
   readonly #rounds = new Map<string, Round>();
   readonly #fenced = new Map<HostId, number>();
 
-  constructor(parts: ClaimantParts) {
-    this.#parts = parts;
+  constructor(deps: ClaimantDependencies) {
+    this.#deps = deps;
   }
 
   /** A majority has fenced this incarnation, and this host saw it. */
@@ -61,10 +61,10 @@ export class Fences {
 
   /** Asks these voters alone, and waits for no answer: what they did stands in their lists of late hosts. */
   askOnce(host: HostId, inc: number, voters: readonly VoterId[]): void {
-    const { membership } = this.#parts;
+    const { membership } = this.#deps;
     const request = this.#request(host, inc);
     for (const { voter, host: at } of membership.config.voters)
-      if (voters.includes(voter)) this.#parts.outbox.send(at, request);
+      if (voters.includes(voter)) this.#deps.outbox.send(at, request);
   }
 
   /** An operator's `confirm-dead` that a majority has not acknowledged yet. */
@@ -105,11 +105,11 @@ export class Fences {
 
   #noteUnheard({ host }: Round): void {
     const text = `no quorum: ${host} is not confirmed dead`;
-    this.#parts.outbox.note({ level: "alarm", code: "CONFIRM_DEAD_UNHEARD", host, text });
+    this.#deps.outbox.note({ level: "alarm", code: "CONFIRM_DEAD_UNHEARD", host, text });
   }
 
   #send(round: Round, only?: readonly VoterId[]): void {
-    const { outbox, membership } = this.#parts;
+    const { outbox, membership } = this.#deps;
     const request = this.#request(round.host, round.inc, round.confirmedBy);
     // Every host hears an operator's word: guests may wait for it there.
     if (round.confirmedBy !== undefined && only === undefined) outbox.send("*", request);
@@ -118,7 +118,7 @@ export class Fences {
   }
 
   #request(host: HostId, inc: number, confirmedBy?: string): Fence {
-    const { membership, holder } = this.#parts;
+    const { membership, holder } = this.#deps;
     return {
       kind: "fence",
       fleet: membership.fleet,
@@ -133,7 +133,7 @@ export class Fences {
   onReply(reply: FenceReply, now: Now): FenceStand {
     const round = this.#rounds.get(key(reply.host, reply.inc));
     if (round === undefined) return { kind: "open" };
-    const { rules, membership, holder } = this.#parts;
+    const { rules, membership, holder } = this.#deps;
     if (reply.verdict.kind === "live") {
       const { remainingMs } = reply.verdict;
       round.live.set(reply.voter, now.bootMs + Math.max(againLeastMs, remainingMs));

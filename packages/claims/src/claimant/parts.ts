@@ -9,7 +9,7 @@ import type { ResourceId } from "./resource-claims.ts";
 import type { Intent } from "./proposal.ts";
 
 /** What the files of this folder share. */
-export interface ClaimantParts {
+export interface ClaimantDependencies {
   readonly rules: Rules;
   readonly outbox: Outbox;
   readonly membership: Membership;

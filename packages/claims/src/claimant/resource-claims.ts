@@ -11,12 +11,12 @@ import type { ClaimValue, GuestId, PromisedGuest } from "../types.ts";
 export type ResourceId = string;
 
 /** More disks than that are left to the storage's own locks: a guest and its marks share one message. */
-const marksMost = 31;
+const marksMax = 31;
 
 /** The registers that a claim takes beside the guest's own. */
 export function marksOf({ uuid, disks = [] }: Pick<PromisedGuest, "uuid" | "disks">): readonly ResourceId[] {
   const marks = [...(uuid === "" ? [] : [`uuid/${uuid}`]), ...disks.map((disk) => `disk/${disk}`)];
-  return [...new Set(marks)].slice(0, marksMost);
+  return [...new Set(marks)].slice(0, marksMax);
 }
 
 /** Who holds a mark. */

@@ -15,7 +15,7 @@ export interface Unfenced {
 /** In no name of a host, and not in the `host/life/count` of a run. */
 const mark = "\t";
 /** So long may they be together: a voter tells of {@link guestsPerMessage} guests in one message. One is always kept. */
-const lengthMost = 256;
+const lengthMax = 256;
 
 /** The name of the run alone. */
 export function runName(runId: string): string {
@@ -63,5 +63,5 @@ export function allUnfenced(left: readonly (readonly Unfenced[] | undefined)[]):
 }
 
 function asManyAsFit(hosts: readonly Unfenced[]): readonly Unfenced[] | undefined {
-  return hosts.length > 1 && withUnfenced("", hosts).length > lengthMost ? undefined : hosts;
+  return hosts.length > 1 && withUnfenced("", hosts).length > lengthMax ? undefined : hosts;
 }

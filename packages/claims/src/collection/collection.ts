@@ -26,7 +26,7 @@ import {
 } from "./collect-messages.ts";
 import { sweepPeriodMs } from "./retention.ts";
 
-export interface CollectionParts
+export interface CollectionDependencies
   extends Pick<
     ControllerContext,
     "self" | "rules" | "outbox" | "membership" | "holder" | "holds" | "gossip" | "all" | "here"
@@ -50,7 +50,7 @@ const stepTimeoutMs = 5_000;
 const pauseMs = 50;
 
 export class Collection {
-  readonly #parts: CollectionParts;
+  readonly #deps: CollectionDependencies;
   readonly #guard: ChangeGuard | undefined;
   #members: readonly HostId[] | undefined;
   #remains: ReadonlySet<GuestId> | undefined;
@@ -59,10 +59,10 @@ export class Collection {
   #round: Round | undefined;
   #nextMs: number;
 
-  constructor(parts: CollectionParts, now: Now) {
-    this.#parts = parts;
-    this.#guard = parts.voter && new ChangeGuard({ state: parts.voter.state, outbox: parts.outbox });
-    this.#nextMs = now.bootMs + sweepPeriodMs(parts.here.retentionMs);
+  constructor(deps: CollectionDependencies, now: Now) {
+    this.#deps = deps;
+    this.#guard = deps.voter && new ChangeGuard({ state: deps.voter.state, outbox: deps.outbox });
+    this.#nextMs = now.bootMs + sweepPeriodMs(deps.here.retentionMs);
   }
 
   get nextMs(): number {
@@ -79,7 +79,7 @@ export class Collection {
 
   tick(now: Now): void {
     if (now.bootMs < this.#nextMs) return;
-    const { voter, claimant, membership } = this.#parts;
+    const { voter, claimant, membership } = this.#deps;
     const members = this.#members;
     this.#guard?.revokeAbandoned(now);
     // A round that is still there has timed out, and the next would fare no better.
@@ -105,7 +105,7 @@ export class Collection {
 
   /** As a member, and as a voter if this host is one. */
   onRequest(from: HostId, request: Collect, now: Now): void {
-    const { self, rules, outbox, membership, voter, claimant } = this.#parts;
+    const { self, rules, outbox, membership, voter, claimant } = this.#deps;
     const { fleet, cfg, life, ballot, step } = request;
     if (ballot.host !== from || cfg !== membership.config.number) return;
     if (this.#members === undefined || !rules.asksSameMembers(request.members, hashOf(this.#members))) return;
@@ -127,11 +127,11 @@ export class Collection {
   onReply(from: HostId, reply: CollectReply, now: Now): void {
     const round = this.#round;
     if (round?.step !== reply.step || attemptKey(round.ballot) !== attemptKey(reply.ballot)) return;
-    if (round.cfg !== this.#parts.membership.config.number) return;
+    if (round.cfg !== this.#deps.membership.config.number) return;
     const asked = this.#addressees(round);
     if (!asked.includes(from)) return;
     round.replies.set(from, reply.registers);
-    if (!this.#parts.rules.isUnanimous(asked, [...round.replies.keys()])) return;
+    if (!this.#deps.rules.isUnanimous(asked, [...round.replies.keys()])) return;
     round.entries = round.entries.flatMap((entry) => this.#agreed(round, entry) ?? []);
     const next = collectSteps[collectSteps.indexOf(round.step) + 1];
     if (next === undefined || round.entries.length === 0) {
@@ -152,13 +152,13 @@ export class Collection {
       const found = registers.find((each) => each.guest === guest);
       if (found === undefined) return undefined;
       const [theirs, best] = [found.acceptedBallot, highest.acceptedBallot];
-      if (theirs !== undefined && (best === undefined || this.#parts.rules.isHigher(theirs, best))) highest = found;
+      if (theirs !== undefined && (best === undefined || this.#deps.rules.isHigher(theirs, best))) highest = found;
     }
     return step === "promise" && highest.value !== undefined ? { guest, value: highest.value } : { guest };
   }
 
   #send(round: Round, now: Now): void {
-    const { outbox, membership, holder } = this.#parts;
+    const { outbox, membership, holder } = this.#deps;
     const { ballot, cfg, step, entries: registers } = round;
     const head = { fleet: membership.fleet, cfg, life: holder.identity.life, members: hashOf(round.members) };
     round.replies.clear();
@@ -168,12 +168,12 @@ export class Collection {
   }
 
   #addressees({ step, members }: Round): readonly HostId[] {
-    const voters = this.#parts.membership.config.voters.map(({ host }) => host);
+    const voters = this.#deps.membership.config.voters.map(({ host }) => host);
     return [...new Set(isForMembers(step) ? [...voters, ...members] : voters)];
   }
 
   #takeCandidates({ state }: Voter, now: Now): readonly CollectEntry[] {
-    const { rules, outbox, claimant } = this.#parts;
+    const { rules, outbox, claimant } = this.#deps;
     const entries: CollectEntry[] = [];
     while (entries.length < registersPerRound) {
       const guest = this.#pending.pop();
@@ -190,20 +190,20 @@ export class Collection {
   }
 
   #endSearch(now: Now): void {
-    const { here, random } = this.#parts;
+    const { here, random } = this.#deps;
     this.#round = undefined;
     this.#pending = [];
     this.#nextMs = now.bootMs + sweepPeriodMs(here.retentionMs) * (0.5 + random.next());
   }
 
   get #isServing(): boolean {
-    const { voter, rules } = this.#parts;
+    const { voter, rules } = this.#deps;
     return voter?.active === true && rules.mayCollect(this.#guard?.isChanging === true);
   }
 
   /** A host that has not seen its policy, its hypervisor or its state records does not know. */
   #hasForgotten(guest: GuestId): boolean {
-    const { rules, here, all, gossip, holds } = this.#parts;
+    const { rules, here, all, gossip, holds } = this.#deps;
     const isInformed = !here.hypervisor || (here.policySeen && here.observedOnce && here.hypervisorUp);
     if (!isInformed || this.#remains === undefined) return false;
     const isTracked = all.has(guest) || gossip.store.guest(guest).size > 0 || holds.ofGuest(guest) !== undefined;

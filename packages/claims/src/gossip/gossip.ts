@@ -18,7 +18,7 @@ import type { Outbox } from "../outbox.ts";
 import type { Random } from "../random.ts";
 import type { Now } from "../time.ts";
 import type { HostId } from "../types.ts";
-import { GossipStore, liveMost } from "./store.ts";
+import { GossipStore, liveMax } from "./store.ts";
 
 /** A: digests go to one random peer this often while there is news. */
 export const gossipMs = 2_000;
@@ -43,7 +43,7 @@ const refreshHosts = 30;
 const summaryEntries = 400;
 
 /** What gossip needs of its host. */
-export interface GossipParts {
+export interface GossipDependencies {
   readonly outbox: Outbox;
   readonly membership: Membership;
   readonly random: Random;
@@ -52,7 +52,7 @@ export interface GossipParts {
 /** One host's gossip: what it says, what it heard, and to whom it repeats it. */
 export class Gossip {
   readonly store = new GossipStore({ onOverflow: (origin) => this.#tellOverflow(origin) });
-  readonly #parts: GossipParts;
+  readonly #deps: GossipDependencies;
   readonly #self: HostId;
   /** The agent's life, or one above what others still hold of a disk that was wiped since. */
   #life: number;
@@ -79,11 +79,11 @@ export class Gossip {
   #guestNewsMs = Number.NEGATIVE_INFINITY;
   #digestedMs = Number.NEGATIVE_INFINITY;
 
-  constructor(parts: GossipParts, init: { readonly self: HostId; readonly life: number }, now: Now) {
-    this.#parts = parts;
+  constructor(deps: GossipDependencies, init: { readonly self: HostId; readonly life: number }, now: Now) {
+    this.#deps = deps;
     this.#self = init.self;
     this.#life = init.life;
-    this.#nextDigestMs = now.bootMs + gossipMs * parts.random.next();
+    this.#nextDigestMs = now.bootMs + gossipMs * deps.random.next();
     this.#nextRefreshMs = now.bootMs + gossipMs;
     this.#newsMs = now.bootMs;
   }
@@ -173,13 +173,13 @@ export class Gossip {
     this.#nextDigestMs = now.bootMs + Math.max(this.#restMs, now.bootMs - this.#newsMs < newsMs ? gossipMs : quietMs);
     if (this.#isFlooded(now) && now.bootMs - this.#digestedMs < floodedMs) return;
     this.#digestedMs = now.bootMs;
-    const peer = this.#parts.random.pick([...this.#peers]);
+    const peer = this.#deps.random.pick([...this.#peers]);
     if (peer !== undefined) this.#sendDigest(peer);
   }
 
   /** In a large fleet, the least between two repetitions or digests: a host's word is believed for more than twice as long. */
   get #restMs(): number {
-    return this.store.hosts.size > repeatHosts ? this.#parts.membership.config.profile.fenceMs / 2 : 0;
+    return this.store.hosts.size > repeatHosts ? this.#deps.membership.config.profile.fenceMs / 2 : 0;
   }
 
   /** While news is on its way digests always differ, and to compare a large store costs more than the news itself. */
@@ -272,8 +272,8 @@ export class Gossip {
   #tellOverflow(host: HostId): void {
     if (this.#overfull.has(host)) return;
     this.#overfull.add(host);
-    const text = `${host} reports more than ${liveMost} guests, the limit for a fleet: the rest are ignored`;
-    this.#parts.outbox.note({ level: "warning", code: "GOSSIP_FLOODED", host, text });
+    const text = `${host} reports more than ${liveMax} guests, the limit for a fleet: the rest are ignored`;
+    this.#deps.outbox.note({ level: "warning", code: "GOSSIP_FLOODED", host, text });
   }
 
   /**
@@ -294,7 +294,7 @@ export class Gossip {
     const want = have.filter((v) => isNewer(v, this.store.get(v.origin, v.key)) && this.store.hasRoom(v));
     this.#push(from, newer);
     for (let at = 0; at < want.length; at += summaryEntries)
-      this.#parts.outbox.send(from, {
+      this.#deps.outbox.send(from, {
         kind: "gossip-want",
         ...this.#head(),
         want: want.slice(at, at + summaryEntries).map(({ origin, key }) => ({ origin, key })),
@@ -302,7 +302,7 @@ export class Gossip {
   }
 
   #sendDigest(peer: HostId): void {
-    this.#parts.outbox.send(peer, { kind: "gossip-digest", ...this.#head(), digests: this.store.digests });
+    this.#deps.outbox.send(peer, { kind: "gossip-digest", ...this.#head(), digests: this.store.digests });
   }
 
   /** What this host has in the buckets that differ; whole buckets per message, so that absence means something. */
@@ -311,7 +311,7 @@ export class Gossip {
     let have: Version[] = [];
     const flush = () => {
       if (batch.length > 0)
-        this.#parts.outbox.send(peer, { kind: "gossip-summary", ...this.#head(), buckets: batch, have });
+        this.#deps.outbox.send(peer, { kind: "gossip-summary", ...this.#head(), buckets: batch, have });
       batch = [];
       have = [];
     };
@@ -326,7 +326,7 @@ export class Gossip {
 
   #push(to: HostId | "*", entries: readonly GossipEntry[]): void {
     for (let at = 0; at < entries.length; at += entriesPerMessage)
-      this.#parts.outbox.send(to, {
+      this.#deps.outbox.send(to, {
         kind: "gossip-push",
         ...this.#head(),
         entries: entries.slice(at, at + entriesPerMessage),
@@ -334,7 +334,7 @@ export class Gossip {
   }
 
   #head() {
-    return { fleet: this.#parts.membership.fleet, cfg: this.#parts.membership.config.number };
+    return { fleet: this.#deps.membership.fleet, cfg: this.#deps.membership.config.number };
   }
 }
 

@@ -6,10 +6,10 @@
  * withdraws what its earlier lives said.
  *
  * A withdrawn word leaves a mark, or an older one that is still under way would bring it back. Marks are kept for the youngest
- * {@link marksMost} only and count in no digest, so that hosts need not agree on which they still have. Where one is missing and a host
+ * {@link marksMax} only and count in no digest, so that hosts need not agree on which they still have. Where one is missing and a host
  * holds the old word after all, its origin withdraws it again (`gossip.ts`).
  *
- * A member may say what it likes, and every host keeps it and passes it on. So of one origin there are {@link liveMost} guests at most, the same
+ * A member may say what it likes, and every host keeps it and passes it on. So of one origin there are {@link liveMax} guests at most, the same
  * ones on every host (`first-names.ts`).
  */
 import { guestKey } from "../guests/state.ts";
@@ -21,12 +21,12 @@ import { FirstNames } from "./first-names.ts";
 /** Buckets of the digest. */
 export const bucketCount = 64;
 /** So many withdrawn words are remembered. @default 16,384: when a rack hands over a thousand guests, each of ten hosts says and withdraws that they are free */
-export const marksMost = 16_384;
+export const marksMax = 16_384;
 /**
  * Guests of which one origin may speak. @default 20,000: some thousand can run on a host, but while a rack hands over it also says of each guest of
  * the fleet that it is free, up to 10,000, and for ten minutes still of as many that policy has just replaced by others. About 17 MiB
  */
-export const liveMost = 2 * 10_000;
+export const liveMax = 2 * 10_000;
 
 /** One origin's word about one guest. */
 export interface HeardGuest {
@@ -36,7 +36,7 @@ export interface HeardGuest {
 
 /** How a store differs from the usual one. */
 export interface GossipStoreInit {
-  /** @default {@link liveMost} */
+  /** @default {@link liveMax} */
   readonly most?: number;
   /** An origin speaks of more guests than that, for the first time in its life. */
   readonly onOverflow?: (origin: HostId) => void;
@@ -65,7 +65,7 @@ export class GossipStore {
   /** Ids of withdrawn words, the oldest first. */
   readonly #marks = new Set<string>();
 
-  constructor({ most = liveMost, onOverflow = () => {} }: GossipStoreInit = {}) {
+  constructor({ most = liveMax, onOverflow = () => {} }: GossipStoreInit = {}) {
     this.#most = most;
     this.#onOverflow = onOverflow;
   }
@@ -118,7 +118,7 @@ export class GossipStore {
   #mark(id: string): void {
     this.#marks.add(id);
     for (const oldest of this.#marks) {
-      if (this.#marks.size <= marksMost) return;
+      if (this.#marks.size <= marksMax) return;
       const entry = this.#entries.get(oldest);
       if (entry !== undefined) this.#remove(oldest, entry);
     }

@@ -25,97 +25,97 @@ const lookMs = 1_000;
 const memoryLookMs = 5_000;
 
 /** One look at such a guest: wait, claim, or tell the voters that a claim of this host is void. */
-export function evaluateAbsent(parts: ControllerContext, g: GuestState, promise: PromisedGuest, now: Now): void {
-  if (!parts.here.observedOnce || parts.claimant.isTrying(g.guest)) return;
-  if (isOrphan(parts, g, promise)) {
-    tellOrphan(parts, g, now);
+export function evaluateAbsent(context: ControllerContext, g: GuestState, promise: PromisedGuest, now: Now): void {
+  if (!context.here.observedOnce || context.claimant.isTrying(g.guest)) return;
+  if (isOrphan(context, g, promise)) {
+    tellOrphan(context, g, now);
     return;
   }
-  const knownDueMs = claimDueMs(parts, g);
-  const silentMs = Number.isFinite(knownDueMs) ? undefined : Math.max(silenceDueMs(parts, g), leftToOwnerMs(parts, g));
+  const knownDueMs = claimDueMs(context, g);
+  const silentMs = Number.isFinite(knownDueMs) ? undefined : Math.max(silenceDueMs(context, g), leftToOwnerMs(context, g));
   const dueMs = silentMs ?? knownDueMs;
-  if (isAnothers(parts, g, promise, silentMs, now)) {
-    noteOccupied(parts, g, now);
+  if (isAnothers(context, g, promise, silentMs, now)) {
+    noteOccupied(context, g, now);
     return;
   }
-  const isOwn = g.claimRequested || g.known?.owner === parts.self || g.known?.next === parts.self;
+  const isOwn = g.claimRequested || g.known?.owner === context.self || g.known?.next === context.self;
   const isReserved = g.known?.next !== undefined && dueMs > now.bootMs;
   const vacancy = isOwn || isReserved || promise.wanted === "down" ? undefined : noteVacant(g, dueMs);
   g.vacancy = vacancy;
-  if (!isDue(parts, g, promise, dueMs, now)) return;
-  if (!(vacancy === undefined ? hasMemory(parts, g, promise, now) : isOwnTurn(parts, g, promise, vacancy, now))) return;
-  if (claim(parts, g, now) && silentMs !== undefined) g.silenceAskedMs = now.bootMs;
+  if (!isDue(context, g, promise, dueMs, now)) return;
+  if (!(vacancy === undefined ? hasMemory(context, g, promise, now) : isOwnTurn(context, g, promise, vacancy, now))) return;
+  if (claim(context, g, now) && silentMs !== undefined) g.silenceAskedMs = now.bootMs;
 }
 
 /** Whether another host has it, as far as is known. @param silentMs from when on an owner that the voters do not call late is asked for */
 function isAnothers(
-  parts: ControllerContext,
+  context: ControllerContext,
   g: GuestState,
   promise: PromisedGuest,
   silentMs: number | undefined,
   now: Now,
 ): boolean {
-  const held = heldAway(parts, g);
+  const held = heldAway(context, g);
   if (held !== undefined) {
     setPhase(g, "idle", held);
     return true;
   }
-  if (silentMs !== undefined && (silentMs > now.bootMs || !mayClaim(parts, g, promise, now))) {
+  if (silentMs !== undefined && (silentMs > now.bootMs || !mayClaim(context, g, promise, now))) {
     setPhase(g, "idle", `owned by ${g.known?.owner ?? "no host"}`);
-    const doubtMs = verifyDueMs(parts, g) ?? Number.POSITIVE_INFINITY;
-    if (doubtMs <= now.bootMs) verifyClaim(parts, g, now);
-    else parts.wakeGuest(g, Math.min(doubtMs, silentMs > now.bootMs ? silentMs : now.bootMs + lookMs));
+    const doubtMs = verifyDueMs(context, g) ?? Number.POSITIVE_INFINITY;
+    if (doubtMs <= now.bootMs) verifyClaim(context, g, now);
+    else context.wakeGuest(g, Math.min(doubtMs, silentMs > now.bootMs ? silentMs : now.bootMs + lookMs));
     return true;
   }
-  if (!runsElsewhere(parts, g, now)) return false;
+  if (!runsElsewhere(context, g, now)) return false;
   setPhase(g, "idle", "runs on another host that has not claimed it yet");
-  parts.wakeGuest(g, now.bootMs + lookMs);
+  context.wakeGuest(g, now.bootMs + lookMs);
   return true;
 }
 
-function isDue(parts: ControllerContext, g: GuestState, promise: PromisedGuest, dueMs: number, now: Now): boolean {
-  if (!mayClaim(parts, g, promise, now)) {
-    setPhase(g, "idle", whyNot(parts, g, promise, now.bootMs));
-    if (avoidsUntilMs(g) > now.bootMs) parts.wakeGuest(g, avoidsUntilMs(g));
+function isDue(context: ControllerContext, g: GuestState, promise: PromisedGuest, dueMs: number, now: Now): boolean {
+  if (!mayClaim(context, g, promise, now)) {
+    setPhase(g, "idle", whyNot(context, g, promise, now.bootMs));
+    if (avoidsUntilMs(g) > now.bootMs) context.wakeGuest(g, avoidsUntilMs(g));
     return false;
   }
   if (dueMs <= now.bootMs) return true;
-  setPhase(g, "idle", whyLater(parts, g, now));
-  parts.wakeGuest(g, dueMs);
+  setPhase(g, "idle", whyLater(context, g, now));
+  context.wakeGuest(g, dueMs);
   return false;
 }
 
 /** Of a guest that needs no plan: asked for by an operator, handed to this host, or its own from before. */
-function hasMemory(parts: ControllerContext, g: GuestState, { memoryKib }: PromisedGuest, now: Now): boolean {
+function hasMemory(context: ControllerContext, g: GuestState, { memoryKib }: PromisedGuest, now: Now): boolean {
   // What ran here comes back, also where more was promised than there is: such fleets have lived with it.
-  const leftKib = g.known?.owner === parts.self ? memoryUnusedKib(parts.here) : memoryLeftKib(parts.here);
-  if (g.claimRequested || parts.rules.fitsOwnBooks(leftKib, memoryKib)) return true;
+  const leftKib = g.known?.owner === context.self ? memoryUnusedKib(context.here) : memoryLeftKib(context.here);
+  if (g.claimRequested || context.rules.fitsOwnBooks(leftKib, memoryKib)) return true;
   setPhase(g, "idle", "not enough memory here");
-  parts.wakeGuest(g, now.bootMs + memoryLookMs);
+  context.wakeGuest(g, now.bootMs + memoryLookMs);
   return false;
 }
 
 /** True when the voters are asked now. */
-function claim(parts: ControllerContext, g: GuestState, now: Now): boolean {
+function claim(context: ControllerContext, g: GuestState, now: Now): boolean {
   if (g.nextTryMs > now.bootMs) {
-    setPhase(g, "idle", parts.claimant.takenBy(g.guest) ?? "no host runs it; the claim will be retried shortly");
-    parts.wakeGuest(g, g.nextTryMs);
+    setPhase(g, "idle", context.claimant.takenBy(g.guest) ?? "no host runs it; the claim will be retried shortly");
+    context.wakeGuest(g, g.nextTryMs);
     return false;
   }
-  if (freeSlots(parts.here, "claiming") === 0) {
+  if (freeSlots(context.here, "claiming") === 0) {
     setPhase(g, "idle", "no host runs it; queued behind other claims on this host");
-    parts.awaitRoom(g, "claiming");
+    context.awaitRoom(g, "claiming");
     return false;
   }
-  parts.here.claimPace.begin(now);
+  context.here.claimPace.begin(now);
   setPhase(g, "claiming", "no host runs it; claim in progress");
   const evenIfReserved = now.bootMs >= g.knownSinceMs + reservedMs;
-  parts.claimant.propose(
+  context.claimant.propose(
     g.guest,
-    { kind: "claim", evenIfReserved, leavesMissing: !isVouchedFor(parts, g) },
+    { kind: "claim", evenIfReserved, leavesMissing: !isVouchedFor(context, g) },
     ownerOf(g),
   );
-  parts.advertChanged(g);
+  context.advertChanged(g);
   return true;
 }
 
@@ -124,27 +124,27 @@ function isVouchedFor({ here }: ControllerContext, { claimRequested: wished, kno
   return wished || (here.confirmedOff.get(known?.owner ?? "") ?? -1) >= (known?.inc ?? 0);
 }
 
-function leftToOwnerMs(parts: ControllerContext, g: GuestState): number {
+function leftToOwnerMs(context: ControllerContext, g: GuestState): number {
   const owner = g.known?.owner ?? null;
-  return owner === null || isVouchedFor(parts, g) ? 0 : parts.gathering.leftToMs(owner);
+  return owner === null || isVouchedFor(context, g) ? 0 : context.gathering.leftToMs(owner);
 }
 
 /** From when on (boot-time) every host may claim the guest; infinity while its owner lives. */
-export function claimDueMs(parts: ControllerContext, g: GuestState): number {
+export function claimDueMs(context: ControllerContext, g: GuestState): number {
   const { known } = g;
-  const { self, holder, membership, here, claimant } = parts;
+  const { self, holder, membership, here, claimant } = context;
   if (known === undefined) return here.startedMs + settleMs;
   if (known.owner === self) return 0;
-  const presentInc = known.owner === null ? 0 : (parts.gossip.store.hosts.get(known.owner)?.inc ?? 0);
-  if (parts.rules.isOutlived(known, presentInc)) return leftToOwnerMs(parts, g);
+  const presentInc = known.owner === null ? 0 : (context.gossip.store.hosts.get(known.owner)?.inc ?? 0);
+  if (context.rules.isOutlived(known, presentInc)) return leftToOwnerMs(context, g);
   // Seen fenced by a majority (`confirm-dead`): that holds, whatever voters in quarantine say of their own disks.
   if (known.owner !== null && claimant.fences.isFenced(known.owner, known.inc)) return 0;
   if (known.owner !== null) {
     const fenceableMs = holder.late.fenceableFromMs(membership.voterIds, known.owner, known.inc);
-    return Math.max(fenceableMs, leftToOwnerMs(parts, g));
+    return Math.max(fenceableMs, leftToOwnerMs(context, g));
   }
   if (known.next === self) return 0;
-  return known.next === undefined ? g.knownSinceMs : reservedUntilMs(parts, g, known.next);
+  return known.next === undefined ? g.knownSinceMs : reservedUntilMs(context, g, known.next);
 }
 
 /** The destination of a migration has the guest's only memory. Slow disks may delay its claim, so it is waited for while it responds. */
@@ -156,41 +156,41 @@ function reservedUntilMs({ gossip }: ControllerContext, { known, knownSinceMs }:
 }
 
 /** The registers name this host, but it does not own the guest and may not have it: a claim cut short by a crash. */
-function isOrphan(parts: ControllerContext, g: GuestState, promise: PromisedGuest): boolean {
-  if (g.known?.owner !== parts.self || g.claim.is === "released") return false;
-  return promise.wanted === "down" || !promise.eligible || parts.here.draining || !parts.here.hypervisor;
+function isOrphan(context: ControllerContext, g: GuestState, promise: PromisedGuest): boolean {
+  if (g.known?.owner !== context.self || g.claim.is === "released") return false;
+  return promise.wanted === "down" || !promise.eligible || context.here.draining || !context.here.hypervisor;
 }
 
-function tellOrphan(parts: ControllerContext, g: GuestState, now: Now): void {
-  if (!parts.holder.isLeased(now) || g.known === undefined) return;
+function tellOrphan(context: ControllerContext, g: GuestState, now: Now): void {
+  if (!context.holder.isLeased(now) || g.known === undefined) return;
   const { inc, epoch } = g.known;
-  setClaim(parts, g, { is: "released", claim: { inc, epoch } });
-  parts.wakeGuest(g, now.bootMs);
+  setClaim(context, g, { is: "released", claim: { inc, epoch } });
+  context.wakeGuest(g, now.bootMs);
 }
 
 /** Another host's turn comes first. */
-function whyLater(parts: ControllerContext, g: GuestState, now: Now): string {
+function whyLater(context: ControllerContext, g: GuestState, now: Now): string {
   if (g.known === undefined) return "its state is not known yet";
-  const leftS = Math.ceil((leftToOwnerMs(parts, g) - now.bootMs) / 1_000);
+  const leftS = Math.ceil((leftToOwnerMs(context, g) - now.bootMs) / 1_000);
   const { owner } = g.known;
   if (leftS > 0)
     return `reserved for another ${leftS} s for ${owner}, which may still be booting; \`berth confirm-dead ${owner}\` ends the wait`;
-  if (owner !== null && parts.holds.holdsHost(owner))
+  if (owner !== null && context.holds.holdsHost(owner))
     return `its owner ${owner} has not renewed its lease, but is held`;
   if (g.known.owner !== null) return `its owner ${g.known.owner} has not renewed its lease`;
   return `briefly reserved for ${g.known.next ?? "others"}`;
 }
 
-function whyNot(parts: ControllerContext, g: GuestState, promise: PromisedGuest, nowMs: number): string {
+function whyNot(context: ControllerContext, g: GuestState, promise: PromisedGuest, nowMs: number): string {
   if (promise.wanted === "down") return whyDown(promise);
   if (promise.guarded === true) return "promised on other hosts only";
   if (!promise.classMatch) return `class ${promise.placementKey} is not defined here`;
   if (!promise.eligible) return "hypervisor or image is missing here";
-  const obstacle = ownObstacle(parts, g);
+  const obstacle = ownObstacle(context, g);
   if (obstacle !== undefined) return obstacle;
-  if (parts.here.draining) return "this host is being drained";
-  if (isCordonedOff(parts, g)) return "this host is cordoned";
-  if (!parts.here.hypervisorUp) return "the hypervisor is not responding";
+  if (context.here.draining) return "this host is being drained";
+  if (isCordonedOff(context, g)) return "this host is cordoned";
+  if (!context.here.hypervisorUp) return "the hypervisor is not responding";
   if (avoidsUntilMs(g) > nowMs) return "released by this host; temporarily left to other hosts";
   return "this host's lease is missing or about to expire, or its dead-man is not responding";
 }

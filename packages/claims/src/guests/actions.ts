@@ -18,7 +18,7 @@ const resumeBeginMs = 5_000;
 /** After a failed act the next one waits this long, and twice as long after each further one. */
 const failedPauseMs = 500;
 /** The pause grows no further than this. */
-const failedPauseMostMs = 4_000;
+const failedPauseMaxMs = 4_000;
 /** So many failures in a row and no change to be seen: the process does not answer, and a person must look. */
 export const failuresBeforeAlarm = 5;
 /** A suspend or destroy that showed no effect, or has failed many times, is repeated after this long. */
@@ -38,16 +38,16 @@ function limitMsOf(g: GuestState): number {
 }
 
 /** Whether something gentle may be begun now. */
-export function isFree(parts: ControllerContext, g: GuestState, now: Now): boolean {
+export function isFree(context: ControllerContext, g: GuestState, now: Now): boolean {
   if (g.act !== undefined && now.bootMs - g.actSinceMs >= limitMsOf(g)) g.act = undefined;
-  const againMs = g.failedMs + Math.min(failedPauseMostMs, failedPauseMs * 2 ** Math.max(0, g.failures - 1));
-  if (now.bootMs < againMs) parts.wakeGuest(g, againMs);
-  return g.act === undefined && !g.awaitsObservation && now.bootMs >= againMs && !isFrozen(parts, g);
+  const againMs = g.failedMs + Math.min(failedPauseMaxMs, failedPauseMs * 2 ** Math.max(0, g.failures - 1));
+  if (now.bootMs < againMs) context.wakeGuest(g, againMs);
+  return g.act === undefined && !g.awaitsObservation && now.bootMs >= againMs && !isFrozen(context, g);
 }
 
 /** Begins an act that waits its turn. */
 export function beginAction(
-  parts: ControllerContext,
+  context: ControllerContext,
   g: GuestState,
   act:
     | { readonly kind: "start-paused" | "shutdown" | "resume"; readonly why: string; readonly restores?: true }
@@ -61,40 +61,40 @@ export function beginAction(
       },
   now: Now,
 ): void {
-  const notAfter = parts.holder.isLeased(now) ? (parts.holder.validUntil ?? now) : after(now, resumeBeginMs);
+  const notAfter = context.holder.isLeased(now) ? (context.holder.validUntil ?? now) : after(now, resumeBeginMs);
   const { guest } = g;
   const { kind } = act;
-  if (kind === "fence-disk" || kind === "move") g.act = parts.outbox.act({ ...act, guest });
-  else if (kind === "resume") g.act = parts.outbox.act({ ...act, kind, guest, notAfter });
-  else g.act = parts.outbox.act({ ...act, kind, guest });
+  if (kind === "fence-disk" || kind === "move") g.act = context.outbox.act({ ...act, guest });
+  else if (kind === "resume") g.act = context.outbox.act({ ...act, kind, guest, notAfter });
+  else g.act = context.outbox.act({ ...act, kind, guest });
   g.actSinceMs = now.bootMs;
   g.forced = undefined;
   if (kind === "resume") {
     g.onlyResume = g.resumeInFlight ? undefined : g.act.id;
     g.resumeInFlight = true;
   }
-  if (kind === "resume" || kind === "start-paused") parts.feedChanged();
-  parts.wakeGuest(g, now.bootMs + limitMsOf(g));
+  if (kind === "resume" || kind === "start-paused") context.feedChanged();
+  context.wakeGuest(g, now.bootMs + limitMsOf(g));
 }
 
 /** Suspends or destroys whatever else is under way; repeated while it shows no effect. A frozen guest is destroyed by the dead-man. */
-export function force(parts: ControllerContext, g: GuestState, kind: "suspend" | "destroy", why: string, now: Now): void {
+export function force(context: ControllerContext, g: GuestState, kind: "suspend" | "destroy", why: string, now: Now): void {
   const { forced } = g;
-  if (isFrozen(parts, g)) {
+  if (isFrozen(context, g)) {
     if (kind === "suspend" || forced?.kind === "destroy") return;
     g.forced = { kind, againMs: now.bootMs };
-    parts.feedChanged();
+    context.feedChanged();
     return;
   }
   const stands = forced?.kind === kind || (forced?.kind === "destroy" && kind === "suspend");
   if (forced !== undefined && stands && now.bootMs < forced.againMs) {
-    parts.wakeGuest(g, forced.againMs);
+    context.wakeGuest(g, forced.againMs);
     return;
   }
   g.forced = { kind, againMs: now.bootMs + forceAgainMs };
   if (kind === "suspend") g.runs.suspendedMs = now.bootMs;
-  parts.outbox.act({ kind, guest: g.guest, why });
-  parts.wakeGuest(g, now.bootMs + forceAgainMs);
+  context.outbox.act({ kind, guest: g.guest, why });
+  context.wakeGuest(g, now.bootMs + forceAgainMs);
 }
 
 /** An act ended. Without a hypervisor everything fails, and nothing is learnt of the process; nor from what was not begun. */

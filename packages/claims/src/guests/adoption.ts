@@ -22,38 +22,38 @@ export const bidMs = 3_000;
 const tryAgainMs = 1_000;
 
 /** Begins, durably. `ours`: see `claim.ts`. */
-export function beginAdoption(parts: ControllerContext, g: GuestState, ours: boolean, now: Now): void {
-  setClaim(parts, g, { is: "adopting", untilMs: now.bootMs + bidMs, ours });
+export function beginAdoption(context: ControllerContext, g: GuestState, ours: boolean, now: Now): void {
+  setClaim(context, g, { is: "adopting", untilMs: now.bootMs + bidMs, ours });
 }
 
 /**
  * Waits out the bid window and the first moments of the lease, yields to an older copy, claims. From then on the guest pauses when the lease is
  * lost, and a host on which agents have just been started may be too busy to keep it. False when it yielded: the copy belongs to no host then. */
 export function adopt(
-  parts: ControllerContext,
+  context: ControllerContext,
   g: GuestState,
   promise: PromisedGuest,
   { untilMs, ours }: Extract<Claim, { is: "adopting" }>,
   now: Now,
 ): boolean {
-  const stays = survivor(g.guest, promise.keep, copiesOf(parts, g, promise, now));
-  if (stays !== undefined && stays.host !== parts.self) {
-    setClaim(parts, g, free);
+  const stays = survivor(g.guest, promise.keep, copiesOf(context, g, promise, now));
+  if (stays !== undefined && stays.host !== context.self) {
+    setClaim(context, g, free);
     const text = `${g.guest} also runs on ${stays.host}, which keeps it`;
-    parts.outbox.note({ level: "alarm", code: "DUPLICATE_YIELDS", guest: g.guest, text });
+    context.outbox.note({ level: "alarm", code: "DUPLICATE_YIELDS", guest: g.guest, text });
     return false;
   }
   setPhase(g, "adopting", ours ? "runs here; being claimed" : "found running; claiming it without interrupting it");
-  if (ours && g.observed?.state === "running" && parts.rules.mustSuspend(parts.holder.isLeased(now)))
-    force(parts, g, "suspend", "this host has no lease", now);
+  if (ours && g.observed?.state === "running" && context.rules.mustSuspend(context.holder.isLeased(now)))
+    force(context, g, "suspend", "this host has no lease", now);
   const atMs = Math.max(untilMs, g.nextTryMs);
   if (now.bootMs >= atMs) {
-    if (mayAdopt(parts, now) && (ours || parts.holder.isSteady(now))) {
-      if (!ours && parts.rules.protectsFromProposal()) setClaim(parts, g, { is: "adopting", untilMs, ours: true });
-      parts.claimant.propose(g.guest, { kind: "claim", evenIfReserved: true }, ownerOf(g));
+    if (mayAdopt(context, now) && (ours || context.holder.isSteady(now))) {
+      if (!ours && context.rules.protectsFromProposal()) setClaim(context, g, { is: "adopting", untilMs, ours: true });
+      context.claimant.propose(g.guest, { kind: "claim", evenIfReserved: true }, ownerOf(g));
     }
     g.nextTryMs = now.bootMs + tryAgainMs;
   }
-  parts.wakeGuest(g, Math.max(atMs, g.nextTryMs));
+  context.wakeGuest(g, Math.max(atMs, g.nextTryMs));
   return true;
 }

@@ -11,15 +11,15 @@ import { guestKey } from "./state.ts";
 
 /** Both directions of gossip. */
 export class Advertiser {
-  readonly #parts: ControllerContext;
+  readonly #context: ControllerContext;
   readonly #toAdvertise = new Set<GuestId>();
   readonly #lives = new Map<HostId, number>();
   readonly #policies = new Map<HostId, string | undefined>();
   readonly #duplicates: DuplicateWatch;
 
-  constructor(parts: ControllerContext) {
-    this.#parts = parts;
-    this.#duplicates = new DuplicateWatch(parts);
+  constructor(context: ControllerContext) {
+    this.#context = context;
+    this.#duplicates = new DuplicateWatch(context);
   }
 
   /** There may be something to tell of it. */
@@ -29,49 +29,49 @@ export class Advertiser {
 
   withdraw(guest: GuestId, now: Now): void {
     this.#toAdvertise.delete(guest);
-    this.#parts.gossip.advertise(guestKey(guest), null, now);
+    this.#context.gossip.advertise(guestKey(guest), null, now);
   }
 
   /** Tells what changed. */
   publish(hostChanged: boolean, now: Now): void {
-    const { all, gossip } = this.#parts;
+    const { all, gossip } = this.#context;
     for (const guest of this.#toAdvertise) {
       const g = all.get(guest);
       if (g === undefined) continue;
-      gossip.advertise(guestKey(guest), guestAdvert(this.#parts, g), now);
+      gossip.advertise(guestKey(guest), guestAdvert(this.#context, g), now);
       if (g.observed !== undefined) this.#duplicates.look(g.observed.uuid, guest, now);
     }
     this.#toAdvertise.clear();
-    if (hostChanged) gossip.advertise("host", hostAdvert(this.#parts, now), now);
+    if (hostChanged) gossip.advertise("host", hostAdvert(this.#context, now), now);
   }
 
   receive(news: readonly GossipEntry[], now: Now): void {
     for (const entry of news) {
       if (entry.body?.kind === "host") {
-        if (entry.origin !== this.#parts.self) this.#parts.gathering.onHost(entry.origin, entry.body.leased, now);
+        if (entry.origin !== this.#context.self) this.#context.gathering.onHost(entry.origin, entry.body.leased, now);
         this.#onPolicyHeard(entry.origin, hostMarks(entry.body).policy, now);
         this.#onHostHeard(entry);
         continue;
       }
       const guest = entry.body?.guest ?? entry.key.slice(guestKey("").length);
-      const g = this.#parts.all.get(guest);
-      if (g !== undefined && learnFromGossip(this.#parts, g, entry, now)) this.changed(guest);
-      if (g !== undefined) this.#parts.touch(g);
+      const g = this.#context.all.get(guest);
+      if (g !== undefined && learnFromGossip(this.#context, g, entry, now)) this.changed(guest);
+      if (g !== undefined) this.#context.touch(g);
       if (entry.body !== null) this.#duplicates.look(entry.body.uuid, guest, now);
     }
   }
 
   /** While host after host gets this host's policy, the rest are waited for. */
   #onPolicyHeard(host: HostId, policy: string | undefined, now: Now): void {
-    const { here } = this.#parts;
+    const { here } = this.#context;
     if (policy === here.policy && this.#policies.get(host) !== policy) here.policyHeardMs = now.bootMs;
     this.#policies.set(host, policy);
   }
 
   /** A host began a new life: what it is known to own and does not speak of is told to it, for it may have forgotten. */
   #onHostHeard(entry: GossipEntry): void {
-    if (entry.origin === this.#parts.self || this.#lives.get(entry.origin) === entry.life) return;
+    if (entry.origin === this.#context.self || this.#lives.get(entry.origin) === entry.life) return;
     this.#lives.set(entry.origin, entry.life);
-    for (const g of this.#parts.all.values()) if (g.known?.owner === entry.origin) this.changed(g.guest);
+    for (const g of this.#context.all.values()) if (g.known?.owner === entry.origin) this.changed(g.guest);
   }
 }

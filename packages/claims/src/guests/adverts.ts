@@ -2,7 +2,7 @@
 
 import { runName } from "../claimant/unfenced.ts";
 import type { GossipEntry, GuestAdvert, HostAdvert } from "../messages.ts";
-import { matchesMost } from "../messages.ts";
+import { matchesMax } from "../messages.ts";
 import { cordonMarks, markTexts } from "../placement/host-marks.ts";
 import type { Now } from "../time.ts";
 import type { ClaimValue, HostId } from "../types.ts";
@@ -16,10 +16,10 @@ import { type GuestState, isActive, isUnknown, effectivePromise } from "./state.
 const memoryStepKib = 65_536;
 
 /** The advert of one guest: what it owns, runs (promised or not) or has just released; null when there is nothing to say. */
-export function guestAdvert(parts: ControllerContext, g: GuestState): GuestAdvert | null {
+export function guestAdvert(context: ControllerContext, g: GuestState): GuestAdvert | null {
   // Until it is claimed a copy that arrives is no second one.
   if (g.arrival !== undefined) return null;
-  const claim = claimToTell(parts, g);
+  const claim = claimToTell(context, g);
   if (claim === undefined && !isActive(g)) return null;
   const promise = effectivePromise(g);
   const advert: GuestAdvert = {
@@ -49,12 +49,12 @@ function advertisedState(g: GuestState): GuestAdvert["state"] {
 }
 
 /** Its own claim; a release until a host takes it; or another host's claim that its owner seems not to know of. */
-function claimToTell(parts: ControllerContext, g: GuestState): ClaimValue | undefined {
+function claimToTell(context: ControllerContext, g: GuestState): ClaimValue | undefined {
   const owned = ownedClaim(g);
   if (owned !== undefined) {
     const { inc, epoch, runId } = owned;
     return {
-      owner: parts.self,
+      owner: context.self,
       inc,
       epoch,
       runId: g.stage === undefined ? runName(runId) : `${runName(runId)}\t${g.stage}`,
@@ -63,14 +63,14 @@ function claimToTell(parts: ControllerContext, g: GuestState): ClaimValue | unde
   const { known } = g;
   if (known === undefined) return undefined;
   if (known.owner === null) return known;
-  if (known.owner === parts.self) return undefined;
-  const told = parts.gossip.store.guest(g.guest).get(known.owner);
+  if (known.owner === context.self) return undefined;
+  const told = context.gossip.store.guest(g.guest).get(known.owner);
   return told === undefined || told.owner !== known.owner ? known : undefined;
 }
 
 /** The host's own advert. */
-export function hostAdvert(parts: ControllerContext, now: Now): HostAdvert {
-  const { here, holder } = parts;
+export function hostAdvert(context: ControllerContext, now: Now): HostAdvert {
+  const { here, holder } = context;
   return {
     kind: "host",
     inc: holder.identity.inc,
@@ -83,21 +83,21 @@ export function hostAdvert(parts: ControllerContext, now: Now): HostAdvert {
       ...(here.cordon === undefined ? [] : cordonMarks(here.draining)),
       ...markTexts(here.memoryForGuestsKib, here.policy, here.prefers),
       ...here.matches,
-    ].slice(0, matchesMost),
+    ].slice(0, matchesMax),
     leased: holder.isLeased(now),
   };
 }
 
 /** Others' word about a promised guest: a newer epoch replaces what was known. True when it did. */
 export function learnFromGossip(
-  parts: ControllerContext,
+  context: ControllerContext,
   g: GuestState,
   entry: Pick<GossipEntry, "origin" | "body">,
   now: Now,
 ): boolean {
   const { body, origin } = entry;
   if (body?.kind !== "guest" || body.epoch === 0) return false;
-  if (body.owner !== null && body.owner !== origin && body.owner !== parts.self) return false;
+  if (body.owner !== null && body.owner !== origin && body.owner !== context.self) return false;
   if (g.known !== undefined && g.known.epoch >= body.epoch) return false;
   if ((ownedClaim(g)?.epoch ?? 0) >= body.epoch) return false;
   const { owner, inc, epoch, runId, next } = body;
@@ -105,16 +105,16 @@ export function learnFromGossip(
   g.knownSinceMs = now.bootMs;
   if (g.arrival !== undefined) g.nextTryMs = 0;
   const outdated = g.claim.is === "released" && g.claim.claim.epoch < epoch;
-  if (owner !== null && outdated && owner !== parts.self) g.nextTryMs = 0;
+  if (owner !== null && outdated && owner !== context.self) g.nextTryMs = 0;
   return true;
 }
 
 /** Hosts that are heard to run one UUID, this one included, in name order. */
-export function hostsRunning(parts: ControllerContext, uuid: string, now: Now): readonly string[] {
-  const running = parts.gossip.store.uuid(uuid).filter(({ advert }) => advert.state === "running");
+export function hostsRunning(context: ControllerContext, uuid: string, now: Now): readonly string[] {
+  const running = context.gossip.store.uuid(uuid).filter(({ advert }) => advert.state === "running");
   const heard = running.filter(
     ({ origin, advert }) =>
-      origin === parts.self || (isFresh(parts, origin, now) && !isOutlived(parts, origin, advert)),
+      origin === context.self || (isFresh(context, origin, now) && !isOutlived(context, origin, advert)),
   );
   return [...new Set(heard.map(({ origin }) => origin))].sort();
 }

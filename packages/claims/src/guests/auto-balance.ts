@@ -10,13 +10,13 @@ const stillMs = 600_000;
 const lookMs = 60_000;
 
 /** Orders this host's moves, if it is time. */
-export function balanceByItself(parts: ControllerContext, now: Now): void {
-  const { self, here, all, holds, gathering, outbox, rules } = parts;
+export function balanceByItself(context: ControllerContext, now: Now): void {
+  const { self, here, all, holds, gathering, outbox, rules } = context;
   if (!here.balances || now.bootMs < Math.max(here.balanceMs, here.startedMs + stillMs)) return;
   here.balanceMs = now.bootMs + lookMs;
-  const { hosts, guests } = buildPlacementSnapshot(parts, now);
+  const { hosts, guests } = buildPlacementSnapshot(context, now);
   const open = new Set(hosts.filter(({ closed }) => closed === undefined).map(({ host }) => host));
-  const isWhole = open.has(self) && gathering.others.every(({ host }) => open.has(host) && isFresh(parts, host, now));
+  const isWhole = open.has(self) && gathering.others.every(({ host }) => open.has(host) && isFresh(context, host, now));
   const isStill = [...all.values()].every(
     (g) => g.promise?.mode === "gossip" || now.bootMs - g.knownSinceMs >= stillMs,
   );
@@ -36,6 +36,6 @@ export function balanceByItself(parts: ControllerContext, now: Now): void {
     here.balanceMs = now.bootMs + stillMs;
     g.departure = { wish: { to, boots: false } };
     outbox.note({ level: "info", code: "BALANCING", guest, text: `${guest} will move to ${to}: ${why}` });
-    parts.touch(g);
+    context.touch(g);
   }
 }

@@ -8,8 +8,8 @@ import { ownObstacle } from "./readiness.ts";
 import type { GuestState } from "./state.ts";
 
 /** Whether a guest found running may be claimed where it is, whatever its class: it must not be touched before. */
-export function mayAdopt(parts: ControllerContext, now: Now): boolean {
-  const { here, holder, rules, membership } = parts;
+export function mayAdopt(context: ControllerContext, now: Now): boolean {
+  const { here, holder, rules, membership } = context;
   if (!here.hypervisorUp || !deadManAlive(here, now) || here.clearing || here.switchingOff) return false;
   return rules.leaseSuffices(holder.remainingMs(now), membership.config);
 }
@@ -23,10 +23,10 @@ export function avoidsUntilMs(g: GuestState): number {
 }
 
 /** Whether this host may claim anything now: hypervisor, dead-man, enough lease, and not sent away. */
-export function mayClaim(parts: ControllerContext, g: GuestState, promise: PromisedGuest, now: Now): boolean {
-  const { here } = parts;
-  if (promise.wanted === "down" || !promise.eligible || isDrainedOf(parts, g.guest, now) || !here.hypervisor)
+export function mayClaim(context: ControllerContext, g: GuestState, promise: PromisedGuest, now: Now): boolean {
+  const { here } = context;
+  if (promise.wanted === "down" || !promise.eligible || isDrainedOf(context, g.guest, now) || !here.hypervisor)
     return false;
-  if (isCordonedOff(parts, g) || !parts.rules.claimsDespite(ownObstacle(parts, g))) return false;
-  return avoidsUntilMs(g) <= now.bootMs && mayAdopt(parts, now);
+  if (isCordonedOff(context, g) || !context.rules.claimsDespite(ownObstacle(context, g))) return false;
+  return avoidsUntilMs(g) <= now.bootMs && mayAdopt(context, now);
 }

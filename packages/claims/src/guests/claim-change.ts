@@ -6,12 +6,12 @@ import type { ControllerContext } from "./context.ts";
 import type { GuestState } from "./state.ts";
 
 /** Changes the claim. The old record goes before the new one is written. */
-export function setClaim(parts: ControllerContext, g: GuestState, claim: Claim): void {
+export function setClaim(context: ControllerContext, g: GuestState, claim: Claim): void {
   const before = g.claim;
   const gone = recordOf(g.guest, before);
-  if (gone !== undefined && before.is !== claim.is) parts.outbox.persist({ ...gone, value: null });
+  if (gone !== undefined && before.is !== claim.is) context.outbox.persist({ ...gone, value: null });
   const record = recordOf(g.guest, claim);
-  if (record !== undefined) parts.outbox.persist(record);
+  if (record !== undefined) context.outbox.persist(record);
   g.claim = claim;
   if (claim.is !== "owned") {
     g.isVersionPending = false;
@@ -21,8 +21,8 @@ export function setClaim(parts: ControllerContext, g: GuestState, claim: Claim):
     g.plannedDestination = undefined;
     g.startWait = undefined;
   }
-  parts.feedChanged();
-  parts.advertChanged(g);
+  context.feedChanged();
+  context.advertChanged(g);
 }
 
 function recordOf(

@@ -14,10 +14,10 @@ import type { GuestState } from "./state.ts";
 const doubtMs = 30_000;
 
 /** From when on (boot-time) the registers are asked; undefined while the named owner confirms the claim, or there is none. */
-export function verifyDueMs(parts: ControllerContext, g: GuestState): number | undefined {
+export function verifyDueMs(context: ControllerContext, g: GuestState): number | undefined {
   const owner = g.known?.owner ?? null;
-  if (owner === null || owner === parts.self) return undefined;
-  if (parts.gossip.store.guest(g.guest).get(owner)?.owner === owner) return undefined;
+  if (owner === null || owner === context.self) return undefined;
+  if (context.gossip.store.guest(g.guest).get(owner)?.owner === owner) return undefined;
   return Math.max(g.knownSinceMs, g.doubtedMs) + doubtMs;
 }
 
@@ -25,12 +25,12 @@ export function verifyDueMs(parts: ControllerContext, g: GuestState): number | u
  * From when on (boot-time) an owner that is not heard of is asked for at the voters, by a claim: they know whether it
  * lives. Their answers to renewals name only so many late hosts (`guestsPerMessage`), and it may not be among them.
  */
-export function silenceDueMs(parts: ControllerContext, g: GuestState): number {
+export function silenceDueMs(context: ControllerContext, g: GuestState): number {
   const owner = g.known?.owner ?? null;
-  if (owner === null || owner === parts.self) return Number.POSITIVE_INFINITY;
-  const patienceMs = Math.max(doubtMs, 3 * parts.gossip.refreshMs);
+  if (owner === null || owner === context.self) return Number.POSITIVE_INFINITY;
+  const patienceMs = Math.max(doubtMs, 3 * context.gossip.refreshMs);
   return (
-    Math.max(parts.gossip.heardMs(owner) ?? 0, g.knownSinceMs, parts.here.startedMs, g.silenceAskedMs) + patienceMs
+    Math.max(context.gossip.heardMs(owner) ?? 0, g.knownSinceMs, context.here.startedMs, g.silenceAskedMs) + patienceMs
   );
 }
 
@@ -40,8 +40,8 @@ export function askAgainAt(g: GuestState, retryAtMs: number): void {
 }
 
 /** Asks a majority what the register says, and not again for a while. */
-export function verifyClaim(parts: ControllerContext, g: GuestState, now: Now): void {
+export function verifyClaim(context: ControllerContext, g: GuestState, now: Now): void {
   g.doubtedMs = now.bootMs;
-  parts.claimant.propose(g.guest, { kind: "refresh" });
-  parts.wakeGuest(g, now.bootMs + doubtMs);
+  context.claimant.propose(g.guest, { kind: "refresh" });
+  context.wakeGuest(g, now.bootMs + doubtMs);
 }

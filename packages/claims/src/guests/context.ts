@@ -127,11 +127,11 @@ export interface LocalState {
 }
 
 /** So many guests are being started at a time. @default 96, what one ballot carries: no step takes long, and no start waits beyond its limit */
-const startingMost = guestsPerMessage;
+const startingMax = guestsPerMessage;
 
 /** For how many more guests it may be begun now. */
 export function freeSlots(here: LocalState, portion: BatchKind): number {
-  return portion === "claiming" ? here.claimPace.room : Math.max(0, startingMost - here.starting);
+  return portion === "claiming" ? here.claimPace.room : Math.max(0, startingMax - here.starting);
 }
 
 /** Memory that is free now and not about to be taken. */

@@ -8,10 +8,10 @@ import { guestKey } from "./state.ts";
 import type { Copy } from "./survivor-order.ts";
 
 /** Copies that are heard to run, this host's own included. */
-export function copiesOf(parts: ControllerContext, g: GuestState, promise: PromisedGuest, now: Now): readonly Copy[] {
+export function copiesOf(context: ControllerContext, g: GuestState, promise: PromisedGuest, now: Now): readonly Copy[] {
   const copies: Copy[] = [];
-  for (const [host, advert] of parts.gossip.store.guest(g.guest)) {
-    if (host === parts.self || advert.state !== "running" || !isFresh(parts, host, now)) continue;
+  for (const [host, advert] of context.gossip.store.guest(g.guest)) {
+    if (host === context.self || advert.state !== "running" || !isFresh(context, host, now)) continue;
     const { classMatch, startedAtMs, epoch } = advert;
     copies.push({
       host,
@@ -23,7 +23,7 @@ export function copiesOf(parts: ControllerContext, g: GuestState, promise: Promi
   }
   const { classMatch } = promise;
   copies.push({
-    host: parts.self,
+    host: context.self,
     holdsClaim: promise.mode === "quorum" && g.claim.is === "owned",
     classMatch,
     startedAtMs: g.observed?.startedAtMs ?? Number.POSITIVE_INFINITY,
@@ -33,8 +33,8 @@ export function copiesOf(parts: ControllerContext, g: GuestState, promise: Promi
 }
 
 /** Heard recently enough to be believed: three refreshes, and never less than D_A. */
-export function isFresh(parts: ControllerContext, host: string, now: Now): boolean {
-  return isRecent(parts, parts.gossip.heardMs(host), now);
+export function isFresh(context: ControllerContext, host: string, now: Now): boolean {
+  return isRecent(context, context.gossip.heardMs(host), now);
 }
 
 /** How long a host must be silent before its copies count as gone. */
@@ -42,8 +42,8 @@ export function freshMs({ gossip, rules, membership }: ControllerContext): numbe
   return Math.max(rules.grantMs(membership.config.profile), 3 * gossip.refreshMs);
 }
 
-function isRecent(parts: ControllerContext, heardMs: number | undefined, now: Now): boolean {
-  return heardMs !== undefined && now.bootMs - heardMs < freshMs(parts);
+function isRecent(context: ControllerContext, heardMs: number | undefined, now: Now): boolean {
+  return heardMs !== undefined && now.bootMs - heardMs < freshMs(context);
 }
 
 /** The voters do not call it late: what it last said to run runs still, however long ago it was heard. */
@@ -56,19 +56,19 @@ function holdsLease({ gossip, gathering, holder, membership }: ControllerContext
  * Another host is heard to run it without a claim: a copy that is being adopted, which must not be duplicated. What has just come counts
  * too, also where its host has not spoken of itself since: after a heal this may be the first word.
  */
-export function runsElsewhere(parts: ControllerContext, g: GuestState, now: Now): boolean {
-  for (const [host, advert] of parts.gossip.store.guest(g.guest)) {
-    if (host === parts.self || advert.state !== "running" || advert.owner !== null) continue;
-    const saidMs = parts.gossip.arrivedMs(host, guestKey(g.guest));
-    if (isFresh(parts, host, now) || isRecent(parts, saidMs, now) || holdsLease(parts, host, now)) return true;
+export function runsElsewhere(context: ControllerContext, g: GuestState, now: Now): boolean {
+  for (const [host, advert] of context.gossip.store.guest(g.guest)) {
+    if (host === context.self || advert.state !== "running" || advert.owner !== null) continue;
+    const saidMs = context.gossip.arrivedMs(host, guestKey(g.guest));
+    if (isFresh(context, host, now) || isRecent(context, saidMs, now) || holdsLease(context, host, now)) return true;
   }
   return false;
 }
 
 /** Another host says that it owns this very guest, which runs here too: started by hand, whatever this host's policy says of it. */
-export function isAnothers(parts: ControllerContext, g: GuestState, now: Now): boolean {
-  for (const [host, advert] of parts.gossip.store.guest(g.guest))
-    if (host !== parts.self && advert.owner === host && advert.mode === "quorum" && isFresh(parts, host, now))
+export function isAnothers(context: ControllerContext, g: GuestState, now: Now): boolean {
+  for (const [host, advert] of context.gossip.store.guest(g.guest))
+    if (host !== context.self && advert.owner === host && advert.mode === "quorum" && isFresh(context, host, now))
       if (advert.uuid === g.observed?.uuid && advert.state !== "off") return true;
   return false;
 }

@@ -17,39 +17,39 @@ const heirMs = 12_000;
 const noHeirMs = 500;
 
 /** The host that the plan gives an owned guest to; undefined when no other can have it. */
-export function destinationOf(parts: ControllerContext, g: GuestState, now: Now): HostId | undefined {
-  if (!stands(parts, g, now)) nameHeirs(parts, g, now);
+export function destinationOf(context: ControllerContext, g: GuestState, now: Now): HostId | undefined {
+  if (!stands(context, g, now)) nameHeirs(context, g, now);
   const host = g.plannedDestination?.host;
   if (host !== undefined) g.plannedDestination = { host, untilMs: now.bootMs + heirMs };
   return host;
 }
 
-function stands(parts: ControllerContext, g: GuestState, now: Now): boolean {
+function stands(context: ControllerContext, g: GuestState, now: Now): boolean {
   const { plannedDestination: heir } = g;
   if (heir === undefined || heir.untilMs <= now.bootMs) return false;
-  return heir.host === undefined || canTake(parts, g, heir.host);
+  return heir.host === undefined || canTake(context, g, heir.host);
 }
 
 /** Whether a host that was chosen for the guest is still fit to take it. */
-export function canTake(parts: ControllerContext, g: GuestState, host: HostId): boolean {
+export function canTake(context: ControllerContext, g: GuestState, host: HostId): boolean {
   const { guest, promise } = g;
-  const obstacle = obstacleOn(parts, host, guest);
+  const obstacle = obstacleOn(context, host, guest);
   if (excludes(obstacle) && !(obstacle.kind === "local-data" && canGoLive(g))) return false;
-  const said = parts.gossip.store.hosts.get(host);
-  if (said?.matches.includes(promise?.placementKey ?? "") !== true || parts.holds.holdsHost(host)) return false;
-  return said.leased && said.hypervisor && !said.draining && !isLate(parts, host, said);
+  const said = context.gossip.store.hosts.get(host);
+  if (said?.matches.includes(promise?.placementKey ?? "") !== true || context.holds.holdsHost(host)) return false;
+  return said.leased && said.hypervisor && !said.draining && !isLate(context, host, said);
 }
 
-function nameHeirs(parts: ControllerContext, first: GuestState, now: Now): void {
+function nameHeirs(context: ControllerContext, first: GuestState, now: Now): void {
   const leaves = (g: GuestState) =>
-    g.claim.is === "owned" && g.act?.kind !== "move" && (parts.here.draining || g.promise?.eligible === false);
-  const leaving = new Set([first, ...[...parts.all.values()].filter((g) => leaves(g) && !stands(parts, g, now))]);
-  const books = buildPlacementSnapshot(parts, now, (g) => (leaving.has(g) ? { host: parts.self } : whereItGoes(parts, g, now)));
+    g.claim.is === "owned" && g.act?.kind !== "move" && (context.here.draining || g.promise?.eligible === false);
+  const leaving = new Set([first, ...[...context.all.values()].filter((g) => leaves(g) && !stands(context, g, now))]);
+  const books = buildPlacementSnapshot(context, now, (g) => (leaving.has(g) ? { host: context.self } : whereItGoes(context, g, now)));
   const live = new Set([...leaving].filter(canGoLive).map(({ guest }) => guest));
   const places = planLeaving(
     { ...books, guests: books.guests.map((each) => (live.has(each.guest) ? migratingLive(each) : each)) },
     [...leaving].map(({ guest }) => guest),
-    parts.rules.placement,
+    context.rules.placement,
   );
   for (const g of leaving) {
     const host = places.get(g.guest)?.host ?? undefined;

@@ -13,18 +13,18 @@ import type { ControllerContext } from "./context.ts";
 import { type GuestState, setPhase } from "./state.ts";
 
 /** Does what is due before a start. True while the start has to wait. */
-export function fenceDisks(parts: ControllerContext, g: GuestState, promise: PromisedGuest, now: Now): boolean {
+export function fenceDisks(context: ControllerContext, g: GuestState, promise: PromisedGuest, now: Now): boolean {
   const hosts = unfencedOf(ownedClaim(g)?.runId ?? "");
   const isKept = promise.diskFence !== undefined || promise.acquiresDisks === true;
-  const left = isKept ? hosts.filter((host) => !isOut(parts, host)) : [];
-  if (left.length < hosts.length) remember(parts, g, left, now);
+  const left = isKept ? hosts.filter((host) => !isOut(context, host)) : [];
+  if (left.length < hosts.length) remember(context, g, left, now);
   const [next] = left;
-  if (next === undefined || promise.diskFence === undefined || parts.rules.startsUnfenced(left.length)) return false;
+  if (next === undefined || promise.diskFence === undefined || context.rules.startsUnfenced(left.length)) return false;
   const { host, inc } = next;
   if (promise.diskFence === "command") {
     setPhase(g, "starting", `fencing ${host} from its disks (disk_fence)`);
     beginAction(
-      parts,
+      context,
       g,
       { kind: "fence-disk", host, inc, why: `${host} ran the guest and may still have writes in flight` },
       now,
@@ -33,7 +33,7 @@ export function fenceDisks(parts: ControllerContext, g: GuestState, promise: Pro
   }
   const why = `${host} may still have writes in flight; \`berth confirm-dead ${host}\` lets it start (disk_fence)`;
   if (g.startProblem !== why)
-    parts.outbox.note({ level: "alarm", code: "DISK_FENCE_WAITS", guest: g.guest, host, text: `${g.guest}: ${why}` });
+    context.outbox.note({ level: "alarm", code: "DISK_FENCE_WAITS", guest: g.guest, host, text: `${g.guest}: ${why}` });
   g.startProblem = why;
   setPhase(g, "starting", "waiting until its disks are safe to use");
   return true;
@@ -41,7 +41,7 @@ export function fenceDisks(parts: ControllerContext, g: GuestState, promise: Pro
 
 /** The operator's command ended. */
 export function onDiskFenced(
-  parts: ControllerContext,
+  context: ControllerContext,
   g: GuestState,
   { act, outcome, reason }: Extract<HostEvent, { kind: "act-done" }>,
   now: Now,
@@ -51,22 +51,22 @@ export function onDiskFenced(
   const hosts = unfencedOf(ownedClaim(g)?.runId ?? "");
   if (outcome === "done") {
     remember(
-      parts,
+      context,
       g,
       hosts.filter((other) => other.host !== host),
       now,
     );
     const text = reason ?? `${host} fenced from the disks of ${g.guest}`;
-    parts.outbox.note({ level: "info", code: "DISK_FENCED", guest: g.guest, host, text });
+    context.outbox.note({ level: "info", code: "DISK_FENCED", guest: g.guest, host, text });
     return;
   }
   const text = `${g.guest} stays off: ${host} could not be fenced from its disks: ${reason ?? "it failed"}`;
-  parts.outbox.note({ level: "alarm", code: "DISK_FENCE_FAILED", guest: g.guest, host, text });
+  context.outbox.note({ level: "alarm", code: "DISK_FENCE_FAILED", guest: g.guest, host, text });
 }
 
 /** An operator vouches for its end, or it says itself that it has begun anew, with nothing of before. */
-function isOut(parts: ControllerContext, former: Unfenced): boolean {
-  return (parts.here.confirmedOff.get(former.host) ?? 0) >= former.inc || hasRejoined(parts, former);
+function isOut(context: ControllerContext, former: Unfenced): boolean {
+  return (context.here.confirmedOff.get(former.host) ?? 0) >= former.inc || hasRejoined(context, former);
 }
 
 function hasRejoined({ gossip }: ControllerContext, { host, inc }: Unfenced): boolean {
@@ -74,30 +74,30 @@ function hasRejoined({ gossip }: ControllerContext, { host, inc }: Unfenced): bo
 }
 
 /** Hosts that lost the guest without stopping it. One that has rejoined may run other guests on the same storage, and must not be cut off. */
-export function formerOwners(parts: ControllerContext, g: GuestState): readonly Unfenced[] {
+export function formerOwners(context: ControllerContext, g: GuestState): readonly Unfenced[] {
   const claim = ownedClaim(g);
   if (claim?.by !== "quorum" || g.promise?.acquiresDisks !== true) return [];
-  return [...g.fencedOwners, ...unfencedOf(claim.runId)].filter((former) => !hasRejoined(parts, former));
+  return [...g.fencedOwners, ...unfencedOf(claim.runId)].filter((former) => !hasRejoined(context, former));
 }
 
 /** The guest has started here, so its disks were taken from them. */
-export function forgetFormerOwners(parts: ControllerContext, g: GuestState, promise: PromisedGuest, now: Now): void {
+export function forgetFormerOwners(context: ControllerContext, g: GuestState, promise: PromisedGuest, now: Now): void {
   if (promise.acquiresDisks !== true) return;
   const isNamed = unfencedOf(ownedClaim(g)?.runId ?? "").length > 0;
-  if (isNamed && promise.diskFence === undefined) remember(parts, g, [], now);
+  if (isNamed && promise.diskFence === undefined) remember(context, g, [], now);
   g.fencedOwners = [];
 }
 
 /** On the disk at once, and at the voters with the next repetition of the claim, which is due now. */
-function remember(parts: ControllerContext, g: GuestState, hosts: readonly Unfenced[], now: Now): void {
+function remember(context: ControllerContext, g: GuestState, hosts: readonly Unfenced[], now: Now): void {
   const claim = ownedClaim(g);
   if (claim === undefined) return;
   const dropped = unfencedOf(claim.runId).filter(({ host }) => hosts.every((kept) => kept.host !== host));
   g.fencedOwners = [...g.fencedOwners, ...dropped];
-  setClaim(parts, g, { is: "owned", claim: { ...claim, runId: withUnfenced(claim.runId, hosts) } });
+  setClaim(context, g, { is: "owned", claim: { ...claim, runId: withUnfenced(claim.runId, hosts) } });
   g.startProblem = undefined;
   g.nextRefreshMs = now.bootMs;
-  parts.wakeGuest(g, now.bootMs);
+  context.wakeGuest(g, now.bootMs);
 }
 
 /** An operator vouches that a host is off: what it had under way will never arrive. */

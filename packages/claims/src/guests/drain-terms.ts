@@ -41,20 +41,20 @@ export function drainLimit({ here, rules }: ControllerContext, guest: GuestId): 
 }
 
 /** The terms arrive ahead of the drain, whose message between hosts has no field for them. */
-export function offerTerms(parts: ControllerContext, terms: DrainTerms, now: Now): void {
-  if (parts.here.draining) storeTerms(parts, terms);
-  else parts.here.offeredTerms = { terms, untilMs: now.bootMs + offerMs };
+export function offerTerms(context: ControllerContext, terms: DrainTerms, now: Now): void {
+  if (context.here.draining) storeTerms(context, terms);
+  else context.here.offeredTerms = { terms, untilMs: now.bootMs + offerMs };
 }
 
 /** Without terms, the caller is taken to accept the present situation: only guests that are `stranded` now may stay down. */
-export function beginDrain(parts: ControllerContext, stranded: () => readonly GuestId[], now: Now): void {
-  const { here } = parts;
+export function beginDrain(context: ControllerContext, stranded: () => readonly GuestId[], now: Now): void {
+  const { here } = context;
   const { offeredTerms: offered, draining: isRepeated } = here;
   here.draining = true;
   here.offeredTerms = undefined;
-  if (isRepeated) storeTerms(parts, here.drainTerms);
-  else if (offered !== undefined && now.bootMs < offered.untilMs) storeTerms(parts, offered.terms);
-  else storeTerms(parts, { live: [], down: stranded() });
+  if (isRepeated) storeTerms(context, here.drainTerms);
+  else if (offered !== undefined && now.bootMs < offered.untilMs) storeTerms(context, offered.terms);
+  else storeTerms(context, { live: [], down: stranded() });
 }
 
 export function endDrain({ here, outbox }: ControllerContext): void {
@@ -66,24 +66,24 @@ export function endDrain({ here, outbox }: ControllerContext): void {
 }
 
 /** The time that the operator gave the guest's live migration is over. */
-export function allowBoot(parts: ControllerContext, guest: GuestId): void {
-  const { live, ...rest } = parts.here.drainTerms;
-  if (live.includes(guest)) storeTerms(parts, { ...rest, live: live.filter((other) => other !== guest) });
+export function allowBoot(context: ControllerContext, guest: GuestId): void {
+  const { live, ...rest } = context.here.drainTerms;
+  if (live.includes(guest)) storeTerms(context, { ...rest, live: live.filter((other) => other !== guest) });
 }
 
-export function noteHandedOver(parts: ControllerContext, guest: GuestId, now: Now): void {
-  const { here, rules, membership } = parts;
-  if (!here.draining || drainLimit(parts, guest) === "down") return;
+export function noteHandedOver(context: ControllerContext, guest: GuestId, now: Now): void {
+  const { here, rules, membership } = context;
+  if (!here.draining || drainLimit(context, guest) === "down") return;
   const recent = [...here.handedOver].filter(([, untilMs]) => untilMs > now.bootMs);
   here.handedOver = new Map(recent).set(guest, now.bootMs + takeBackMs + rules.grantMs(membership.config.profile));
-  storeTerms(parts, here.drainTerms);
+  storeTerms(context, here.drainTerms);
 }
 
 /** Whether the drain keeps this host from claiming the guest. It does not for one that it has just handed over and that may not stay down. */
-export function isDrainedOf(parts: ControllerContext, guest: GuestId, now: Now): boolean {
-  const { here, rules } = parts;
+export function isDrainedOf(context: ControllerContext, guest: GuestId, now: Now): boolean {
+  const { here, rules } = context;
   if (!here.draining) return false;
-  return !rules.takesBack(now.bootMs < (here.handedOver.get(guest) ?? 0) && drainLimit(parts, guest) !== "down");
+  return !rules.takesBack(now.bootMs < (here.handedOver.get(guest) ?? 0) && drainLimit(context, guest) !== "down");
 }
 
 /** Whether placement must pass this host over. */
@@ -91,9 +91,9 @@ export function isClosed({ draining, cordon }: LocalState): boolean {
   return draining || cordon !== undefined;
 }
 
-export function setCordon(parts: ControllerContext, isOn: boolean): void {
-  const owned = [...parts.all.values()].filter(({ claim }) => claim.is === "owned").map(({ guest }) => guest);
-  storeCordon(parts, isOn ? [...(parts.here.cordon ?? []), ...owned] : undefined);
+export function setCordon(context: ControllerContext, isOn: boolean): void {
+  const owned = [...context.all.values()].filter(({ claim }) => claim.is === "owned").map(({ guest }) => guest);
+  storeCordon(context, isOn ? [...(context.here.cordon ?? []), ...owned] : undefined);
 }
 
 /**
@@ -106,17 +106,17 @@ export function isCordonedOff({ here, self }: ControllerContext, { guest, known,
 }
 
 /** Covers a guest that arrived after the cordon began, such as by a takeover. */
-export function noteReleased(parts: ControllerContext, guest: GuestId): void {
-  const { cordon } = parts.here;
-  if (cordon?.has(guest) === false) storeCordon(parts, [...cordon, guest]);
+export function noteReleased(context: ControllerContext, guest: GuestId): void {
+  const { cordon } = context.here;
+  if (cordon?.has(guest) === false) storeCordon(context, [...cordon, guest]);
 }
 
 /** A guest that another host has taken is new to this one from then on. */
-export function noteTakenElsewhere(parts: ControllerContext, { guest, known }: GuestState): void {
-  const { cordon } = parts.here;
-  if (cordon?.has(guest) !== true || (known?.owner ?? parts.self) === parts.self) return;
+export function noteTakenElsewhere(context: ControllerContext, { guest, known }: GuestState): void {
+  const { cordon } = context.here;
+  if (cordon?.has(guest) !== true || (known?.owner ?? context.self) === context.self) return;
   storeCordon(
-    parts,
+    context,
     [...cordon].filter((other) => other !== guest),
   );
 }

@@ -11,23 +11,23 @@ import type { GuestState } from "./state.ts";
 import { proposeRelease } from "./stopping.ts";
 
 /** Gives the claim up while the guest runs on, if it is time. True when it is done; else looked at again in time. */
-export function leaveToLibvirt(parts: ControllerContext, g: GuestState, now: Now): boolean {
+export function leaveToLibvirt(context: ControllerContext, g: GuestState, now: Now): boolean {
   const claim = ownedClaim(g);
-  const { samePolicySinceMs } = parts.here;
+  const { samePolicySinceMs } = context.here;
   if (claim === undefined || g.promise !== undefined || samePolicySinceMs === undefined) return false;
   // One that Berth itself has paused is resumed first.
   if (g.observed?.state !== "running" && claim.pausedByHand !== true) return false;
   const agreedMs = now.bootMs - Math.max(samePolicySinceMs, g.droppedMs);
-  if (!parts.rules.mayLeaveRunning(agreedMs) || isRenamed(parts, g) || othersWantOthers(parts)) return false;
+  if (!context.rules.mayLeaveRunning(agreedMs) || isRenamed(context, g) || othersWantOthers(context)) return false;
   const { inc, epoch } = claim;
-  setClaim(parts, g, claim.by === "gossip" ? free : { is: "released", claim: { inc, epoch } });
+  setClaim(context, g, claim.by === "gossip" ? free : { is: "released", claim: { inc, epoch } });
   g.lastPromise = undefined;
   g.earlier = undefined;
-  parts.forgetName(g);
-  parts.claimant.abandon(g.guest);
+  context.forgetName(g);
+  context.claimant.abandon(g.guest);
   const text = `${g.guest} is no longer in any host's policy: it keeps running, unmanaged`;
-  parts.outbox.note({ level: "info", code: "LEFT_TO_LIBVIRT", guest: g.guest, text });
-  proposeRelease(parts, g, now);
+  context.outbox.note({ level: "info", code: "LEFT_TO_LIBVIRT", guest: g.guest, text });
+  proposeRelease(context, g, now);
   return true;
 }
 

@@ -6,22 +6,22 @@ import type { ControllerContext } from "./context.ts";
 
 /** Which duplicates were told already: an alarm is raised once for each set of hosts. */
 export class DuplicateWatch {
-  readonly #parts: ControllerContext;
+  readonly #context: ControllerContext;
   readonly #told = new Map<string, string>();
 
-  constructor(parts: ControllerContext) {
-    this.#parts = parts;
+  constructor(context: ControllerContext) {
+    this.#context = context;
   }
 
   /** Something was heard or seen of this UUID. */
   look(uuid: string, guest: GuestId, now: Now): void {
-    const hosts = hostsRunning(this.#parts, uuid, now).join(", ");
+    const hosts = hostsRunning(this.#context, uuid, now).join(", ");
     if (!hosts.includes(", ")) {
       this.#told.delete(uuid);
       return;
     }
     if (this.#told.get(uuid) === hosts) return;
     this.#told.set(uuid, hosts);
-    this.#parts.outbox.note({ level: "alarm", code: "DUPLICATE_GUEST", guest, text: `${uuid} runs on ${hosts}` });
+    this.#context.outbox.note({ level: "alarm", code: "DUPLICATE_GUEST", guest, text: `${uuid} runs on ${hosts}` });
   }
 }

@@ -21,80 +21,80 @@ import { proposeRelease } from "./stopping.ts";
 import { evaluateUnowned } from "./unowned.ts";
 
 /** Looks at the guest and does what is due. */
-export function evaluate(parts: ControllerContext, g: GuestState, now: Now): void {
+export function evaluate(context: ControllerContext, g: GuestState, now: Now): void {
   if (g.claim.is === "owned" || isActive(g) || g.promise === undefined) g.vacancy = undefined;
-  if (!evaluateArrival(parts, g, now)) evaluateClaim(parts, g, now);
-  if (g.claim.is === "owned") noteStage(parts, g, now);
+  if (!evaluateArrival(context, g, now)) evaluateClaim(context, g, now);
+  if (g.claim.is === "owned") noteStage(context, g, now);
 }
 
-function evaluateClaim(parts: ControllerContext, g: GuestState, now: Now): void {
-  if (parts.here.surrendered.has(g.guest)) {
-    evaluateSurrendered(parts, g, now);
+function evaluateClaim(context: ControllerContext, g: GuestState, now: Now): void {
+  if (context.here.surrendered.has(g.guest)) {
+    evaluateSurrendered(context, g, now);
     return;
   }
   const isStray =
     g.promise === undefined &&
     isActive(g) &&
-    (g.claim.is === "lost" || parts.rules.stopsStray(isAnothers(parts, g, now)));
-  if (effectivePromise(g) === undefined && parts.here.policySeen && parts.here.observedOnce) g.lastPromise = leftOver(g, isStray);
+    (g.claim.is === "lost" || context.rules.stopsStray(isAnothers(context, g, now)));
+  if (effectivePromise(g) === undefined && context.here.policySeen && context.here.observedOnce) g.lastPromise = leftOver(g, isStray);
   const promise = effectivePromise(g);
   if (promise === undefined) {
     setPhase(g, "idle", "not promised");
-    proposeRelease(parts, g, now);
+    proposeRelease(context, g, now);
     return;
   }
-  meetNew(parts, g, now);
+  meetNew(context, g, now);
   // Whether a copy from gossip mode is to be adopted depends on the first observation.
-  if (!parts.here.observedOnce && promise.mode === "quorum" && ownedClaim(g)?.by === "gossip") return;
-  changeMode(parts, g, promise, now);
+  if (!context.here.observedOnce && promise.mode === "quorum" && ownedClaim(g)?.by === "gossip") return;
+  changeMode(context, g, promise, now);
   if (promise.mode === "gossip" && g.promise !== undefined) {
-    evaluateGossipMode(parts, g, promise, now);
+    evaluateGossipMode(context, g, promise, now);
     return;
   }
   if (g.claim.is === "owned") {
-    evaluateOwned(parts, g, promise, now);
+    evaluateOwned(context, g, promise, now);
     return;
   }
   if (g.promise === undefined && g.claim.is !== "released" && !isStray) {
     setPhase(g, "idle", "no longer promised");
     return;
   }
-  if (isActive(g)) evaluateUnowned(parts, g, promise, now);
+  if (isActive(g)) evaluateUnowned(context, g, promise, now);
   if (g.claim.is === "released") {
-    proposeRelease(parts, g, now);
+    proposeRelease(context, g, now);
     return;
   }
-  if (!isActive(g)) evaluateAbsent(parts, g, promise, now);
+  if (!isActive(g)) evaluateAbsent(context, g, promise, now);
 }
 
 /** Promised for the first time and running already: it is adopted. Looked at once, when both are known. */
-function meetNew(parts: ControllerContext, g: GuestState, now: Now): void {
-  if (!g.isNew || !parts.here.observedOnce) return;
+function meetNew(context: ControllerContext, g: GuestState, now: Now): void {
+  if (!g.isNew || !context.here.observedOnce) return;
   g.isNew = false;
   const ours = g.claim.is === "owned" || g.claim.is === "released" || g.earlier !== undefined;
-  if (!ours && g.observed?.state === "running") beginAdoption(parts, g, false, now);
+  if (!ours && g.observed?.state === "running") beginAdoption(context, g, false, now);
 }
 
 /**
  * Policy changed between quorum and gossip. What a host granted to itself is no claim for the voters: the copy is claimed like one found
  * running, and stops with the lease meanwhile, for another host may claim the guest first. The other way round it simply goes on.
  */
-function changeMode(parts: ControllerContext, g: GuestState, promise: PromisedGuest, now: Now): void {
+function changeMode(context: ControllerContext, g: GuestState, promise: PromisedGuest, now: Now): void {
   const owned = ownedClaim(g);
   if (owned === undefined || owned.by === promise.mode) return;
   if (promise.mode === "gossip") {
-    setClaim(parts, g, { is: "owned", claim: { ...owned, by: "gossip", registered: owned.epoch } });
+    setClaim(context, g, { is: "owned", claim: { ...owned, by: "gossip", registered: owned.epoch } });
     return;
   }
   const { registered, ...rest } = owned;
   // No host can have taken it from the voters without a fence, and that would have ended the incarnation.
-  if (registered === owned.epoch && owned.inc === parts.holder.identity.inc) {
-    setClaim(parts, g, { is: "owned", claim: { ...rest, by: "quorum" } });
+  if (registered === owned.epoch && owned.inc === context.holder.identity.inc) {
+    setClaim(context, g, { is: "owned", claim: { ...rest, by: "quorum" } });
     return;
   }
   g.known = undefined;
-  setClaim(parts, g, free);
-  if (isActive(g)) beginAdoption(parts, g, true, now);
+  setClaim(context, g, free);
+  if (isActive(g)) beginAdoption(context, g, true, now);
 }
 
 /**

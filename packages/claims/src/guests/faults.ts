@@ -6,22 +6,22 @@ import { deadManAlive, type ControllerContext } from "./context.ts";
 import { noteReset } from "./runs.ts";
 import { type GuestState, isUnknown } from "./state.ts";
 
-export function onGuestFault(parts: ControllerContext, event: Extract<HostEvent, { kind: "guest-fault" }>, now: Now): void {
-  const g = parts.all.get(event.guest);
-  if (g?.claim.is !== "owned" || g.observed === undefined || parts.holds.ofGuest(g.guest) !== undefined) return;
-  if (event.fault === "watchdog-reset") noteReset(parts, g, now);
+export function onGuestFault(context: ControllerContext, event: Extract<HostEvent, { kind: "guest-fault" }>, now: Now): void {
+  const g = context.all.get(event.guest);
+  if (g?.claim.is !== "owned" || g.observed === undefined || context.holds.ofGuest(g.guest) !== undefined) return;
+  if (event.fault === "watchdog-reset") noteReset(context, g, now);
   else if (event.fault === "watchdog-poweroff") g.runs.failure = "watchdog";
-  else if (mayRestart(parts, g, now)) {
+  else if (mayRestart(context, g, now)) {
     g.runs.failure = "silent";
-    force(parts, g, "destroy", "its guest agent stopped answering", now);
+    force(context, g, "destroy", "its guest agent stopped answering", now);
   }
-  parts.touch(g);
+  context.touch(g);
 }
 
 /** Nothing else is happening to the guest, and this host would start it again. */
-function mayRestart(parts: ControllerContext, g: GuestState, now: Now): boolean {
-  const { here, holder } = parts;
+function mayRestart(context: ControllerContext, g: GuestState, now: Now): boolean {
+  const { here, holder } = context;
   const isRunning = g.promise?.wanted === "running" && g.phase === "running" && g.observed?.state === "running";
-  const isUndisturbed = isFree(parts, g, now) && !isUnknown(g) && g.storeLoss === undefined;
+  const isUndisturbed = isFree(context, g, now) && !isUnknown(g) && g.storeLoss === undefined;
   return isRunning && isUndisturbed && here.hypervisorUp && deadManAlive(here, now) && holder.isSteady(now);
 }

@@ -15,23 +15,23 @@ export const passedDeadline: Deadline = { bootMs: 0, monoMs: 0 };
  * (`earlier`) stays as it is and only the deadline moves: a restart of the agent must not drop a guest from it.
  */
 export function buildFeed(
-  parts: ControllerContext,
+  context: ControllerContext,
   bootId: string,
   earlier: DeadManFeed | undefined,
 ): DeadManFeed | undefined {
-  const deadline = parts.holder.validUntil ?? passedDeadline;
-  const times = deadManTimes(parts);
-  const { inc } = parts.holder.identity;
-  if (!parts.here.policySeen || !parts.here.observedOnce) {
+  const deadline = context.holder.validUntil ?? passedDeadline;
+  const times = deadManTimes(context);
+  const { inc } = context.holder.identity;
+  if (!context.here.policySeen || !context.here.observedOnce) {
     if (earlier === undefined) return undefined;
     // Frozen guests can keep the hypervisor from ever giving that list.
-    const guests = parts.holder.isFenced ? earlier.guests.map(({ owned: _, ...guest }) => guest) : earlier.guests;
+    const guests = context.holder.isFenced ? earlier.guests.map(({ owned: _, ...guest }) => guest) : earlier.guests;
     return { ...earlier, ...times, inc, deadline, guests };
   }
   const guests: FeedGuest[] = [];
-  for (const g of parts.all.values()) {
-    if (!isProtected(parts, g)) continue;
-    guests.push(feedGuest(parts, g));
+  for (const g of context.all.values()) {
+    if (!isProtected(context, g)) continue;
+    guests.push(feedGuest(context, g));
   }
   return { bootId, inc, deadline, ...times, guests };
 }
@@ -56,15 +56,15 @@ function isProtected({ rules }: ControllerContext, g: GuestState): boolean {
 }
 
 /** Whether its memory may continue under this incarnation's next lease. */
-function isOwned(parts: ControllerContext, g: GuestState): boolean {
-  const { holder } = parts;
+function isOwned(context: ControllerContext, g: GuestState): boolean {
+  const { holder } = context;
   const claim = ownedClaim(g);
   if (claim?.by !== "quorum" || claim.inc !== holder.identity.inc || claim.staleCopy === true) return false;
-  return !(isFrozen(parts, g) && (holder.isFenced || g.forced?.kind === "destroy"));
+  return !(isFrozen(context, g) && (holder.isFenced || g.forced?.kind === "destroy"));
 }
 
-function feedGuest(parts: ControllerContext, g: GuestState): FeedGuest {
-  const { holder } = parts;
+function feedGuest(context: ControllerContext, g: GuestState): FeedGuest {
+  const { holder } = context;
   const process = g.observed?.process;
   const promise = effectivePromise(g);
   const staysPaused = g.phase === "suspended" && ownedClaim(g)?.inc === holder.identity.inc;
@@ -75,7 +75,7 @@ function feedGuest(parts: ControllerContext, g: GuestState): FeedGuest {
     resumeInFlight: g.resumeInFlight,
     onIsolated: promise?.onIsolated ?? g.earlier?.onIsolated ?? { kind: "pause" },
     ...(staysPaused && { staysPaused }),
-    ...(isOwned(parts, g) && { owned: true }),
+    ...(isOwned(context, g) && { owned: true }),
     ...(isSurrendering(g) && { surrender: true }),
   };
 }

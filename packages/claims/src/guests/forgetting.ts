@@ -12,16 +12,16 @@ import type { ControllerContext } from "./context.ts";
 import { type GuestState, isActive } from "./state.ts";
 
 /** Names that were promised once are remembered as far as there are this many besides the present ones; the last promised stay. */
-export const promisedNamesMost = 10_000;
+export const promisedNamesMax = 10_000;
 
 /** One look at whether it can be forgotten now. */
-export function isForgettable(parts: ControllerContext, g: GuestState, now: Now): boolean {
-  if (g.promise !== undefined || !isQuiet(parts, g)) {
+export function isForgettable(context: ControllerContext, g: GuestState, now: Now): boolean {
+  if (g.promise !== undefined || !isQuiet(context, g)) {
     g.quietSinceMs = undefined;
     return false;
   }
   g.quietSinceMs ??= now.bootMs;
-  return now.bootMs - g.quietSinceMs >= forgetAfterMs(parts.here.retentionMs);
+  return now.bootMs - g.quietSinceMs >= forgetAfterMs(context.here.retentionMs);
 }
 
 /** Nothing of it is here, nothing is under way, and no other part waits for anything. */
@@ -40,7 +40,7 @@ export function rememberNames(ever: Set<GuestId>, present: ReadonlySet<GuestId>)
     ever.add(name);
   }
   for (const oldest of ever) {
-    if (ever.size <= present.size + promisedNamesMost) break;
+    if (ever.size <= present.size + promisedNamesMax) break;
     ever.delete(oldest);
   }
   return isNew;

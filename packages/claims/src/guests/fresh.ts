@@ -10,18 +10,18 @@ import type { ControllerContext } from "./context.ts";
 /** After the last host that got this policy the next one is waited for this long, and longer for each new guest, which it has to read. */
 const policyMs = 1_500;
 const policyEachMs = 30;
-const policyMostMs = 30_000;
+const policyMaxMs = 30_000;
 
 /** Whether a host is still waited for that may have guests of this class. */
-export function awaitsOthers(parts: ControllerContext, placementKey: string, now: Now): boolean {
-  const { gathering, here, rules } = parts;
-  const waitMs = Math.min(policyMostMs, policyMs + policyEachMs * here.newlyWanted);
+export function awaitsOthers(context: ControllerContext, placementKey: string, now: Now): boolean {
+  const { gathering, here, rules } = context;
+  const waitMs = Math.min(policyMaxMs, policyMs + policyEachMs * here.newlyWanted);
   const isSpreading = rules.awaitsPolicy(now.bootMs < here.policyHeardMs + waitMs);
   const named = gathering.namedBy(placementKey);
   return gathering.others.some(({ host }) => {
     if (named?.has(host) === false) return false;
     return (
-      (gathering.awaits(host, now) && mayMatch(parts, host, placementKey)) || (isSpreading && lags(parts, host, now))
+      (gathering.awaits(host, now) && mayMatch(context, host, placementKey)) || (isSpreading && lags(context, host, now))
     );
   });
 }

@@ -11,20 +11,20 @@ export function isFrozen({ here }: ControllerContext, g: GuestState): boolean {
 }
 
 /** Takes the list of a heartbeat. */
-export function noteFrozen(parts: ControllerContext, guests: readonly GuestId[]): void {
-  const before = parts.here.frozen;
+export function noteFrozen(context: ControllerContext, guests: readonly GuestId[]): void {
+  const before = context.here.frozen;
   if (before.size === 0 && guests.length === 0) return;
-  parts.here.frozen = new Set(guests);
+  context.here.frozen = new Set(guests);
   for (const guest of new Set([...before, ...guests])) {
-    if (before.has(guest) && parts.here.frozen.has(guest)) continue;
-    const g = stateOf(parts, guest);
-    parts.touch(g);
-    parts.feedChanged();
+    if (before.has(guest) && context.here.frozen.has(guest)) continue;
+    const g = stateOf(context, guest);
+    context.touch(g);
+    context.feedChanged();
     if (before.has(guest)) continue;
     g.forced = undefined;
-    if (g.storeLoss?.next !== undefined || parts.here.surrendered.has(guest)) continue;
+    if (g.storeLoss?.next !== undefined || context.here.surrendered.has(guest)) continue;
     const text = `${guest} is frozen: it could not be paused in time when the lease expired`;
-    parts.outbox.note({ level: "warning", code: "GUEST_FROZEN", guest, text });
+    context.outbox.note({ level: "warning", code: "GUEST_FROZEN", guest, text });
   }
 }
 

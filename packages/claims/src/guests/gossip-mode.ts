@@ -31,112 +31,112 @@ const lookMs = 1_000;
 const updateMs = 1_500;
 
 /** One look at a guest in gossip mode. */
-export function evaluateGossipMode(parts: ControllerContext, g: GuestState, promise: PromisedGuest, now: Now): void {
+export function evaluateGossipMode(context: ControllerContext, g: GuestState, promise: PromisedGuest, now: Now): void {
   if (g.claim.is === "released") {
-    proposeRelease(parts, g, now);
+    proposeRelease(context, g, now);
     // Where the voters have to hear of it too, the guest does not wait for them.
     if (g.claim.is !== "released") return;
   }
-  const others = otherCopies(parts, g, now);
+  const others = otherCopies(context, g, now);
   if (g.claim.is !== "owned" && !isActive(g)) {
-    evaluateAbsence(parts, g, promise, others, now);
+    evaluateAbsence(context, g, promise, others, now);
     return;
   }
-  const mayRun = g.observed?.state === "running" || !parts.here.observedOnce;
-  const rivals = mayRun ? others.filter(({ host }) => isAlive(parts, g, host)) : others;
-  const stays = survivor(g.guest, promise.keep, [...rivals, ownCopy(parts, g, promise)]);
-  if (stays !== undefined && stays.host !== parts.self) {
-    if (!awaitsUpdate(parts, g, stays.host, now)) yieldTo(parts, g, stays.host, now);
+  const mayRun = g.observed?.state === "running" || !context.here.observedOnce;
+  const rivals = mayRun ? others.filter(({ host }) => isAlive(context, g, host)) : others;
+  const stays = survivor(g.guest, promise.keep, [...rivals, ownCopy(context, g, promise)]);
+  if (stays !== undefined && stays.host !== context.self) {
+    if (!awaitsUpdate(context, g, stays.host, now)) yieldTo(context, g, stays.host, now);
     return;
   }
   g.outrankedSinceMs = undefined;
-  if (isPassedBy(parts, g)) {
-    yieldTo(parts, g, g.known?.owner ?? "", now);
+  if (isPassedBy(context, g)) {
+    yieldTo(context, g, g.known?.owner ?? "", now);
     return;
   }
   if (g.claim.is === "adopting" && now.bootMs < g.claim.untilMs) {
-    parts.wakeGuest(g, g.claim.untilMs);
+    context.wakeGuest(g, g.claim.untilMs);
     return;
   }
-  if (g.claim.is !== "owned" || (others.length === 0 && hasOutlastedRival(g))) claim(parts, g, now);
-  parts.wakeGuest(g, now.bootMs + lookMs);
+  if (g.claim.is !== "owned" || (others.length === 0 && hasOutlastedRival(g))) claim(context, g, now);
+  context.wakeGuest(g, now.bootMs + lookMs);
   if (!isActive(g) && now.bootMs < g.nextTryMs) {
     setPhase(g, "claiming", "claimed by gossip; waiting for competing claims");
-    parts.wakeGuest(g, g.nextTryMs);
+    context.wakeGuest(g, g.nextTryMs);
     return;
   }
-  evaluateOwned(parts, g, promise, now);
+  evaluateOwned(context, g, promise, now);
 }
 
 function evaluateAbsence(
-  parts: ControllerContext,
+  context: ControllerContext,
   g: GuestState,
   promise: PromisedGuest,
   others: readonly Copy[],
   now: Now,
 ): void {
-  const { here } = parts;
+  const { here } = context;
   const best = survivor(g.guest, promise.keep, others);
-  const away = best === undefined ? (heldAway(parts, g) ?? ownObstacle(parts, g)) : `runs on ${best.host}`;
-  parts.wakeGuest(g, now.bootMs + lookMs);
+  const away = best === undefined ? (heldAway(context, g) ?? ownObstacle(context, g)) : `runs on ${best.host}`;
+  context.wakeGuest(g, now.bootMs + lookMs);
   if (
     away !== undefined ||
     promise.wanted === "down" ||
     !promise.eligible ||
-    isDrainedOf(parts, g.guest, now) ||
-    isCordonedOff(parts, g) ||
+    isDrainedOf(context, g.guest, now) ||
+    isCordonedOff(context, g) ||
     !here.hypervisor
   ) {
     g.knownSinceMs = now.bootMs;
-    noteOccupied(parts, g, now);
+    noteOccupied(context, g, now);
     setPhase(g, "idle", away ?? "not for this host");
     return;
   }
   if (!here.hypervisorUp || !deadManAlive(here, now) || avoidsUntilMs(g) > now.bootMs) return;
-  if (parts.rules.sparesPausedCopy(mayBePausedElsewhere(parts, g, promise, now))) {
+  if (context.rules.sparesPausedCopy(mayBePausedElsewhere(context, g, promise, now))) {
     setPhase(g, "idle", "its last owner may still have it, paused");
     return;
   }
   const next = g.known?.owner === null ? g.known.next : undefined;
-  const listenedMs = parts.gathering.allHeardMs(parts.rules.listensAtStartMs(freshMs(parts))) + lookMs;
+  const listenedMs = context.gathering.allHeardMs(context.rules.listensAtStartMs(freshMs(context))) + lookMs;
   const dueMs = Math.max(g.knownSinceMs, listenedMs) + (next === undefined ? 0 : 5_000);
-  const isHeir = next === parts.self && memoryLeftKib(here) >= promise.memoryKib;
+  const isHeir = next === context.self && memoryLeftKib(here) >= promise.memoryKib;
   if (!isHeir && dueMs > now.bootMs) {
-    parts.wakeGuest(g, dueMs);
+    context.wakeGuest(g, dueMs);
     return;
   }
-  if (!isHeir && !g.claimRequested && !isOwnTurn(parts, g, promise, noteVacant(g, dueMs), now)) return;
-  claim(parts, g, now);
+  if (!isHeir && !g.claimRequested && !isOwnTurn(context, g, promise, noteVacant(g, dueMs), now)) return;
+  claim(context, g, now);
   g.nextTryMs = now.bootMs + bidMs;
   setPhase(g, "claiming", "no reachable host runs it; claimed by gossip");
-  parts.wakeGuest(g, g.nextTryMs);
+  context.wakeGuest(g, g.nextTryMs);
 }
 
 /**
  * Without a lease this host could not start the guest, and the owner may have lost its lease in the same outage. A claim would make it
  * destroy its paused copy, so none is made until it has had time to report.
  */
-function mayBePausedElsewhere(parts: ControllerContext, g: GuestState, promise: PromisedGuest, now: Now): boolean {
+function mayBePausedElsewhere(context: ControllerContext, g: GuestState, promise: PromisedGuest, now: Now): boolean {
   const owner = g.known?.owner;
-  if (typeof owner !== "string" || owner === parts.self || promise.onIsolated.kind === "run") return false;
-  return !isEntitled(parts, promise, now) || now.bootMs < parts.gathering.lastLeaseMs + updateMs;
+  if (typeof owner !== "string" || owner === context.self || promise.onIsolated.kind === "run") return false;
+  return !isEntitled(context, promise, now) || now.bootMs < context.gathering.lastLeaseMs + updateMs;
 }
 
 /** A host that returns is heard before its reports are up to date: the copy that it last reported may be long gone. */
-function awaitsUpdate(parts: ControllerContext, g: GuestState, host: HostId, now: Now): boolean {
-  const isRecent = now.bootMs - (parts.gossip.arrivedMs(host, guestKey(g.guest)) ?? 0) < updateMs;
+function awaitsUpdate(context: ControllerContext, g: GuestState, host: HostId, now: Now): boolean {
+  const isRecent = now.bootMs - (context.gossip.arrivedMs(host, guestKey(g.guest)) ?? 0) < updateMs;
   if (g.observed?.state !== "running" || isRecent) return false;
   g.outrankedSinceMs ??= now.bootMs;
   if (now.bootMs >= g.outrankedSinceMs + updateMs) return false;
-  parts.wakeGuest(g, g.outrankedSinceMs + updateMs);
+  context.wakeGuest(g, g.outrankedSinceMs + updateMs);
   return true;
 }
 
 /** A paused copy past which another host ran the guest: its memory is old, and it must not be resumed on newer disks. */
-function isPassedBy(parts: ControllerContext, g: GuestState): boolean {
+function isPassedBy(context: ControllerContext, g: GuestState): boolean {
   const owned = ownedClaim(g);
   if (owned === undefined || g.observed?.state !== "paused" || !g.hasRun || g.known === undefined) return false;
-  return g.known.epoch > owned.epoch && g.known.owner !== parts.self;
+  return g.known.epoch > owned.epoch && g.known.owner !== context.self;
 }
 
 /** It runs on after a later claim has gone. With the older epoch, its next pause would look like {@link isPassedBy}. */
@@ -145,52 +145,52 @@ function hasOutlastedRival(g: GuestState): boolean {
 }
 
 /** Claims by saying so. Durable like any claim, so that a restarted agent knows that the copy is its own. */
-function claim(parts: ControllerContext, g: GuestState, now: Now): void {
-  const { inc } = parts.holder.identity;
+function claim(context: ControllerContext, g: GuestState, now: Now): void {
+  const { inc } = context.holder.identity;
   const registered = g.claim.is === "released" ? g.claim.claim.registered : ownedClaim(g)?.registered;
   // With the registered epoch, this claim would pass for the one at the voters when quorum mode returns.
   let epoch = Math.max(g.known?.epoch ?? 0, registered ?? 0);
-  for (const advert of parts.gossip.store.guest(g.guest).values()) epoch = Math.max(epoch, advert.epoch);
+  for (const advert of context.gossip.store.guest(g.guest).values()) epoch = Math.max(epoch, advert.epoch);
   const value: OwnedClaim = {
     inc,
-    epoch: parts.rules.nextEpoch(epoch),
-    runId: parts.claimant.newRunId(),
+    epoch: context.rules.nextEpoch(epoch),
+    runId: context.claimant.newRunId(),
     by: "gossip",
     ...(registered !== undefined && { registered }),
   };
-  setClaim(parts, g, { is: "owned", claim: value });
-  g.known = { owner: parts.self, inc, epoch: value.epoch, runId: value.runId };
+  setClaim(context, g, { is: "owned", claim: value });
+  g.known = { owner: context.self, inc, epoch: value.epoch, runId: value.runId };
   g.knownSinceMs = now.bootMs;
   g.claimRequested = false;
 }
 
 /** Losers are suspended first, then taken down, then forgotten. */
-function yieldTo(parts: ControllerContext, g: GuestState, host: string, now: Now): void {
+function yieldTo(context: ControllerContext, g: GuestState, host: string, now: Now): void {
   setPhase(g, "losing", `the copy on ${host} stays`);
-  if (g.claim.is === "adopting") setClaim(parts, g, free);
+  if (g.claim.is === "adopting") setClaim(context, g, free);
   if (g.observed?.state === "running") {
-    force(parts, g, "suspend", `the copy on ${host} stays`, now);
+    force(context, g, "suspend", `the copy on ${host} stays`, now);
     return;
   }
   if (isActive(g)) {
-    force(parts, g, "destroy", `the copy on ${host} stays`, now);
+    force(context, g, "destroy", `the copy on ${host} stays`, now);
     return;
   }
   if (g.act !== undefined) return;
   const owned = ownedClaim(g);
   const { inc, epoch, registered } = owned ?? {};
   const isTold = inc === undefined || epoch === undefined || registered === undefined;
-  setClaim(parts, g, isTold ? free : { is: "released", claim: { inc, epoch, registered } });
+  setClaim(context, g, isTold ? free : { is: "released", claim: { inc, epoch, registered } });
   g.known = undefined;
   g.knownSinceMs = now.bootMs;
 }
 
 /** A copy that only claims, or is paused, counts as not started: a running one is never given up for it. */
-function otherCopies(parts: ControllerContext, g: GuestState, now: Now): readonly Copy[] {
+function otherCopies(context: ControllerContext, g: GuestState, now: Now): readonly Copy[] {
   const copies: Copy[] = [];
-  for (const [host, advert] of parts.gossip.store.guest(g.guest)) {
-    if (host === parts.self || (advert.owner !== host && advert.state !== "running")) continue;
-    if (!isFresh(parts, host, now) || isOverThere(parts, host, advert)) continue;
+  for (const [host, advert] of context.gossip.store.guest(g.guest)) {
+    if (host === context.self || (advert.owner !== host && advert.state !== "running")) continue;
+    if (!isFresh(context, host, now) || isOverThere(context, host, advert)) continue;
     const startedAtMs = advert.state === "running" ? advert.startedAtMs : Number.POSITIVE_INFINITY;
     copies.push({ host, holdsClaim: false, classMatch: advert.classMatch, startedAtMs, epoch: advert.epoch });
   }
@@ -211,10 +211,10 @@ function isOverThere({ gossip, rules }: ControllerContext, host: HostId, advert:
   return advert.state !== "running" && rules.isOutlived(advert, gossip.store.hosts.get(host)?.inc ?? 0);
 }
 
-function ownCopy(parts: ControllerContext, g: GuestState, promise: PromisedGuest): Copy {
+function ownCopy(context: ControllerContext, g: GuestState, promise: PromisedGuest): Copy {
   const running = g.observed?.state === "running" && !isUnknown(g);
   return {
-    host: parts.self,
+    host: context.self,
     holdsClaim: false,
     classMatch: promise.classMatch,
     startedAtMs: running ? (g.observed?.startedAtMs ?? Number.POSITIVE_INFINITY) : Number.POSITIVE_INFINITY,

@@ -47,10 +47,10 @@ export class GuestController {
   /** This host's advert may have changed. */
   hostDirty = true;
 
-  constructor(components: Omit<ControllerContext, "all" | Callbacks>) {
-    this.#turns = new WorkQueue(components);
+  constructor(context: Omit<ControllerContext, "all" | Callbacks>) {
+    this.#turns = new WorkQueue(context);
     this.parts = {
-      ...components,
+      ...context,
       all: new Map(),
       awaitRoom: (g, portion) => this.#turns.awaitRoom(g.guest, portion),
       wakeGuest: (g, atMs) => this.#turns.wake(g.guest, atMs),
@@ -63,7 +63,7 @@ export class GuestController {
     };
     this.#news = new Advertiser(this.parts);
     this.#promises = new Promises(this.parts);
-    this.#load = new LoadCount(components);
+    this.#load = new LoadCount(context);
   }
 
   /** Boot-time moment of the next look at some guest. */

@@ -10,7 +10,7 @@ import type { ControllerContext } from "./context.ts";
 import { type GuestState, isActive, setPhase } from "./state.ts";
 
 /** One look at an owned guest while there is no lease: what its `on_isolated` says. */
-export function isolate(parts: ControllerContext, g: GuestState, promise: PromisedGuest, now: Now): void {
+export function isolate(context: ControllerContext, g: GuestState, promise: PromisedGuest, now: Now): void {
   g.isolatedSinceMs ??= now.bootMs;
   if (!isActive(g)) {
     setPhase(g, "isolated", "off: this host has no lease");
@@ -19,16 +19,16 @@ export function isolate(parts: ControllerContext, g: GuestState, promise: Promis
   const { onIsolated } = promise;
   const downAtMs = onIsolated.kind === "pause-then-down" ? g.isolatedSinceMs + onIsolated.afterMs : undefined;
   if (onIsolated.kind === "down" || (downAtMs !== undefined && now.bootMs >= downAtMs)) {
-    destroyIsolated(parts, g, now);
+    destroyIsolated(context, g, now);
     return;
   }
-  if (downAtMs !== undefined) parts.wakeGuest(g, downAtMs);
-  if (g.observed?.state === "running") force(parts, g, "suspend", "this host has no lease", now);
-  if (isFrozen(parts, g)) sayFrozen(g, false);
+  if (downAtMs !== undefined) context.wakeGuest(g, downAtMs);
+  if (g.observed?.state === "running") force(context, g, "suspend", "this host has no lease", now);
+  if (isFrozen(context, g)) sayFrozen(g, false);
   else setPhase(g, "isolated", "paused: this host has no lease");
 }
 
-function destroyIsolated(parts: ControllerContext, g: GuestState, now: Now): void {
-  force(parts, g, "destroy", "this host has no lease and the policy says down", now);
+function destroyIsolated(context: ControllerContext, g: GuestState, now: Now): void {
+  force(context, g, "destroy", "this host has no lease and the policy says down", now);
   setPhase(g, "isolated", "stopped: this host has no lease");
 }

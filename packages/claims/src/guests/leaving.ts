@@ -22,71 +22,71 @@ const avoidMs = 60_000;
 const strandedLookMs = 1_000;
 
 /** Does what is due for a guest that leaves. False when it stays, at least for now. */
-export function leave(parts: ControllerContext, g: GuestState, promise: PromisedGuest, now: Now): boolean {
+export function leave(context: ControllerContext, g: GuestState, promise: PromisedGuest, now: Now): boolean {
   g.drainWaits = undefined;
-  reviewRelease(parts, g, now);
-  const leaving = reasonToLeave(parts, g, promise, now);
-  if (watchMove(parts, g, leaving?.live === true, now)) return true;
+  reviewRelease(context, g, now);
+  const leaving = reasonToLeave(context, g, promise, now);
+  if (watchMove(context, g, leaving?.live === true, now)) return true;
   if (leaving === undefined) {
     g.stoppingSinceMs = undefined;
     g.departure = undefined;
     if (g.plannedDestination?.host !== undefined) g.plannedDestination = undefined;
     return false;
   }
-  const isDrained = parts.here.draining && leaving.live === true;
-  if (leaving.next === undefined && leaving.live === true && awaitsHeir(parts, g, now)) {
+  const isDrained = context.here.draining && leaving.live === true;
+  if (leaving.next === undefined && leaving.live === true && awaitsHeir(context, g, now)) {
     if (isDrained) g.drainWaits = "the other hosts that may run it are held or unreachable";
     return false;
   }
-  if (leaving.next !== undefined && goesLive(g, leaving)) return depart(parts, g, leaving.next, leaving.why, now);
+  if (leaving.next !== undefined && goesLive(g, leaving)) return depart(context, g, leaving.next, leaving.why, now);
   const wish = leaving.live === true ? g.departure?.wish : undefined;
   if (wish !== undefined && (leaving.next === undefined || (!wish.boots && isActive(g)))) {
-    refuseMove(parts, g, leaving.next === undefined ? "no other host can take it" : "it cannot migrate live");
-    if (isDrained) parts.wakeGuest(g, now.bootMs + strandedLookMs);
+    refuseMove(context, g, leaving.next === undefined ? "no other host can take it" : "it cannot migrate live");
+    if (isDrained) context.wakeGuest(g, now.bootMs + strandedLookMs);
     return false;
   }
-  if (isDrained) return stopForDrain(parts, g, leaving, now);
-  const stranded = leaving.live === true ? whyStranded(parts, g, leaving.next) : undefined;
+  if (isDrained) return stopForDrain(context, g, leaving, now);
+  const stranded = leaving.live === true ? whyStranded(context, g, leaving.next) : undefined;
   if (stranded === undefined) {
-    stop(parts, g, leaving, now);
+    stop(context, g, leaving, now);
     return true;
   }
-  if (wish !== undefined) refuseMove(parts, g, stranded);
-  parts.wakeGuest(g, now.bootMs + strandedLookMs);
+  if (wish !== undefined) refuseMove(context, g, stranded);
+  context.wakeGuest(g, now.bootMs + strandedLookMs);
   return false;
 }
 
 /** Shuts down a guest that does not migrate, if the drain's terms allow it. Otherwise it stays, and is started again if it is off. */
-function stopForDrain(parts: ControllerContext, g: GuestState, leaving: Leaving, now: Now): boolean {
-  const next = stillFit(parts, g, leaving.next, now);
+function stopForDrain(context: ControllerContext, g: GuestState, leaving: Leaving, now: Now): boolean {
+  const next = stillFit(context, g, leaving.next, now);
   const wish = g.departure?.wish;
-  const limit = drainLimit(parts, g.guest);
-  const stranded = whyStranded(parts, g, next);
+  const limit = drainLimit(context, g.guest);
+  const stranded = whyStranded(context, g, next);
   let why: string | undefined;
   if (limit === "down") why = undefined;
   else if (stranded !== undefined || next === undefined) why = stranded ?? "no other host can take it";
   else if (limit === "live" && wish?.boots !== true && isActive(g) && g.stoppingSinceMs === undefined)
     why = "it cannot migrate live, and the drain may not restart it";
   // What is relayed of a dead host looks fresh until the voters have answered.
-  else if (now.bootMs < parts.here.startedMs + settleMs && g.stoppingSinceMs === undefined && wish === undefined)
+  else if (now.bootMs < context.here.startedMs + settleMs && g.stoppingSinceMs === undefined && wish === undefined)
     why = "the agent has just started and is waiting for the status of the other hosts";
   else if (awaitsResume(g)) why = "resuming it first so that it can shut down";
   if (why === undefined) {
-    stop(parts, g, { ...leaving, next: stranded === undefined ? next : undefined }, now);
+    stop(context, g, { ...leaving, next: stranded === undefined ? next : undefined }, now);
     return true;
   }
   g.drainWaits = why;
-  parts.wakeGuest(g, now.bootMs + strandedLookMs);
+  context.wakeGuest(g, now.bootMs + strandedLookMs);
   // One missed renewal of the destination is no reason to boot the guest here again.
-  if (g.stoppingSinceMs !== undefined && next === undefined && isHeirAway(parts, g, now, false)) return true;
+  if (g.stoppingSinceMs !== undefined && next === undefined && isHeirAway(context, g, now, false)) return true;
   g.stoppingSinceMs = undefined;
-  if (wish !== undefined && !awaitsResume(g)) refuseMove(parts, g, why);
+  if (wish !== undefined && !awaitsResume(g)) refuseMove(context, g, why);
   return false;
 }
 
 /** `host`, or the next choice if it has failed since it was chosen. */
-function stillFit(parts: ControllerContext, g: GuestState, host: HostId | undefined, now: Now): HostId | undefined {
-  return host !== undefined && canTake(parts, g, host) ? host : destinationOf(parts, g, now);
+function stillFit(context: ControllerContext, g: GuestState, host: HostId | undefined, now: Now): HostId | undefined {
+  return host !== undefined && canTake(context, g, host) ? host : destinationOf(context, g, now);
 }
 
 /** Paused for a lost lease: stopping it in that state would destroy it. */
@@ -97,41 +97,41 @@ function awaitsResume(g: GuestState): boolean {
 }
 
 /** Owned guests that no other host would take, and not for a reason that may pass. */
-export function strandedGuests(parts: ControllerContext, now: Now): GuestId[] {
+export function strandedGuests(context: ControllerContext, now: Now): GuestId[] {
   const isStranded = (g: GuestState) =>
-    nextHost(parts, g, now) === undefined &&
-    !isHeirAway(parts, g, now, true) &&
-    whyStranded(parts, g, undefined) === undefined;
-  return [...parts.all.values()]
+    nextHost(context, g, now) === undefined &&
+    !isHeirAway(context, g, now, true) &&
+    whyStranded(context, g, undefined) === undefined;
+  return [...context.all.values()]
     .filter((g) => g.claim.is === "owned" && g.promise?.wanted !== "down" && isStranded(g))
     .map(({ guest }) => guest);
 }
 
 /** Why a guest that runs would stay off if it were stopped for `next`. Without `next`: the obstacle that left it no host. */
-function whyStranded(parts: ControllerContext, g: GuestState, next: HostId | undefined): string | undefined {
+function whyStranded(context: ControllerContext, g: GuestState, next: HostId | undefined): string | undefined {
   if (!isActive(g) || g.stoppingSinceMs !== undefined) return undefined;
-  for (const host of next === undefined ? parts.here.obstacles.keys() : [next]) {
-    const why = host === parts.self ? undefined : obstacleOn(parts, host, g.guest)?.why;
-    if (!parts.rules.stopsDespite(why)) return `${host} cannot start it: ${why}`;
+  for (const host of next === undefined ? context.here.obstacles.keys() : [next]) {
+    const why = host === context.self ? undefined : obstacleOn(context, host, g.guest)?.why;
+    if (!context.rules.stopsDespite(why)) return `${host} cannot start it: ${why}`;
   }
   return undefined;
 }
 
 /** An operator's release that would leave the guest off is dropped, unless the operator has accepted that. */
-function reviewRelease(parts: ControllerContext, g: GuestState, now: Now): void {
+function reviewRelease(context: ControllerContext, g: GuestState, now: Now): void {
   if (g.release?.byDrain === true) {
-    const to = stillFit(parts, g, g.release.to, now);
+    const to = stillFit(context, g, g.release.to, now);
     g.release = to === undefined ? undefined : { ...g.release, to };
     if (to === undefined) {
       // That plan was for a restart, and the drain may still migrate the guest.
       g.plannedDestination = undefined;
       const text = `${g.guest} stays here: no other host can start it`;
-      parts.outbox.note({ level: "warning", code: "MOVE_FAILED", guest: g.guest, text });
+      context.outbox.note({ level: "warning", code: "MOVE_FAILED", guest: g.guest, text });
     }
   }
   const { release } = g;
-  if (release === undefined || release.why !== undefined || parts.here.obstacles.size === 0) return;
-  const stranded = whyStranded(parts, g, release.to ?? nextHost(parts, g, now));
+  if (release === undefined || release.why !== undefined || context.here.obstacles.size === 0) return;
+  const stranded = whyStranded(context, g, release.to ?? nextHost(context, g, now));
   if (stranded === undefined) return;
   if (release.mayStrand === true) {
     g.release = { ...release, to: undefined };
@@ -139,23 +139,23 @@ function reviewRelease(parts: ControllerContext, g: GuestState, now: Now): void 
   }
   g.release = undefined;
   const text = `${g.guest} stays here: ${stranded}`;
-  parts.outbox.note({ level: "warning", code: "MOVE_FAILED", guest: g.guest, text });
+  context.outbox.note({ level: "warning", code: "MOVE_FAILED", guest: g.guest, text });
 }
 
-function nextHost(parts: ControllerContext, g: GuestState, now: Now): HostId | undefined {
-  return g.act?.kind === "move" ? g.act.to : destinationOf(parts, g, now);
+function nextHost(context: ControllerContext, g: GuestState, now: Now): HostId | undefined {
+  return g.act?.kind === "move" ? g.act.to : destinationOf(context, g, now);
 }
 
 /** A drain stops no guest because the only other hosts are held, or have just missed a renewal. */
-function awaitsHeir(parts: ControllerContext, g: GuestState, now: Now): boolean {
+function awaitsHeir(context: ControllerContext, g: GuestState, now: Now): boolean {
   if (g.departure?.wish !== undefined || g.stoppingSinceMs !== undefined || !isActive(g)) return false;
-  parts.wakeGuest(g, now.bootMs + 500);
-  return isHeirAway(parts, g, now, true);
+  context.wakeGuest(g, now.bootMs + 500);
+  return isHeirAway(context, g, now, true);
 }
 
 /** A host that may run the guest is late, but cannot be fenced yet; with `orHeld`, also one that is held. */
-function isHeirAway(parts: ControllerContext, g: GuestState, now: Now, orHeld: boolean): boolean {
-  const { self, gossip, holds, holder, membership } = parts;
+function isHeirAway(context: ControllerContext, g: GuestState, now: Now, orHeld: boolean): boolean {
+  const { self, gossip, holds, holder, membership } = context;
   return [...gossip.store.hosts].some(([host, { inc, matches }]) => {
     const goneMs = holder.late.fenceableFromMs(membership.voterIds, host, inc);
     const isAway = goneMs > now.bootMs && (holds.holdsHost(host) ? orHeld : Number.isFinite(goneMs));
@@ -164,21 +164,21 @@ function isHeirAway(parts: ControllerContext, g: GuestState, now: Now, orHeld: b
 }
 
 /** Why the guest should go, with the host it should go to; undefined when it stays. */
-function reasonToLeave(parts: ControllerContext, g: GuestState, promise: PromisedGuest, now: Now): Leaving | undefined {
-  const heir = () => nextHost(parts, g, now);
-  if (parts.here.switchingOff) return { why: "this host is shutting down", next: undefined };
-  if (isHeld(parts, g)) return undefined;
+function reasonToLeave(context: ControllerContext, g: GuestState, promise: PromisedGuest, now: Now): Leaving | undefined {
+  const heir = () => nextHost(context, g, now);
+  if (context.here.switchingOff) return { why: "this host is shutting down", next: undefined };
+  if (isHeld(context, g)) return undefined;
   if (promise.wanted === "down") return { why: whyDown(promise), next: undefined };
   if (g.release !== undefined) return { why: "its release was requested", ...g.release, next: g.release.to ?? heir() };
   if (g.promise === undefined)
     return isActive(g) ? undefined : { why: "policy no longer promises it and it is off", next: undefined };
   if (promise.guarded === true && !isActive(g))
     return { why: "policy no longer promises it here and it is off", next: undefined };
-  if (parts.holds.holdsHost(parts.self)) return undefined;
+  if (context.holds.holdsHost(context.self)) return undefined;
   const wish = g.departure?.wish;
   if (wish !== undefined) return { why: "its move was requested", next: wish.to ?? heir(), live: true };
-  if (parts.here.draining) return { why: "this host is being drained", next: heir(), live: true };
-  return betterElsewhere(parts, g, promise, heir, now);
+  if (context.here.draining) return { why: "this host is being drained", next: heir(), live: true };
+  return betterElsewhere(context, g, promise, heir, now);
 }
 
 /** Reasons that count only where another host can have it: better on the wrong host than on none. */

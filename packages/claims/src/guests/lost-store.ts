@@ -21,8 +21,8 @@ import { lostStoreWord } from "./store-word.ts";
 const reportValidMs = 30_000;
 const decisionValidMs = 3_000;
 
-export function onStores(parts: ControllerContext, event: Extract<HostEvent, { kind: "stores" }>, now: Now): void {
-  const { stores } = parts.here;
+export function onStores(context: ControllerContext, event: Extract<HostEvent, { kind: "stores" }>, now: Now): void {
+  const { stores } = context.here;
   const spans = event.stores.map((report): [string, Span] => {
     const toMs = now.bootMs - report.ageMs;
     return [report.store, { ...report, fromMs: toMs - report.forMs, toMs }];
@@ -31,10 +31,10 @@ export function onStores(parts: ControllerContext, event: Extract<HostEvent, { k
   else stores.byHost.set(event.host, new Map(spans));
   const before = stores.users;
   stores.users = event.users ?? before;
-  const losses = assess(parts, now);
+  const losses = assess(context, now);
   for (const { guest } of new Set([...before, ...stores.users])) {
-    const g = parts.all.get(guest);
-    if (g !== undefined && !parts.here.surrendered.has(guest)) setLoss(parts, g, losses.get(guest));
+    const g = context.all.get(guest);
+    if (g !== undefined && !context.here.surrendered.has(guest)) setLoss(context, g, losses.get(guest));
   }
 }
 
@@ -42,27 +42,27 @@ export function lossText({ problem, outlook }: StoreLoss): string {
   return `${problem}; ${outlook}`;
 }
 
-function setLoss(parts: ControllerContext, g: GuestState, loss: StoreLoss | undefined): void {
+function setLoss(context: ControllerContext, g: GuestState, loss: StoreLoss | undefined): void {
   const before = g.storeLoss;
   g.storeLoss = loss;
   if (before === undefined && loss === undefined) return;
-  parts.touch(g);
-  if (before?.next !== loss?.next) parts.feedChanged();
+  context.touch(g);
+  if (before?.next !== loss?.next) context.feedChanged();
   const { guest } = g;
   if (before === undefined && loss !== undefined) {
     const text = `${guest} has lost its storage: ${loss.problem}`;
-    parts.outbox.note({ level: "alarm", code: "STORE_LOST", guest, text });
+    context.outbox.note({ level: "alarm", code: "STORE_LOST", guest, text });
   } else if (loss === undefined && g.claim.is === "owned" && isActive(g))
-    parts.outbox.note({ level: "info", code: "STORE_BACK", guest, text: `${guest} has its storage again` });
+    context.outbox.note({ level: "info", code: "STORE_BACK", guest, text: `${guest} has its storage again` });
 }
 
-function assess(parts: ControllerContext, now: Now): ReadonlyMap<GuestId, StoreLoss> {
-  const { failoverMs = 0, users, byHost } = parts.here.stores;
+function assess(context: ControllerContext, now: Now): ReadonlyMap<GuestId, StoreLoss> {
+  const { failoverMs = 0, users, byHost } = context.here.stores;
   const losses = new Map<GuestId, StoreLoss>();
   const due = new Map<GuestId, ReadonlySet<HostId>>();
   for (const user of users) {
-    const g = parts.all.get(user.guest);
-    const lost = g?.claim.is === "owned" && isActive(g) ? lostStoreOf(parts, g, user) : undefined;
+    const g = context.all.get(user.guest);
+    const lost = g?.claim.is === "owned" && isActive(g) ? lostStoreOf(context, g, user) : undefined;
     if (g === undefined || lost === undefined) continue;
     const lateWrites = (["possible", "locked", "fenced"] as const).find((kind) =>
       user.disks.some((d) => d.lateWrites === kind),
@@ -71,16 +71,16 @@ function assess(parts: ControllerContext, now: Now): ReadonlyMap<GuestId, StoreL
       problem: `${lost.store}: ${lost.why}`,
       lateWrites: lateWrites ?? "none",
     } as const;
-    const overlapsMs = [...byHost.keys()].map((host) => [host, overlapMs(parts, host, user, lost, now)] as const);
-    const barred = whyItStays(parts, g) ?? whyUnsafe(parts, g, user, loss.lateWrites);
+    const overlapsMs = [...byHost.keys()].map((host) => [host, overlapMs(context, host, user, lost, now)] as const);
+    const barred = whyItStays(context, g) ?? whyUnsafe(context, g, user, loss.lateWrites);
     const isReached = overlapsMs.some(([, ms]) => ms !== undefined);
     const stays = barred ?? (isReached ? undefined : "no other host is known to reach its storage");
-    const proven = overlapsMs.filter(([, ms]) => parts.rules.leavesLostStore(ms, failoverMs)).map(([host]) => host);
+    const proven = overlapsMs.filter(([, ms]) => context.rules.leavesLostStore(ms, failoverMs)).map(([host]) => host);
     if (barred === undefined && proven.length > 0) due.set(g.guest, new Set(proven));
     const waits = `it fails over once another host has reached its storage for ${failoverMs / 1_000} s while this one has not`;
     losses.set(g.guest, { ...loss, outlook: stays === undefined ? waits : `it stays: ${stays}`, untilMs: 0 });
   }
-  for (const [guest, next] of chooseHosts(parts, due, now)) {
+  for (const [guest, next] of chooseHosts(context, due, now)) {
     const loss = losses.get(guest) as StoreLoss;
     const decision =
       next === undefined
@@ -111,11 +111,11 @@ function overlapMs({ here }: ControllerContext, host: HostId, { disks }: StoreUs
   return now.bootMs - toMs > reportValidMs ? undefined : Math.max(0, toMs - fromMs);
 }
 
-function whyItStays(parts: ControllerContext, g: GuestState): string | undefined {
+function whyItStays(context: ControllerContext, g: GuestState): string | undefined {
   const { promise, observed } = g;
-  if (parts.here.stores.failoverMs === undefined) return "storage_failover_after is 0";
+  if (context.here.stores.failoverMs === undefined) return "storage_failover_after is 0";
   if (promise?.mode === "gossip") return "in gossip mode nothing fences its copy";
-  if (isHeld(parts, g) || parts.holds.holdsHost(parts.self)) return "it is held";
+  if (isHeld(context, g) || context.holds.holdsHost(context.self)) return "it is held";
   if (isUnknown(g)) return "its state is unknown";
   if (promise?.onIsolated.kind === "hold") return "on_isolated=hold keeps its memory";
   const isKeptPaused = ownedClaim(g)?.pausedByHand === true || (observed?.cause ?? "io-error") !== "io-error";
@@ -124,13 +124,13 @@ function whyItStays(parts: ControllerContext, g: GuestState): string | undefined
   return undefined;
 }
 
-function whyUnsafe(parts: ControllerContext, g: GuestState, user: StoreUser, lateWrites: LateWrites): string | undefined {
+function whyUnsafe(context: ControllerContext, g: GuestState, user: StoreUser, lateWrites: LateWrites): string | undefined {
   const { disks, needsOperator } = user;
   const fence = needsOperator === true ? "confirmed" : g.promise?.diskFence;
-  if (!parts.rules.outrunsLateWrites(lateWrites, fence))
+  if (!context.rules.outrunsLateWrites(lateWrites, fence))
     return `its writes in flight could land after a failover, and ${fence === "confirmed" ? "disk_fence is wait" : "no fence stops them"}`;
   // The frozen process lasts until all its mounts respond.
-  const own = parts.here.stores.byHost.get(parts.self);
+  const own = context.here.stores.byHost.get(context.self);
   const locking = disks.filter((disk) => disk.lateWrites === "locked").map(({ store = "" }) => own?.get(store));
   const kept = locking.find((span) => span?.is === "responds");
   const lingers = disks.some(({ store = "", lateWrites }) => lateWrites !== "none" && own?.get(store)?.is === "hangs");
@@ -139,12 +139,12 @@ function whyUnsafe(parts: ControllerContext, g: GuestState, user: StoreUser, lat
 
 /** One plan for all, among the hosts that have proved to reach each guest's stores. */
 function chooseHosts(
-  parts: ControllerContext,
+  context: ControllerContext,
   due: ReadonlyMap<GuestId, ReadonlySet<HostId>>,
   now: Now,
 ): (readonly [GuestId, HostId | undefined])[] {
   if (due.size === 0) return [];
-  const books = buildPlacementSnapshot(parts, now, (g) => (due.has(g.guest) ? { host: parts.self } : whereItGoes(parts, g, now)));
+  const books = buildPlacementSnapshot(context, now, (g) => (due.has(g.guest) ? { host: context.self } : whereItGoes(context, g, now)));
   const guests = books.guests.map((booked) => {
     const proven = due.get(booked.guest);
     if (proven === undefined) return booked;
@@ -152,7 +152,7 @@ function chooseHosts(
     const unproven = Object.fromEntries(others.map(({ host }) => [host, { why: "it may not reach the storage" }]));
     return { ...booked, obstacles: { ...unproven, ...booked.obstacles } };
   });
-  const places = planLeaving({ ...books, guests }, [...due.keys()], parts.rules.placement);
+  const places = planLeaving({ ...books, guests }, [...due.keys()], context.rules.placement);
   return [...due.keys()].map((guest) => [guest, places.get(guest)?.host ?? undefined]);
 }
 
@@ -162,44 +162,44 @@ export function isSurrendering(g: GuestState): boolean {
 }
 
 /** True while nothing else is to be done with an owned guest. */
-export function awaitsSurrender(parts: ControllerContext, g: GuestState, now: Now): boolean {
+export function awaitsSurrender(context: ControllerContext, g: GuestState, now: Now): boolean {
   const loss = g.storeLoss;
   if (loss?.next === undefined) return false;
-  if (now.bootMs >= loss.untilMs || !isActive(g) || whyItStays(parts, g) !== undefined) {
+  if (now.bootMs >= loss.untilMs || !isActive(g) || whyItStays(context, g) !== undefined) {
     const { next: _, ...undecided } = loss;
-    setLoss(parts, g, undecided);
+    setLoss(context, g, undecided);
     return false;
   }
   setPhase(g, "stopping", `${loss.problem}; freezing it to fail over to ${loss.next}`);
-  parts.wakeGuest(g, loss.untilMs);
-  if (!parts.rules.awaitsFreeze()) release(parts, g, now);
+  context.wakeGuest(g, loss.untilMs);
+  if (!context.rules.awaitsFreeze()) release(context, g, now);
   return true;
 }
 
 /** Takes the list of a heartbeat. */
-export function noteSurrendered(parts: ControllerContext, guests: readonly GuestId[]): void {
-  const before = parts.here.surrendered;
+export function noteSurrendered(context: ControllerContext, guests: readonly GuestId[]): void {
+  const before = context.here.surrendered;
   if (before.size === 0 && guests.length === 0) return;
-  parts.here.surrendered = new Set(guests);
+  context.here.surrendered = new Set(guests);
   for (const guest of new Set([...before, ...guests])) {
-    const g = parts.all.get(guest);
-    if (g !== undefined && before.has(guest) !== parts.here.surrendered.has(guest)) parts.touch(g);
+    const g = context.all.get(guest);
+    if (g !== undefined && before.has(guest) !== context.here.surrendered.has(guest)) context.touch(g);
   }
 }
 
 /** A guest that the dead-man will never let execute again, whatever has happened since it was asked to. It kills the process when that is safe. */
-export function evaluateSurrendered(parts: ControllerContext, g: GuestState, now: Now): void {
-  if (g.claim.is === "owned") release(parts, g, now);
-  else proposeRelease(parts, g, now);
+export function evaluateSurrendered(context: ControllerContext, g: GuestState, now: Now): void {
+  if (g.claim.is === "owned") release(context, g, now);
+  else proposeRelease(context, g, now);
   setPhase(g, "stopping", "failing over because its storage is lost: its frozen copy is killed when the storage responds");
 }
 
-function release(parts: ControllerContext, g: GuestState, now: Now): void {
-  const { self, holder, rules, outbox } = parts;
+function release(context: ControllerContext, g: GuestState, now: Now): void {
+  const { self, holder, rules, outbox } = context;
   // After a restart of the agent nothing is known of the loss.
   const { next, lateWrites = "possible", problem = "its storage is lost" } = g.storeLoss ?? {};
   const unfenced = rules.releasesUnfenced(lateWrites) ? [{ host: self, inc: holder.identity.inc }] : [];
   g.storeLoss = undefined;
   outbox.note({ level: "warning", code: "STORE_FAILOVER", guest: g.guest, text: `${g.guest} fails over: ${problem}` });
-  releaseClaim(parts, g, { next, word: withUnfenced(lostStoreWord(self), unfenced) }, now);
+  releaseClaim(context, g, { next, word: withUnfenced(lostStoreWord(self), unfenced) }, now);
 }

@@ -14,24 +14,24 @@ import { noteAwaits, noteRun } from "./runs.ts";
 import { type GuestState, isUnknown } from "./state.ts";
 
 /** The whole list. A guest that is not in it is off. */
-export function applyObservations(parts: ControllerContext, observed: readonly GuestObservation[], now: Now): void {
+export function applyObservations(context: ControllerContext, observed: readonly GuestObservation[], now: Now): void {
   const seen = new Set<GuestId>();
   for (const observation of observed) {
     const { guest, state, autostart } = observation;
     // What is off, starts by no hand but Berth's and was never heard of here says nothing.
-    if (state === "off" && autostart !== true && !parts.all.has(guest)) continue;
+    if (state === "off" && autostart !== true && !context.all.has(guest)) continue;
     seen.add(guest);
-    look(parts, stateOf(parts, guest), observation, now);
+    look(context, stateOf(context, guest), observation, now);
   }
-  for (const g of parts.all.values())
+  for (const g of context.all.values())
     if (!seen.has(g.guest) && (g.observed !== undefined || g.awaitsObservation || g.resumeInFlight))
-      look(parts, g, undefined, now);
-  parts.here.observedOnce = true;
+      look(context, g, undefined, now);
+  context.here.observedOnce = true;
 }
 
-function look(parts: ControllerContext, g: GuestState, observation: GuestObservation | undefined, now: Now): void {
+function look(context: ControllerContext, g: GuestState, observation: GuestObservation | undefined, now: Now): void {
   const before = g.observed;
-  noteRun(parts, g, observation, now);
+  noteRun(context, g, observation, now);
   g.observed = observation?.state === "off" ? undefined : observation;
   const changed =
     before?.state !== g.observed?.state ||
@@ -43,47 +43,47 @@ function look(parts: ControllerContext, g: GuestState, observation: GuestObserva
     return;
   const inFlight = g.resumeInFlight;
   onObservation(g);
-  if (changed || inFlight !== g.resumeInFlight) parts.feedChanged();
+  if (changed || inFlight !== g.resumeInFlight) context.feedChanged();
   if (changed) {
-    parts.advertChanged(g);
+    context.advertChanged(g);
     g.failures = 0;
   }
   if (g.observed === undefined) {
-    if (g.claim.is === "lost" || g.claim.is === "adopting") setClaim(parts, g, free);
+    if (g.claim.is === "lost" || g.claim.is === "adopting") setClaim(context, g, free);
     g.earlier = undefined;
   }
   if (observation?.autostart === true && g.promise !== undefined && !isUnknown(g))
-    parts.outbox.act({ kind: "clear-autostart", guest: g.guest, why: "Berth decides where it starts" });
-  parts.touch(g);
+    context.outbox.act({ kind: "clear-autostart", guest: g.guest, why: "Berth decides where it starts" });
+  context.touch(g);
 }
 
 /** An act ended. */
-export function noteActDone(parts: ControllerContext, done: Extract<HostEvent, { kind: "act-done" }>, now: Now): void {
+export function noteActDone(context: ControllerContext, done: Extract<HostEvent, { kind: "act-done" }>, now: Now): void {
   const { act, outcome, reason } = done;
-  const g = stateOf(parts, act.guest);
+  const g = stateOf(context, act.guest);
   const inFlight = g.resumeInFlight;
   const before = g.awaits;
   const isFailedStart = act.kind === "start-paused" && outcome === "failed" && g.act?.id === act.id;
-  if (isFailedStart && !parts.rules.countsFailedStartAsRun()) g.runs.sinceMs = undefined;
-  onActionDone(g, done, parts.here.hypervisorUp, now);
-  parts.touch(g);
+  if (isFailedStart && !context.rules.countsFailedStartAsRun()) g.runs.sinceMs = undefined;
+  onActionDone(g, done, context.here.hypervisorUp, now);
+  context.touch(g);
   if (act.kind === "move") {
-    onMoveDone(parts, g, done, now);
+    onMoveDone(context, g, done, now);
     return;
   }
   if (act.kind === "fence-disk") {
-    onDiskFenced(parts, g, done, now);
+    onDiskFenced(context, g, done, now);
     return;
   }
   if (done.awaits !== undefined) {
-    if (done.awaits !== before) noteAwaits(parts, g, done.awaits);
+    if (done.awaits !== before) noteAwaits(context, g, done.awaits);
     return;
   }
-  if (inFlight !== g.resumeInFlight) parts.feedChanged();
-  if (outcome === "failed" && g.failures === failuresBeforeAlarm) alarmStuck(parts, g, act);
+  if (inFlight !== g.resumeInFlight) context.feedChanged();
+  if (outcome === "failed" && g.failures === failuresBeforeAlarm) alarmStuck(context, g, act);
   if (outcome === "done") return;
   const text = `${act.kind} failed${reason === undefined ? "" : `: ${reason}`}`;
-  parts.outbox.note({ level: "warning", code: "ACT_FAILED", guest: act.guest, text });
+  context.outbox.note({ level: "warning", code: "ACT_FAILED", guest: act.guest, text });
 }
 
 /** No other host may have it while its process is there: only a person, or a reset of the host, can help. */

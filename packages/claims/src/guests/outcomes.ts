@@ -15,10 +15,10 @@ import { onVersionConfirmed } from "./state-record.ts";
 import { lostStoreHost } from "./store-word.ts";
 
 /** Takes note of one outcome; what to do about it is decided at the next look. */
-export function onOutcome(parts: ControllerContext, g: GuestState, outcome: Outcome, now: Now): void {
+export function onOutcome(context: ControllerContext, g: GuestState, outcome: Outcome, now: Now): void {
   switch (outcome.kind) {
     case "chosen":
-      onChosen(parts, g, outcome, now);
+      onChosen(context, g, outcome, now);
       return;
     case "settled":
       onSettled(g, outcome.value, now);
@@ -26,8 +26,8 @@ export function onOutcome(parts: ControllerContext, g: GuestState, outcome: Outc
     case "elsewhere":
       // A host that only asked has set the pause before it asks again; PREPAREs in a row would out-vote a claimant for ever.
       g.nextTryMs = outcome.intent === "refresh" ? Math.max(g.nextTryMs, outcome.retryAtMs) : outcome.retryAtMs;
-      onElsewhere(parts, g, outcome.intent, outcome.value, now);
-      if (outcome.isLeftOver === true && g.claim.is === "free") verifyClaim(parts, g, now);
+      onElsewhere(context, g, outcome.intent, outcome.value, now);
+      if (outcome.isLeftOver === true && g.claim.is === "free") verifyClaim(context, g, now);
       return;
     case "failed":
       g.nextTryMs = outcome.retryAtMs;
@@ -47,37 +47,37 @@ function onSettled(g: GuestState, { inc, epoch, runId }: ClaimValue, now: Now): 
 }
 
 function onChosen(
-  parts: ControllerContext,
+  context: ControllerContext,
   g: GuestState,
   { intent, value, everywhere }: Extract<Outcome, { kind: "chosen" }>,
   now: Now,
 ): void {
   const { known } = g;
-  learn(parts, g, value, now);
-  parts.advertChanged(g);
+  learn(context, g, value, now);
+  context.advertChanged(g);
   if (intent === "release") {
-    if (!parts.rules.forgetsBeforeTelling()) parts.outbox.persist({ kind: "owned", guest: g.guest, value: null });
-    if (value.next !== undefined && runName(value.runId) !== "") parts.gossip.hurry(guestKey(g.guest), value.next);
-    if (g.claim.is === "released") setClaim(parts, g, free);
+    if (!context.rules.forgetsBeforeTelling()) context.outbox.persist({ kind: "owned", guest: g.guest, value: null });
+    if (value.next !== undefined && runName(value.runId) !== "") context.gossip.hurry(guestKey(g.guest), value.next);
+    if (g.claim.is === "released") setClaim(context, g, free);
     return;
   }
   if (intent === "refresh") {
     const isCurrent = value.runId === (ownedClaim(g)?.runId ?? value.runId);
-    if (isCurrent) onVersionConfirmed(parts, g);
+    if (isCurrent) onVersionConfirmed(context, g);
     if (!isCurrent) g.nextRefreshMs = now.bootMs;
     else if (everywhere) g.nextRefreshMs = refreshDueMs(now, refreshSettledMs);
     return;
   }
   // Won for an incarnation that ended meanwhile: the register stays ours to claim again, under the new one.
-  if (value.inc !== parts.holder.identity.inc || parts.here.clearing) return;
+  if (value.inc !== context.holder.identity.inc || context.here.clearing) return;
   const { inc, epoch, runId } = value;
   // A copy that never stopped is as new as its disks, whichever host claimed the guest before.
   const neverStopped = g.claim.is === "adopting" && g.observed?.state === "running";
   const { arrival } = g;
   const hasArrived = arrival !== undefined && arrival.dropped === undefined && runName(runId) === arrival.ticket;
   const staleCopy =
-    arrival === undefined ? isActive(g) && !neverStopped && !parts.rules.keepsFoundCopy(epoch) : !hasArrived;
-  setClaim(parts, g, {
+    arrival === undefined ? isActive(g) && !neverStopped && !context.rules.keepsFoundCopy(epoch) : !hasArrived;
+  setClaim(context, g, {
     is: "owned",
     claim: {
       inc,
@@ -94,7 +94,7 @@ function onChosen(
   if (hasArrived) {
     g.runs.runningMs = undefined;
     g.runs.isUp = true;
-    parts.outbox.note({
+    context.outbox.note({
       level: "info",
       code: "MOVED",
       guest: g.guest,
@@ -107,38 +107,38 @@ function onChosen(
   g.awaits = undefined;
   const cutOff = lostStoreHost(known?.runId);
   const former = known?.owner ?? cutOff;
-  g.takenFrom = former === parts.self ? undefined : former;
+  g.takenFrom = former === context.self ? undefined : former;
   // It may need no fence, but it could not release its locks.
-  const advert = cutOff === parts.self ? undefined : parts.gossip.store.hosts.get(cutOff ?? "");
+  const advert = cutOff === context.self ? undefined : context.gossip.store.hosts.get(cutOff ?? "");
   g.fencedOwners = cutOff === undefined || advert === undefined ? [] : [{ host: cutOff, inc: advert.inc }];
   g.nextRefreshMs = refreshDueMs(now, refreshMs);
-  parts.outbox.note({ level: "info", code: "CLAIMED", guest: g.guest, text: `${g.guest} claimed, epoch ${epoch}` });
+  context.outbox.note({ level: "info", code: "CLAIMED", guest: g.guest, text: `${g.guest} claimed, epoch ${epoch}` });
 }
 
 function onElsewhere(
-  parts: ControllerContext,
+  context: ControllerContext,
   g: GuestState,
   intent: Outcome["intent"],
   value: ClaimValue | undefined,
   now: Now,
 ): void {
-  if (value !== undefined) learn(parts, g, value, now);
-  parts.advertChanged(g);
+  if (value !== undefined) learn(context, g, value, now);
+  context.advertChanged(g);
   if (intent === "release") {
-    if (g.claim.is === "released") setClaim(parts, g, free);
+    if (g.claim.is === "released") setClaim(context, g, free);
     return;
   }
   // A copy that arrives is another host's until the end of its move.
   if (g.arrival !== undefined) return;
-  const other = value !== undefined && value.owner !== null && value.owner !== parts.self;
-  if (intent === "refresh" && g.claim.is === "owned") loseClaim(parts, g, value);
-  if (value?.owner && other && isActive(g) && g.claim.is !== "owned") setClaim(parts, g, { is: "lost", to: value.owner });
+  const other = value !== undefined && value.owner !== null && value.owner !== context.self;
+  if (intent === "refresh" && g.claim.is === "owned") loseClaim(context, g, value);
+  if (value?.owner && other && isActive(g) && g.claim.is !== "owned") setClaim(context, g, { is: "lost", to: value.owner });
 }
 
 /** The registers say that an owned guest is not this host's: overruled by `confirm-dead`, or by a fence not heard of yet. */
-function loseClaim(parts: ControllerContext, g: GuestState, value: ClaimValue | undefined): void {
-  setClaim(parts, g, free);
-  parts.outbox.note({
+function loseClaim(context: ControllerContext, g: GuestState, value: ClaimValue | undefined): void {
+  setClaim(context, g, free);
+  context.outbox.note({
     level: "alarm",
     code: "CLAIM_LOST",
     guest: g.guest,
@@ -147,8 +147,8 @@ function loseClaim(parts: ControllerContext, g: GuestState, value: ClaimValue | 
 }
 
 /** Takes what the registers said; they outrank gossip of the same epoch. */
-function learn(parts: ControllerContext, g: GuestState, value: ClaimValue, now: Now): void {
-  if (g.known !== undefined && g.known.epoch > value.epoch && !isLeftOver(parts, g)) return;
+function learn(context: ControllerContext, g: GuestState, value: ClaimValue, now: Now): void {
+  if (g.known !== undefined && g.known.epoch > value.epoch && !isLeftOver(context, g)) return;
   if (g.known?.epoch !== value.epoch || g.known.owner !== value.owner) g.knownSinceMs = now.bootMs;
   g.known = { ...value, runId: runName(value.runId) };
 }

@@ -42,82 +42,82 @@ const unwantedLookMs = 500;
 const heldAgainMs = { disk: 1_000, memory: 10_000 };
 
 /** One look at an owned guest: isolate, let go, start, resume, or leave alone. */
-export function evaluateOwned(parts: ControllerContext, g: GuestState, promise: PromisedGuest, now: Now): void {
-  if (parts.rules.mustSuspend(isEntitled(parts, promise, now))) {
-    watchMove(parts, g, true, now);
-    isolate(parts, g, promise, now);
+export function evaluateOwned(context: ControllerContext, g: GuestState, promise: PromisedGuest, now: Now): void {
+  if (context.rules.mustSuspend(isEntitled(context, promise, now))) {
+    watchMove(context, g, true, now);
+    isolate(context, g, promise, now);
     return;
   }
   g.isolatedSinceMs = undefined;
   // Also for a guest that is leaving: a migration or a shutdown may take minutes.
-  if (g.isVersionPending) refresh(parts, g, now);
-  if (awaitsSurrender(parts, g, now)) return;
+  if (g.isVersionPending) refresh(context, g, now);
+  if (awaitsSurrender(context, g, now)) return;
   // Not even a handover: it would destroy a guest that can still shut down or migrate once it is thawed.
-  if (isFrozen(parts, g) && promise.wanted !== "down") {
+  if (isFrozen(context, g) && promise.wanted !== "down") {
     sayFrozen(g, true);
     return;
   }
   if (isUnknown(g) && g.act?.kind !== "move") {
     const why = `its state is unknown: ${g.observed?.unknownReason}`;
-    g.drainWaits = parts.here.draining ? why : undefined;
+    g.drainWaits = context.here.draining ? why : undefined;
     setPhase(g, "unknown", why);
-    refresh(parts, g, now);
+    refresh(context, g, now);
     return;
   }
-  if (leave(parts, g, promise, now)) return;
-  if (leaveToLibvirt(parts, g, now)) return;
-  refresh(parts, g, now);
-  if (!parts.here.observedOnce || !isFree(parts, g, now)) return;
-  if (dropStaleCopy(parts, g, now)) return;
+  if (leave(context, g, promise, now)) return;
+  if (leaveToLibvirt(context, g, now)) return;
+  refresh(context, g, now);
+  if (!context.here.observedOnce || !isFree(context, g, now)) return;
+  if (dropStaleCopy(context, g, now)) return;
   if (!isActive(g)) {
-    if (isHeld(parts, g)) setPhase(g, "idle", "held: it stays off until it is started manually or the hold ends");
-    else start(parts, g, promise, now);
+    if (isHeld(context, g)) setPhase(g, "idle", "held: it stays off until it is started manually or the hold ends");
+    else start(context, g, promise, now);
     return;
   }
-  if (promise.wanted === "suspended" || g.observed?.state === "running") forgetFormerOwners(parts, g, promise, now);
+  if (promise.wanted === "suspended" || g.observed?.state === "running") forgetFormerOwners(context, g, promise, now);
   if (promise.wanted === "suspended") {
-    keepSuspended(parts, g, now);
+    keepSuspended(context, g, now);
     return;
   }
   if (g.observed?.state === "running") {
     const runs = g.storeLoss === undefined ? runsText(g) : `its storage is lost (${g.storeLoss.problem})`;
     setPhase(g, "running", `owned and running here${runs === "" ? "" : `, but ${runs}`}`);
-    noteDiskWell(parts, g, now);
-    if (!promise.eligible) parts.wakeGuest(g, now.bootMs + unwantedLookMs);
+    noteDiskWell(context, g, now);
+    if (!promise.eligible) context.wakeGuest(g, now.bootMs + unwantedLookMs);
     return;
   }
-  if (g.promise === undefined && !parts.rules.resumesDropped()) return;
-  if (!staysPaused(parts, g, now)) resume(parts, g, promise, now);
+  if (g.promise === undefined && !context.rules.resumesDropped()) return;
+  if (!staysPaused(context, g, now)) resume(context, g, promise, now);
 }
 
 /** The lease, or in gossip mode with `run` nothing but the own decision. */
-export function isEntitled(parts: ControllerContext, promise: PromisedGuest, now: Now): boolean {
-  return parts.holder.isLeased(now) || (promise.mode === "gossip" && promise.onIsolated.kind === "run");
+export function isEntitled(context: ControllerContext, promise: PromisedGuest, now: Now): boolean {
+  return context.holder.isLeased(now) || (promise.mode === "gossip" && promise.onIsolated.kind === "run");
 }
 
 /** True while a copy is there that must not be resumed. */
-function dropStaleCopy(parts: ControllerContext, g: GuestState, now: Now): boolean {
+function dropStaleCopy(context: ControllerContext, g: GuestState, now: Now): boolean {
   const claim = ownedClaim(g);
   if (claim?.staleCopy !== true) return false;
   if (!isActive(g)) {
     const { staleCopy: _gone, ...rest } = claim;
-    setClaim(parts, g, { is: "owned", claim: rest });
+    setClaim(context, g, { is: "owned", claim: rest });
     return false;
   }
   setPhase(g, "starting", "removing a stale copy first");
-  force(parts, g, "destroy", "another host may have run the guest since this copy was paused", now);
+  force(context, g, "destroy", "another host may have run the guest since this copy was paused", now);
   return true;
 }
 
-function refresh(parts: ControllerContext, g: GuestState, now: Now): void {
+function refresh(context: ControllerContext, g: GuestState, now: Now): void {
   if (ruledByGossip(g)) return;
   if (g.nextRefreshMs <= now.bootMs) {
     g.nextRefreshMs = refreshDueMs(now, refreshMs);
     const runId = ownedClaim(g)?.runId;
     const isUrgent = g.isVersionPending;
-    parts.claimant.propose(g.guest, { kind: "refresh", isUrgent, ...(runId !== undefined && { runId }) });
+    context.claimant.propose(g.guest, { kind: "refresh", isUrgent, ...(runId !== undefined && { runId }) });
   }
-  parts.wakeGuest(g, g.nextRefreshMs);
+  context.wakeGuest(g, g.nextRefreshMs);
 }
 
 function ruledByGossip(g: GuestState): boolean {
@@ -125,41 +125,41 @@ function ruledByGossip(g: GuestState): boolean {
 }
 
 /** Step 8 of the protocol: start paused. The dead-man's list names it in the same batch, before the act. */
-function start(parts: ControllerContext, g: GuestState, promise: PromisedGuest, now: Now): void {
-  const { here } = parts;
+function start(context: ControllerContext, g: GuestState, promise: PromisedGuest, now: Now): void {
+  const { here } = context;
   if (!here.hypervisorUp || !deadManAlive(here, now)) {
-    parts.wakeGuest(g, now.bootMs + 500);
+    context.wakeGuest(g, now.bootMs + 500);
     setPhase(g, "starting", here.hypervisorUp ? "waiting for the dead-man" : "waiting for the hypervisor");
     return;
   }
   if (g.startFailures > 0) {
     const againMs = g.actSinceMs + Math.min(30_000, 500 * 2 ** g.startFailures);
     if (now.bootMs < againMs) {
-      parts.wakeGuest(g, againMs);
+      context.wakeGuest(g, againMs);
       return;
     }
   }
-  const waits = startWait(parts, g, now);
+  const waits = startWait(context, g, now);
   if (waits !== undefined) {
     setPhase(g, "starting", waits.why);
-    parts.wakeGuest(g, waits.untilMs);
+    context.wakeGuest(g, waits.untilMs);
     return;
   }
-  if (fenceDisks(parts, g, promise, now)) return;
+  if (fenceDisks(context, g, promise, now)) return;
   // One that goes on from its saved memory has booted already.
-  if (ownedClaim(g)?.saved !== true && awaitsDependencies(parts, g, promise, now)) return;
+  if (ownedClaim(g)?.saved !== true && awaitsDependencies(context, g, promise, now)) return;
   if (freeSlots(here, "starting") === 0) {
     setPhase(g, "starting", "claimed; queued behind other starts on this host");
-    parts.awaitRoom(g, "starting");
+    context.awaitRoom(g, "starting");
     return;
   }
   if (g.awaits === undefined) setPhase(g, "starting", "claimed; starts paused");
   // Memory that was saved under an earlier claim may be older than the disks.
-  const restores = parts.rules.restoresSaved(ownedClaim(g)?.saved === true);
+  const restores = context.rules.restoresSaved(ownedClaim(g)?.saved === true);
   const why = restores ? "claimed by this host; resuming from its saved memory" : "claimed by this host";
-  if (!restores) forgetPause(parts, g);
-  const requires = parts.rules.requiredVersion(claimedVersion(g));
-  beginAction(parts, g, { kind: "start-paused", why, ...(restores && { restores }), ...(requires && { requires }) }, now);
+  if (!restores) forgetPause(context, g);
+  const requires = context.rules.requiredVersion(claimedVersion(g));
+  beginAction(context, g, { kind: "start-paused", why, ...(restores && { restores }), ...(requires && { requires }) }, now);
 }
 
 /** Until when a start is put off for what the last ones came to; undefined where it may begin now. */
@@ -182,32 +182,32 @@ function startWait(
  * A copy that failed to resume so often never will: its storage has shut it out, or its process is broken. It gives way to a new start. @default 30, about
  * two minutes: a hypervisor that is slow has answered by then, and storage that was away with the network is back
  */
-const resumesMost = 30;
+const resumesMax = 30;
 
 /** Step 8 of the protocol: check lease and claim again, then resume. A process that the dead-man does not know is not resumed. */
-function resume(parts: ControllerContext, g: GuestState, promise: PromisedGuest, now: Now): void {
-  const leased = isEntitled(parts, promise, now);
+function resume(context: ControllerContext, g: GuestState, promise: PromisedGuest, now: Now): void {
+  const leased = isEntitled(context, promise, now);
   const claim = ownedClaim(g);
-  const owned = claim?.by === "gossip" || claim?.inc === parts.holder.identity.inc;
-  const alive = deadManAlive(parts.here, now);
-  if (!parts.rules.mayResume({ leased, owned, deadManAlive: alive })) {
-    parts.wakeGuest(g, now.bootMs + 500);
+  const owned = claim?.by === "gossip" || claim?.inc === context.holder.identity.inc;
+  const alive = deadManAlive(context.here, now);
+  if (!context.rules.mayResume({ leased, owned, deadManAlive: alive })) {
+    context.wakeGuest(g, now.bootMs + 500);
     setPhase(g, "isolated", alive ? "paused: no lease" : "paused: the dead-man is not responding");
     return;
   }
-  if (promise.mode === "quorum" && parts.rules.awaitsRecord(claim?.blocksResume === true)) {
+  if (promise.mode === "quorum" && context.rules.awaitsRecord(claim?.blocksResume === true)) {
     setPhase(g, "starting", "paused until a quorum has recorded its disks");
     return;
   }
   // All guests of a host are resumed at once, which is what costs it the next lease where time is short.
-  if (promise.mode === "quorum" && parts.holder.isShaky(now)) {
-    parts.wakeGuest(g, now.bootMs + parts.membership.config.profile.renewMs / 2);
+  if (promise.mode === "quorum" && context.holder.isShaky(now)) {
+    context.wakeGuest(g, now.bootMs + context.membership.config.profile.renewMs / 2);
     setPhase(g, "isolated", "paused: the lease is unstable; waiting for its next renewal");
     return;
   }
-  if (g.failures >= resumesMost) {
+  if (g.failures >= resumesMax) {
     setPhase(g, "starting", "its copy cannot be resumed; destroying it and restarting the guest");
-    force(parts, g, "destroy", `resuming it failed ${g.failures} times`, now);
+    force(context, g, "destroy", `resuming it failed ${g.failures} times`, now);
     return;
   }
   const stuck = g.failures >= failuresBeforeAlarm;
@@ -216,10 +216,10 @@ function resume(parts: ControllerContext, g: GuestState, promise: PromisedGuest,
     "starting",
     stuck ? "its process is not responding; retrying the resume" : "this host has the claim and a lease; resuming",
   );
-  beginAction(parts, g, { kind: "resume", why: "claim and lease are valid" }, now);
+  beginAction(context, g, { kind: "resume", why: "claim and lease are valid" }, now);
 }
 
-function keepSuspended(parts: ControllerContext, g: GuestState, now: Now): void {
-  if (g.observed?.state === "running") force(parts, g, "suspend", "policy wants it suspended", now);
+function keepSuspended(context: ControllerContext, g: GuestState, now: Now): void {
+  if (g.observed?.state === "running") force(context, g, "suspend", "policy wants it suspended", now);
   setPhase(g, "suspended", "policy wants it suspended");
 }

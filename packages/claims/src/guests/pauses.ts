@@ -14,7 +14,7 @@ import { type GuestState, setPhase } from "./state.ts";
 /** Before the first resume after an I/O error, and twice as long before each further one. */
 const diskPauseMs = 5_000;
 /** And no longer than this: when there is room again, the guest should go on soon. */
-const diskPauseMostMs = 30_000;
+const diskPauseMaxMs = 30_000;
 /** How often it looks whether the operator's command is through. */
 const lookMs = 1_000;
 /** A heartbeat that is so much younger than the pause was written after it. */
@@ -32,20 +32,20 @@ const kept: Readonly<Partial<Record<NonNullable<GuestObservation["cause"]>, stri
 };
 
 /** Whether it stays paused for now. Says why, and when it is looked at again. */
-export function staysPaused(parts: ControllerContext, g: GuestState, now: Now): boolean {
+export function staysPaused(context: ControllerContext, g: GuestState, now: Now): boolean {
   const cause = g.observed?.cause;
   const isOurs = cause === "job" && isJobOver(g);
   const why = cause === undefined || isOurs ? undefined : kept[cause];
   if (why !== undefined) {
     if (cause !== "job" && g.reason !== why)
-      note(parts, g, cause === "crashed" ? "GUEST_CRASHED" : "GUEST_PAUSED", `${g.guest} is ${why}`);
+      note(context, g, cause === "crashed" ? "GUEST_CRASHED" : "GUEST_PAUSED", `${g.guest} is ${why}`);
     setPhase(g, "suspended", why);
-    parts.wakeGuest(g, now.bootMs + lookMs);
+    context.wakeGuest(g, now.bootMs + lookMs);
     return true;
   }
-  if (cause === "io-error") return waitsForDisk(parts, g, now);
-  if (cause !== "halted") return isPausedByHand(parts, g, now);
-  endHalted(parts, g, now);
+  if (cause === "io-error") return waitsForDisk(context, g, now);
+  if (cause !== "halted") return isPausedByHand(context, g, now);
+  endHalted(context, g, now);
   return true;
 }
 
@@ -58,42 +58,42 @@ function isJobOver({ runs: { runningMs, pausedMs, migrationEndedMs } }: GuestSta
 }
 
 /** It can never go on, so it counts as a crash. In a hold it is left for the operator to look at. */
-function endHalted(parts: ControllerContext, g: GuestState, now: Now): void {
+function endHalted(context: ControllerContext, g: GuestState, now: Now): void {
   const why = "halted by a KVM error; see its log in /var/log/libvirt/qemu";
-  if (parts.holds.ofGuest(g.guest) !== undefined) {
+  if (context.holds.ofGuest(g.guest) !== undefined) {
     setPhase(g, "suspended", `${why}; it restarts when the hold ends`);
-    parts.wakeGuest(g, now.bootMs + lookMs);
+    context.wakeGuest(g, now.bootMs + lookMs);
     return;
   }
   g.runs.failure = "halted";
   setPhase(g, "starting", why);
-  force(parts, g, "destroy", `it was ${why}`, now);
+  force(context, g, "destroy", `it was ${why}`, now);
 }
 
 /** The resume that is begun now counts as a try. */
-function waitsForDisk(parts: ControllerContext, g: GuestState, now: Now): boolean {
+function waitsForDisk(context: ControllerContext, g: GuestState, now: Now): boolean {
   const { runs } = g;
   if (runs.diskAgainMs === 0) {
     runs.diskAgainMs = now.bootMs + diskPauseMs;
-    note(parts, g, "GUEST_IO_ERROR", `${g.guest} is paused by an I/O error: no space, or its disk is unreachable`);
+    note(context, g, "GUEST_IO_ERROR", `${g.guest} is paused by an I/O error: no space, or its disk is unreachable`);
   }
   if (now.bootMs < runs.diskAgainMs) {
     const leftMs = runs.diskAgainMs - now.bootMs;
     setPhase(g, "suspended", `paused by an I/O error: no space, or its disk is unreachable; retrying in ${seconds(leftMs)}`);
-    parts.wakeGuest(g, Math.min(runs.diskAgainMs, now.bootMs + lookMs));
+    context.wakeGuest(g, Math.min(runs.diskAgainMs, now.bootMs + lookMs));
     return true;
   }
   runs.diskTries += 1;
-  runs.diskAgainMs = now.bootMs + Math.min(diskPauseMostMs, diskPauseMs * 2 ** runs.diskTries);
+  runs.diskAgainMs = now.bootMs + Math.min(diskPauseMaxMs, diskPauseMs * 2 ** runs.diskTries);
   return false;
 }
 
 /** Seen running after the pause that followed its last resume: its disk is well again. */
-export function noteDiskWell(parts: ControllerContext, g: GuestState, now: Now): void {
+export function noteDiskWell(context: ControllerContext, g: GuestState, now: Now): void {
   const { runs } = g;
   if (runs.diskAgainMs === 0) return;
   if (now.bootMs < runs.diskAgainMs) {
-    parts.wakeGuest(g, runs.diskAgainMs);
+    context.wakeGuest(g, runs.diskAgainMs);
     return;
   }
   runs.diskAgainMs = 0;
@@ -106,33 +106,33 @@ const byHand = "suspended manually; `virsh resume` resumes it";
  * Only an operator is left: neither agent nor dead-man stopped it since it was last seen running. Written down with the claim, so that a later
  * pause of the dead-man, or another life of the agent, does not make it Berth's own.
  */
-function isPausedByHand(parts: ControllerContext, g: GuestState, now: Now): boolean {
+function isPausedByHand(context: ControllerContext, g: GuestState, now: Now): boolean {
   const claim = ownedClaim(g);
   const { runs } = g;
-  const { deadManStoppedMs, deadManSeenMs, startedMs } = parts.here;
+  const { deadManStoppedMs, deadManSeenMs, startedMs } = context.here;
   if (claim?.pausedByHand !== true) {
     if (claim === undefined || deadManStoppedMs === undefined || runs.runningMs === undefined) return false;
     const stoppedMs = Math.max(runs.suspendedMs, deadManStoppedMs);
-    if (!parts.rules.isPausedByHand(Math.max(stoppedMs, startedMs + earlierLifeMs), runs.runningMs)) {
-      if (parts.rules.isPausedByHand(stoppedMs, runs.runningMs)) noteGoesOn(parts, g);
+    if (!context.rules.isPausedByHand(Math.max(stoppedMs, startedMs + earlierLifeMs), runs.runningMs)) {
+      if (context.rules.isPausedByHand(stoppedMs, runs.runningMs)) noteGoesOn(context, g);
       return false;
     }
     if (deadManSeenMs < runs.pausedMs + heartbeatMs) {
       setPhase(g, "suspended", "paused, but not by the agent; checking whether the dead-man paused it");
-      parts.wakeGuest(g, now.bootMs + heartbeatMs / 2);
+      context.wakeGuest(g, now.bootMs + heartbeatMs / 2);
       return true;
     }
-    setClaim(parts, g, { is: "owned", claim: { ...claim, pausedByHand: true } });
-    note(parts, g, "GUEST_PAUSED", `${g.guest} is ${byHand}`);
+    setClaim(context, g, { is: "owned", claim: { ...claim, pausedByHand: true } });
+    note(context, g, "GUEST_PAUSED", `${g.guest} is ${byHand}`);
   }
   setPhase(g, "suspended", byHand);
   return true;
 }
 
 /** It may have been an operator after all, who should know what became of his pause. */
-function noteGoesOn(parts: ControllerContext, g: GuestState): void {
+function noteGoesOn(context: ControllerContext, g: GuestState): void {
   const why = `${g.guest} was paused within a minute of the agent's start, possibly by the previous agent run: resuming it`;
-  if (g.reason !== why) note(parts, g, "GUEST_RESUMED", `${why}; \`virsh suspend\` keeps it paused after that minute`);
+  if (g.reason !== why) note(context, g, "GUEST_RESUMED", `${why}; \`virsh suspend\` keeps it paused after that minute`);
   setPhase(g, "starting", why);
 }
 

@@ -18,8 +18,8 @@ const noWishes: AffinityRules = {};
 export type Whereabouts = Pick<PlacementGuest, "host" | "isExpected" | "avoids">;
 
 /** @param whereOf where each guest is counted. @default where it is */
-export function buildPlacementSnapshot(parts: ControllerContext, now: Now, whereOf = (g: GuestState) => whereItIs(parts, g)): PlacementSnapshot {
-  const { self, all, gossip, gathering, holds, here } = parts;
+export function buildPlacementSnapshot(context: ControllerContext, now: Now, whereOf = (g: GuestState) => whereItIs(context, g)): PlacementSnapshot {
+  const { self, all, gossip, gathering, holds, here } = context;
   const guests: PlacementGuest[] = [];
   const promised = new Map<HostId | null, number>();
   for (const g of all.values()) {
@@ -30,16 +30,16 @@ export function buildPlacementSnapshot(parts: ControllerContext, now: Now, where
     if (!isWanted && where.host === null) continue;
     const { guest, placementKey, memoryKib, wishes = noWishes } = promise;
     const isPinned = !isWanted || holds.ofGuest(guest) !== undefined;
-    const obstacles = obstaclesOf(parts, guest);
+    const obstacles = obstaclesOf(context, guest);
     guests.push({ guest, placementKey, memoryKib, wishes, isPinned, ...where, ...(obstacles && { obstacles }) });
     if (where.isExpected !== true) promised.set(where.host, (promised.get(where.host) ?? 0) + memoryKib);
   }
   const adverts = new Map(gossip.store.hosts).set(self, {
-    ...hostAdvert(parts, now),
+    ...hostAdvert(context, now),
     memoryFreeKib: memoryLeftKib(here),
   });
   const members = [...adverts].filter(([host]) => host === self || gathering.isMember(host));
-  return { guests, hosts: members.map(([host, advert]) => bookedHost(parts, host, advert, promised.get(host) ?? 0)) };
+  return { guests, hosts: members.map(([host, advert]) => bookedHost(context, host, advert, promised.get(host) ?? 0)) };
 }
 
 /** A host's word on what it carries is ahead of its word on those guests for so long at most. */
@@ -69,20 +69,20 @@ export function whereItIs({ self, gossip }: ControllerContext, g: GuestState): W
   return { host: null };
 }
 
-function bookedHost(parts: ControllerContext, host: HostId, advert: HostAdvert, promisedKib: number): PlacementHost {
+function bookedHost(context: ControllerContext, host: HostId, advert: HostAdvert, promisedKib: number): PlacementHost {
   const { weight, memoryFreeKib: freeKib } = advert;
   const { matches, prefers, capacityKib: saidKib = freeKib + promisedKib } = hostMarks(advert);
   const capacityKib = saidKib >= unlimitedKib ? Number.POSITIVE_INFINITY : saidKib;
-  const closed = whyClosed(parts, host, advert);
-  return { host, weight, capacityKib, freeKib, matches, prefers, closed, isHeld: parts.holds.holdsHost(host) };
+  const closed = whyClosed(context, host, advert);
+  return { host, weight, capacityKib, freeKib, matches, prefers, closed, isHeld: context.holds.holdsHost(host) };
 }
 
-function whyClosed(parts: ControllerContext, host: HostId, advert: HostAdvert): string | undefined {
+function whyClosed(context: ControllerContext, host: HostId, advert: HostAdvert): string | undefined {
   if (advert.draining) return isDraining(advert) ? "is being drained" : "is cordoned";
   if (!advert.hypervisor) return "has no responding hypervisor";
-  if (host === parts.self) return undefined;
+  if (host === context.self) return undefined;
   if (!advert.leased) return "has no lease";
-  return parts.rules.shunsLateHost(isLate(parts, host, advert)) ? "is unreachable from the voters" : undefined;
+  return context.rules.shunsLateHost(isLate(context, host, advert)) ? "is unreachable from the voters" : undefined;
 }
 
 /** A majority has missed a renewal of it: it may be dying with the host whose guests are being placed. */

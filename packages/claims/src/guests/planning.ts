@@ -21,7 +21,7 @@ import type { PlansWanted, Vacancy } from "./vacancy.ts";
 /** A plan stands this long, and longer for each guest in it: many claims take their time, and asking beside them only makes them slower. */
 const standsMs = 1_000;
 const standsEachMs = 30;
-const standsMostMs = 30_000;
+const standsMaxMs = 30_000;
 /** A host that let a guest pass is left out for this long. */
 const passedMs = 60_000;
 /** A guest for which there is no host is planned again this often. */
@@ -47,13 +47,13 @@ export function noteVacant(g: GuestState, dueMs: number): Vacancy {
 }
 
 /** It waits no more. One that a quicker host took stays in the plan that is yet to be made here, or that would differ from the others'. */
-export function noteOccupied(parts: ControllerContext, g: GuestState, now: Now): void {
-  noteTakenElsewhere(parts, g);
+export function noteOccupied(context: ControllerContext, g: GuestState, now: Now): void {
+  noteTakenElsewhere(context, g);
   const { vacancy } = g;
   if (vacancy === undefined) return;
   vacancy.takenMs ??= now.bootMs;
   const owner = g.known?.owner;
-  if (typeof owner === "string") noteProgress(parts.here.plans, vacancy, owner, now);
+  if (typeof owner === "string") noteProgress(context.here.plans, vacancy, owner, now);
   const isTaken = vacancy.planned === undefined && (g.known?.epoch ?? 0) > vacancy.epoch;
   if (!isTaken || now.bootMs - vacancy.takenMs > togetherMs) g.vacancy = undefined;
 }
@@ -78,22 +78,22 @@ function standsUntilMs(plans: PlansWanted, { planned, dueMs }: Vacancy): number 
 
 /** Whether this host claims the guest now. Where not, the guest says why, and is looked at again in time. */
 export function isOwnTurn(
-  parts: ControllerContext,
+  context: ControllerContext,
   g: GuestState,
   promise: PromisedGuest,
   vacancy: Vacancy,
   now: Now,
 ): boolean {
-  const { self, here, rules } = parts;
+  const { self, here, rules } = context;
   const { planned } = vacancy;
   // No plan gives a guest to a drained or cordoned host, which comes this far only for one that it would take back.
   const isOwn = planned?.host === self || (isClosed(here) && planned?.host === null);
   if (isOwn && rules.fitsOwnBooks(memoryLeftKib(here), promise.memoryKib)) return true;
   const untilMs = standsUntilMs(here.plans, vacancy);
   if (planned !== undefined && (now.bootMs < untilMs || !rules.plansAgain())) {
-    if (planned.host === self) makeRoom(parts, g, planned);
+    if (planned.host === self) makeRoom(context, g, planned);
     setPhase(g, "idle", waitText(self, planned));
-    parts.wakeGuest(g, planned.host === self || untilMs <= now.bootMs ? now.bootMs + 250 : untilMs);
+    context.wakeGuest(g, planned.host === self || untilMs <= now.bootMs ? now.bootMs + 250 : untilMs);
     return false;
   }
   // One that took others had another plan. Were it left out, each host would leave out another, and no two plans would agree again.
@@ -131,33 +131,33 @@ function makeRoom({ all, outbox, touch }: ControllerContext, { guest }: GuestSta
 }
 
 /** Makes the plan that the looks of this step have asked for, if it is time. */
-export function makePlan(parts: ControllerContext, now: Now): void {
-  const { plans } = parts.here;
+export function makePlan(context: ControllerContext, now: Now): void {
+  const { plans } = context.here;
   if (!plans.isUrgent && now.bootMs < plans.nextMs) return;
   const awaited = new Map<string, boolean>();
-  const waits = (key: string) => awaited.get(key) ?? awaited.set(key, awaitsOthers(parts, key, now)).get(key);
+  const waits = (key: string) => awaited.get(key) ?? awaited.set(key, awaitsOthers(context, key, now)).get(key);
   const open = [...plans.fresh].filter((key) => !waits(key));
   for (const key of open) plans.fresh.delete(key);
   plans.nextMs = plans.fresh.size > 0 ? now.bootMs + freshLookMs : Number.POSITIVE_INFINITY;
   if (!plans.isUrgent && open.length === 0) return;
   plans.isUrgent = false;
-  const batch = [...parts.all.values()].filter(({ vacancy, promise }) => {
+  const batch = [...context.all.values()].filter(({ vacancy, promise }) => {
     if (vacancy === undefined || vacancy.planned !== undefined || promise === undefined) return false;
     const isNear =
       vacancy.dueMs <= now.bootMs + togetherMs && (vacancy.takenMs ?? now.bootMs) >= now.bootMs - togetherMs;
     return isNear && !(vacancy.isFresh && waits(promise.placementKey));
   });
-  planBatch(parts, batch, now);
+  planBatch(context, batch, now);
 }
 
-function planBatch(parts: ControllerContext, batch: readonly GuestState[], now: Now): void {
-  const { all, rules, gathering } = parts;
-  const usualMs = Math.min(standsMostMs, standsMs + standsEachMs * batch.length);
-  const names = new Set(batch.filter((g) => !goesHome(parts, g, usualMs, now)).map(({ guest }) => guest));
-  const heard = buildPlacementSnapshot(parts, now, (g) =>
-    names.has(g.guest) ? { ...whereItIs(parts, g), avoids: avoided(parts, g, now) } : whereItGoes(parts, g, now),
+function planBatch(context: ControllerContext, batch: readonly GuestState[], now: Now): void {
+  const { all, rules, gathering } = context;
+  const usualMs = Math.min(standsMaxMs, standsMs + standsEachMs * batch.length);
+  const names = new Set(batch.filter((g) => !goesHome(context, g, usualMs, now)).map(({ guest }) => guest));
+  const heard = buildPlacementSnapshot(context, now, (g) =>
+    names.has(g.guest) ? { ...whereItIs(context, g), avoids: avoided(context, g, now) } : whereItGoes(context, g, now),
   );
-  const books = rules.countsClaimsOnce() ? withoutClaimsUnderWay(parts, heard, now) : heard;
+  const books = rules.countsClaimsOnce() ? withoutClaimsUnderWay(context, heard, now) : heard;
   const progress = { tookMs: 0, takers: new Set<HostId>() };
   for (const [guest, place] of plan(
     books,
@@ -176,38 +176,38 @@ function planBatch(parts: ControllerContext, batch: readonly GuestState[], now: 
       forMs,
       ...(place.host !== null && { progress }),
     };
-    parts.touch(g);
+    context.touch(g);
   }
 }
 
 /** Its owner has begun anew: it is left to that host first, which may still have to get its lease or read its policy. */
-function goesHome(parts: ControllerContext, g: GuestState, usualMs: number, now: Now): boolean {
+function goesHome(context: ControllerContext, g: GuestState, usualMs: number, now: Now): boolean {
   const { vacancy, known, promise } = g;
   const host = known?.owner ?? "";
-  const said = parts.gossip.store.hosts.get(host);
+  const said = context.gossip.store.hosts.get(host);
   if (vacancy === undefined || said === undefined || said.inc <= (known?.inc ?? 0) || vacancy.passed.has(host))
     return false;
   const { matches, policy } = hostMarks(said);
-  if (isDraining(said) || !isFresh(parts, host, now) || !(policy === "" || matches.has(promise?.placementKey ?? "")))
+  if (isDraining(said) || !isFresh(context, host, now) || !(policy === "" || matches.has(promise?.placementKey ?? "")))
     return false;
-  const comingMs = said.leased && policy !== "" ? 0 : parts.rules.grantMs(parts.membership.config.profile);
+  const comingMs = said.leased && policy !== "" ? 0 : context.rules.grantMs(context.membership.config.profile);
   vacancy.planned = { host, why: "it ran there", sinceMs: now.bootMs, forMs: usualMs + comingMs };
-  parts.touch(g);
+  context.touch(g);
   return true;
 }
 
-function avoided(parts: ControllerContext, g: GuestState, now: Now): readonly HostId[] {
+function avoided(context: ControllerContext, g: GuestState, now: Now): readonly HostId[] {
   const hosts = [...(g.vacancy?.passed ?? [])].filter(([, untilMs]) => untilMs > now.bootMs).map(([host]) => host);
-  if (g.promise?.eligible !== true || avoidsUntilMs(g) > now.bootMs) hosts.push(parts.self);
+  if (g.promise?.eligible !== true || avoidsUntilMs(g) > now.bootMs) hosts.push(context.self);
   // No voter may be there to call them late.
   if (g.promise?.mode === "gossip")
-    hosts.push(...[...parts.gossip.store.hosts.keys()].filter((host) => !isFresh(parts, host, now)));
+    hosts.push(...[...context.gossip.store.hosts.keys()].filter((host) => !isFresh(context, host, now)));
   return hosts;
 }
 
 /** Where it will be once what is planned and under way is done. */
-export function whereItGoes(parts: ControllerContext, g: GuestState, now: Now): Whereabouts {
-  const is = whereItIs(parts, g);
+export function whereItGoes(context: ControllerContext, g: GuestState, now: Now): Whereabouts {
+  const is = whereItIs(context, g);
   const heir = g.plannedDestination !== undefined && g.plannedDestination.untilMs > now.bootMs ? g.plannedDestination.host : undefined;
   const handedTo = g.vacancy === undefined && g.known?.owner === null ? g.known.next : undefined;
   const host = g.act?.kind === "move" ? g.act.to : (g.vacancy?.planned?.host ?? heir ?? handedTo);

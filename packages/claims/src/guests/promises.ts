@@ -10,14 +10,14 @@ import { isActive } from "./state.ts";
 
 /** The promises of one host. */
 export class Promises {
-  readonly #parts: ControllerContext;
+  readonly #context: ControllerContext;
   readonly #ever = new Set<GuestId>();
   /** As policy has them, without stops. */
   #promised: readonly PromisedGuest[] = [];
   #stopsVersion = 0;
 
-  constructor(parts: ControllerContext) {
-    this.#parts = parts;
+  constructor(context: ControllerContext) {
+    this.#context = context;
   }
 
   /** From the disk. */
@@ -31,7 +31,7 @@ export class Promises {
 
   /** The whole set; replaces the one before. */
   take(promised: readonly PromisedGuest[], now: Now): void {
-    const { all, here, advertChanged } = this.#parts;
+    const { all, here, advertChanged } = this.#context;
     here.policySeen = true;
     this.#promised = promised;
     const names = new Set(promised.map((p) => p.guest));
@@ -58,7 +58,7 @@ export class Promises {
 
   /** Takes over stops that began or ended. False if there are none. */
   applyStops(): boolean {
-    const { all, holds, touch } = this.#parts;
+    const { all, holds, touch } = this.#context;
     if (holds.stops.version === this.#stopsVersion) return false;
     this.#stopsVersion = holds.stops.version;
     for (const promised of this.#promised) {
@@ -73,29 +73,29 @@ export class Promises {
   }
 
   #withStop(promise: PromisedGuest): PromisedGuest {
-    const { holds, rules } = this.#parts;
+    const { holds, rules } = this.#context;
     const stoppedBy = holds.stops.stoppedBy(promise.guest);
     return stoppedBy !== undefined && rules.obeysStop() ? { ...promise, wanted: "down", stoppedBy } : promise;
   }
 
   #takeOne(promise: PromisedGuest, now: Now): void {
-    const { all, gossip, advertChanged } = this.#parts;
+    const { all, gossip, advertChanged } = this.#context;
     const isUnknown = !all.has(promise.guest);
-    const g = stateOf(this.#parts, promise.guest);
+    const g = stateOf(this.#context, promise.guest);
     if (g.lastPromise?.eligible !== promise.eligible) g.startFailures = 0;
-    if (g.lastPromise !== undefined && g.lastPromise.definition !== promise.definition) retry(this.#parts, g, now);
+    if (g.lastPromise !== undefined && g.lastPromise.definition !== promise.definition) retry(this.#context, g, now);
     if (!this.#ever.has(promise.guest)) g.isNew = true;
     g.promise = promise;
     g.lastPromise = promise;
     if (isActive(g)) advertChanged(g);
     // Hosts that got this policy sooner may have claimed it.
     if (isUnknown)
-      for (const [origin, body] of gossip.store.guest(g.guest)) learnFromGossip(this.#parts, g, { origin, body }, now);
+      for (const [origin, body] of gossip.store.guest(g.guest)) learnFromGossip(this.#context, g, { origin, body }, now);
   }
 
   /** The first look has been taken: from now on these names are known. */
   looked(): void {
-    const promised = [...this.#parts.all.values()].filter((g) => g.promise !== undefined);
+    const promised = [...this.#context.all.values()].filter((g) => g.promise !== undefined);
     this.#remember(new Set(promised.map((g) => g.guest)));
   }
 
@@ -104,6 +104,6 @@ export class Promises {
   }
 
   #persist(): void {
-    this.#parts.outbox.persist({ kind: "promised", value: [...this.#ever] });
+    this.#context.outbox.persist({ kind: "promised", value: [...this.#ever] });
   }
 }

@@ -5,20 +5,20 @@ import type { GuestId, HostId } from "../types.ts";
 import type { ControllerContext } from "./context.ts";
 import { type GuestState, isActive } from "./state.ts";
 
-export function onReadiness(parts: ControllerContext, { host, obstacles }: Extract<HostEvent, { kind: "readiness" }>): void {
-  const before = parts.here.obstacles.get(host) ?? new Map<GuestId, StartObstacle>();
+export function onReadiness(context: ControllerContext, { host, obstacles }: Extract<HostEvent, { kind: "readiness" }>): void {
+  const before = context.here.obstacles.get(host) ?? new Map<GuestId, StartObstacle>();
   const after = new Map(obstacles.map((obstacle) => [obstacle.guest, obstacle]));
-  if (after.size === 0) parts.here.obstacles.delete(host);
-  else parts.here.obstacles.set(host, after);
+  if (after.size === 0) context.here.obstacles.delete(host);
+  else context.here.obstacles.set(host, after);
   for (const guest of new Set([...before.keys(), ...after.keys()])) {
     const [was, is] = [before.get(guest), after.get(guest)];
-    const g = was?.why === is?.why && was?.kind === is?.kind ? undefined : parts.all.get(guest);
+    const g = was?.why === is?.why && was?.kind === is?.kind ? undefined : context.all.get(guest);
     if (g === undefined) continue;
     // A plan that found no host, or chose one that is not ready, is made again at once.
     const planned = g.vacancy?.planned?.host;
     if (g.vacancy !== undefined && (planned === null || (planned === host && excludes(is))))
       g.vacancy.planned = undefined;
-    parts.touch(g);
+    context.touch(g);
   }
 }
 
@@ -33,8 +33,8 @@ export function obstacleOn({ here }: ControllerContext, host: HostId, guest: Gue
 }
 
 /** Why this host does not claim the guest. A copy that is already here needs no start. */
-export function ownObstacle(parts: ControllerContext, g: GuestState): string | undefined {
-  return isActive(g) ? undefined : obstacleOn(parts, parts.self, g.guest)?.why;
+export function ownObstacle(context: ControllerContext, g: GuestState): string | undefined {
+  return isActive(g) ? undefined : obstacleOn(context, context.self, g.guest)?.why;
 }
 
 /** For placement; undefined where no host has an obstacle. */

@@ -11,36 +11,36 @@ import { type ControllerContext, stateOf } from "./context.ts";
 
 /** Takes it over. */
 export function recoverGuests(
-  parts: ControllerContext,
+  context: ControllerContext,
   durable: readonly DurableRecord[],
   feed: DeadManFeed | undefined,
 ): void {
-  const untilMs = parts.here.startedMs + bidMs;
+  const untilMs = context.here.startedMs + bidMs;
   for (const record of durable) {
     if (record.kind === "owned" && record.value !== null) {
-      const g = stateOf(parts, record.guest);
+      const g = stateOf(context, record.guest);
       g.claim = { is: "owned", claim: record.value };
       const { inc, epoch, runId } = record.value;
-      g.known = { owner: parts.self, inc, epoch, runId: runName(runId) };
+      g.known = { owner: context.self, inc, epoch, runId: runName(runId) };
       g.isVersionPending = record.value.by === "quorum" && stateVersionOf(runId) !== undefined;
-      parts.advertChanged(g);
+      context.advertChanged(g);
       g.nextTryMs = record.value.by === "gossip" ? untilMs : 0;
     } else if (record.kind === "released" && record.value !== null)
-      recallBesideOwned(parts, record.guest, { is: "released", claim: record.value });
+      recallBesideOwned(context, record.guest, { is: "released", claim: record.value });
     else if (record.kind === "adopting" && record.value !== null) {
       const ours = feed?.guests.some(({ guest }) => guest === record.guest) === true;
-      recallBesideOwned(parts, record.guest, { is: "adopting", untilMs, ours });
+      recallBesideOwned(context, record.guest, { is: "adopting", untilMs, ours });
     }
   }
   for (const guest of feed?.guests ?? []) {
-    const g = stateOf(parts, guest.guest);
+    const g = stateOf(context, guest.guest);
     g.resumeInFlight = guest.resumeInFlight;
     g.earlier = guest;
   }
 }
 
 /** An older agent may have left such a record beside a claim that came after it: the claim counts. */
-function recallBesideOwned(parts: ControllerContext, guest: GuestId, claim: Claim): void {
-  const g = stateOf(parts, guest);
+function recallBesideOwned(context: ControllerContext, guest: GuestId, claim: Claim): void {
+  const g = stateOf(context, guest);
   if (g.claim.is !== "owned") g.claim = claim;
 }

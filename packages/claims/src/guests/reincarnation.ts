@@ -18,25 +18,25 @@ function isOld(g: GuestState): boolean {
 }
 
 /** Takes the old incarnation's guests down; true when none is left and the next incarnation may begin. */
-export function clearOldIncarnation(parts: ControllerContext, now: Now): boolean {
-  const { here, rules } = parts;
-  if (here.frozen.size > 0) parts.feedChanged();
+export function clearOldIncarnation(context: ControllerContext, now: Now): boolean {
+  const { here, rules } = context;
+  if (here.frozen.size > 0) context.feedChanged();
   let pending = here.hypervisor && !here.observedOnce ? 1 : 0;
-  for (const g of parts.all.values()) {
+  for (const g of context.all.values()) {
     if (!isOld(g)) continue;
     const landing = g.act?.kind === "start-paused" || g.act?.kind === "resume" || g.awaitsObservation;
     if (isActive(g)) {
       setPhase(g, "losing", "this incarnation is fenced");
-      force(parts, g, "destroy", "this incarnation is fenced", now);
+      force(context, g, "destroy", "this incarnation is fenced", now);
     }
     if (isActive(g) || landing || g.resumeInFlight) pending += 1;
   }
   if (!rules.mayReincarnate(pending)) return false;
-  for (const g of parts.all.values()) {
+  for (const g of context.all.values()) {
     if (ownedClaim(g)?.by !== "quorum") continue;
-    setClaim(parts, g, free);
+    setClaim(context, g, free);
     g.nextTryMs = 0;
   }
-  parts.feedChanged();
+  context.feedChanged();
   return true;
 }

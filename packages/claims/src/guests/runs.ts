@@ -28,7 +28,7 @@ const endings: Readonly<Record<string, string>> = {
 };
 
 /** Takes note of a look at the guest, before anything else learns of it. */
-export function noteRun(parts: ControllerContext, g: GuestState, seen: GuestObservation | undefined, now: Now): void {
+export function noteRun(context: ControllerContext, g: GuestState, seen: GuestObservation | undefined, now: Now): void {
   if (seen?.unknownReason !== undefined) return;
   const { runs } = g;
   if (seen?.state === "running") runs.runningMs = now.bootMs;
@@ -36,10 +36,10 @@ export function noteRun(parts: ControllerContext, g: GuestState, seen: GuestObse
   if (isThere && g.observed?.state !== seen.state) runs.pausedMs = now.bootMs;
   if (isThere) {
     // The previous agent may have asked it to shut down.
-    if (!parts.here.observedOnce) runs.askedUntilMs = now.bootMs + shutdownMsOf(g);
+    if (!context.here.observedOnce) runs.askedUntilMs = now.bootMs + shutdownMsOf(g);
     runs.sinceMs ??= now.bootMs;
     if (now.bootMs - runs.sinceMs >= shortMs) forgetCrashes(g);
-    forgetMarks(parts, g, seen.state);
+    forgetMarks(context, g, seen.state);
     return;
   }
   const { sinceMs, failure, askedUntilMs } = runs;
@@ -50,20 +50,20 @@ export function noteRun(parts: ControllerContext, g: GuestState, seen: GuestObse
   runs.isUp = false;
   if (sinceMs === undefined) return;
   if (seen?.cause === "saved") {
-    noteSaved(parts, g);
+    noteSaved(context, g);
     return;
   }
-  if (failure === undefined && !endedByItself(parts, g, now)) return;
+  if (failure === undefined && !endedByItself(context, g, now)) return;
   const cause = failure ?? seen?.cause;
-  if (parts.rules.isOwnShutdown(cause, now.bootMs < askedUntilMs) && stopItself(parts, g, now)) return;
+  if (context.rules.isOwnShutdown(cause, now.bootMs < askedUntilMs) && stopItself(context, g, now)) return;
   const hasCrashed = failure !== undefined || cause === "crashed";
   const forMs = now.bootMs - sinceMs;
   runs.short = forMs < shortMs ? runs.short + 1 : 0;
   runs.endedMs = now.bootMs;
   runs.isByHand = cause === "destroyed";
   runs.ended = endings[cause ?? ""] ?? "ended by itself";
-  const again = runs.short > 1 ? `; restarting it in ${seconds(parts.rules.crashPauseMs(runs.short))}` : "";
-  parts.outbox.note({
+  const again = runs.short > 1 ? `; restarting it in ${seconds(context.rules.crashPauseMs(runs.short))}` : "";
+  context.outbox.note({
     level: runs.short > 1 || hasCrashed ? "warning" : "info",
     code: hasCrashed ? "GUEST_CRASHED" : "GUEST_ENDED",
     guest: g.guest,
@@ -92,26 +92,26 @@ function stopItself({ holds: { stops } }: ControllerContext, { guest, promise }:
 }
 
 /** Its memory belongs to this claim: while that holds, no other host has written to the disks. */
-function noteSaved(parts: ControllerContext, g: GuestState): void {
+function noteSaved(context: ControllerContext, g: GuestState): void {
   const claim = ownedClaim(g);
-  if (claim !== undefined) setClaim(parts, g, { is: "owned", claim: { ...claim, saved: true } });
+  if (claim !== undefined) setClaim(context, g, { is: "owned", claim: { ...claim, saved: true } });
 }
 
 /** What was written down of a pause or a save is over with the next run. */
-function forgetMarks(parts: ControllerContext, g: GuestState, state: GuestObservation["state"]): void {
+function forgetMarks(context: ControllerContext, g: GuestState, state: GuestObservation["state"]): void {
   const claim = ownedClaim(g);
   if (claim?.saved !== true && (claim?.pausedByHand !== true || state !== "running")) return;
   const { saved: _saved, pausedByHand, ...rest } = claim;
   const stays = state !== "running" && pausedByHand === true;
-  setClaim(parts, g, { is: "owned", claim: stays ? { ...rest, pausedByHand } : rest });
+  setClaim(context, g, { is: "owned", claim: stays ? { ...rest, pausedByHand } : rest });
 }
 
 /** A start that goes on from no memory is another run: an operator's pause of the one before says nothing of it. */
-export function forgetPause(parts: ControllerContext, g: GuestState): void {
+export function forgetPause(context: ControllerContext, g: GuestState): void {
   const claim = ownedClaim(g);
   if (claim?.pausedByHand !== true) return;
   const { pausedByHand: _paused, ...rest } = claim;
-  setClaim(parts, g, { is: "owned", claim: rest });
+  setClaim(context, g, { is: "owned", claim: rest });
 }
 
 /** Owned, and stopped by neither agent nor dead-man: the latter leaves guests alone while the lease holds. */
@@ -132,13 +132,13 @@ export function forgetFailures(g: GuestState): void {
 }
 
 /** An operator's word, or another definition: what went wrong so far says nothing of the next start. */
-export function retry(parts: ControllerContext, g: GuestState, now: Now): void {
+export function retry(context: ControllerContext, g: GuestState, now: Now): void {
   forgetFailures(g);
   g.isImmovable = false;
   g.runs.diskAgainMs = Math.min(g.runs.diskAgainMs, now.bootMs);
   const isKept =
-    g.claim.is === "owned" && g.observed?.cause === "crashed" && parts.holds.ofGuest(g.guest) === undefined;
-  if (isKept) force(parts, g, "destroy", "it was preserved after a crash; retrying", now);
+    g.claim.is === "owned" && g.observed?.cause === "crashed" && context.holds.ofGuest(g.guest) === undefined;
+  if (isKept) force(context, g, "destroy", "it was preserved after a crash; retrying", now);
 }
 
 /** What its last runs say of it, for status; empty while all is well. */

@@ -11,8 +11,8 @@ import { type GuestState, isUnknown, setPhase } from "./state.ts";
 const lookMs = 250;
 
 /** Whether its start has to wait. */
-export function awaitsDependencies(parts: ControllerContext, g: GuestState, { after = [] }: PromisedGuest, now: Now): boolean {
-  const stages = after.map((guest) => ({ guest, stage: stageOf(parts, guest) })).filter(({ stage }) => stage !== "up");
+export function awaitsDependencies(context: ControllerContext, g: GuestState, { after = [] }: PromisedGuest, now: Now): boolean {
+  const stages = after.map((guest) => ({ guest, stage: stageOf(context, guest) })).filter(({ stage }) => stage !== "up");
   if (stages.length === 0) return false;
   const wait = g.startWait ?? { sinceMs: now.bootMs, begun: new Set(), isOver: false };
   g.startWait = wait;
@@ -20,18 +20,18 @@ export function awaitsDependencies(parts: ControllerContext, g: GuestState, { af
   for (const { guest, stage } of stages) {
     // Its time begins when it runs, once. One that waits itself has a limit of its own.
     if (wait.begun.has(guest) || stage === "off") continue;
-    if (stage === "booting" || parts.all.get(guest)?.promise?.after !== undefined) wait.sinceMs = now.bootMs;
+    if (stage === "booting" || context.all.get(guest)?.promise?.after !== undefined) wait.sinceMs = now.bootMs;
     if (stage === "booting") wait.begun.add(guest);
   }
   const names = stages.map(({ guest }) => guest).join(", ");
-  wait.isOver = !parts.rules.startWaits(now.bootMs - wait.sinceMs);
+  wait.isOver = !context.rules.startWaits(now.bootMs - wait.sinceMs);
   if (wait.isOver) {
     const text = `${g.guest} starts without ${names}: still not up after 2 min`;
-    parts.outbox.note({ level: "warning", code: "STARTED_WITHOUT", guest: g.guest, text });
+    context.outbox.note({ level: "warning", code: "STARTED_WITHOUT", guest: g.guest, text });
     return false;
   }
   setPhase(g, "starting", `waiting for ${names} to be up (depends_on)`);
-  parts.wakeGuest(g, now.bootMs + lookMs);
+  context.wakeGuest(g, now.bootMs + lookMs);
   return true;
 }
 
@@ -52,17 +52,17 @@ function stageOf(
 }
 
 /** Keeps what is told of an owned guest true, after each look at it. */
-export function noteStage(parts: ControllerContext, g: GuestState, now: Now): void {
+export function noteStage(context: ControllerContext, g: GuestState, now: Now): void {
   const { runs, observed, promise } = g;
   const up = promise?.up ?? 0;
   if (observed?.state === "running" && !isUnknown(g)) {
     g.startWait = undefined;
     const upMs = up === "agent" ? Number.POSITIVE_INFINITY : (runs.sinceMs ?? now.bootMs) + up;
-    runs.isUp ||= parts.rules.isUp(up === "agent" ? observed.agentUp === true : now.bootMs >= upMs);
-    if (!runs.isUp) parts.wakeGuest(g, upMs);
+    runs.isUp ||= context.rules.isUp(up === "agent" ? observed.agentUp === true : now.bootMs >= upMs);
+    if (!runs.isUp) context.wakeGuest(g, upMs);
   }
   const stage =
     g.startWait?.isOver === false && observed === undefined ? "waits" : up !== 0 && !runs.isUp ? "booting" : undefined;
-  if (stage !== g.stage) parts.advertChanged(g);
+  if (stage !== g.stage) context.advertChanged(g);
   g.stage = stage;
 }

@@ -20,28 +20,28 @@ export function needsRecord(g: GuestState): boolean {
 }
 
 /** Persists the version with the claim, and repeats the claim at the voters now. */
-export function onRecorded(parts: ControllerContext, event: Extract<HostEvent, { kind: "recorded" }>, now: Now): void {
-  const g = parts.all.get(event.guest);
+export function onRecorded(context: ControllerContext, event: Extract<HostEvent, { kind: "recorded" }>, now: Now): void {
+  const g = context.all.get(event.guest);
   const claim = g && ownedClaim(g);
   if (g === undefined || claim?.by !== "quorum") return;
   g.hasSoleReplica = event.hasSoleReplica === true;
   const before = claimedVersion(g);
   if (before !== undefined && compareStateVersions(event.version, before) <= 0) return;
   const runId = withStateVersion(claim.runId, event.version);
-  setClaim(parts, g, {
+  setClaim(context, g, {
     is: "owned",
     claim: { ...claim, runId, ...(event.blocksResume === true && { blocksResume: true }) },
   });
   g.isVersionPending = true;
   g.nextRefreshMs = now.bootMs;
-  parts.touch(g);
+  context.touch(g);
 }
 
 /** A majority has the claim as this host has it. */
-export function onVersionConfirmed(parts: ControllerContext, g: GuestState): void {
+export function onVersionConfirmed(context: ControllerContext, g: GuestState): void {
   g.isVersionPending = false;
   const claim = ownedClaim(g);
   if (claim?.blocksResume !== true) return;
   const { blocksResume: _confirmed, ...rest } = claim;
-  setClaim(parts, g, { is: "owned", claim: rest });
+  setClaim(context, g, { is: "owned", claim: rest });
 }

@@ -28,41 +28,41 @@ export interface Leaving {
 const askAgainMs = 10_000;
 
 /** Stops an owned guest, then gives it up. */
-export function stop(parts: ControllerContext, g: GuestState, leaving: Leaving, now: Now): void {
-  if (!parts.here.observedOnce) return;
+export function stop(context: ControllerContext, g: GuestState, leaving: Leaving, now: Now): void {
+  if (!context.here.observedOnce) return;
   const shutdownMs = shutdownMsOf(g);
   g.stoppingSinceMs ??= now.bootMs;
   setPhase(g, "stopping", leaving.why);
   if (isActive(g) && now.bootMs - g.stoppingSinceMs >= shutdownMs) {
-    force(parts, g, "destroy", `${leaving.why}; it did not shut down`, now);
+    force(context, g, "destroy", `${leaving.why}; it did not shut down`, now);
     return;
   }
-  if (!isFree(parts, g, now)) return;
-  if (!parts.rules.confirmedGone(g.observed?.state ?? "off")) {
-    parts.wakeGuest(g, g.stoppingSinceMs + shutdownMs);
+  if (!isFree(context, g, now)) return;
+  if (!context.rules.confirmedGone(g.observed?.state ?? "off")) {
+    context.wakeGuest(g, g.stoppingSinceMs + shutdownMs);
     const paused = g.observed?.state === "paused";
-    paused ? force(parts, g, "destroy", leaving.why, now) : shutdownOnce(parts, g, leaving, now);
+    paused ? force(context, g, "destroy", leaving.why, now) : shutdownOnce(context, g, leaving, now);
     return;
   }
-  if (!parts.here.switchingOff) releaseClaim(parts, g, leaving, now);
+  if (!context.here.switchingOff) releaseClaim(context, g, leaving, now);
 }
 
-function shutdownOnce(parts: ControllerContext, g: GuestState, leaving: Leaving, now: Now): void {
+function shutdownOnce(context: ControllerContext, g: GuestState, leaving: Leaving, now: Now): void {
   const asked = g.stoppingSinceMs !== undefined && g.actSinceMs >= g.stoppingSinceMs && g.actSinceMs > 0;
   g.runs.askedUntilMs = Number.POSITIVE_INFINITY;
   const againMs = Math.min(askAgainMs, shutdownMsOf(g) / 6);
-  if (!asked || now.bootMs - g.actSinceMs >= againMs) beginAction(parts, g, { kind: "shutdown", why: leaving.why }, now);
-  parts.wakeGuest(g, now.bootMs + againMs);
+  if (!asked || now.bootMs - g.actSinceMs >= againMs) beginAction(context, g, { kind: "shutdown", why: leaving.why }, now);
+  context.wakeGuest(g, now.bootMs + againMs);
 }
 
 /** Forgets, then tells: the record and the first message leave in one batch, the record first. */
 export function releaseClaim(
-  parts: ControllerContext,
+  context: ControllerContext,
   g: GuestState,
   { next, word }: Pick<Leaving, "next" | "word">,
   now: Now,
 ): void {
-  const { outbox, rules } = parts;
+  const { outbox, rules } = context;
   const owned = ownedClaim(g);
   if (owned === undefined) return;
   const { inc, epoch, registered } = owned;
@@ -75,26 +75,26 @@ export function releaseClaim(
     ...(version !== undefined && { version }),
     ...(registered !== undefined && { registered }),
   };
-  if (rules.forgetsBeforeTelling()) setClaim(parts, g, { is: "released", claim });
+  if (rules.forgetsBeforeTelling()) setClaim(context, g, { is: "released", claim });
   else g.claim = { is: "released", claim };
-  noteReleased(parts, g.guest);
-  if (next !== undefined) noteHandedOver(parts, g.guest, now);
+  noteReleased(context, g.guest);
+  if (next !== undefined) noteHandedOver(context, g.guest, now);
   g.release = undefined;
   g.claimRequested = false;
   g.avoidUntilMs = Math.max(g.avoidUntilMs, now.bootMs + reservedMs);
   g.stoppingSinceMs = undefined;
-  parts.claimant.abandon(g.guest);
+  context.claimant.abandon(g.guest);
   outbox.note({
     level: "info",
     code: "RELEASED",
     guest: g.guest,
     text: next === undefined ? `${g.guest} released` : `${g.guest} handed over to ${next}`,
   });
-  proposeRelease(parts, g, now);
+  proposeRelease(context, g, now);
 }
 
 /** Tells the voters; repeated until a majority knows, across restarts. In gossip mode there are only the peers to tell. */
-export function proposeRelease(parts: ControllerContext, g: GuestState, now: Now): void {
+export function proposeRelease(context: ControllerContext, g: GuestState, now: Now): void {
   if (g.claim.is !== "released") return;
   const released = g.claim.claim;
   setPhase(g, "releasing", "off and no longer managed here; notifying the voters");
@@ -102,14 +102,14 @@ export function proposeRelease(parts: ControllerContext, g: GuestState, now: Now
     const known = { owner: null, inc: 0, epoch: released.epoch + 1, runId: "" };
     g.known = released.next === undefined ? known : { ...known, next: released.next };
     g.knownSinceMs = now.bootMs;
-    setClaim(parts, g, free);
+    setClaim(context, g, free);
     return;
   }
   if (g.nextTryMs > now.bootMs) {
-    parts.wakeGuest(g, g.nextTryMs);
+    context.wakeGuest(g, g.nextTryMs);
     return;
   }
   const { registered, next, word, version } = released;
   const epoch = registered ?? released.epoch;
-  parts.claimant.propose(g.guest, { kind: "release", epoch, next, word, version });
+  context.claimant.propose(g.guest, { kind: "release", epoch, next, word, version });
 }

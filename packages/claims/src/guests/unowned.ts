@@ -17,36 +17,36 @@ import { type GuestState, ownerOf, setPhase, whyDown } from "./state.ts";
 const askAgainMs = 5_000;
 
 /** One look at such a copy: adopt, suspend, ask, or destroy. */
-export function evaluateUnowned(parts: ControllerContext, g: GuestState, promise: PromisedGuest, now: Now): void {
-  if (g.claim.is === "adopting" && adopt(parts, g, promise, g.claim, now)) return;
-  if (g.observed?.state === "running") force(parts, g, "suspend", "this host does not own it", now);
+export function evaluateUnowned(context: ControllerContext, g: GuestState, promise: PromisedGuest, now: Now): void {
+  if (g.claim.is === "adopting" && adopt(context, g, promise, g.claim, now)) return;
+  if (g.observed?.state === "running") force(context, g, "suspend", "this host does not own it", now);
   if (g.claim.is === "lost") {
     const why = `its claim was transferred to ${g.claim.to}`;
     setPhase(g, "losing", why);
-    if (g.observed?.state !== "running") force(parts, g, "destroy", why, now);
+    if (g.observed?.state !== "running") force(context, g, "destroy", why, now);
     return;
   }
   if (promise.wanted === "down") {
     setPhase(g, "stopping", `present without a claim, and ${whyDown(promise)}`);
-    if (g.observed?.state !== "running") force(parts, g, "destroy", whyDown(promise), now);
+    if (g.observed?.state !== "running") force(context, g, "destroy", whyDown(promise), now);
     return;
   }
   setPhase(g, "suspended", "present without a claim; claim in progress");
-  ask(parts, g, promise, now);
+  ask(context, g, promise, now);
 }
 
 /** Claims the copy where this host may have it, else only asks whose it is. */
-function ask(parts: ControllerContext, g: GuestState, promise: PromisedGuest, now: Now): void {
+function ask(context: ControllerContext, g: GuestState, promise: PromisedGuest, now: Now): void {
   if (g.nextTryMs <= now.bootMs) {
     g.nextTryMs = now.bootMs + askAgainMs;
     // Handed to a host that does not come for it: after a while every host may have it, as where it is off.
     const evenIfReserved = now.bootMs >= g.knownSinceMs + reservedMs;
     // Left to this host by the registers, it can be handed on only once it is claimed: also where its class holds elsewhere by now.
-    const isLeft = g.known?.owner === parts.self && mayAdopt(parts, now);
-    if ((isLeft || mayClaim(parts, g, promise, now)) && !runsElsewhere(parts, g, now))
-      parts.claimant.propose(g.guest, { kind: "claim", evenIfReserved }, ownerOf(g));
-    else if (parts.holder.isLeased(now)) parts.claimant.propose(g.guest, { kind: "refresh" });
+    const isLeft = g.known?.owner === context.self && mayAdopt(context, now);
+    if ((isLeft || mayClaim(context, g, promise, now)) && !runsElsewhere(context, g, now))
+      context.claimant.propose(g.guest, { kind: "claim", evenIfReserved }, ownerOf(g));
+    else if (context.holder.isLeased(now)) context.claimant.propose(g.guest, { kind: "refresh" });
     else g.nextTryMs = 0;
   }
-  parts.wakeGuest(g, g.nextTryMs === 0 ? now.bootMs + askAgainMs : g.nextTryMs);
+  context.wakeGuest(g, g.nextTryMs === 0 ? now.bootMs + askAgainMs : g.nextTryMs);
 }

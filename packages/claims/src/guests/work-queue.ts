@@ -10,7 +10,7 @@ import type { GuestState, BatchKind } from "./state.ts";
 /** In so long every guest is looked at once, whether anything asks for it or not. Milliseconds. */
 const sweepMs = 5_000;
 /** Of more guests, so many in that time. */
-const sweptMost = 250;
+const sweptMax = 250;
 
 const portions: readonly BatchKind[] = ["claiming", "starting"];
 
@@ -77,7 +77,7 @@ export class WorkQueue {
 
   /** Every guest is looked at once in a while, so that nothing hangs on a wake that was not thought of: some with each step. */
   #takeSome(all: ReadonlyMap<GuestId, unknown>, now: Now): void {
-    const count = Math.floor((Math.min(sweptMost, all.size) * (now.bootMs - (this.#sweptMs ?? now.bootMs))) / sweepMs);
+    const count = Math.floor((Math.min(sweptMax, all.size) * (now.bootMs - (this.#sweptMs ?? now.bootMs))) / sweepMs);
     if (this.#sweptMs !== undefined && count < 1 && all.size > 0) return;
     this.#sweptMs = now.bootMs;
     for (let n = Math.min(count, all.size); n > 0; n -= 1) {

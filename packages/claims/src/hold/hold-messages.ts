@@ -16,9 +16,9 @@ export function isRestart({ subject }: Pick<HoldOrder, "subject">): boolean {
 }
 
 /** The longest hold, ms. */
-export const holdMostMs = 24 * 3_600_000;
+export const holdMaxMs = 24 * 3_600_000;
 /** So many holds can be in force, and as many that are over are remembered: all of them travel in one message. */
-export const holdsMost = 64;
+export const holdsMax = 64;
 
 /** An operator's order. It says what is wanted; what keeps guests running is the long lease that each host gets for it. */
 export interface HoldOrder {
@@ -32,11 +32,11 @@ export interface HoldOrder {
 }
 
 /** The stops in force may take so many bytes, enough for about 200, and so may the lifted ones: all travel in one message with the holds. */
-const stopBytesMost = 20_000;
+const stopBytesMax = 20_000;
 
 export function fitsOneMessage(stops: readonly Pick<StopOrder, "guest" | "by">[]): boolean {
   const bytesOf = (text: string) => JSON.stringify(text).replace(/[^ -~]/g, "...").length;
-  return stops.reduce((sum, { guest, by }) => sum + 75 + bytesOf(guest) + bytesOf(by), 0) <= stopBytesMost;
+  return stops.reduce((sum, { guest, by }) => sum + 75 + bytesOf(guest) + bytesOf(by), 0) <= stopBytesMax;
 }
 
 /** An operator's order to keep a guest off, whatever policy says. */

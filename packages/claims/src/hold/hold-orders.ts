@@ -10,8 +10,8 @@ import type { GuestId, HostId } from "../types.ts";
 import {
   type HoldOrder,
   type HoldSubject,
-  holdMostMs,
-  holdsMost,
+  holdMaxMs,
+  holdsMax,
   isRestart,
   notedMs,
   restartSubject,
@@ -128,9 +128,9 @@ export class HoldOrders {
     const [inForce, over] = [all.filter(({ untilMs }) => untilMs > 0), all.filter(({ untilMs }) => untilMs === 0)];
     // However many hosts restart at once, they displace no operator's hold.
     const fitting = new Set(
-      inForce.toSorted((a, b) => Number(isRestart(a)) - Number(isRestart(b))).slice(0, holdsMost),
+      inForce.toSorted((a, b) => Number(isRestart(a)) - Number(isRestart(b))).slice(0, holdsMax),
     );
-    const remembered = [...inForce.filter((order) => fitting.has(order)), ...over.slice(0, holdsMost)];
+    const remembered = [...inForce.filter((order) => fitting.has(order)), ...over.slice(0, holdsMax)];
     this.#kept = new Map(remembered.map((order) => [order.subject, order]));
     for (const order of news)
       if (before.has(order.subject) || this.#kept.has(order.subject)) this.#tell(order, before.get(order.subject), now);
@@ -157,7 +157,7 @@ export class HoldOrders {
 }
 
 function kept({ remainingMs, ...order }: HoldOrder, now: Now): Kept {
-  return { ...order, untilMs: remainingMs > 0 ? now.bootMs + Math.min(holdMostMs, remainingMs) : 0 };
+  return { ...order, untilMs: remainingMs > 0 ? now.bootMs + Math.min(holdMaxMs, remainingMs) : 0 };
 }
 
 function replaces(heard: Kept, own: Kept | undefined): boolean {

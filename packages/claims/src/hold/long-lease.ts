@@ -14,12 +14,12 @@ import type { Hold, HoldReply } from "./hold-messages.ts";
 import type { HoldOrders } from "./hold-orders.ts";
 
 /** Requests whose answers are still waited for. */
-const attemptsMost = 8;
+const attemptsMax = 8;
 /** Voters that have not answered when a majority has are asked only this often: they may be gone, or of a release without holds. */
 const stragglerMs = 30_000;
 
 /** What it needs of its host. */
-export interface LongLeaseParts {
+export interface LongLeaseDependencies {
   readonly self: HostId;
   readonly hypervisor: boolean;
   readonly rules: Rules;
@@ -31,7 +31,7 @@ export interface LongLeaseParts {
 
 /** Keeps the voters told of the orders, and this host's lease as long as they say. */
 export class LongLease {
-  readonly #parts: LongLeaseParts;
+  readonly #deps: LongLeaseDependencies;
   readonly #attempts = new Map<number, { readonly until: Deadline | undefined; readonly acks: VoterId[] }>();
   /** Voters that have granted what is wanted now. */
   readonly #agreed = new Set<VoterId>();
@@ -44,13 +44,13 @@ export class LongLease {
   /** Boot-time moment of the next request. */
   nextMs = Number.POSITIVE_INFINITY;
 
-  constructor(parts: LongLeaseParts) {
-    this.#parts = parts;
+  constructor(deps: LongLeaseDependencies) {
+    this.#deps = deps;
   }
 
   /** A majority has the orders that this host has, and has granted the lease that they call for. */
   get isSettled(): boolean {
-    return this.#isGranted || this.#parts.holds.isEmpty;
+    return this.#isGranted || this.#deps.holds.isEmpty;
   }
 
   /** The voter has the present orders, and has granted the lease that they call for. */
@@ -65,7 +65,7 @@ export class LongLease {
 
   /** True when something changed that guests are judged by. */
   tick(now: Now): boolean {
-    const { self, hypervisor, holds, holder, membership, rules } = this.#parts;
+    const { self, hypervisor, holds, holder, membership, rules } = this.#deps;
     if (holds.isEmpty) return false;
     holds.tick(now);
     const wanted = `${holds.version}/${holder.identity.inc}/${membership.config.number}/${this.#isGivenBack}/${this.ownUntilMs}`;
@@ -89,10 +89,10 @@ export class LongLease {
   }
 
   #ask(leaseMs: number, now: Now): void {
-    const { holds, holder, membership, outbox } = this.#parts;
+    const { holds, holder, membership, outbox } = this.#deps;
     const { inc, nonce, life } = holder.identity;
     const attempt = ++this.#lastAttempt;
-    this.#attempts.delete(attempt - attemptsMost);
+    this.#attempts.delete(attempt - attemptsMax);
     this.#attempts.set(attempt, { until: leaseMs > 0 ? after(now, leaseMs) : undefined, acks: [] });
     const { fleet, config } = membership;
     const request: Hold = {
@@ -112,7 +112,7 @@ export class LongLease {
   }
 
   onReply(reply: HoldReply, now: Now): void {
-    const { holds, holder, membership, rules } = this.#parts;
+    const { holds, holder, membership, rules } = this.#deps;
     holds.merge(reply.orders, now);
     if (reply.attempt > 0) holds.stops.onReport(reply.voter, reply.stops);
     if (reply.attempt === 0 && this.#isGranted) {

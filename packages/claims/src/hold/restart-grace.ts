@@ -21,7 +21,7 @@ import type { LongLease } from "./long-lease.ts";
 /** Every change of the orders makes each host ask again. The last voter of a quorum stays this long to answer. */
 const lingerMs = 250;
 
-interface Parts {
+interface Dependencies {
   readonly self: HostId;
   readonly hypervisor: boolean;
   readonly rules: Rules;
@@ -43,21 +43,21 @@ interface Stop {
 }
 
 export class RestartGrace {
-  readonly #parts: Parts;
+  readonly #deps: Dependencies;
   #stop: Stop | undefined;
   #isReturning: boolean;
   nextMs = Number.POSITIVE_INFINITY;
 
-  constructor(parts: Parts, earlierFeed: DeadManFeed | undefined) {
-    this.#parts = parts;
-    const announced = parts.holds.restartOf(parts.self);
+  constructor(deps: Dependencies, earlierFeed: DeadManFeed | undefined) {
+    this.#deps = deps;
+    const announced = deps.holds.restartOf(deps.self);
     this.#isReturning = announced !== undefined;
-    parts.longLease.ownUntilMs = Math.min(announced?.untilMs ?? 0, earlierFeed?.deadline.bootMs ?? 0);
+    deps.longLease.ownUntilMs = Math.min(announced?.untilMs ?? 0, earlierFeed?.deadline.bootMs ?? 0);
   }
 
   /** A host without guests takes no long lease: it would only delay its own reboot, and voter changes. */
   begin({ forMs, stamp }: { readonly forMs: number; readonly stamp: number }, hasGuests: boolean, now: Now): void {
-    const { hypervisor, holder, longLease } = this.#parts;
+    const { hypervisor, holder, longLease } = this.#deps;
     if (hypervisor && !holder.isLeased(now)) return;
     this.#isReturning = false;
     this.#stop = { sinceMs: now.bootMs, untilMs: now.bootMs + forMs, stamp, coversAll: false };
@@ -69,9 +69,9 @@ export class RestartGrace {
   mayStop(now: Now): boolean {
     const stop = this.#stop;
     if (stop === undefined) return true;
-    if (!this.#parts.longLease.isSettled) return false;
+    if (!this.#deps.longLease.isSettled) return false;
     if (stop.coversAll) return stop.quiet !== undefined && now.bootMs >= stop.quiet.sinceMs + lingerMs;
-    return this.#quorumRemains(({ voter }) => this.#parts.longLease.hasAgreed(voter));
+    return this.#quorumRemains(({ voter }) => this.#deps.longLease.hasAgreed(voter));
   }
 
   tick(now: Now): void {
@@ -79,7 +79,7 @@ export class RestartGrace {
     if (this.#isReturning) this.#return(now);
     const stop = this.#stop;
     if (stop === undefined || now.bootMs >= stop.untilMs) return;
-    const { holds, membership, longLease } = this.#parts;
+    const { holds, membership, longLease } = this.#deps;
     if (stop.coversAll) {
       if (!this.#areAllCovered(now)) stop.quiet = undefined;
       else if (stop.quiet?.version !== holds.version) stop.quiet = { version: holds.version, sinceMs: now.bootMs };
@@ -93,13 +93,13 @@ export class RestartGrace {
   }
 
   #announce({ untilMs, stamp, coversAll }: Stop, now: Now): void {
-    const { self, holds } = this.#parts;
+    const { self, holds } = this.#deps;
     const order = { subject: restartSubject(self), serial: stamp, remainingMs: untilMs - now.bootMs };
     holds.order({ ...order, ...(coversAll && { owner: self }) }, now);
   }
 
   #quorumRemains(answers: (voter: VoterEntry) => boolean): boolean {
-    const { self, holds, membership, voter, rules } = this.#parts;
+    const { self, holds, membership, voter, rules } = this.#deps;
     if (!rules.coversLostQuorum(voter?.active === true)) return true;
     const { voters } = membership.config;
     const staying = voters.filter(({ host }) => host !== self && holds.restartOf(host) === undefined);
@@ -107,7 +107,7 @@ export class RestartGrace {
   }
 
   #areAllCovered(now: Now): boolean {
-    const { self, voter, membership } = this.#parts;
+    const { self, voter, membership } = this.#deps;
     const sinceMs = now.bootMs - membership.config.profile.fenceMs;
     return [...(voter?.state.heard ?? [])].every(
       ([host, heard]) => host === self || heard.bootMs < sinceMs || voter?.state.long.remainingMs(host, now) !== 0,
@@ -116,7 +116,7 @@ export class RestartGrace {
 
   /** Returns the long lease once a majority answers, and ends the other hosts' once they have reached this voter. */
   #return(now: Now): void {
-    const { self, rules, holder, holds, longLease, voter } = this.#parts;
+    const { self, rules, holder, holds, longLease, voter } = this.#deps;
     if (!rules.returnsGrace(longLease.isSettled || holder.isGrantedByPresent(now))) return;
     longLease.ownUntilMs = 0;
     const announced = holds.restartOf(self);

@@ -29,7 +29,7 @@ interface Attempt {
 }
 
 /** What the holder needs of its host. */
-export interface HolderParts {
+export interface HolderDependencies {
   readonly rules: Rules;
   readonly outbox: Outbox;
   readonly membership: Membership;
@@ -45,7 +45,7 @@ export interface RenewNews {
 
 /** One host's lease and incarnation. */
 export class Holder {
-  readonly #parts: HolderParts;
+  readonly #deps: HolderDependencies;
   readonly #host: HostId;
   readonly late = new OverdueHosts();
   readonly #heard = new Map<VoterId, Now>();
@@ -71,10 +71,10 @@ export class Holder {
   #regained: readonly { readonly atMs: number; readonly untilMs: number }[] = [];
 
   constructor(
-    parts: HolderParts,
+    deps: HolderDependencies,
     init: { readonly host: HostId; readonly identity: Identity; readonly validUntil: Deadline | undefined },
   ) {
-    this.#parts = parts;
+    this.#deps = deps;
     this.#host = init.host;
     this.#identity = init.identity;
     this.#validUntil = init.validUntil;
@@ -111,23 +111,23 @@ export class Holder {
 
   /** Tells the keeper of each change of the lease, which also shows that this agent is not stuck. */
   orderKeeper(bootId: string): void {
-    const { number: cfg, voters, profile } = this.#parts.membership.config;
+    const { number: cfg, voters, profile } = this.#deps.membership.config;
     const validUntil = this.#paused || this.isFenced ? undefined : this.#validUntil;
     if (validUntil === this.#ordered?.validUntil && cfg === (this.#ordered?.cfg ?? cfg)) return;
     const lease = validUntil && { ...this.#identity, bootId, cfg, voters, profile, validUntil };
     this.#ordered = lease;
-    this.#parts.outbox.order({ kind: "own", lease });
+    this.#deps.outbox.order({ kind: "own", lease });
   }
 
   /** A lease is held and neither clock has reached its end. */
   isLeased(now: Now): boolean {
     const { validUntil } = this;
-    return validUntil !== undefined && !this.#parts.rules.holderPassed(validUntil, now);
+    return validUntil !== undefined && !this.#deps.rules.holderPassed(validUntil, now);
   }
 
   /** Whether the present configuration has granted a renewal in this life. */
   get wasGrantedByPresent(): boolean {
-    return this.#grantedBy === this.#parts.membership.config.number;
+    return this.#grantedBy === this.#deps.membership.config.number;
   }
 
   /** Whether the present voter set has granted the lease, as opposed to the one before, whose lease runs on for a while. */
@@ -147,12 +147,12 @@ export class Holder {
 
   /** The lease is held, and has been for as long as one lasts: what a host that starts is busy with is over. */
   isSteady(now: Now): boolean {
-    return this.isLeased(now) && now.bootMs - this.#heldSinceMs >= this.#parts.membership.config.profile.fenceMs;
+    return this.isLeased(now) && now.bootMs - this.#heldSinceMs >= this.#deps.membership.config.profile.fenceMs;
   }
 
   /** A renewal was not granted by the time of the next one: the voters, or this host, have too much to do. */
   isStrained(now: Now): boolean {
-    const { fenceMs, renewMs } = this.#parts.membership.config.profile;
+    const { fenceMs, renewMs } = this.#deps.membership.config.profile;
     const until = later(this.#renewedUntil ?? this.#validUntil ?? now, this.#heldUntil ?? now);
     return this.isLeased(now) && holderRemainingMs(until, now) < fenceMs - 2 * renewMs;
   }
@@ -167,12 +167,12 @@ export class Holder {
    * everything off, then {@link reincarnate}.
    */
   get isFenced(): boolean {
-    return this.#cornered || this.#parts.rules.isQuorum(this.#parts.membership.voterIds, this.#fencedBy);
+    return this.#cornered || this.#deps.rules.isQuorum(this.#deps.membership.voterIds, this.#fencedBy);
   }
 
   /** Voters of the present set that answered within T_fence. */
   votersHeard(now: Now): number {
-    const { membership } = this.#parts;
+    const { membership } = this.#deps;
     const recent = (heard: Now | undefined) =>
       heard !== undefined && now.bootMs - heard.bootMs < membership.config.profile.fenceMs;
     return membership.voterIds.filter((voter) => recent(this.#heard.get(voter))).length;
@@ -201,7 +201,7 @@ export class Holder {
    * for a moment have D_A to come back, for this costs the memory of its suspended guests.
    */
   #watchCorner(now: Now): void {
-    const { rules, membership, outbox } = this.#parts;
+    const { rules, membership, outbox } = this.#deps;
     const divided =
       this.#fencedBy.length > 0 &&
       !this.isLeased(now) &&
@@ -228,14 +228,14 @@ export class Holder {
 
   /** A link to a voter is back: a renewal that was lost with it is repeated now. While the last one stands granted, nothing is sent. */
   onConnected(host: HostId, now: Now): void {
-    const { voters, profile } = this.#parts.membership.config;
+    const { voters, profile } = this.#deps.membership.config;
     const isGranted =
       this.#validUntil !== undefined && holderRemainingMs(this.#validUntil, now) > profile.fenceMs - profile.renewMs;
     if (!isGranted && voters.some((voter) => voter.host === host)) this.renewSoon();
   }
 
   #renew(now: Now): void {
-    const { outbox, membership } = this.#parts;
+    const { outbox, membership } = this.#deps;
     const { renewMs, fenceMs } = membership.config.profile;
     this.#lastAttempt += 1;
     // New voters may not be active yet, and a longer profile's renewal period can outlast the lease of the one before.
@@ -289,7 +289,7 @@ export class Holder {
    * too little of a lease to claim under before.
    */
   #onAck(reply: RenewReply, now: Now): boolean {
-    const { rules, membership } = this.#parts;
+    const { rules, membership } = this.#deps;
     const attempt = this.#attempts.get(reply.attempt);
     if (attempt === undefined) return false;
     attempt.acks.push(reply.voter);
@@ -313,7 +313,7 @@ export class Holder {
    * host whose disk was wiped comes back the same way.
    */
   #onClone(voter: VoterId): void {
-    this.#parts.outbox.note({
+    this.#deps.outbox.note({
       level: "alarm",
       code: "IDENTITY_CLONED",
       host: this.#host,
@@ -326,7 +326,7 @@ export class Holder {
     this.#fencedInc = Math.max(this.#fencedInc, fenced);
     if (this.#fencedBy.includes(voter)) return;
     this.#fencedBy.push(voter);
-    this.#parts.outbox.note({
+    this.#deps.outbox.note({
       level: this.isFenced ? "warning" : "info",
       code: this.isFenced ? "FENCED" : "FENCED_BY_ONE",
       host: this.#host,
@@ -340,14 +340,14 @@ export class Holder {
   reincarnate(init: { readonly nonce: string; readonly bootId: string }): Identity {
     const inc = Math.max(this.#identity.inc, this.#fencedInc) + 1;
     this.#identity = { ...this.#identity, inc, nonce: init.nonce, bootId: init.bootId };
-    this.#parts.outbox.persist({ kind: "identity", value: this.#identity });
+    this.#deps.outbox.persist({ kind: "identity", value: this.#identity });
     this.#validUntil = undefined;
     this.#renewedUntil = undefined;
     this.#heldUntil = undefined;
     this.#attempts = new Map();
     this.#forgetFences();
     this.#nextRenewMs = 0;
-    this.#parts.outbox.note({
+    this.#deps.outbox.note({
       level: "info",
       code: "REINCARNATED",
       host: this.#host,

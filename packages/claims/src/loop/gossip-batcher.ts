@@ -22,14 +22,14 @@ export interface HoldTimer {
 /** How long news waits on a calm host. @default 20 ms: longer than a claim takes, and a hundredth of the pause between two digests */
 export const gossipHoldMs = 20;
 /** How long at most. @default 2 s: the pause between two digests, and two of them before a silent host is no longer believed */
-export const gossipHoldMostMs = 2_000;
+export const gossipHoldMaxMs = 2_000;
 /** A timer that is later than this tells of a loop that is held up; less is a busy moment of the machine. Milliseconds. */
 const lateMs = 25;
 /** How many times the timer's lateness news waits, so that publishing takes a tenth of the loop's time at most. */
 const patience = 10;
 /** Every publication is work for every host: beyond so many, patience and the longest wait grow with the fleet, by this factor at most. */
 const fewHosts = 10;
-const crowdMost = 8;
+const crowdMax = 8;
 /** After so long without news the wait is that of a calm host again. */
 const forgottenMs = 30_000;
 
@@ -88,11 +88,11 @@ export class GossipBatcher {
   #fire(): void {
     this.#firedMs = this.#timer.nowMs();
     const byMs = this.#firedMs - this.#dueMs;
-    const crowd = Math.min(crowdMost, Math.max(1, this.#hosts() / fewHosts));
+    const crowd = Math.min(crowdMax, Math.max(1, this.#hosts() / fewHosts));
     // In a crowd one timer that is only a little late says nothing of how short time is.
     const lastingMs = this.#holdMs * Math.min(2, crowd - 1);
     const wantedMs = byMs > lateMs ? Math.max(lastingMs, byMs * patience * crowd) : this.#holdMs / 2;
-    this.#holdMs = Math.min(gossipHoldMostMs * crowd, Math.max(gossipHoldMs, wantedMs));
+    this.#holdMs = Math.min(gossipHoldMaxMs * crowd, Math.max(gossipHoldMs, wantedMs));
     this.flush();
   }
 }

@@ -19,8 +19,8 @@ const wordMs = 8_000;
 const lingerMs = 1_000;
 
 /** Why this host does not take the guest now; undefined when it does. */
-export function refusesArrival(parts: ControllerContext, guest: GuestId, from: HostId, now: Now): string | undefined {
-  const { self, here, all, claimant } = parts;
+export function refusesArrival(context: ControllerContext, guest: GuestId, from: HostId, now: Now): string | undefined {
+  const { self, here, all, claimant } = context;
   const g = all.get(guest);
   const promise = g?.promise;
   if (g === undefined || promise === undefined || promise.wanted === "down")
@@ -30,8 +30,8 @@ export function refusesArrival(parts: ControllerContext, guest: GuestId, from: H
   if (!promise.eligible || !here.observedOnce) return `hypervisor or definition is missing on ${self}`;
   if (here.draining) return `${self} is being drained`;
   if (here.cordon !== undefined) return `${self} is cordoned`;
-  if (parts.holds.holdsHost(self)) return `${self} is held`;
-  if (!mayAdopt(parts, now)) return `${self} has no lease, or its dead-man or hypervisor is not responding`;
+  if (context.holds.holdsHost(self)) return `${self} is held`;
+  if (!mayAdopt(context, now)) return `${self} has no lease, or its dead-man or hypervisor is not responding`;
   if (
     isActive(g) ||
     g.arrival !== undefined ||
@@ -41,76 +41,76 @@ export function refusesArrival(parts: ControllerContext, guest: GuestId, from: H
   )
     return `${self} is still busy with an earlier copy or claim of it`;
   if (g.known?.owner !== from) return `${self} does not know yet that ${from} owns it`;
-  return parts.rules.fitsOwnBooks(memoryLeftKib(here), promise.memoryKib)
+  return context.rules.fitsOwnBooks(memoryLeftKib(here), promise.memoryKib)
     ? undefined
     : `${self} does not have enough free memory`;
 }
 
 /** An offer, or the end of the journey. */
-export function onArrival(parts: ControllerContext, event: ArrivalEvent, now: Now): void {
-  const g = parts.all.get(event.guest);
+export function onArrival(context: ControllerContext, event: ArrivalEvent, now: Now): void {
+  const g = context.all.get(event.guest);
   if (g === undefined) return;
-  parts.touch(g);
+  context.touch(g);
   if (event.kind === "arrival-over") {
     if (g.arrival?.ticket !== event.ticket) return;
     g.arrival.overMs ??= now.bootMs;
-    if (event.failed) drop(parts, g, g.arrival, "the move failed", now);
+    if (event.failed) drop(context, g, g.arrival, "the move failed", now);
     return;
   }
-  if (refusesArrival(parts, g.guest, event.from, now) !== undefined) return;
-  const { inc } = parts.holder.identity;
+  if (refusesArrival(context, g.guest, event.from, now) !== undefined) return;
+  const { inc } = context.holder.identity;
   g.arrival = {
     from: event.from,
     pausedByHand: event.pausedByHand === true,
-    ticket: parts.claimant.newRunId(),
-    sourceLife: parts.gossip.store.get(event.from, "host")?.life,
+    ticket: context.claimant.newRunId(),
+    sourceLife: context.gossip.store.get(event.from, "host")?.life,
     inc,
     overMs: undefined,
     dropped: undefined,
   };
   g.nextTryMs = 0;
-  parts.feedChanged();
+  context.feedChanged();
 }
 
 /** One look at a guest that may be on its way here. False when it is not. */
-export function evaluateArrival(parts: ControllerContext, g: GuestState, now: Now): boolean {
+export function evaluateArrival(context: ControllerContext, g: GuestState, now: Now): boolean {
   const { arrival } = g;
   if (arrival === undefined) return false;
   // `virsh migrate` lets it run when it has arrived.
-  if (g.observed?.state === "running") force(parts, g, "suspend", "its claim has not been transferred yet", now);
-  const why = reasonToDrop(parts, g, arrival, now);
-  if (why !== undefined) drop(parts, g, arrival, why, now);
-  if (arrival.dropped !== undefined) return clearAway(parts, g, arrival.dropped, now);
+  if (g.observed?.state === "running") force(context, g, "suspend", "its claim has not been transferred yet", now);
+  const why = reasonToDrop(context, g, arrival, now);
+  if (why !== undefined) drop(context, g, arrival, why, now);
+  if (arrival.dropped !== undefined) return clearAway(context, g, arrival.dropped, now);
   setPhase(g, "arriving", `migrating here from ${arrival.from}`);
   // While this host cannot ask, it cannot miss the word either.
-  if (arrival.overMs !== undefined && !parts.holder.isLeased(now)) arrival.overMs = now.bootMs;
-  const askedMs = Math.min((arrival.overMs ?? Number.POSITIVE_INFINITY) + askMs, claimDueMs(parts, g));
+  if (arrival.overMs !== undefined && !context.holder.isLeased(now)) arrival.overMs = now.bootMs;
+  const askedMs = Math.min((arrival.overMs ?? Number.POSITIVE_INFINITY) + askMs, claimDueMs(context, g));
   const atMs = Math.max(hasWord(g, arrival) ? 0 : askedMs, g.nextTryMs);
-  if (atMs <= now.bootMs && mayAdopt(parts, now)) claim(parts, g, arrival);
-  parts.wakeGuest(g, Math.min(now.bootMs + askMs, atMs > now.bootMs ? atMs : Number.POSITIVE_INFINITY));
+  if (atMs <= now.bootMs && mayAdopt(context, now)) claim(context, g, arrival);
+  context.wakeGuest(g, Math.min(now.bootMs + askMs, atMs > now.bootMs ? atMs : Number.POSITIVE_INFINITY));
   return true;
 }
 
 /** Without the ticket the guest would have to boot here, and a host that cannot start it fences nobody for that. */
-function claim(parts: ControllerContext, g: GuestState, { ticket }: Arrival): void {
-  const needsTicket = !parts.rules.claimsDespite(obstacleOn(parts, parts.self, g.guest)?.why);
+function claim(context: ControllerContext, g: GuestState, { ticket }: Arrival): void {
+  const needsTicket = !context.rules.claimsDespite(obstacleOn(context, context.self, g.guest)?.why);
   const owner = needsTicket ? undefined : ownerOf(g);
-  parts.claimant.propose(g.guest, { kind: "claim", evenIfReserved: false, ticket, needsTicket }, owner);
+  context.claimant.propose(g.guest, { kind: "claim", evenIfReserved: false, ticket, needsTicket }, owner);
 }
 
 function hasWord({ known }: GuestState, { ticket }: Arrival): boolean {
   return runName(known?.runId ?? "") === ticket;
 }
 
-function reasonToDrop(parts: ControllerContext, g: GuestState, arrival: Arrival, now: Now): string | undefined {
+function reasonToDrop(context: ControllerContext, g: GuestState, arrival: Arrival, now: Now): string | undefined {
   if (g.promise?.mode !== "quorum" || g.promise.wanted === "down") return "its promise has changed";
   // After a `reset-quorum` the registers may have forgotten who ran it since the word was given.
-  if (parts.here.clearing || arrival.inc !== parts.holder.identity.inc) return "this host was fenced";
-  const taken = parts.claimant.takenBy(g.guest);
+  if (context.here.clearing || arrival.inc !== context.holder.identity.inc) return "this host was fenced";
+  const taken = context.claimant.takenBy(g.guest);
   if (hasWord(g, arrival)) return taken;
   if (g.known?.owner !== arrival.from) return "its claim went to another host";
-  const isLate = arrival.overMs !== undefined && now.bootMs - arrival.overMs >= patienceMs(parts, g, arrival);
-  return isLate && parts.rules.dropsUnvouched()
+  const isLate = arrival.overMs !== undefined && now.bootMs - arrival.overMs >= patienceMs(context, g, arrival);
+  return isLate && context.rules.dropsUnvouched()
     ? `${arrival.from} never confirmed that the migration completed`
     : undefined;
 }
@@ -132,13 +132,13 @@ function drop({ outbox }: ControllerContext, { guest }: GuestState, arrival: Arr
 }
 
 /** True while something of it may be left. */
-function clearAway(parts: ControllerContext, g: GuestState, dropped: NonNullable<Arrival["dropped"]>, now: Now): boolean {
+function clearAway(context: ControllerContext, g: GuestState, dropped: NonNullable<Arrival["dropped"]>, now: Now): boolean {
   setPhase(g, "losing", dropped.why);
-  if (isActive(g)) force(parts, g, "destroy", dropped.why, now);
-  else if (now.bootMs < dropped.sinceMs + lingerMs) parts.wakeGuest(g, dropped.sinceMs + lingerMs);
+  if (isActive(g)) force(context, g, "destroy", dropped.why, now);
+  else if (now.bootMs < dropped.sinceMs + lingerMs) context.wakeGuest(g, dropped.sinceMs + lingerMs);
   else {
     g.arrival = undefined;
-    parts.feedChanged();
+    context.feedChanged();
   }
   return g.arrival !== undefined;
 }

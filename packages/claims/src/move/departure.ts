@@ -11,35 +11,35 @@ import type { Now } from "../time.ts";
 import type { HostId } from "../types.ts";
 
 /** So many guests leave a host at a time, each for another host: more would only share the link, and each would take longer to converge. */
-const movesMost = 2;
+const movesMax = 2;
 /** A move that was called off, and goes on, is called off again after this long. */
 const againMs = 1_000;
 /** After a failed move the next waits this long, and twice as long after each further one. */
 const failedPauseMs = 2_000;
-const failedPauseMostMs = 60_000;
+const failedPauseMaxMs = 60_000;
 const soleReplica = "the other replica of its disk is out of date";
 
 /**
  * Looks after a move that is under way; false when none is. It is called off before the lease ends: a hypervisor resumes a guest whose move fails,
  * so the dead-man would have to kill one that is still moving.
  */
-export function watchMove(parts: ControllerContext, g: GuestState, isWanted: boolean, now: Now): boolean {
+export function watchMove(context: ControllerContext, g: GuestState, isWanted: boolean, now: Now): boolean {
   const { act, departure } = g;
   if (act?.kind !== "move" || departure === undefined) return false;
   setPhase(g, "moving", `migrating to ${act.to}: ${act.why}`);
-  const spareMs = spareLeaseMs(parts, now);
-  const isReplicated = parts.rules.replicas.migrates(g.hasSoleReplica);
-  if (isWanted && isReplicated && ownedClaim(g)?.by === "quorum" && parts.rules.goesOnMoving(spareMs)) {
-    if (spareMs > 0) parts.wakeGuest(g, now.bootMs + spareMs);
+  const spareMs = spareLeaseMs(context, now);
+  const isReplicated = context.rules.replicas.migrates(g.hasSoleReplica);
+  if (isWanted && isReplicated && ownedClaim(g)?.by === "quorum" && context.rules.goesOnMoving(spareMs)) {
+    if (spareMs > 0) context.wakeGuest(g, now.bootMs + spareMs);
     return true;
   }
   if (departure.cancelledMs === undefined || now.bootMs >= departure.cancelledMs + againMs) {
     departure.cancelledMs = now.bootMs;
     const unwanted = isReplicated ? "the migration is no longer needed" : soleReplica;
     const why = spareMs > 0 ? unwanted : "this host's lease is about to expire";
-    parts.outbox.act({ kind: "cancel-move", guest: g.guest, why });
+    context.outbox.act({ kind: "cancel-move", guest: g.guest, why });
   }
-  parts.wakeGuest(g, departure.cancelledMs + againMs);
+  context.wakeGuest(g, departure.cancelledMs + againMs);
   return true;
 }
 
@@ -60,35 +60,35 @@ export function canGoLive(g: GuestState): boolean {
 }
 
 /** Begins the move when it is this guest's turn. False where the guest is to be resumed first. */
-export function depart(parts: ControllerContext, g: GuestState, to: HostId, why: string, now: Now): boolean {
+export function depart(context: ControllerContext, g: GuestState, to: HostId, why: string, now: Now): boolean {
   const pausedByHand = ownedClaim(g)?.pausedByHand === true;
   const restsHere = g.promise?.wanted === "suspended" || pausedByHand;
   if (g.observed?.state !== "running" && !restsHere) return false;
-  const { moving } = parts.here;
+  const { moving } = context.here;
   g.departure ??= {};
-  if (!parts.rules.replicas.migrates(g.hasSoleReplica) && now.bootMs >= (g.departure.failed?.againMs ?? 0))
-    noteFailure(parts, g, to, soleReplica, now);
+  if (!context.rules.replicas.migrates(g.hasSoleReplica) && now.bootMs >= (g.departure.failed?.againMs ?? 0))
+    noteFailure(context, g, to, soleReplica, now);
   const { failed } = g.departure;
-  const isTurn = moving.size < movesMost && !moving.has(to) && now.bootMs >= (failed?.againMs ?? 0);
-  if (!isTurn || spareLeaseMs(parts, now) <= 0 || !isFree(parts, g, now)) {
-    if (parts.here.draining && failed !== undefined) g.drainWaits = `its last migration failed: ${failed.why}`;
+  const isTurn = moving.size < movesMax && !moving.has(to) && now.bootMs >= (failed?.againMs ?? 0);
+  if (!isTurn || spareLeaseMs(context, now) <= 0 || !isFree(context, g, now)) {
+    if (context.here.draining && failed !== undefined) g.drainWaits = `its last migration failed: ${failed.why}`;
     setPhase(
       g,
       "moving",
       `waiting to migrate to ${to}: ${why}${failed === undefined ? "" : `; the last attempt failed: ${failed.why}`}`,
     );
-    parts.wakeGuest(g, now.bootMs + againMs);
+    context.wakeGuest(g, now.bootMs + againMs);
     return true;
   }
   moving.add(to);
-  beginAction(parts, g, { kind: "move", to, why, pausedByHand, ...(!mayBoot(parts, g) && { liveOnly: true }) }, now);
-  parts.touch(g);
+  beginAction(context, g, { kind: "move", to, why, pausedByHand, ...(!mayBoot(context, g) && { liveOnly: true }) }, now);
+  context.touch(g);
   return true;
 }
 
 /** Whether a guest that turns out unable to migrate is restarted at the destination instead. */
-function mayBoot(parts: ControllerContext, g: GuestState): boolean {
-  return g.departure?.wish?.boots ?? drainLimit(parts, g.guest) !== "live";
+function mayBoot(context: ControllerContext, g: GuestState): boolean {
+  return g.departure?.wish?.boots ?? drainLimit(context, g.guest) !== "live";
 }
 
 /** An operator's wish that cannot be met is forgotten: he decides what comes next. */
@@ -99,45 +99,45 @@ export function refuseMove({ outbox }: ControllerContext, g: GuestState, why: st
 
 /** The hypervisor's part of a move has ended. */
 export function onMoveDone(
-  parts: ControllerContext,
+  context: ControllerContext,
   g: GuestState,
   done: Extract<HostEvent, { kind: "act-done" }>,
   now: Now,
 ): void {
   const { act, outcome, ticket, reason = "no reason given" } = done;
   if (act.kind !== "move") return;
-  parts.here.moving.delete(act.to);
+  context.here.moving.delete(act.to);
   g.runs.migrationEndedMs = now.bootMs;
-  for (const other of parts.all.values()) if (other.departure !== undefined) parts.touch(other);
+  for (const other of context.all.values()) if (other.departure !== undefined) context.touch(other);
   const { departure } = g;
   if (departure === undefined) return;
   departure.cancelledMs = undefined;
   // The hypervisor paused it for the last round, and may have left it so.
   g.runs.suspendedMs = now.bootMs;
-  const isReplicated = parts.rules.replicas.migrates(g.hasSoleReplica);
-  if (ticket !== undefined && parts.rules.vouchesForCopy(outcome) && isReplicated) {
+  const isReplicated = context.rules.replicas.migrates(g.hasSoleReplica);
+  if (ticket !== undefined && context.rules.vouchesForCopy(outcome) && isReplicated) {
     // Without a look or a lease: the guest stands still meanwhile, and `done` says that it never executes here again.
-    releaseClaim(parts, g, { next: act.to, word: ticket }, now);
+    releaseClaim(context, g, { next: act.to, word: ticket }, now);
     g.observed = undefined;
     return;
   }
   g.isImmovable = done.boots === true;
-  if (done.boots === true && mayBoot(parts, g)) {
+  if (done.boots === true && mayBoot(context, g)) {
     departure.boots = true;
     g.failedMs = Number.NEGATIVE_INFINITY;
     const text = `${g.guest} restarts on ${act.to}: ${reason}`;
-    parts.outbox.note({ level: "info", code: "MOVE_BOOTS", guest: g.guest, text });
+    context.outbox.note({ level: "info", code: "MOVE_BOOTS", guest: g.guest, text });
     return;
   }
-  noteFailure(parts, g, act.to, isReplicated ? reason : soleReplica, now);
+  noteFailure(context, g, act.to, isReplicated ? reason : soleReplica, now);
 }
 
-function noteFailure(parts: ControllerContext, g: GuestState, to: HostId, reason: string, now: Now): void {
+function noteFailure(context: ControllerContext, g: GuestState, to: HostId, reason: string, now: Now): void {
   const { departure } = g;
   if (departure === undefined) return;
   g.plannedDestination = undefined;
   const count = departure.failed?.count ?? 0;
-  const pauseMs = Math.min(failedPauseMostMs, failedPauseMs * 2 ** count);
+  const pauseMs = Math.min(failedPauseMaxMs, failedPauseMs * 2 ** count);
   departure.failed = { count: count + 1, why: reason, againMs: now.bootMs + pauseMs };
-  refuseMove(parts, g, `its migration to ${to} failed: ${reason}`);
+  refuseMove(context, g, `its migration to ${to} failed: ${reason}`);
 }

@@ -27,14 +27,14 @@ export const settleMs = 4_000;
 export const turnUpMs = 5_000;
 
 /** What the gathering needs to know besides. */
-export interface GatheringParts {
+export interface GatheringDependencies {
   readonly late: OverdueHosts;
   readonly membership: Membership;
 }
 
 /** The members of the fleet as one life of one host gets to hear them. All moments are boot-time. */
 export class StartupBarrier {
-  readonly #parts: GatheringParts;
+  readonly #deps: GatheringDependencies;
   readonly #self: HostId;
   readonly #powerUpMs: number;
   readonly #startedMs: number;
@@ -46,8 +46,8 @@ export class StartupBarrier {
   #firstLeaseMs = Number.POSITIVE_INFINITY;
   #lastLeaseMs = 0;
 
-  constructor(parts: GatheringParts, init: { readonly self: HostId; readonly powerUpMs: number }, now: Now) {
-    this.#parts = parts;
+  constructor(deps: GatheringDependencies, init: { readonly self: HostId; readonly powerUpMs: number }, now: Now) {
+    this.#deps = deps;
     this.#self = init.self;
     this.#powerUpMs = init.powerUpMs;
     this.#startedMs = now.bootMs;
@@ -119,7 +119,7 @@ export class StartupBarrier {
   /** Neither heard with a lease in this life nor known to have gone before it. */
   isMissing(host: HostId): boolean {
     if (this.#turnedUpMs.has(host) || !this.#others.some((other) => other.host === host)) return false;
-    return !this.#parts.late.wasGone(this.#parts.membership.voterIds, host);
+    return !this.#deps.late.wasGone(this.#deps.membership.voterIds, host);
   }
 
   /**

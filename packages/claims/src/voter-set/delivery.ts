@@ -1,6 +1,6 @@
 /** Which pages of a copy one new voter has. Few are in flight at a time, so that renewals never queue behind many. */
 
-const inFlightMost = 4;
+const inFlightMax = 4;
 
 export class Delivery {
   readonly #stored = new Set<number>();
@@ -13,7 +13,7 @@ export class Delivery {
   /** The pages to send now. */
   take(pageCount: number): readonly number[] {
     const due: number[] = [];
-    for (let page = 0; page < pageCount && this.#inFlight.size < inFlightMost; page += 1) {
+    for (let page = 0; page < pageCount && this.#inFlight.size < inFlightMax; page += 1) {
       if (this.#stored.has(page) || this.#inFlight.has(page)) continue;
       this.#inFlight.add(page);
       due.push(page);

@@ -8,7 +8,7 @@ import type { Voter } from "../voter/voter.ts";
 import type { HostId } from "../types.ts";
 
 /** What the files of this folder share. */
-export interface ChangeParts {
+export interface ChangeContext {
   readonly rules: Rules;
   readonly outbox: Outbox;
   readonly membership: Membership;

@@ -11,7 +11,7 @@ import { baselineCursor, isPastBaseline } from "../voter/snapshot-source.ts";
 import type { Ballot, Configuration, HostId, Voter, VoterId } from "../types.ts";
 import { Delivery } from "./delivery.ts";
 import { MergedState } from "./merged-state.ts";
-import type { ChangeParts } from "./parts.ts";
+import type { ChangeContext } from "./parts.ts";
 
 /** A change of the voter set that is under way. */
 export interface Change {
@@ -74,7 +74,7 @@ function enter(change: Change, phase: Change["phase"]): void {
 }
 
 /** One resend period has passed. False when the change is to be abandoned. */
-export function onResendPeriod({ rules }: ChangeParts, change: Change): boolean {
+export function onResendPeriod({ rules }: ChangeContext, change: Change): boolean {
   const { phase, old, next, snapshots } = change;
   change.idlePeriods += 1;
   for (const delivery of change.deliveries.values()) delivery.retry();
@@ -91,8 +91,8 @@ function ids(voters: readonly Voter[]): readonly VoterId[] {
 }
 
 /** Sends what this phase still needs, to every host that has not answered. */
-export function sendPhase(parts: ChangeParts, change: Change): void {
-  const { membership, holder, outbox } = parts;
+export function sendPhase(deps: ChangeContext, change: Change): void {
+  const { membership, holder, outbox } = deps;
   const head = { fleet: membership.fleet, life: holder.identity.life, cfg: change.old.number };
   const to = (voters: readonly Voter[], message: (v: Voter) => Message | undefined) => {
     for (const voter of voters) {
@@ -112,20 +112,20 @@ export function sendPhase(parts: ChangeParts, change: Change): void {
       to(old.voters, () => ({ kind: "seal", ...head, next }));
       return;
     case "precopying":
-      for (const voter of old.voters) askSnapshot(parts, change, voter);
-      for (const voter of next.voters) sendPages(parts, change, voter);
+      for (const voter of old.voters) askSnapshot(deps, change, voter);
+      for (const voter of next.voters) sendPages(deps, change, voter);
       return;
     case "copying":
       // Those that missed the seal may be needed, if one of the sealed majority is lost now.
       if (change.idlePeriods > 0) to(old.voters, () => ({ kind: "seal", ...head, next }));
-      for (const voter of old.voters) askSnapshot(parts, change, voter);
+      for (const voter of old.voters) askSnapshot(deps, change, voter);
       return;
     case "preinstalling":
     case "installing":
-      for (const voter of next.voters) sendPages(parts, change, voter);
+      for (const voter of next.voters) sendPages(deps, change, voter);
       return;
     case "activating":
-      for (const voter of next.voters) if (!change.answers.includes(voter.voter)) sendActivate(parts, change, voter);
+      for (const voter of next.voters) if (!change.answers.includes(voter.voter)) sendActivate(deps, change, voter);
       return;
     case "complete":
     case "rejected":
@@ -137,7 +137,7 @@ function cursorOf({ snapshots, phase }: Change, voter: VoterId): string {
   return snapshots.get(voter)?.cursor ?? (phase === "copying" ? "" : baselineCursor);
 }
 
-function askSnapshot({ membership, holder, outbox }: ChangeParts, change: Change, { voter, host }: Voter): void {
+function askSnapshot({ membership, holder, outbox }: ChangeContext, change: Change, { voter, host }: Voter): void {
   const cursor = cursorOf(change, voter);
   if (change.snapshots.get(voter)?.whole === true || (change.phase !== "copying" && isPastBaseline(cursor))) return;
   const { life } = holder.identity;
@@ -151,7 +151,7 @@ export function deliveryTo({ deliveries }: Change, voter: VoterId): Delivery {
 }
 
 /** Sends the next pages that a voter lacks. */
-export function sendPages({ membership, holder, outbox }: ChangeParts, change: Change, voter: Voter): void {
+export function sendPages({ membership, holder, outbox }: ChangeContext, change: Change, voter: Voter): void {
   const { next, copy, pages, old } = change;
   const head = { fleet: membership.fleet, life: holder.identity.life, cfg: old.number };
   for (const pageNumber of deliveryTo(change, voter.voter).take(pages.length)) {
@@ -161,42 +161,42 @@ export function sendPages({ membership, holder, outbox }: ChangeParts, change: C
 }
 
 /** Tells one voter to answer for the new set from now on. */
-export function sendActivate({ membership, holder, outbox, holds }: ChangeParts, change: Change, voter: Voter): void {
+export function sendActivate({ membership, holder, outbox, holds }: ChangeContext, change: Change, voter: Voter): void {
   const { next, copy, pages, old } = change;
   const head = { fleet: membership.fleet, life: holder.identity.life, cfg: old.number };
   outbox.send(voter.host, { kind: "activate", ...head, next, copy, pageCount: pages.length, ...holds.stops.field() });
 }
 
 /** One answer; may move the change to its next phase. */
-export function onChangeReply(parts: ChangeParts, change: Change, from: HostId, reply: VoterReply): void {
+export function onChangeReply(deps: ChangeContext, change: Change, from: HostId, reply: VoterReply): void {
   if (reply.cfg !== change.old.number) return;
   const set =
     reply.kind === "install-reply" || reply.kind === "activate-reply" ? change.next.voters : change.old.voters;
   if (!set.some((v) => v.voter === reply.voter && v.host === from)) return;
   switch (reply.kind) {
     case "propose-config-reply":
-      onProposed(parts, change, reply);
+      onProposed(deps, change, reply);
       return;
     case "seal-reply":
       if (change.phase !== "sealing" || !reply.sealed) return;
-      advance(parts, change, change.old.voters, reply.voter, "copying");
+      advance(deps, change, change.old.voters, reply.voter, "copying");
       return;
     case "snapshot-reply":
-      onSnapshotPage(parts, change, reply, from);
+      onSnapshotPage(deps, change, reply, from);
       return;
     case "install-reply":
-      onInstalled(parts, change, reply, from);
+      onInstalled(deps, change, reply, from);
       return;
     case "activate-reply":
       if (change.phase !== "activating" || reply.copy !== change.copy) return;
       // It missed the copy, and may be needed now: one that has it can have been lost since.
       if (!reply.active) {
         deliveryTo(change, reply.voter).onIncomplete(change.pages.length);
-        sendPages(parts, change, { voter: reply.voter, host: from });
+        sendPages(deps, change, { voter: reply.voter, host: from });
         return;
       }
       change.activated.push(reply.voter);
-      advance(parts, change, change.next.voters, reply.voter, "complete");
+      advance(deps, change, change.next.voters, reply.voter, "complete");
       return;
     default:
       return;
@@ -205,39 +205,39 @@ export function onChangeReply(parts: ChangeParts, change: Change, from: HostId, 
 
 /** Counts one voter; a majority of `set` ends the phase. */
 function advance(
-  parts: ChangeParts,
+  deps: ChangeContext,
   change: Change,
   set: readonly Voter[],
   voter: VoterId,
   phase: Change["phase"],
 ): void {
   change.answers.push(voter);
-  if (parts.rules.isQuorum(ids(set), change.answers)) enter(change, phase);
+  if (deps.rules.isQuorum(ids(set), change.answers)) enter(change, phase);
 }
 
 /** The choice of the next set: the highest accepted proposal wins over the own wish; the wish is then refused. */
-function onProposed(parts: ChangeParts, change: Change, reply: ProposeConfigReply): void {
+function onProposed(deps: ChangeContext, change: Change, reply: ProposeConfigReply): void {
   const expected = change.phase === "choosing" ? "prepare" : change.phase === "writing" ? "accept" : undefined;
   if (reply.phase !== expected || reply.ballot.n !== change.ballot.n) return;
   if (reply.rejectedBy !== undefined) {
     if (!change.rejections.includes(reply.voter)) change.rejections.push(reply.voter);
-    if (parts.rules.isQuorum(ids(change.old.voters), change.rejections)) change.phase = "rejected";
+    if (deps.rules.isQuorum(ids(change.old.voters), change.rejections)) change.phase = "rejected";
     return;
   }
   if (reply.phase === "accept") {
-    advance(parts, change, change.old.voters, reply.voter, "sealing");
+    advance(deps, change, change.old.voters, reply.voter, "sealing");
     return;
   }
   const { acceptedBallot, next } = reply;
   if (acceptedBallot !== undefined && next !== undefined)
-    if (change.best === undefined || parts.rules.isHigher(acceptedBallot, change.best.ballot))
+    if (change.best === undefined || deps.rules.isHigher(acceptedBallot, change.best.ballot))
       change.best = { ballot: acceptedBallot, next };
-  advance(parts, change, change.old.voters, reply.voter, "precopying");
+  advance(deps, change, change.old.voters, reply.voter, "precopying");
   if (change.best !== undefined) change.next = change.best.next;
 }
 
 /** Baselines of a majority begin the copy, and whole snapshots of a majority complete it. The highest ballot and every fence survive. */
-function onSnapshotPage(parts: ChangeParts, change: Change, reply: SnapshotReply, from: HostId): void {
+function onSnapshotPage(deps: ChangeContext, change: Change, reply: SnapshotReply, from: HostId): void {
   const { phase, snapshots, merged } = change;
   if (phase !== "precopying" && phase !== "preinstalling" && phase !== "copying") return;
   const snapshot = snapshots.get(reply.voter) ?? { hosts: [], cursor: "", whole: false };
@@ -248,28 +248,28 @@ function onSnapshotPage(parts: ChangeParts, change: Change, reply: SnapshotReply
   snapshot.whole = reply.nextCursor === undefined;
   merged.add(reply.page.registers);
   change.idlePeriods = 0;
-  askSnapshot(parts, change, { voter: reply.voter, host: from });
+  askSnapshot(deps, change, { voter: reply.voter, host: from });
   if (phase === "preinstalling") return;
   if (phase === "precopying" && merged.fillsPage) {
     change.pages = [...change.pages, ...merged.takePages([])];
-    for (const voter of change.next.voters) sendPages(parts, change, voter);
+    for (const voter of change.next.voters) sendPages(deps, change, voter);
   }
   const read = [...snapshots].filter(([, s]) => s.whole || (phase === "precopying" && isPastBaseline(s.cursor)));
   const readFrom = read.map(([voter]) => voter);
-  if (!parts.rules.copiesFrom(ids(change.old.voters), readFrom)) return;
+  if (!deps.rules.copiesFrom(ids(change.old.voters), readFrom)) return;
   const hosts = phase === "copying" ? read.flatMap(([, s]) => s.hosts.flat()) : [];
   change.pages = [...change.pages, ...merged.takePages(hosts)];
   enter(change, phase === "copying" ? "installing" : "preinstalling");
 }
 
-function onInstalled(parts: ChangeParts, change: Change, reply: InstallReply, from: HostId): void {
+function onInstalled(deps: ChangeContext, change: Change, reply: InstallReply, from: HostId): void {
   const delivery = deliveryTo(change, reply.voter);
   if (reply.copy !== change.copy || !delivery.acknowledge(reply.pageNumber)) return;
   const voter = { voter: reply.voter, host: from };
   change.idlePeriods = 0;
-  if (!delivery.has(change.pages.length)) sendPages(parts, change, voter);
-  else if (change.phase === "activating") sendActivate(parts, change, voter);
-  else if (change.phase === "installing") advance(parts, change, change.next.voters, reply.voter, "activating");
+  if (!delivery.has(change.pages.length)) sendPages(deps, change, voter);
+  else if (change.phase === "activating") sendActivate(deps, change, voter);
+  else if (change.phase === "installing") advance(deps, change, change.next.voters, reply.voter, "activating");
   else if (change.phase === "preinstalling" && change.answers.push(reply.voter) === change.next.voters.length)
     enter(change, "writing");
 }

@@ -13,7 +13,7 @@ import type { Now } from "../time.ts";
 import { allPages } from "../voter/snapshot-source.ts";
 import type { VoterState } from "../voter/state.ts";
 import type { Configuration, HostId, KnownHost } from "../types.ts";
-import type { ChangeParts } from "./parts.ts";
+import type { ChangeContext } from "./parts.ts";
 import { type Change, newChange } from "./phases.ts";
 
 /** Incarnations that the lost majority may have granted without this voter's knowledge lie below this distance. */
@@ -21,13 +21,13 @@ const unseenIncarnations = 1_000_000;
 
 /** Prepares the copy to the new set; undefined, with a note, when it cannot be founded here. */
 export function foundFromReset(
-  parts: ChangeParts,
+  deps: ChangeContext,
   command: Extract<OperatorCommand, { readonly kind: "reset-quorum" }>,
   now: Now,
 ): Change | undefined {
-  const { membership, outbox, self, holder } = parts;
+  const { membership, outbox, self, holder } = deps;
   const { config } = membership;
-  const refusal = whyNotHere(parts, command) ?? whyNotNow(parts, command.deadHosts, now);
+  const refusal = whyNotHere(deps, command) ?? whyNotNow(deps, command.deadHosts, now);
   if (refusal !== undefined) {
     outbox.note({ level: "warning", code: "RESET_REFUSED", text: refusal });
     return undefined;
@@ -37,7 +37,7 @@ export function foundFromReset(
     number: config.number + 1,
     voters: command.voters,
     profile: config.profile,
-    quarantineMs: parts.rules.quarantineMs(config),
+    quarantineMs: deps.rules.quarantineMs(config),
     reset: { deadHosts, operator, reason },
   };
   const { life } = holder.identity;
@@ -48,12 +48,12 @@ export function foundFromReset(
     ballotAbove(0, self, life),
     `${self}/${life}/reset/${next.number}`,
   );
-  const founder = rememberingVoter(parts);
+  const founder = rememberingVoter(deps);
   change.pages = allPages({
     hosts:
       founder === undefined
-        ? fenceBlank(next, [self, ...parts.members(), ...config.voters.map(({ host }) => host), ...deadHosts])
-        : fenceAll(parts.rules, founder.hosts, deadHosts),
+        ? fenceBlank(next, [self, ...deps.members(), ...config.voters.map(({ host }) => host), ...deadHosts])
+        : fenceAll(deps.rules, founder.hosts, deadHosts),
     registers: founder?.registers ?? new Map(),
   });
   outbox.note({ level: "alarm", code: "QUORUM_RESET", text: `${operator}: ${reason}; dead: ${deadHosts.join(", ")}` });
@@ -61,13 +61,13 @@ export function foundFromReset(
 }
 
 /** The registers of this host's voter, where it has ever had any. */
-function rememberingVoter({ voter }: ChangeParts): VoterState | undefined {
+function rememberingVoter({ voter }: ChangeContext): VoterState | undefined {
   return voter?.state.activeCfg === undefined ? undefined : voter.state;
 }
 
 /** A survivor with a long lease would run its guests on while the new voters give them away. */
 function whyNotNow(
-  { self, voter, holds, members }: ChangeParts,
+  { self, voter, holds, members }: ChangeContext,
   dead: readonly HostId[],
   now: Now,
 ): string | undefined {
@@ -80,12 +80,12 @@ function whyNotNow(
 }
 
 function whyNotHere(
-  parts: ChangeParts,
+  deps: ChangeContext,
   { voters, deadHosts }: Extract<OperatorCommand, { readonly kind: "reset-quorum" }>,
 ): string | undefined {
   if (!isVoterCountAllowed(voters.length)) return "a voter set has 1, 3, 5 or 7 voters";
-  if (rememberingVoter(parts) !== undefined) return undefined;
-  const left = parts.membership.config.voters.filter(({ host }) => host !== parts.self && !deadHosts.includes(host));
+  if (rememberingVoter(deps) !== undefined) return undefined;
+  const left = deps.membership.config.voters.filter(({ host }) => host !== deps.self && !deadHosts.includes(host));
   if (left.length === 0) return undefined;
   const names = left.map(({ host }) => host).join(", ");
   return `voters of the current set still store the claims: reset the quorum on ${names}, or declare the lost hosts dead`;

@@ -7,28 +7,28 @@
  */
 import type { VoterReply } from "../messages.ts";
 import type { HostId, Voter, VoterId } from "../types.ts";
-import type { ChangeParts } from "./parts.ts";
+import type { ChangeContext } from "./parts.ts";
 import { type Change, deliveryTo, sendActivate, sendPages } from "./phases.ts";
 
 /** What is left to do of a change whose new set answers already. */
 export class Stragglers {
-  readonly #parts: ChangeParts;
+  readonly #deps: ChangeContext;
   readonly #change: Change;
   readonly #active: Set<VoterId>;
 
   /** @param active voters that are known to be activated */
-  constructor(parts: ChangeParts, change: Change, active: readonly VoterId[]) {
-    this.#parts = parts;
+  constructor(deps: ChangeContext, change: Change, active: readonly VoterId[]) {
+    this.#deps = deps;
     this.#change = change;
     this.#active = new Set(active);
   }
 
   /** Asks those that are left whether they are active; false when none is, or another configuration has come since. */
   ask(): boolean {
-    const { membership } = this.#parts;
+    const { membership } = this.#deps;
     const left = this.#left();
     if (left.length === 0 || membership.config.number !== this.#change.next.number) return false;
-    for (const voter of left) sendActivate(this.#parts, this.#change, voter);
+    for (const voter of left) sendActivate(this.#deps, this.#change, voter);
     return true;
   }
 
@@ -44,8 +44,8 @@ export class Stragglers {
     }
     if (reply.kind === "activate-reply") delivery.onIncomplete(pageCount);
     else if (!delivery.acknowledge(reply.pageNumber)) return;
-    if (delivery.has(pageCount)) sendActivate(this.#parts, this.#change, voter);
-    else sendPages(this.#parts, this.#change, voter);
+    if (delivery.has(pageCount)) sendActivate(this.#deps, this.#change, voter);
+    else sendPages(this.#deps, this.#change, voter);
   }
 
   #left(): readonly Voter[] {

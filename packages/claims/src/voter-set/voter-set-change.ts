@@ -13,7 +13,7 @@ import { grantMs } from "../profile.ts";
 import { isVoterCountAllowed, majority } from "../quorum.ts";
 import type { Now } from "../time.ts";
 import type { Configuration, HostId } from "../types.ts";
-import type { ChangeParts } from "./parts.ts";
+import type { ChangeContext } from "./parts.ts";
 import { type Change, newChange, onChangeReply, onResendPeriod, sendPhase } from "./phases.ts";
 import { foundFromReset } from "./reset-quorum.ts";
 import { Stragglers } from "./stragglers.ts";
@@ -26,21 +26,21 @@ const stragglersMs = 5_000;
 
 /** One host's part in changes of the voter set: begins them, and completes those that others left. */
 export class VoterSetChange {
-  readonly #parts: ChangeParts;
+  readonly #deps: ChangeContext;
   #change: Change | undefined;
   #stragglers: Stragglers | undefined;
   #highestSeen = 0;
   #copies = 0;
   nextWakeMs = Number.POSITIVE_INFINITY;
 
-  constructor(parts: ChangeParts, now: Now) {
-    this.#parts = parts;
-    if (parts.membership.config.previous !== undefined) this.watch(now);
+  constructor(deps: ChangeContext, now: Now) {
+    this.#deps = deps;
+    if (deps.membership.config.previous !== undefined) this.watch(now);
   }
 
   /** Begins a change of the voters or the profile. Refused, with a note, when the set's size is not allowed (never even, never above 7). */
   begin(wanted: Partial<Pick<Configuration, "voters" | "profile">>, now: Now): void {
-    const { membership, outbox } = this.#parts;
+    const { membership, outbox } = this.#deps;
     const { config } = membership;
     const { voters = config.voters, profile = config.profile } = wanted;
     if (this.#change !== undefined) {
@@ -68,7 +68,7 @@ export class VoterSetChange {
 
   /** Founds a new set from this host's own voter; true when that happened. */
   reset(command: Extract<OperatorCommand, { readonly kind: "reset-quorum" }>, now: Now): boolean {
-    const founded = foundFromReset(this.#parts, command, now);
+    const founded = foundFromReset(this.#deps, command, now);
     if (founded === undefined) return false;
     this.#change = founded;
     this.#send(now);
@@ -77,17 +77,17 @@ export class VoterSetChange {
 
   /** Looks, every few seconds, whether a change that began somewhere is ever completed. */
   watch(now: Now): void {
-    this.nextWakeMs = Math.min(this.nextWakeMs, now.bootMs + resendMs * (4 + 4 * this.#parts.random.next()));
+    this.nextWakeMs = Math.min(this.nextWakeMs, now.bootMs + resendMs * (4 + 4 * this.#deps.random.next()));
   }
 
   /** An old voter is sealed: a host that hears it looks after a while whether the change is completed. */
   onSealedNotice(now: Now): void {
     if (this.#change !== undefined || Number.isFinite(this.nextWakeMs)) return;
-    this.nextWakeMs = now.bootMs + resendMs * (2 + 2 * this.#parts.random.next());
+    this.nextWakeMs = now.bootMs + resendMs * (2 + 2 * this.#deps.random.next());
   }
 
   #run(old: Pick<Configuration, "number" | "voters">, next: Configuration, phase: Change["phase"], now: Now): void {
-    const { self, holder } = this.#parts;
+    const { self, holder } = this.#deps;
     this.#copies += 1;
     const { life } = holder.identity;
     const copy = `${self}/${life}/${this.#copies}`;
@@ -96,7 +96,7 @@ export class VoterSetChange {
   }
 
   #send(now: Now): void {
-    if (this.#change !== undefined) sendPhase(this.#parts, this.#change);
+    if (this.#change !== undefined) sendPhase(this.#deps, this.#change);
     this.nextWakeMs = this.#change === undefined ? Number.POSITIVE_INFINITY : now.bootMs + resendMs;
   }
 
@@ -108,10 +108,10 @@ export class VoterSetChange {
     const before = change.phase;
     if ("rejectedBy" in reply && reply.rejectedBy !== undefined)
       this.#highestSeen = Math.max(this.#highestSeen, reply.rejectedBy.n);
-    onChangeReply(this.#parts, change, from, reply);
+    onChangeReply(this.#deps, change, from, reply);
     if (change.phase === "rejected") {
       this.#change = undefined;
-      this.#parts.outbox.note({
+      this.#deps.outbox.note({
         level: "warning",
         code: "CHANGE_REFUSED",
         text: "another voter change came first",
@@ -127,9 +127,9 @@ export class VoterSetChange {
   }
 
   #complete(change: Change, now: Now): "completed" | "handled" {
-    const { membership, outbox } = this.#parts;
+    const { membership, outbox } = this.#deps;
     this.#change = undefined;
-    this.#stragglers = new Stragglers(this.#parts, change, change.activated);
+    this.#stragglers = new Stragglers(this.#deps, change, change.activated);
     this.nextWakeMs = now.bootMs + stragglersMs;
     const taken = membership.adopt(change.next);
     outbox.send("*", membership.notice(change.next, false));
@@ -137,11 +137,11 @@ export class VoterSetChange {
   }
 
   tick(now: Now): void {
-    this.#parts.voter?.tick(now);
+    this.#deps.voter?.tick(now);
     if (now.bootMs < this.nextWakeMs) return;
     this.nextWakeMs = Number.POSITIVE_INFINITY;
-    const { begun, config } = this.#parts.membership;
-    if (this.#change !== undefined && !onResendPeriod(this.#parts, this.#change)) this.#abandon();
+    const { begun, config } = this.#deps.membership;
+    if (this.#change !== undefined && !onResendPeriod(this.#deps, this.#change)) this.#abandon();
     // A set to which the registers are not copied yet chooses no other: the change that made it comes first.
     const isInVain = this.#change?.phase === "choosing" && config.previous !== undefined && this.#isStuck(now);
     if (this.#change !== undefined && !isInVain && !this.#isOver(this.#change, now)) {
@@ -160,7 +160,7 @@ export class VoterSetChange {
   #abandon(): void {
     this.#change = undefined;
     const text = "too few voters answered while the registers were copied; the configuration is unchanged";
-    this.#parts.outbox.note({ level: "warning", code: "CHANGE_REFUSED", text });
+    this.#deps.outbox.note({ level: "warning", code: "CHANGE_REFUSED", text });
   }
 
   /**
@@ -168,13 +168,13 @@ export class VoterSetChange {
    * since, for ever, and no other change could begin. To stop is what a crash would do, and that may come at any moment.
    */
   #isOver(change: Change, now: Now): boolean {
-    const { rules, membership, holder } = this.#parts;
+    const { rules, membership, holder } = this.#deps;
     return !rules.needsCompleting(change.next.number <= membership.config.number, holder.isGrantedByPresent(now));
   }
 
   /** This configuration was taken, and too few of its voters answer: perhaps the registers were never copied to them. */
   #isStuck(now: Now): boolean {
-    const { membership, holder, hypervisor } = this.#parts;
+    const { membership, holder, hypervisor } = this.#deps;
     if (!hypervisor) return false;
     // What the old set granted is about to run out: waiting for that would pause the guests.
     if (holder.isLeased(now)) return !holder.isGrantedByPresent(now);

@@ -4,28 +4,28 @@
  */
 import type { Now } from "../time.ts";
 import type { Ballot } from "../types.ts";
-import type { VoterParts } from "./parts.ts";
+import type { VoterDependencies } from "./parts.ts";
 
 /** A proposal that is not accepted within this time has been given up. */
 const abandonedMs = 600_000;
 
 export class ChangeGuard {
-  readonly #parts: Pick<VoterParts, "state" | "outbox">;
+  readonly #deps: Pick<VoterDependencies, "state" | "outbox">;
   #seen: { readonly promised: Ballot; readonly sinceMs: number } | undefined;
   #revoked: Ballot | undefined;
 
-  constructor(parts: Pick<VoterParts, "state" | "outbox">) {
-    this.#parts = parts;
+  constructor(deps: Pick<VoterDependencies, "state" | "outbox">) {
+    this.#deps = deps;
   }
 
   get isChanging(): boolean {
-    const { sealed, next } = this.#parts.state;
+    const { sealed, next } = this.#deps.state;
     return sealed !== undefined || next.next !== undefined || (next.promised.n > 0 && next.promised !== this.#revoked);
   }
 
   /** Outbids an abandoned proposal, so that its coordinator cannot continue with an outdated copy. */
   revokeAbandoned(now: Now): void {
-    const { state, outbox } = this.#parts;
+    const { state, outbox } = this.#deps;
     const { promised, next } = state.next;
     if (!this.isChanging || next !== undefined || state.sealed !== undefined) return;
     if (this.#seen?.promised !== promised) this.#seen = { promised, sinceMs: now.bootMs };

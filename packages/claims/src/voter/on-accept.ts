@@ -1,14 +1,14 @@
 import { runName } from "../claimant/unfenced.ts";
 import type { Accept, AcceptReply } from "../messages.ts";
-import type { VoterParts } from "./parts.ts";
+import type { VoterDependencies } from "./parts.ts";
 import { promisedFor } from "./state.ts";
 
 /**
  * ACCEPT, for many guests under one ballot: persist and acknowledge unless a higher ballot was promised. A
  * claim of an incarnation that is fenced here is refused as well: it could only ever be granted to a host that is gone.
  */
-export function onAccept(parts: VoterParts, accept: Accept): AcceptReply["results"] {
-  const { state, rules, outbox } = parts;
+export function onAccept(deps: VoterDependencies, accept: Accept): AcceptReply["results"] {
+  const { state, rules, outbox } = deps;
   return accept.values.map(({ guest, value }) => {
     const promised = promisedFor(state, rules, guest);
     if (!rules.mayAccept(promised, accept.ballot)) return { guest, rejectedBy: promised };

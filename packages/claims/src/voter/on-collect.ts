@@ -6,10 +6,10 @@ import { type Collect, type CollectEntry, tombstone } from "../collection/collec
 import type { Now } from "../time.ts";
 import type { Ballot, ClaimValue, GuestId, Register } from "../types.ts";
 import { fenceStands } from "./lease-view.ts";
-import type { VoterParts } from "./parts.ts";
+import type { VoterDependencies } from "./parts.ts";
 import { floorRegister, promisedFor } from "./state.ts";
 
-type Parts = Pick<VoterParts, "state" | "rules" | "outbox">;
+type Parts = Pick<VoterDependencies, "state" | "rules" | "outbox">;
 
 /** Whether this voter knows that the value grants nothing any more. */
 export function isObsolete({ state, rules }: Parts, value: ClaimValue | undefined, now: Now): boolean {
@@ -21,41 +21,41 @@ export function isObsolete({ state, rules }: Parts, value: ClaimValue | undefine
 }
 
 /** @returns the entries for which the step succeeded */
-export function onCollect(parts: Parts, { step, ballot, registers }: Collect, now: Now): readonly CollectEntry[] {
+export function onCollect(deps: Parts, { step, ballot, registers }: Collect, now: Now): readonly CollectEntry[] {
   const entries = registers.filter(({ guest }) => guest !== floorRegister);
-  if (step === "check" || step === "confirm") return entries.filter(({ value }) => isObsolete(parts, value, now));
-  if (step === "promise") return entries.flatMap(({ guest }) => promise(parts, guest, ballot) ?? []);
+  if (step === "check" || step === "confirm") return entries.filter(({ value }) => isObsolete(deps, value, now));
+  if (step === "promise") return entries.flatMap(({ guest }) => promise(deps, guest, ballot) ?? []);
   // A claimant that has come since holds a higher promise, and keeps the register.
   const held = entries.filter(({ guest }) => {
-    const register = parts.state.registers.get(guest);
-    return register !== undefined && parts.rules.mayErase(register.promised, ballot);
+    const register = deps.state.registers.get(guest);
+    return register !== undefined && deps.rules.mayErase(register.promised, ballot);
   });
-  if (step === "delete" && held.length > 0) raiseFloor(parts, ballot);
+  if (step === "delete" && held.length > 0) raiseFloor(deps, ballot);
   const next = {
     erase: { promised: ballot, acceptedBallot: ballot, value: tombstone },
     clear: { promised: ballot },
     delete: null,
   }[step];
-  for (const { guest } of held) write(parts, guest, next);
+  for (const { guest } of held) write(deps, guest, next);
   return held;
 }
 
-function promise(parts: Parts, guest: GuestId, ballot: Ballot): CollectEntry | undefined {
-  const { state, rules } = parts;
+function promise(deps: Parts, guest: GuestId, ballot: Ballot): CollectEntry | undefined {
+  const { state, rules } = deps;
   const register = state.registers.get(guest);
   const promised = promisedFor(state, rules, guest);
   // The second condition keeps a duplicate from recreating what its own round has deleted.
   if (!rules.mayPromise(promised, ballot) || (register === undefined && compareBallots(promised, ballot) === 0))
     return undefined;
-  write(parts, guest, { ...register, promised: ballot });
+  write(deps, guest, { ...register, promised: ballot });
   const { acceptedBallot, value } = register ?? {};
   return acceptedBallot === undefined || value === undefined ? { guest } : { guest, acceptedBallot, value };
 }
 
-function raiseFloor(parts: Parts, ballot: Ballot): void {
-  const floor = parts.state.registers.get(floorRegister)?.promised;
-  if (parts.rules.keepsFloor() && (floor === undefined || compareBallots(ballot, floor) > 0))
-    write(parts, floorRegister, { promised: ballot });
+function raiseFloor(deps: Parts, ballot: Ballot): void {
+  const floor = deps.state.registers.get(floorRegister)?.promised;
+  if (deps.rules.keepsFloor() && (floor === undefined || compareBallots(ballot, floor) > 0))
+    write(deps, floorRegister, { promised: ballot });
 }
 
 function write({ state, outbox }: Parts, guest: GuestId, value: Register | null): void {

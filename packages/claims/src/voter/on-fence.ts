@@ -2,7 +2,7 @@ import type { Fence, FenceReply } from "../messages.ts";
 import type { Now } from "../time.ts";
 import type { HostId, KnownHost } from "../types.ts";
 import { fenceableInMs, fenceStands, leaseView } from "./lease-view.ts";
-import type { VoterParts } from "./parts.ts";
+import type { VoterDependencies } from "./parts.ts";
 
 /**
  * FENCE (protocol, step 6): refused if the lease is live here, if this voter is in quarantine or held down; else the incarnation
@@ -12,8 +12,8 @@ import type { VoterParts } from "./parts.ts";
  * never granted again. The lease of the newer one, live as it may be, is no reason to refuse; or a host that has restarted
  * twice could never take over from itself where a voter had missed the incarnation in between (seed 4100).
  */
-export function onFence(parts: VoterParts, from: HostId, fence: Fence, now: Now): FenceReply["verdict"] {
-  const { state, rules, outbox } = parts;
+export function onFence(deps: VoterDependencies, from: HostId, fence: Fence, now: Now): FenceReply["verdict"] {
+  const { state, rules, outbox } = deps;
   const known = state.hosts.get(fence.host);
   if (fence.confirmedBy !== undefined) state.long.end(fence.host, fence.inc, now);
   if (fenceStands(state, rules, fence.host, fence.inc, now)) return { kind: "ack" };

@@ -6,22 +6,22 @@ import type { Activate, ActivateReply, Install, InstallReply, SnapshotPage } fro
 import { after, type Now } from "../time.ts";
 import type { Configuration, GuestId } from "../types.ts";
 import { addsTo, mergeHost, mergeRegister } from "./merge.ts";
-import type { VoterParts } from "./parts.ts";
+import type { VoterDependencies } from "./parts.ts";
 import { pageKey, type VoterState } from "./state.ts";
 
 /**
  * Keeps one page durably, and leaves as little as possible to the activation, during which nobody grants leases. A voter outside the old
  * set merges the registers at once. One that may still answer for the old set would break its promises by that, and stages what it lacks.
  */
-export function onInstall(parts: VoterParts, request: Install): InstallReply | undefined {
-  const { state, outbox, rules } = parts;
+export function onInstall(deps: VoterDependencies, request: Install): InstallReply | undefined {
+  const { state, outbox, rules } = deps;
   const { fleet, cfg, life, next, copy, pageNumber, page } = request;
-  if (!isForMe(parts, next)) return undefined;
+  if (!isForMe(deps, next)) return undefined;
   if (!isActiveFor(state, next)) {
     const registers = page.registers.filter(({ guest, register }) => addsTo(state.registers.get(guest), register));
     const mergesNow = rules.mergesBeforeActivation(state.disk, next);
-    if (mergesNow) applyPage(parts, { hosts: [], registers });
-    const value = takesCopyAlone(parts, next) ? page : { ...page, registers: mergesNow ? [] : registers };
+    if (mergesNow) applyPage(deps, { hosts: [], registers });
+    const value = takesCopyAlone(deps, next) ? page : { ...page, registers: mergesNow ? [] : registers };
     state.pages.set(pageKey(copy, pageNumber), value);
     outbox.persist({ kind: "voter-page", copy, pageNumber, value });
   }
@@ -29,19 +29,19 @@ export function onInstall(parts: VoterParts, request: Install): InstallReply | u
 }
 
 /** Answers for C+1 from now on, with all pages of one copy, after a full quarantine. */
-export function onActivate(parts: VoterParts, request: Activate, now: Now): ActivateReply | undefined {
-  const { state, outbox, membership, rules } = parts;
-  if (!isForMe(parts, request.next)) return undefined;
+export function onActivate(deps: VoterDependencies, request: Activate, now: Now): ActivateReply | undefined {
+  const { state, outbox, membership, rules } = deps;
+  if (!isForMe(deps, request.next)) return undefined;
   const { fleet, cfg, life, copy, pageCount, next } = request;
   const head = { kind: "activate-reply", fleet, cfg, life, voter: state.disk, copy } as const;
   if (isActiveFor(state, next)) return { ...head, active: true };
   const pages = collectPages(state, copy, pageCount);
   if (pages === undefined) return { ...head, active: false };
-  if (takesCopyAlone(parts, next)) dropUncopied(parts, pages);
-  for (const page of pages) applyPage(parts, page);
+  if (takesCopyAlone(deps, next)) dropUncopied(deps, pages);
+  for (const page of pages) applyPage(deps, page);
   state.activeCfg = next.number;
   outbox.persist({ kind: "voter-active", value: { cfg: next.number } });
-  forgetChange(parts);
+  forgetChange(deps);
   state.leases.clear();
   for (const host of next.reset?.deadHosts ?? []) state.long.end(host, Number.MAX_SAFE_INTEGER, now);
   state.heard.clear();
@@ -56,12 +56,12 @@ export function onActivate(parts: VoterParts, request: Activate, now: Now): Acti
 }
 
 /** Such a voter stages whole pages. After a `reset-quorum` the copy may lack chosen values, so every voter keeps its own. */
-function takesCopyAlone({ state, rules }: VoterParts, next: Configuration): boolean {
+function takesCopyAlone({ state, rules }: VoterDependencies, next: Configuration): boolean {
   return next.reset === undefined && rules.replacesOwnRegisters(state.activeCfg === next.number - 1);
 }
 
 /** What is left from an earlier membership, or from the copy of an abandoned change, may have been deleted since (protocol, step 18). */
-function dropUncopied({ state, outbox }: VoterParts, pages: readonly SnapshotPage[]): void {
+function dropUncopied({ state, outbox }: VoterDependencies, pages: readonly SnapshotPage[]): void {
   const hasValue = new Map<GuestId, boolean>();
   for (const { registers } of pages)
     for (const { guest, register } of registers)
@@ -73,7 +73,7 @@ function dropUncopied({ state, outbox }: VoterParts, pages: readonly SnapshotPag
   }
 }
 
-function isForMe({ state, rules }: VoterParts, next: Configuration): boolean {
+function isForMe({ state, rules }: VoterDependencies, next: Configuration): boolean {
   return rules.answersFor(state.disk, next);
 }
 
@@ -91,7 +91,7 @@ function collectPages(state: VoterState, copy: string, pageCount: number): reado
   return pages;
 }
 
-function applyPage({ state, outbox }: VoterParts, page: SnapshotPage): void {
+function applyPage({ state, outbox }: VoterDependencies, page: SnapshotPage): void {
   for (const { host, known } of page.hosts) {
     const value = mergeHost(state.hosts.get(host), known);
     state.hosts.set(host, value);
@@ -106,7 +106,7 @@ function applyPage({ state, outbox }: VoterParts, page: SnapshotPage): void {
 }
 
 /** The change is over: pages of all copies, the seal and the register of C+1 belong to the past. */
-function forgetChange({ state, outbox }: VoterParts): void {
+function forgetChange({ state, outbox }: VoterDependencies): void {
   for (const key of state.pages.keys()) {
     const cut = key.lastIndexOf("/");
     outbox.persist({

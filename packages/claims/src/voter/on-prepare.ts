@@ -2,21 +2,21 @@ import type { LateHost, Prepare, PrepareReply } from "../messages.ts";
 import type { Now } from "../time.ts";
 import type { GuestId, HostId } from "../types.ts";
 import { fenceableInMs, fenceStands } from "./lease-view.ts";
-import type { VoterParts } from "./parts.ts";
+import type { VoterDependencies } from "./parts.ts";
 import { promisedFor } from "./state.ts";
 
 /**
  * PREPARE, for many guests under one ballot: persist each promise, return what was accepted. The answer also
  * says how this voter sees the lease of every owner in it, so that no host is fenced that is merely unknown to the claimant.
  */
-export function onPrepare(parts: VoterParts, prepare: Prepare, now: Now): Pick<PrepareReply, "results" | "owners"> {
+export function onPrepare(deps: VoterDependencies, prepare: Prepare, now: Now): Pick<PrepareReply, "results" | "owners"> {
   const owners = new Map<HostId, LateHost>();
   const results = prepare.guests.map((guest) => {
-    const result = promise(parts, prepare, guest);
+    const result = promise(deps, prepare, guest);
     const owner = result.value?.owner ?? null;
     if (owner !== null && result.value !== undefined) {
-      const fenced = fenceStands(parts.state, parts.rules, owner, result.value.inc, now);
-      const remainingMs = fenced ? 0 : fenceableInMs(parts.state, parts.rules, owner, now);
+      const fenced = fenceStands(deps.state, deps.rules, owner, result.value.inc, now);
+      const remainingMs = fenced ? 0 : fenceableInMs(deps.state, deps.rules, owner, now);
       owners.set(`${owner}/${result.value.inc}`, { host: owner, inc: result.value.inc, remainingMs });
     }
     return result;
@@ -24,8 +24,8 @@ export function onPrepare(parts: VoterParts, prepare: Prepare, now: Now): Pick<P
   return { results, owners: [...owners.values()] };
 }
 
-function promise(parts: VoterParts, prepare: Prepare, guest: GuestId): PrepareReply["results"][number] {
-  const { state, rules, outbox } = parts;
+function promise(deps: VoterDependencies, prepare: Prepare, guest: GuestId): PrepareReply["results"][number] {
+  const { state, rules, outbox } = deps;
   const register = state.registers.get(guest);
   const promised = promisedFor(state, rules, guest);
   if (!rules.mayPromise(promised, prepare.ballot)) return { guest, rejectedBy: promised };

@@ -1,12 +1,12 @@
 import type { ProposeConfig, ProposeConfigReply } from "../messages.ts";
-import type { VoterParts } from "./parts.ts";
+import type { VoterDependencies } from "./parts.ts";
 
 /**
  * Step 11 of the protocol: configuration C+1 is itself one register on the old voters, so two competing changes cannot both win. A
  * sealed voter still answers: that is how a second coordinator finds out what was chosen and completes it.
  */
-export function onProposeConfig(parts: VoterParts, request: ProposeConfig): ProposeConfigReply | undefined {
-  const { state, rules, outbox } = parts;
+export function onProposeConfig(deps: VoterDependencies, request: ProposeConfig): ProposeConfigReply | undefined {
+  const { state, rules, outbox } = deps;
   if (state.activeCfg !== request.cfg) return undefined;
   const { fleet, cfg, life, phase, ballot } = request;
   const head = { kind: "propose-config-reply", fleet, cfg, life, voter: state.disk, phase, ballot } as const;

@@ -3,7 +3,7 @@ import { after, type Now } from "../time.ts";
 import type { Configuration, HostId, KnownHost } from "../types.ts";
 import { noteHeard } from "./hold-down.ts";
 import { extendLease, fenceableInMs, leaseView } from "./lease-view.ts";
-import type { VoterParts } from "./parts.ts";
+import type { VoterDependencies } from "./parts.ts";
 
 /**
  * RENEW. In this order: fenced or older than known is `fenced`; same incarnation with another nonce is a
@@ -11,14 +11,14 @@ import type { VoterParts } from "./parts.ts";
  * D_A from now.
  */
 export function onRenew(
-  parts: VoterParts,
+  deps: VoterDependencies,
   config: Configuration,
   from: HostId,
   renew: Renew,
   now: Now,
 ): RenewReply["verdict"] {
-  const { state, rules, outbox } = parts;
-  noteHeard(state, parts, config, from, now);
+  const { state, rules, outbox } = deps;
+  noteHeard(state, deps, config, from, now);
   const known = state.hosts.get(from);
   if (known !== undefined && rules.refusesRenewal(known, renew.inc))
     return { kind: "fenced", fenced: Math.max(known.fenced, known.inc - 1) };
@@ -27,7 +27,7 @@ export function onRenew(
     return { kind: "clone" };
   }
   if (known === undefined || renew.inc > known.inc) {
-    const advanced = advance(parts, from, known, renew, now);
+    const advanced = advance(deps, from, known, renew, now);
     if (advanced !== undefined) return advanced;
   }
   const { inc, nonce } = renew;
@@ -39,13 +39,13 @@ export function onRenew(
 
 /** A newer incarnation: only if the old lease is not live here. Durable, and the old one is fenced by it. */
 function advance(
-  parts: VoterParts,
+  deps: VoterDependencies,
   from: HostId,
   known: KnownHost | undefined,
   renew: Renew,
   now: Now,
 ): RenewReply["verdict"] | undefined {
-  const { state, rules, outbox } = parts;
+  const { state, rules, outbox } = deps;
   if (known !== undefined && !rules.mayAdvance(leaseView(state, rules, from, now)))
     return { kind: "wait", remainingMs: fenceableInMs(state, rules, from, now) };
   const fenced = Math.max(known?.fenced ?? 0, known?.inc ?? 0);

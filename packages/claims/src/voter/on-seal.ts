@@ -1,12 +1,12 @@
 import type { Seal, SealReply } from "../messages.ts";
-import type { VoterParts } from "./parts.ts";
+import type { VoterDependencies } from "./parts.ts";
 
 /**
  * Step 11 of the protocol: from here on this voter grants, promises, accepts and fences nothing for its configuration; its answers
  * name C+1. A seal is sent only for a chosen configuration, so a second one can only be the same.
  */
-export function onSeal(parts: VoterParts, request: Seal): SealReply | undefined {
-  const { state, outbox } = parts;
+export function onSeal(deps: VoterDependencies, request: Seal): SealReply | undefined {
+  const { state, outbox } = deps;
   if (state.activeCfg === undefined || state.activeCfg !== request.cfg) return undefined;
   if (request.next.number !== state.activeCfg + 1) return undefined;
   if (state.sealed === undefined) {

@@ -4,7 +4,7 @@ import type { Rules } from "../rules.ts";
 import type { VoterState } from "./state.ts";
 
 /** What the handlers of the single messages share. */
-export interface VoterParts {
+export interface VoterDependencies {
   readonly state: VoterState;
   readonly rules: Rules;
   readonly outbox: Outbox;

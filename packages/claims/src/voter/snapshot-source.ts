@@ -8,7 +8,7 @@
 import { guestsPerMessage, type Snapshot, type SnapshotPage, type SnapshotReply } from "../messages.ts";
 import type { Now } from "../time.ts";
 import type { GuestId, Register } from "../types.ts";
-import type { VoterParts } from "./parts.ts";
+import type { VoterDependencies } from "./parts.ts";
 import type { VoterState } from "./state.ts";
 
 /**
@@ -36,7 +36,7 @@ interface Baseline {
 }
 
 export class SnapshotSource {
-  readonly #parts: VoterParts;
+  readonly #deps: VoterDependencies;
   readonly #life: number;
   #baselines = 0;
   #baseline: Baseline | undefined;
@@ -44,13 +44,13 @@ export class SnapshotSource {
   #usedMs = 0;
 
   /** @param life the agent's run, which makes the ids of baselines unique across restarts */
-  constructor(parts: VoterParts, life: number) {
-    this.#parts = parts;
+  constructor(deps: VoterDependencies, life: number) {
+    this.#deps = deps;
     this.#life = life;
   }
 
   answer({ fleet, cfg, life, cursor }: Snapshot, now: Now): SnapshotReply | undefined {
-    const { state } = this.#parts;
+    const { state } = this.#deps;
     if (state.activeCfg !== cfg) return undefined;
     this.#usedMs = now.bootMs;
     const page = this.#page(cursor);
@@ -67,7 +67,7 @@ export class SnapshotSource {
   }
 
   #page(cursor: string): Page | undefined {
-    const { state, rules } = this.#parts;
+    const { state, rules } = this.#deps;
     const isSealed = state.sealed !== undefined;
     const [kind, id = "", number] = cursor.split("/");
     if (kind !== "base" && kind !== "changes") return isSealed ? this.#fullPage(cursor) : undefined;
@@ -80,7 +80,7 @@ export class SnapshotSource {
   /** Readers share one baseline. */
   #takeBaseline(): Baseline {
     if (this.#baseline === undefined) {
-      const registers = new Map(this.#parts.state.registers);
+      const registers = new Map(this.#deps.state.registers);
       const id = `${this.#life}.${++this.#baselines}`;
       this.#baseline = { id, registers, pages: allPages({ hosts: new Map(), registers }) };
     }
@@ -88,7 +88,7 @@ export class SnapshotSource {
   }
 
   #changesPage(baseline: Baseline, number: number): Page | undefined {
-    const { state, rules } = this.#parts;
+    const { state, rules } = this.#deps;
     if (baseline.changes === undefined) {
       const registers = new Map<GuestId, Register>();
       for (const [guest, register] of state.registers)
@@ -104,7 +104,7 @@ export class SnapshotSource {
 
   /** In key order, so that a reader can continue after this voter restarts. */
   #fullPage(cursor: string): Page {
-    const { hosts, registers } = this.#parts.state;
+    const { hosts, registers } = this.#deps.state;
     this.#sealedKeys ??= [
       ...[...hosts.keys()].sort().map((host) => `h/${host}`),
       ...[...registers.keys()].sort().map((guest) => `r/${guest}`),

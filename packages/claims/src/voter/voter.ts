@@ -21,7 +21,7 @@ import { onPrepare } from "./on-prepare.ts";
 import { onProposeConfig } from "./on-propose-config.ts";
 import { onRenew } from "./on-renew.ts";
 import { onSeal } from "./on-seal.ts";
-import type { VoterParts } from "./parts.ts";
+import type { VoterDependencies } from "./parts.ts";
 import { SnapshotSource } from "./snapshot-source.ts";
 import { loadVoter, type VoterState } from "./state.ts";
 
@@ -36,37 +36,37 @@ export interface VoterInit {
 
 /** One voter: `handle` answers one request. */
 export class Voter {
-  readonly #parts: VoterParts;
+  readonly #deps: VoterDependencies;
   readonly #late: LateHosts;
   readonly #snapshots: SnapshotSource;
   #servedCfg: number | undefined;
 
-  constructor(components: Omit<VoterParts, "state">, init: VoterInit, now: Now) {
-    const { config } = components.membership;
+  constructor(deps: Omit<VoterDependencies, "state">, init: VoterInit, now: Now) {
+    const { config } = deps.membership;
     const { durable, life, ...own } = init;
     this.#servedCfg = durable.find((record) => record.kind === "voter-quarantine-served")?.value.cfg;
     const owed = this.#servedCfg === config.number ? { ...config, quarantineMs: 0 } : config;
-    const quarantine = after(now, components.rules.quarantineMs(owed));
-    const state = loadVoter({ ...own, long: new LongGrants(components, durable, now) }, durable, quarantine);
-    this.#parts = { ...components, state };
-    this.#late = new LateHosts({ state, rules: components.rules });
-    this.#snapshots = new SnapshotSource(this.#parts, life);
+    const quarantine = after(now, deps.rules.quarantineMs(owed));
+    const state = loadVoter({ ...own, long: new LongGrants(deps, durable, now) }, durable, quarantine);
+    this.#deps = { ...deps, state };
+    this.#late = new LateHosts({ state, rules: deps.rules });
+    this.#snapshots = new SnapshotSource(this.#deps, life);
   }
 
   /** This disk's durable and volatile memory, for snapshots and status. */
   get state(): VoterState {
-    return this.#parts.state;
+    return this.#deps.state;
   }
 
   /** Whether it answers for the current configuration. */
   get active(): boolean {
-    const { state, rules, membership } = this.#parts;
+    const { state, rules, membership } = this.#deps;
     return state.activeCfg === membership.config.number && rules.answersFor(state.disk, membership.config);
   }
 
   /** What is left of the quarantine, in milliseconds; 0 when it is over. */
   quarantineMs(now: Now): number {
-    return Math.max(0, voterRemainingMs(this.#parts.state.quarantineUntil, now));
+    return Math.max(0, voterRemainingMs(this.#deps.state.quarantineUntil, now));
   }
 
   tick(now: Now): void {
@@ -76,7 +76,7 @@ export class Voter {
 
   /** Leases of a longer profile before this one have ended, so later restarts wait only the present D_A. */
   #recordServedQuarantine(now: Now): void {
-    const { rules, membership, outbox } = this.#parts;
+    const { rules, membership, outbox } = this.#deps;
     const { number: cfg, profile, quarantineMs = 0 } = membership.config;
     if (this.#servedCfg === cfg || quarantineMs <= grantMs(profile) || !this.active) return;
     if (!rules.hasServedQuarantine(this.quarantineMs(now))) return;
@@ -86,14 +86,14 @@ export class Voter {
 
   /** Answers one request; silence is an answer too. */
   handle(from: HostId, request: VoterRequest, now: Now): void {
-    const { outbox } = this.#parts;
+    const { outbox } = this.#deps;
     const reply = isServed(request) ? this.#serve(from, request, now) : this.#change(request, now);
     if (reply !== undefined) outbox.send(from, reply);
   }
 
   /** RENEW, HOLD, PREPARE, FENCE, ACCEPT: only for the configuration that this voter was activated for, never once sealed. */
   #serve(from: HostId, request: Served, now: Now): Message | undefined {
-    const { state, rules, membership } = this.#parts;
+    const { state, rules, membership } = this.#deps;
     const { config } = membership;
     if (state.sealed !== undefined && state.sealed.number > request.cfg && !rules.answersWhenSealed())
       return membership.notice(state.sealed, true);
@@ -103,9 +103,9 @@ export class Voter {
     const head = { fleet, cfg, life, voter: state.disk };
     switch (request.kind) {
       case "renew": {
-        const verdict = onRenew(this.#parts, config, from, request, now);
-        if (lacksOrders(this.#parts, from, request))
-          this.#parts.outbox.send(from, {
+        const verdict = onRenew(this.#deps, config, from, request, now);
+        if (lacksOrders(this.#deps, from, request))
+          this.#deps.outbox.send(from, {
             ...head,
             kind: "hold-reply",
             attempt: 0,
@@ -117,18 +117,18 @@ export class Voter {
         return { ...head, kind: "renew-reply", inc: request.inc, attempt: request.attempt, verdict, late };
       }
       case "hold": {
-        const granted = onHold(this.#parts, config, from, request, now);
+        const granted = onHold(this.#deps, config, from, request, now);
         const orders = { orders: state.holds.list(now), ...state.holds.stops.field(now) };
         return { ...head, kind: "hold-reply", attempt: request.attempt, granted, ...orders };
       }
       case "prepare":
         if (request.ballot.host !== from) return undefined;
-        return { ...head, kind: "prepare-reply", ballot: request.ballot, ...onPrepare(this.#parts, request, now) };
+        return { ...head, kind: "prepare-reply", ballot: request.ballot, ...onPrepare(this.#deps, request, now) };
       case "accept":
         if (request.ballot.host !== from) return undefined;
-        return { ...head, kind: "accept-reply", ballot: request.ballot, results: onAccept(this.#parts, request) };
+        return { ...head, kind: "accept-reply", ballot: request.ballot, results: onAccept(this.#deps, request) };
       case "fence": {
-        const verdict = onFence(this.#parts, from, request, now);
+        const verdict = onFence(this.#deps, from, request, now);
         return { ...head, kind: "fence-reply", host: request.host, inc: request.inc, verdict };
       }
     }
@@ -136,25 +136,25 @@ export class Voter {
 
   /** Change of the voter set (protocol, step 11). */
   #change(request: Exclude<VoterRequest, Served>, now: Now): Message | undefined {
-    const mayEnd = this.#parts.rules.maySeal(this.state.long.holders(now).length);
+    const mayEnd = this.#deps.rules.maySeal(this.state.long.holders(now).length);
     switch (request.kind) {
       case "propose-config": {
-        const { rules } = this.#parts;
+        const { rules } = this.#deps;
         const { next } = request;
         const covers = next === undefined || rules.coversQuarantine(rules.quarantineMs(next), this.quarantineMs(now));
-        return mayEnd && covers ? onProposeConfig(this.#parts, request) : undefined;
+        return mayEnd && covers ? onProposeConfig(this.#deps, request) : undefined;
       }
       case "seal": {
-        const reply = mayEnd ? onSeal(this.#parts, request) : undefined;
+        const reply = mayEnd ? onSeal(this.#deps, request) : undefined;
         return reply?.kind === "seal-reply" ? { ...reply, ...this.state.holds.stops.field(now) } : reply;
       }
       case "snapshot":
         return this.#snapshots.answer(request, now);
       case "install":
-        return onInstall(this.#parts, request);
+        return onInstall(this.#deps, request);
       case "activate": {
         const before = this.state.activeCfg;
-        const reply = onActivate(this.#parts, request, now);
+        const reply = onActivate(this.#deps, request, now);
         if (this.state.activeCfg !== before) this.#snapshots.forget();
         return reply;
       }

@@ -45,16 +45,16 @@ async function bundle(file: string | undefined, options: Options, session: Sessi
   const name = `berth-debug-${session.host}-${time}`;
   const path = resolve(file ?? `${name}.tar.gz`);
   if (existsSync(path)) throw new CliError("USAGE", `${path} already exists`);
-  const folder = mkdtempSync(join(tmpdir(), "berth-debug-"));
+  const directory = mkdtempSync(join(tmpdir(), "berth-debug-"));
   try {
-    mkdirSync(join(folder, name));
+    mkdirSync(join(directory, name));
     for (const part of await partsOf(options, session)) {
       session.note(part.name);
-      writeFileSync(join(folder, name, part.name), redactPart(part.name, await textOf(part)), { mode: 0o600 });
+      writeFileSync(join(directory, name, part.name), redactPart(part.name, await textOf(part)), { mode: 0o600 });
     }
-    pack(folder, name, path);
+    pack(directory, name, path);
   } finally {
-    rmSync(folder, { recursive: true, force: true });
+    rmSync(directory, { recursive: true, force: true });
   }
   session.note(
     `${path}: keys, tokens, passwords and guest definitions are excluded. Names and addresses are included.`,
@@ -84,8 +84,8 @@ function redactPart(name: string, text: string): string {
   return redact(text, { thorough: true });
 }
 
-function pack(folder: string, name: string, path: string): void {
-  const { status, stderr, error } = spawnSync("tar", ["-czf", path, "-C", folder, name], { encoding: "utf8" });
+function pack(directory: string, name: string, path: string): void {
+  const { status, stderr, error } = spawnSync("tar", ["-czf", path, "-C", directory, name], { encoding: "utf8" });
   if (status === 0) return;
   const why = error?.message ?? stderr.trim();
   throw new CliError("NOT_FOUND", `${path} cannot be written: ${why}`, { exitCode: exitCodes.error });
@@ -162,10 +162,10 @@ function lastOf(path: string): string {
   return text.length <= tailBytes ? text : text.slice(text.indexOf("\n", text.length - tailBytes) + 1);
 }
 
-function listing(folder: string): string {
-  const names = readdirSync(folder, { recursive: true, encoding: "utf8" }).sort();
+function listing(directory: string): string {
+  const names = readdirSync(directory, { recursive: true, encoding: "utf8" }).sort();
   const lines = names.map((name) => {
-    const found = statSync(join(folder, name), { throwIfNoEntry: false });
+    const found = statSync(join(directory, name), { throwIfNoEntry: false });
     return found === undefined
       ? name
       : `${(found.mode & 0o7777).toString(8)} ${found.size} ${found.mtime.toISOString()} ${name}`;

@@ -28,26 +28,26 @@ export function define(command: Command, session: Session): void {
 }
 
 async function demonstrate({ stateDir, oneHost, stay }: DemoOptions, session: Session): Promise<void> {
-  const folder = stateDir ?? mkdtempSync(join(tmpdir(), "berth-demo-"));
+  const directory = stateDir ?? mkdtempSync(join(tmpdir(), "berth-demo-"));
   try {
-    await showSteps(folder, oneHost === true, session);
-    if (oneHost !== true) await showFleet(join(folder, "fleet"), stay === true, session);
+    await showSteps(directory, oneHost === true, session);
+    if (oneHost !== true) await showFleet(join(directory, "fleet"), stay === true, session);
   } finally {
-    if (stateDir === undefined) rmSync(folder, { recursive: true, force: true });
+    if (stateDir === undefined) rmSync(directory, { recursive: true, force: true });
   }
 }
 
-async function showFleet(folder: string, stay: boolean, session: Session): Promise<void> {
+async function showFleet(directory: string, stay: boolean, session: Session): Promise<void> {
   const { demonstrateFleet, startDemonstrationFleet } = await import("../simulation/fleet-demonstration.ts");
   const { followSimulation } = await import("../simulation/run-simulation.ts");
-  const { simulationFolder } = await import("../simulation/simulation-folder.ts");
+  const { simulationFolder: simulationDirectory } = await import("../simulation/simulation-folder.ts");
   session.note("");
   session.note("# Three hosts, three guests: real agents over libp2p, on simulated hypervisors", "bold");
   session.note(
     `$ ${ownName} sim up -n 3 --guests 3 --profile fast${stay ? "" : "    (with faults injected by berth sim)"}`,
     "cyan",
   );
-  const simulation = await startDemonstrationFleet(stay ? simulationFolder(undefined) : folder, session);
+  const simulation = await startDemonstrationFleet(stay ? simulationDirectory(undefined) : directory, session);
   const interrupted = session.terminal.interruptSignal();
   interrupted.addEventListener("abort", () => void simulation.down());
   try {
@@ -69,8 +69,8 @@ interface DemoStep {
   readonly afterwards?: string;
 }
 
-async function showSteps(folder: string, whole: boolean, session: Session): Promise<void> {
-  const here = ["--embedded", "--state-dir", folder];
+async function showSteps(directory: string, whole: boolean, session: Session): Promise<void> {
+  const here = ["--embedded", "--state-dir", directory];
   const policy = shortPath(examplePolicy);
   const steps = demoSteps(policy, here);
   // Checked and planned is enough to see what a policy is; the fleet shows what comes of it.

@@ -9,7 +9,7 @@ interface Options {
 
 /** How long the definition may take to come, and how long it may be. */
 const definitionMs = 200;
-const definitionMost = 500_000;
+const definitionMax = 500_000;
 
 /** `berth hook qemu GUEST OPERATION SUB-OPERATION EXTRA`: what libvirt calls before it starts a guest. */
 export function define(command: Command, session: Session): void {
@@ -45,7 +45,7 @@ async function definition(): Promise<{ readonly xml?: string }> {
     for await (const chunk of stdin) {
       size += chunk.length;
       // A character takes up to three bytes. The rest is drained, because libvirt fails on a closed pipe.
-      if (size <= definitionMost * 4) chunks.push(Buffer.from(chunk));
+      if (size <= definitionMax * 4) chunks.push(Buffer.from(chunk));
     }
   } catch {
     // Without the definition the name decides.
@@ -53,7 +53,7 @@ async function definition(): Promise<{ readonly xml?: string }> {
     clearTimeout(timer);
   }
   const xml = Buffer.concat(chunks).toString("utf8").trim();
-  return xml.startsWith("<") && xml.length <= definitionMost ? { xml } : {};
+  return xml.startsWith("<") && xml.length <= definitionMax ? { xml } : {};
 }
 
 /**

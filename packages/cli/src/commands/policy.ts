@@ -243,8 +243,8 @@ export async function packed(path: string | undefined, options: PushOptions, ses
   const { config } = await readDaemonConfig(options, session);
   const named = resolve(path ?? config.policyPath);
   const kind = statSync(named, { throwIfNoEntry: false });
-  const isFolder = kind?.isDirectory() === true;
-  const entry = isFolder ? join(named, "promises.cf") : named;
+  const isDirectory = kind?.isDirectory() === true;
+  const entry = isDirectory ? join(named, "promises.cf") : named;
   if (statSync(entry, { throwIfNoEntry: false })?.isFile() !== true) {
     throw new CliError("NO_POLICY", `policy file ${entry} does not exist`, {
       remedy: "Specify a policy file, or a directory that contains promises.cf.",
@@ -260,7 +260,7 @@ export async function packed(path: string | undefined, options: PushOptions, ses
   const load = await loadPolicy({ files: [entry], config: { ...config, policyPath: entry } }, memo);
   await refuseErrors(load.diagnostics, load.sources, session);
   const read = memo.paths.filter((file) => statSync(file, { throwIfNoEntry: false })?.isFile() === true);
-  const content = packPolicy(entry, isFolder ? [...filesBelow(named), ...read] : read);
+  const content = packPolicy(entry, isDirectory ? [...filesBelow(named), ...read] : read);
   session.note(`${basename(entry)}: ${formatCount(load.promises.length, "promise")} here.`);
   const requireSame = (stateDir: string) => requireSameUnpacked(content, { entry, load }, { ...config, stateDir });
   return { content, requireSame };

@@ -20,11 +20,11 @@ export function define(command: Command, session: Session): void {
     });
 }
 
-interface FolderOption {
+interface DirectoryOption {
   readonly dir?: string;
 }
 
-interface UpOptions extends FolderOption {
+interface UpOptions extends DirectoryOption {
   readonly hosts: number;
   readonly guests: number;
   readonly profile: string;
@@ -34,13 +34,13 @@ interface UpOptions extends FolderOption {
 }
 
 /** More agents than this do not come up in time on one machine. */
-const hostsMost = 20;
+const hostsMax = 20;
 
 function defineUp(command: Command, session: Session): void {
-  withFolder(command.command("up"))
+  withDirectory(command.command("up"))
     .summary("start a fleet and show it")
     .description("Starts a fleet of real agents on this machine and shows it until Ctrl-C or `berth sim down`.")
-    .addOption(countOption("-n, --hosts <count>", "hosts", hostsMost).default(5))
+    .addOption(countOption("-n, --hosts <count>", "hosts", hostsMax).default(5))
     .addOption(countOption("--guests <count>", "number of guests, which may run on any host", 100).default(4))
     .addOption(
       choiceOption("--profile <name>", "timing profile: how quickly a host is considered failed", [
@@ -55,11 +55,11 @@ function defineUp(command: Command, session: Session): void {
 }
 
 async function up(options: UpOptions, session: Session): Promise<void> {
-  const { simulationFolder } = await import("../simulation/simulation-folder.ts");
+  const { simulationFolder: simulationDirectory } = await import("../simulation/simulation-folder.ts");
   const { detachSimulation, runSimulation } = await import("../simulation/run-simulation.ts");
   const { profileOf } = await import("../simulation/host-files.ts");
   const { guestsPolicy, hostNames } = await import("../simulation/simulation-plan.ts");
-  const folder = simulationFolder(options.dir);
+  const directory = simulationDirectory(options.dir);
   const policy = options.policy === undefined ? guestsPolicy(options.guests) : readPolicyFile(options.policy);
   const { hosts, profile, watchdog = false } = options;
   // A given policy may promise a network of that name.
@@ -67,13 +67,13 @@ async function up(options: UpOptions, session: Session): Promise<void> {
   profileOf({ profile, watchdog });
   if (options.detach !== true) {
     return runSimulation(
-      { hosts: hostNames(hosts), profile, watchdog, policy, defaultNetwork, folder, startMs: guestStartMs },
+      { hosts: hostNames(hosts), profile, watchdog, policy, defaultNetwork, folder: directory, startMs: guestStartMs },
       session,
     );
   }
   const source = options.policy === undefined ? ["--guests", String(options.guests)] : ["--policy", options.policy];
   const given = ["--hosts", String(hosts), "--profile", profile, ...(watchdog ? ["--watchdog"] : [])];
-  return detachSimulation(folder, [...given, ...source], session);
+  return detachSimulation(directory, [...given, ...source], session);
 }
 
 /** What a small real guest takes from the start to its first instruction. */
@@ -89,56 +89,56 @@ function readPolicyFile(file: string): string {
 
 function defineFaults(command: Command, session: Session): void {
   const fault = (usage: string, summary: string) =>
-    withFolder(command.command(usage)).summary(summary).description(summary);
+    withDirectory(command.command(usage)).summary(summary).description(summary);
   fault("partition <groups>", "groups of hosts that can reach only each other: h1,h2|h3,h4,h5").action(
-    (groups: string, options: FolderOption) => tell({ kind: "partition", groups: groupsIn(groups) }, options, session),
+    (groups: string, options: DirectoryOption) => tell({ kind: "partition", groups: groupsIn(groups) }, options, session),
   );
   fault("cut <host> <other>", "cut the link between two hosts")
     .option("--one-way", "drop only the traffic from the first to the second")
-    .action((from: string, to: string, options: FolderOption & { readonly oneWay?: true }) =>
+    .action((from: string, to: string, options: DirectoryOption & { readonly oneWay?: true }) =>
       tell({ kind: "cut", from, to, oneWay: options.oneWay === true }, options, session),
     );
-  fault("heal", "restore all cut links").action((options: FolderOption) => tell({ kind: "heal" }, options, session));
+  fault("heal", "restore all cut links").action((options: DirectoryOption) => tell({ kind: "heal" }, options, session));
   fault("kill <host>", "cut a host's power: its agent, dead-man and guests stop")
     .addOption(new Option("--agent", "kill -9 its agent only").conflicts("deadMan"))
     .option("--dead-man", "kill -9 its dead-man only")
-    .action((host: string, options: FolderOption & { readonly agent?: true; readonly deadMan?: true }) => {
+    .action((host: string, options: DirectoryOption & { readonly agent?: true; readonly deadMan?: true }) => {
       const what = options.agent === true ? "agent" : options.deadMan === true ? "dead-man" : "power";
       return tell({ kind: "kill", host, what }, options, session);
     });
-  fault("start <host>", "restore a host's power").action((host: string, options: FolderOption) =>
+  fault("start <host>", "restore a host's power").action((host: string, options: DirectoryOption) =>
     tell({ kind: "start", host }, options, session),
   );
   fault("freeze <host>", "freeze a host's agent (SIGSTOP)")
     .option("--all", "freeze its dead-man too")
     .option("--for <time>", "thaw it after this time, such as 60s", secondsOf)
-    .action((host: string, options: FolderOption & { readonly all?: true; readonly for?: number }) => {
+    .action((host: string, options: DirectoryOption & { readonly all?: true; readonly for?: number }) => {
       const { all = false, for: forSeconds } = options;
       return tell({ kind: "freeze", host, all, ...(forSeconds === undefined ? {} : { forSeconds }) }, options, session);
     });
-  fault("thaw <host>", "resume a frozen host").action((host: string, options: FolderOption) =>
+  fault("thaw <host>", "resume a frozen host").action((host: string, options: DirectoryOption) =>
     tell({ kind: "thaw", host }, options, session),
   );
-  fault("down", "stop the simulation and clean up").action(async (options: FolderOption) => {
-    const { simulationFolder } = await import("../simulation/simulation-folder.ts");
+  fault("down", "stop the simulation and clean up").action(async (options: DirectoryOption) => {
+    const { simulationFolder: simulationDirectory } = await import("../simulation/simulation-folder.ts");
     const { waitForEnd } = await import("../simulation/run-simulation.ts");
     await tell({ kind: "down" }, options, session);
-    await waitForEnd(simulationFolder(options.dir));
+    await waitForEnd(simulationDirectory(options.dir));
   });
 }
 
 function defineViews(command: Command, session: Session): void {
-  withFolder(command.command("status"))
+  withDirectory(command.command("status"))
     .summary("show the fleet once")
     .description("Shows the fleet once.")
     .addOption(choiceOption("-o, --output <format>", "output format", ["table", "json"]).default("table"))
     .option("--lines <count>", "number of recent events to show", (text) => countOf("--lines", text, 2_000), 15)
-    .action(async (options: FolderOption & { readonly output: "table" | "json"; readonly lines: number }) => {
-      const { simulationFolder } = await import("../simulation/simulation-folder.ts");
+    .action(async (options: DirectoryOption & { readonly output: "table" | "json"; readonly lines: number }) => {
+      const { simulationFolder: simulationDirectory } = await import("../simulation/simulation-folder.ts");
       const { statusOf } = await import("../simulation/run-simulation.ts");
       const { renderSimulation } = await import("../simulation/simulation-view.ts");
       const { simulationJson } = await import("../simulation/simulation-json.ts");
-      const status = await statusOf(simulationFolder(options.dir));
+      const status = await statusOf(simulationDirectory(options.dir));
       const view = {
         paint: session.paint,
         degraded: true,
@@ -147,18 +147,18 @@ function defineViews(command: Command, session: Session): void {
       };
       session.data(options.output === "json" ? simulationJson(status) : renderSimulation(status, view));
     });
-  withFolder(command.command("watch"))
+  withDirectory(command.command("watch"))
     .summary("watch the fleet and its events until Ctrl-C")
     .description("Shows the fleet and its events until Ctrl-C or until the simulation ends.")
-    .action((options: FolderOption) => watch(options, session));
+    .action((options: DirectoryOption) => watch(options, session));
 }
 
-async function watch(options: FolderOption, session: Session): Promise<void> {
-  const { simulationFolder } = await import("../simulation/simulation-folder.ts");
+async function watch(options: DirectoryOption, session: Session): Promise<void> {
+  const { simulationFolder: simulationDirectory } = await import("../simulation/simulation-folder.ts");
   const { statusOf } = await import("../simulation/run-simulation.ts");
   const { openScreen, renewMs } = await import("../simulation/simulation-screen.ts");
-  const folder = simulationFolder(options.dir);
-  let status = await statusOf(folder);
+  const directory = simulationDirectory(options.dir);
+  let status = await statusOf(directory);
   const interrupted = session.terminal.interruptSignal();
   const screen = openScreen(session, "Ctrl-C ends the view, not the simulation");
   try {
@@ -167,7 +167,7 @@ async function watch(options: FolderOption, session: Session): Promise<void> {
       for (const line of status.story.filter(({ atMs }) => atMs > toldMs)) screen.tell(line);
       toldMs = status.story.at(-1)?.atMs ?? toldMs;
       await delay(renewMs);
-      status = await statusOf(folder);
+      status = await statusOf(directory);
     }
   } catch (error) {
     // The simulation's end is the end of the view, and no fault of it.
@@ -177,10 +177,10 @@ async function watch(options: FolderOption, session: Session): Promise<void> {
   }
 }
 
-async function tell(request: ControlRequest, { dir }: FolderOption, session: Session): Promise<void> {
+async function tell(request: ControlRequest, { dir }: DirectoryOption, session: Session): Promise<void> {
   const { askSimulation } = await import("../simulation/control.ts");
-  const { runningSimulation, simulationFolder } = await import("../simulation/simulation-folder.ts");
-  const answer = await askSimulation(runningSimulation(simulationFolder(dir)).controlSocket, request);
+  const { runningSimulation, simulationFolder: simulationDirectory } = await import("../simulation/simulation-folder.ts");
+  const answer = await askSimulation(runningSimulation(simulationDirectory(dir)).controlSocket, request);
   if (answer.kind === "done") {
     session.data(`${answer.did}\n`);
     session.note(`  Watch: ${answer.look}.`);
@@ -193,7 +193,7 @@ async function tell(request: ControlRequest, { dir }: FolderOption, session: Ses
   });
 }
 
-function withFolder(command: Command): Command {
+function withDirectory(command: Command): Command {
   return command.option("--dir <dir>", "directory of the simulation (default: one in the temporary directory)");
 }
 

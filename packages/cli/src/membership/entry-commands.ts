@@ -61,7 +61,7 @@ export function defineEntryCommands(fleet: Command, session: Session): void {
     .action((token: string | undefined, options: JoinOptions) => joinFleet(token, options, session));
 }
 
-const tokensMost = 64;
+const tokensMax = 64;
 
 function addPlaceOptions(command: Command): Command {
   return addAddressOptions(addOutcomeOption(command)).option(
@@ -88,8 +88,8 @@ export function addAddressOptions(command: Command): Command {
 
 function tokenCount(text: string): number {
   const count = Number(text);
-  if (Number.isInteger(count) && count >= 0 && count <= tokensMost) return count;
-  throw new CliError("USAGE", `--tokens: "${text}" is not a number from 0 to ${tokensMost}`);
+  if (Number.isInteger(count) && count >= 0 && count <= tokensMax) return count;
+  throw new CliError("USAGE", `--tokens: "${text}" is not a number from 0 to ${tokensMax}`);
 }
 
 async function placeOf(options: PlaceOptions): Promise<{

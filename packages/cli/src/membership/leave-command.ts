@@ -42,7 +42,7 @@ async function leave(options: LeaveOptions, session: Session): Promise<void> {
   const { self, fleet, members } = openFleetHome(stateDir);
   const isListed = members.members.some(({ hostId }) => hostId === self);
   const leaver = { stateDir, self, fleet, isListed, isLast: isListed && members.members.length === 1 };
-  const folder = await leaveByFiles(leaver, options, session).catch((error: unknown) => {
+  const directory = await leaveByFiles(leaver, options, session).catch((error: unknown) => {
     if (!isLocked(error)) throw error;
     if (leaver.isLast) return leaveWithGuests(leaver, options, session);
     throw new CliError("AGENT_RUNS", `the agent of ${self} is running`, {
@@ -50,8 +50,8 @@ async function leave(options: LeaveOptions, session: Session): Promise<void> {
       remedy: "Stop it first: systemctl stop berth-agent",
     });
   });
-  session.note(`${self} is no longer in a fleet. Its files of ${fleet} were moved to ${folder}.`);
-  const details = { host: self, kept_in: folder };
+  session.note(`${self} is no longer in a fleet. Its files of ${fleet} were moved to ${directory}.`);
+  const details = { host: self, kept_in: directory };
   await printOutcomes([{ act: "fleet leave", target: `fleet/${fleet}`, outcome: "done", details }], options, session, self);
 }
 

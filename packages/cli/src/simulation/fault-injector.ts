@@ -7,7 +7,7 @@ import type { SimulatedNetwork } from "./simulated-network.ts";
 import type { SimulationPlan } from "./simulation-plan.ts";
 import type { Timeline } from "./timeline.ts";
 
-export interface ActParts {
+export interface ActDependencies {
   readonly plan: SimulationPlan;
   readonly network: SimulatedNetwork;
   readonly hosts: readonly SimulatedHost[];
@@ -18,15 +18,15 @@ export interface ActParts {
 export type ActRequest = Exclude<ControlRequest, { readonly kind: "status" | "down" }>;
 
 export class FaultInjector {
-  readonly #parts: ActParts;
+  readonly #deps: ActDependencies;
 
-  constructor(parts: ActParts) {
-    this.#parts = parts;
+  constructor(deps: ActDependencies) {
+    this.#deps = deps;
   }
 
   /** Carries out one request; refuses what names a stranger or makes no sense now. */
   async carryOut(request: ActRequest): Promise<ControlAnswer> {
-    const known = this.#parts.plan.hosts;
+    const known = this.#deps.plan.hosts;
     const stranger = hostsIn(request).find((name) => !known.includes(name));
     if (stranger !== undefined) {
       return { kind: "refused", why: `no host "${stranger}" in this simulation`, word: stranger, known };
@@ -49,25 +49,25 @@ export class FaultInjector {
 
   /** @throws CliError NOT_FOUND */
   host(name: string): SimulatedHost {
-    const found = this.#parts.hosts.find((host) => host.name === name);
+    const found = this.#deps.hosts.find((host) => host.name === name);
     if (found === undefined) throw new CliError("NOT_FOUND", `no host "${name}" in this simulation`);
     return found;
   }
 
   /** The network goes dark first: a host without power says no farewell. */
   async loseEverything(host: SimulatedHost): Promise<void> {
-    this.#parts.network.power(host.name, false);
+    this.#deps.network.power(host.name, false);
     await host.powerCut();
-    this.#parts.watches.get(host.name)?.forget();
+    this.#deps.watches.get(host.name)?.forget();
   }
 
   async powerOn(host: SimulatedHost): Promise<void> {
-    this.#parts.network.power(host.name, true);
+    this.#deps.network.power(host.name, true);
     await host.powerOn();
   }
 
   #changeNetwork(request: Extract<ControlRequest, { kind: "partition" | "cut" | "heal" }>): ControlAnswer {
-    const { network } = this.#parts;
+    const { network } = this.#deps;
     switch (request.kind) {
       case "partition": {
         network.partition(request.groups);
@@ -92,14 +92,14 @@ export class FaultInjector {
   async #kill(host: SimulatedHost, what: "power" | Role): Promise<ControlAnswer> {
     if (!host.powered) return { kind: "refused", why: `${host.name} is already powered off` };
     if (what !== "power") {
-      this.#parts.story.command(`kill -9 of the ${what} on ${host.name}`);
+      this.#deps.story.command(`kill -9 of the ${what} on ${host.name}`);
       await host.crash(what);
       return this.#answer(
         `kill -9 of the ${what} on ${host.name}`,
         "its guests keep running, unless the lease expires before the process is back",
       );
     }
-    this.#parts.story.command(`power cut on ${host.name}`);
+    this.#deps.story.command(`power cut on ${host.name}`);
     await this.loseEverything(host);
     return this.#answer(
       `${host.name} lost power: its agent, dead-man and guests have stopped`,
@@ -121,7 +121,7 @@ export class FaultInjector {
 
   #adviceOnFreeze(all: boolean): string {
     if (!all) return "its dead-man pauses its guests when the lease expires; then they fail over";
-    if (this.#parts.plan.watchdog === true) return "the watchdog device resets it; then its guests fail over";
+    if (this.#deps.plan.watchdog === true) return "the watchdog device resets it; then its guests fail over";
     return "without a watchdog device its guests are not stopped: the overlap is measured, and shown";
   }
 
@@ -135,13 +135,13 @@ export class FaultInjector {
 
   async #start(host: SimulatedHost): Promise<ControlAnswer> {
     if (host.powered) return { kind: "refused", why: `${host.name} is already powered on` };
-    this.#parts.story.command(`power on ${host.name}`);
+    this.#deps.story.command(`power on ${host.name}`);
     await this.powerOn(host);
     return this.#answer(`${host.name} boots`, "it gets a lease; guests stay where they run now");
   }
 
   #done(did: string, look: string): ControlAnswer {
-    this.#parts.story.command(did);
+    this.#deps.story.command(did);
     return this.#answer(did, look);
   }
 

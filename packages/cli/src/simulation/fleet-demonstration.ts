@@ -20,11 +20,11 @@ const darkMs = 3_000;
 /** A slow machine may take this long for what takes seconds. */
 const patienceMs = 60_000;
 
-export function startDemonstrationFleet(folder: string, session: Session): Promise<Simulation> {
+export function startDemonstrationFleet(directory: string, session: Session): Promise<Simulation> {
   const onLine = (line: StoryLine) => {
     if (line.weight !== "detail") session.data(`${storyText(line, session.paint)}\n`);
   };
-  const plan = { hosts: hostNames(hostCount), profile: "fast", policy: guestsPolicy(guestCount), folder, startMs };
+  const plan = { hosts: hostNames(hostCount), profile: "fast", policy: guestsPolicy(guestCount), folder: directory, startMs };
   return Simulation.up({ ...plan, onLine });
 }
 

@@ -10,14 +10,14 @@ import type { Timeline } from "./timeline.ts";
 /** How long an agent may take to answer one question before it counts as silent. */
 const answerMs = 1_000;
 
-export interface HostSurroundings {
+export interface HostDependencies {
   readonly guardian: Guardian;
   readonly story: Timeline;
   readonly onWatchdog: (host: string) => void;
 }
 
 /** A host by the plan, without power yet. */
-export function simulatedHost(plan: SimulationPlan, name: string, around: HostSurroundings): SimulatedHost {
+export function simulatedHost(plan: SimulationPlan, name: string, around: HostDependencies): SimulatedHost {
   const { guardian, story } = around;
   const places = placesOf(plan, name);
   const onUnexpectedEnd = (role: Role, how: string) => {

@@ -60,17 +60,17 @@ function tellOverlap(simulation: Simulation, session: Session): void {
 }
 
 /** Starts it in a process of its own, and returns once every guest runs. */
-export async function detachSimulation(folder: string, args: readonly string[], session: Session): Promise<void> {
+export async function detachSimulation(directory: string, args: readonly string[], session: Session): Promise<void> {
   // A folder of its own: under /tmp a name that can be guessed may be a link that another user put there.
   const log = join(mkdtempSync(join(tmpdir(), "berth-sim-")), "log");
   const output = openSync(log, "wx", 0o600);
-  const child = spawn(launcher, ["sim", "up", "--dir", folder, ...args], {
+  const child = spawn(launcher, ["sim", "up", "--dir", directory, ...args], {
     detached: true,
     stdio: ["ignore", output, output],
   });
   closeSync(output);
   child.unref();
-  const status = await comeUp(folder, () => {
+  const status = await comeUp(directory, () => {
     if (child.exitCode === null && child.signalCode === null && child.pid !== undefined) return;
     throw new CliError("SIMULATION_FAILED", `the simulation did not start:\n${readUtf8(log, "state").trim()}`);
   });
@@ -86,12 +86,12 @@ export function isUp({ hosts, guests }: SimulationStatus): boolean {
   return leased && guests.every((guest) => !guest.wanted || executingOn(guest).length === 1);
 }
 
-async function comeUp(folder: string, check: () => void): Promise<SimulationStatus> {
+async function comeUp(directory: string, check: () => void): Promise<SimulationStatus> {
   const end = performance.now() + comeUpMs;
   while (performance.now() < end) {
     check();
     await delay(200);
-    const status = await statusOf(folder).catch(() => undefined);
+    const status = await statusOf(directory).catch(() => undefined);
     if (status !== undefined && isUp(status)) return status;
   }
   throw new CliError("SIMULATION_FAILED", `after ${comeUpMs / 1000} s not every guest runs`, {
@@ -100,8 +100,8 @@ async function comeUp(folder: string, check: () => void): Promise<SimulationStat
 }
 
 /** The status of the simulation that runs in a folder. @throws CliError SIMULATION_ABSENT */
-export async function statusOf(folder: string): Promise<SimulationStatus> {
-  const answer = await askSimulation(runningSimulation(folder).controlSocket, { kind: "status" });
+export async function statusOf(directory: string): Promise<SimulationStatus> {
+  const answer = await askSimulation(runningSimulation(directory).controlSocket, { kind: "status" });
   if (answer.kind === "status") return answer.status;
   throw new CliError(
     "SIMULATION_REFUSED",
@@ -109,14 +109,14 @@ export async function statusOf(folder: string): Promise<SimulationStatus> {
   );
 }
 
-export async function waitForEnd(folder: string): Promise<void> {
+export async function waitForEnd(directory: string): Promise<void> {
   for (;;) {
     try {
-      runningSimulation(folder);
+      runningSimulation(directory);
     } catch {
       return;
     }
-    if (readMark(folder) === undefined) return;
+    if (readMark(directory) === undefined) return;
     await delay(50);
   }
 }

@@ -14,7 +14,7 @@ export type Role = "agent" | "dead-man";
 /** What a process does: `off` without power, `ended` where it ended by itself and is about to be started again. */
 export type ProcessState = "running" | "frozen" | "ended" | "off";
 
-export interface HostComponents {
+export interface HostDependencies {
   readonly guardian: Guardian;
   readonly onUnexpectedEnd: (role: Role, how: string) => void;
   /** Told when the watchdog device was not fed in time: the host must be reset. */
@@ -29,7 +29,7 @@ const patienceMs = 3_000;
 export class SimulatedHost {
   readonly name: string;
   readonly places: HostPlaces;
-  readonly #parts: HostComponents;
+  readonly #deps: HostDependencies;
   readonly #processes = new Map<Role, ChildProcess>();
   readonly #frozen = new Set<Role>();
   readonly #ending = new WeakSet<ChildProcess>();
@@ -40,13 +40,13 @@ export class SimulatedHost {
 
   /** @param init `watchdogMs`: how long its watchdog device waits; 0: it has none */
   constructor(
-    components: HostComponents,
+    deps: HostDependencies,
     init: { readonly name: string; readonly places: HostPlaces; readonly watchdogMs: number },
   ) {
     this.#watchdogMs = init.watchdogMs;
     this.name = init.name;
     this.places = init.places;
-    this.#parts = components;
+    this.#deps = deps;
     this.#hypervisor = new StateStore(init.places.stateFile);
   }
 
@@ -71,7 +71,7 @@ export class SimulatedHost {
     await bootNetworks(this.#hypervisor);
     if (this.#watchdogMs > 0) {
       const init = { path: this.places.watchdog, timeoutMs: this.#watchdogMs };
-      this.#watchdog = new SimulatedWatchdog({ ...init, onExpired: this.#parts.onWatchdog });
+      this.#watchdog = new SimulatedWatchdog({ ...init, onExpired: this.#deps.onWatchdog });
     }
     this.#powered = true;
     this.#start("dead-man");
@@ -128,7 +128,7 @@ export class SimulatedHost {
     });
     closeSync(log);
     this.#processes.set(role, child);
-    if (child.pid !== undefined) this.#parts.guardian.watchProcess(child.pid);
+    if (child.pid !== undefined) this.#deps.guardian.watchProcess(child.pid);
     child.on("error", (error) => this.#ended(role, child, error.message));
     child.on("exit", (code, signal) => this.#ended(role, child, signal ?? `exit code ${code}`));
   }
@@ -138,7 +138,7 @@ export class SimulatedHost {
     this.#processes.delete(role);
     this.#frozen.delete(role);
     if (!this.#powered || this.#ending.has(child)) return;
-    this.#parts.onUnexpectedEnd(role, how);
+    this.#deps.onUnexpectedEnd(role, how);
     setTimeout(() => {
       if (this.#powered && !this.#processes.has(role)) this.#start(role);
     }, restartMs).unref();

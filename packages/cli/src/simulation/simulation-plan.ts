@@ -29,16 +29,16 @@ export interface HostPlaces {
 }
 
 export function placesOf(plan: SimulationPlan, host: string): HostPlaces {
-  const folder = `${plan.folder}/${host}`;
+  const directory = `${plan.folder}/${host}`;
   const runDir = `${plan.runFolder}/${host}`;
   return {
-    folder,
-    stateDir: `${folder}/state`,
-    stateFile: `${folder}/state/embedded.json`,
-    configFile: `${folder}/config.yaml`,
-    policyFile: `${folder}/policy.cf`,
-    agentLog: `${folder}/agent.log`,
-    deadManLog: `${folder}/dead-man.log`,
+    folder: directory,
+    stateDir: `${directory}/state`,
+    stateFile: `${directory}/state/embedded.json`,
+    configFile: `${directory}/config.yaml`,
+    policyFile: `${directory}/policy.cf`,
+    agentLog: `${directory}/agent.log`,
+    deadManLog: `${directory}/dead-man.log`,
     runDir,
     socketPath: `${runDir}/agent.sock`,
     watchdog: `${runDir}/watchdog`,

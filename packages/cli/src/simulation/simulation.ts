@@ -9,8 +9,8 @@ import { profileOf, writeHostFiles } from "./host-files.ts";
 import { Recorder } from "./recorder.ts";
 import type { SimulatedHost } from "./simulated-host.ts";
 import { SimulatedNetwork } from "./simulated-network.ts";
-import { type ActParts, FaultInjector } from "./fault-injector.ts";
-import { takeFolder } from "./simulation-folder.ts";
+import { type ActDependencies, FaultInjector } from "./fault-injector.ts";
+import { takeDirectory } from "./simulation-folder.ts";
 import type { SimulationPlan } from "./simulation-plan.ts";
 import type { AgentWord, GuestState, GuestStatus, SimulationStatus, StoryLine } from "./simulation-status.ts";
 import { Timeline } from "./timeline.ts";
@@ -25,14 +25,14 @@ const bootMs = 2_000;
 /** How often each agent is asked: a lease counts down by itself in between. */
 const askMs = 500;
 
-interface Parts extends ActParts {
+interface Dependencies extends ActDependencies {
   readonly guardian: Guardian;
   readonly recorder: Recorder;
 }
 
 /** One running simulation; {@link Simulation.up} makes it, {@link Simulation.down} ends it. */
 export class Simulation {
-  readonly #parts: Parts;
+  readonly #deps: Dependencies;
   readonly #acts: FaultInjector;
   readonly #control: ControlServer;
   readonly #timer: NodeJS.Timeout;
@@ -40,9 +40,9 @@ export class Simulation {
   #ending: Promise<void> | undefined;
   #nextAskMs = 0;
 
-  private constructor(parts: Parts) {
-    this.#parts = parts;
-    this.#acts = new FaultInjector(parts);
+  private constructor(deps: Dependencies) {
+    this.#deps = deps;
+    this.#acts = new FaultInjector(deps);
     this.#control = new ControlServer({ answer: (request) => this.answer(request) });
     this.#timer = setInterval(() => this.#look(), lookMs);
   }
@@ -50,7 +50,7 @@ export class Simulation {
   /** Starts everything. Resolves as soon as all processes are started; that they answer is another matter. */
   static async up(init: SimulationInit): Promise<Simulation> {
     const { onLine = () => {}, ...rest } = init;
-    const { runFolder, controlSocket } = takeFolder(init.folder);
+    const { runFolder, controlSocket } = takeDirectory(init.folder);
     const plan: SimulationPlan = { ...rest, runFolder };
     const story = new Timeline({ onLine });
     const guardian = new Guardian();
@@ -84,7 +84,7 @@ export class Simulation {
   }
 
   status(): SimulationStatus {
-    const { plan, hosts, network, watches, recorder, story } = this.#parts;
+    const { plan, hosts, network, watches, recorder, story } = this.#deps;
     this.#look();
     const words = [...watches.values()].flatMap(({ word }) => word ?? []);
     const [newest] = words.flatMap(({ config }) => config ?? []).sort((a, b) => b.number - a.number);
@@ -108,7 +108,7 @@ export class Simulation {
   /** What a watchdog device does that was not fed in time: everything on the host is gone, and it boots. */
   async resetByWatchdog(name: string): Promise<void> {
     const host = this.#acts.host(name);
-    this.#parts.story.notice(name, "the watchdog device resets the host", "cause");
+    this.#deps.story.notice(name, "the watchdog device resets the host", "cause");
     await this.#acts.loseEverything(host);
     await delay(bootMs);
     if (this.#ending !== undefined || host.powered) return;
@@ -128,7 +128,7 @@ export class Simulation {
       if (this.#ending !== undefined) throw new CliError("SIMULATION_FAILED", "the simulation was ended");
       if (performance.now() >= end) {
         throw new CliError("SIMULATION_FAILED", `timed out after ${timeoutMs / 1000} s waiting until ${what}`, {
-          remedy: `The logs of the agents are in ${this.#parts.plan.folder}.`,
+          remedy: `The logs of the agents are in ${this.#deps.plan.folder}.`,
         });
       }
       await delay(50);
@@ -151,7 +151,7 @@ export class Simulation {
   }
 
   async #end(): Promise<void> {
-    const { hosts, network, guardian } = this.#parts;
+    const { hosts, network, guardian } = this.#deps;
     clearInterval(this.#timer);
     await Promise.all(hosts.map((host) => host.stop()));
     await network.close();
@@ -161,7 +161,7 @@ export class Simulation {
   }
 
   #look(): void {
-    const { hosts, watches, recorder, story } = this.#parts;
+    const { hosts, watches, recorder, story } = this.#deps;
     const powered = new Set(hosts.filter((host) => host.powered).map(({ name }) => name));
     for (const entry of recorder.take()) story.recorded(entry, powered.has(entry.host));
     if (performance.now() < this.#nextAskMs) return;

@@ -4,7 +4,7 @@ import type { AgentTold } from "./agent-watch.ts";
 import type { Recorded } from "./recorder.ts";
 import type { StoryLine } from "./simulation-status.ts";
 
-const linesMost = 2_000;
+const linesMax = 2_000;
 
 /** What the hypervisors' journals, or the command itself, tell more exactly. */
 const toldBetter: ReadonlySet<string> = new Set(["GUEST_STARTED", "GUEST_RESUMED", "OPERATOR"]);
@@ -73,7 +73,7 @@ export class Timeline {
 
   #add(line: StoryLine): void {
     this.#lines.push(line);
-    if (this.#lines.length > linesMost) this.#lines.shift();
+    if (this.#lines.length > linesMax) this.#lines.shift();
     this.#listener(line);
   }
 }

@@ -13,21 +13,21 @@ import { join } from "node:path";
 import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from "vitest";
 import type { Session } from "../../src/session.ts";
 import { detachSimulation } from "../../src/simulation/run-simulation.ts";
-import { readMark, takeFolder } from "../../src/simulation/simulation-folder.ts";
+import { readMark, takeDirectory } from "../../src/simulation/simulation-folder.ts";
 
 let base: string;
-let folder: string;
+let directory: string;
 const made: string[] = [];
 beforeEach(() => {
   base = mkdtempSync(join(tmpdir(), "berth-folder-"));
-  folder = join(base, "fleet");
+  directory = join(base, "fleet");
 });
 afterEach(() => {
   for (const path of [base, ...made.splice(0)]) rmSync(path, { recursive: true, force: true });
 });
 
 function take(): string {
-  const { runFolder } = takeFolder(folder);
+  const { runFolder } = takeDirectory(directory);
   made.push(runFolder);
   return runFolder;
 }
@@ -42,30 +42,30 @@ describe("the folder of a simulation", () => {
 
   it("is taken over with all that an ended simulation left", () => {
     const left = take();
-    const mark = { ...readMark(folder), startTicks: 1 };
-    writeFileSync(join(folder, "simulation.json"), JSON.stringify(mark));
-    writeFileSync(join(folder, "left"), "");
+    const mark = { ...readMark(directory), startTicks: 1 };
+    writeFileSync(join(directory, "simulation.json"), JSON.stringify(mark));
+    writeFileSync(join(directory, "left"), "");
     take();
-    expect([existsSync(left), existsSync(join(folder, "left"))]).toEqual([false, false]);
+    expect([existsSync(left), existsSync(join(directory, "left"))]).toEqual([false, false]);
   });
 
   it("is refused where it holds anything that no simulation made, which stays", () => {
-    mkdirSync(folder);
-    writeFileSync(join(folder, "letter"), "");
+    mkdirSync(directory);
+    writeFileSync(join(directory, "letter"), "");
     expect(take).toThrow(code("SIMULATION_FAILED"));
-    expect(existsSync(join(folder, "letter"))).toBe(true);
+    expect(existsSync(join(directory, "letter"))).toBe(true);
   });
 
   it("is refused where others may write to it, and what they wrote there is not believed", () => {
     const precious = join(base, "precious");
     mkdirSync(precious);
-    mkdirSync(folder);
-    chmodSync(folder, 0o777);
+    mkdirSync(directory);
+    chmodSync(directory, 0o777);
     const mark = { pid: 1, startTicks: 0, controlSocket: "/x", runFolder: precious };
-    writeFileSync(join(folder, "simulation.json"), JSON.stringify(mark));
-    expect(readMark(folder)).toBeUndefined();
+    writeFileSync(join(directory, "simulation.json"), JSON.stringify(mark));
+    expect(readMark(directory)).toBeUndefined();
     expect(take).toThrow(code("SIMULATION_FAILED"));
-    chmodSync(folder, 0o700);
+    chmodSync(directory, 0o700);
     take();
     expect(existsSync(precious)).toBe(true);
   });
@@ -79,7 +79,7 @@ describe("the log of a simulation in the background", () => {
     onTestFinished(() => void vi.unstubAllEnvs());
     symlinkSync(precious, join(base, `berth-sim-${process.pid}.log`));
     const session = { data: () => {}, note: () => {} } as unknown as Session;
-    await expect(detachSimulation(folder, ["--hosts", "0"], session)).rejects.toThrow(/number from 1 to/);
+    await expect(detachSimulation(directory, ["--hosts", "0"], session)).rejects.toThrow(/number from 1 to/);
     expect(readFileSync(precious, "utf8")).toBe("letter");
   });
 });

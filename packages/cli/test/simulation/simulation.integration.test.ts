@@ -10,8 +10,8 @@ import { afterAll, beforeAll, describe, expect, it, vi } from "vitest";
 import { readMark } from "../../src/simulation/simulation-folder.ts";
 
 const launcher = fileURLToPath(new URL("../../bin/berth.js", import.meta.url));
-const folder = mkdtempSync(join(tmpdir(), "berth-simulation-"));
-const dir = join(folder, "fleet");
+const directory = mkdtempSync(join(tmpdir(), "berth-simulation-"));
+const dir = join(directory, "fleet");
 /** Every process of the simulation inherits it: that is how one that stays behind would be found. */
 const mark = `BERTH_SIMULATION_TEST=${randomUUID()}`;
 const env = { ...process.env, BERTH_SIMULATION_TEST: mark.split("=")[1] };
@@ -132,7 +132,7 @@ async function movedFrom(host: string): Promise<Status> {
 
 afterAll(async () => {
   await endSurvivors();
-  rmSync(folder, { recursive: true, force: true });
+  rmSync(directory, { recursive: true, force: true });
 });
 
 describe("a simulated fleet", () => {

@@ -11,21 +11,21 @@ import { existsSync, mkdirSync, readdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { type PrivateLibvirtd, startLibvirtd, startTestDriverLibvirtd } from "../../../../test/support/libvirtd.ts";
 import { tinyRomFile } from "../../../../test/support/tiny-guest.ts";
-import { fixturesFolder } from "./definition-pairs.ts";
+import { fixturesDirectory } from "./definition-pairs.ts";
 
 type Driver = "qemu" | "test" | "network";
 
 async function capture(host: PrivateLibvirtd, driver: Driver): Promise<void> {
   const prefix = driver === "network" ? "net-" : "";
-  const folder = join(fixturesFolder, driver);
-  for (const file of readdirSync(folder).filter((name) => name.endsWith(".wanted.xml"))) {
+  const directory = join(fixturesDirectory, driver);
+  for (const file of readdirSync(directory).filter((name) => name.endsWith(".wanted.xml"))) {
     const name = file.slice(0, -".wanted.xml".length);
-    await host.virsh(`${prefix}define`, "--validate", join(folder, file));
+    await host.virsh(`${prefix}define`, "--validate", join(directory, file));
     const inactive = await host.virsh(`${prefix}dumpxml`, "--inactive", name);
-    writeFileSync(join(folder, `${name}.inactive.xml`), `${inactive}\n`);
+    writeFileSync(join(directory, `${name}.inactive.xml`), `${inactive}\n`);
     try {
       await host.virsh(`${prefix}start`, name);
-      writeFileSync(join(folder, `${name}.active.xml`), `${await host.virsh(`${prefix}dumpxml`, name)}\n`);
+      writeFileSync(join(directory, `${name}.active.xml`), `${await host.virsh(`${prefix}dumpxml`, name)}\n`);
     } catch (cause) {
       process.stderr.write(
         `${driver} ${name} does not start here: ${cause instanceof Error ? cause.message : cause}\n`,
@@ -46,7 +46,7 @@ async function captureQemu(): Promise<void> {
   writeFileSync("/tmp/berth-fixtures/default.xml", lan);
   await host.virsh("net-define", "/tmp/berth-fixtures/default.xml");
   await host.virsh("net-start", "default");
-  writeFileSync(join(fixturesFolder, "qemu", "capabilities.xml"), `${await host.virsh("capabilities")}\n`);
+  writeFileSync(join(fixturesDirectory, "qemu", "capabilities.xml"), `${await host.virsh("capabilities")}\n`);
   await capture(host, "qemu");
 }
 
@@ -56,7 +56,7 @@ async function captureTestDriver(): Promise<void> {
   const holder = spawn("virsh", ["-q", "-c", host.testUri()], { stdio: ["pipe", "pipe", "ignore"] });
   holder.stdin.write("uri\n");
   await new Promise((resolve) => holder.stdout.once("data", resolve));
-  writeFileSync(join(fixturesFolder, "test", "capabilities.xml"), `${await host.virsh("capabilities")}\n`);
+  writeFileSync(join(fixturesDirectory, "test", "capabilities.xml"), `${await host.virsh("capabilities")}\n`);
   await capture(host, "test");
   holder.kill();
 }

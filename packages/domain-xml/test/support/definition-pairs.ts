@@ -13,22 +13,22 @@ export interface DefinitionPair {
   readonly active?: string;
 }
 
-export const fixturesFolder: string = fileURLToPath(new URL("../fixtures", import.meta.url));
+export const fixturesDirectory: string = fileURLToPath(new URL("../fixtures", import.meta.url));
 
 /** All captured pairs of a driver. */
 export function definitionPairs(driver: DefinitionPair["driver"]): DefinitionPair[] {
-  const folder = join(fixturesFolder, driver);
-  return readdirSync(folder)
+  const directory = join(fixturesDirectory, driver);
+  return readdirSync(directory)
     .filter((file) => file.endsWith(".wanted.xml"))
     .sort()
     .map((file) => {
       const name = file.slice(0, -".wanted.xml".length);
-      const active = join(folder, `${name}.active.xml`);
+      const active = join(directory, `${name}.active.xml`);
       return {
         driver,
         name,
-        wanted: readFileSync(join(folder, file), "utf8"),
-        inactive: readFileSync(join(folder, `${name}.inactive.xml`), "utf8"),
+        wanted: readFileSync(join(directory, file), "utf8"),
+        inactive: readFileSync(join(directory, `${name}.inactive.xml`), "utf8"),
         ...(existsSync(active) ? { active: readFileSync(active, "utf8") } : {}),
       };
     });

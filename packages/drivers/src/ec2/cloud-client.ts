@@ -30,7 +30,7 @@ const maxAttempts = 5;
 /** How often a change is repeated beyond that, while it is throttled or its instance is too new to be known. */
 const maxRepeats = 10;
 
-export interface CloudClientComponents {
+export interface CloudClientDependencies {
   readonly sdk: CloudSdk;
   readonly config: EC2ClientConfig;
   /** Such as `ec2:eu-central-1`, for messages. */
@@ -48,7 +48,7 @@ export class CloudClient {
   readonly #pacing: CallPacing;
   #client: EC2Client;
 
-  constructor({ sdk, config, place, paceMs = 500 }: CloudClientComponents) {
+  constructor({ sdk, config, place, paceMs = 500 }: CloudClientDependencies) {
     this.place = place;
     this.#sdk = sdk;
     this.#paceMs = paceMs;

@@ -14,7 +14,7 @@ import { RecentLaunches } from "./recent-launches.ts";
 import { RequestResolver } from "./request-resolver.ts";
 import { SpentTokens } from "./spent-tokens.ts";
 
-export interface CloudHypervisorComponents {
+export interface CloudHypervisorDependencies {
   readonly client: CloudClient;
   /** Shared by connections that are to see each other's definitions without an instance. @default its own */
   readonly drafts?: Map<string, InstanceRequest>;
@@ -51,7 +51,7 @@ export class CloudHypervisor implements Hypervisor {
   /** As of the last poll, with which every convergence run begins. */
   #seen: ReadonlyMap<string, readonly KnownInstance[]> = new Map();
 
-  constructor({ client, drafts = new Map() }: CloudHypervisorComponents, init: CloudHypervisorInit) {
+  constructor({ client, drafts = new Map() }: CloudHypervisorDependencies, init: CloudHypervisorInit) {
     this.uri = init.uri;
     this.#client = client;
     this.#drafts = drafts;

@@ -30,7 +30,7 @@ export interface InstanceOwner {
 }
 
 /** EC2 forgets a token some time after its instance is gone, so no guest comes near this number. */
-const numbersMost = 100;
+const numbersMax = 100;
 
 /** @returns the instance, new or not. @throws AgentError as the client does */
 export async function createInstance(
@@ -42,7 +42,7 @@ export async function createInstance(
   const mark = { Key: guestTag, Value: guestMark(owner.seed, owner.name) };
   const volume = [{ Key: "Name", Value: owner.name }, mark];
   const whole = withTags(withTags(request, [mark]), volume, "volume") as Partial<RunInstancesRequest>;
-  for (let number = 0; number < numbersMost; number += 1) {
+  for (let number = 0; number < numbersMax; number += 1) {
     const ClientToken = clientToken(owner, number);
     const made = await once(launch, { ...whole, MinCount: 1, MaxCount: 1, ClientToken });
     if (made === undefined || isTerminated(made)) {
@@ -56,7 +56,7 @@ export async function createInstance(
   }
   throw new AgentError(
     "OPERATION_FAILED",
-    `${owner.name} was created and terminated ${numbersMost} times within a short time`,
+    `${owner.name} was created and terminated ${numbersMax} times within a short time`,
   );
 }
 

@@ -12,7 +12,7 @@ import type { RecentLaunches } from "./recent-launches.ts";
 import type { RequestResolver } from "./request-resolver.ts";
 import type { SpentTokens } from "./spent-tokens.ts";
 
-export interface InstanceStepsComponents {
+export interface InstanceStepsDependencies {
   readonly client: CloudClient;
   readonly list: InstanceList;
   readonly resolver: RequestResolver;
@@ -40,11 +40,11 @@ export interface StepLeave {
 
 /** Steps that instances know. Anything else is refused. */
 export class InstanceSteps {
-  readonly #parts: InstanceStepsComponents;
+  readonly #deps: InstanceStepsDependencies;
   readonly #init: InstanceStepsInit;
 
-  constructor(components: InstanceStepsComponents, init: InstanceStepsInit) {
-    this.#parts = components;
+  constructor(deps: InstanceStepsDependencies, init: InstanceStepsInit) {
+    this.#deps = deps;
     this.#init = init;
   }
 
@@ -69,10 +69,10 @@ export class InstanceSteps {
       case "remove-managed-save":
         return;
       default:
-        if (!this.#parts.drafts.has(domain)) await this.#require(domain, step.kind);
+        if (!this.#deps.drafts.has(domain)) await this.#require(domain, step.kind);
         throw new AgentError(
           "OPERATION_FAILED",
-          `an instance in ${this.#parts.client.place} cannot do this: ${step.kind}`,
+          `an instance in ${this.#deps.client.place} cannot do this: ${step.kind}`,
         );
     }
   }
@@ -82,7 +82,7 @@ export class InstanceSteps {
     const parsed = parseRequest(text);
     if ("fault" in parsed)
       throw new AgentError("XML_INVALID", `the request for ${name} cannot be read: ${parsed.fault}`);
-    const { client, resolver, drafts } = this.#parts;
+    const { client, resolver, drafts } = this.#deps;
     const instance = await this.#find(name);
     if (instance === undefined) {
       drafts.set(name, await resolver.resolve(parsed.request));
@@ -107,7 +107,7 @@ export class InstanceSteps {
     const state = stateOf(instance);
     if (state === (suspended ? "suspended" : "running")) return;
     if (state !== "stopped") throw unfit(name, state, "started");
-    const { client } = this.#parts;
+    const { client } = this.#deps;
     if (suspended) {
       await client.tag(instance.InstanceId, [{ Key: suspendedTag, Value: "yes" }], leave.mayBegin);
       await this.#until(name, instance, "suspended", leave);
@@ -118,7 +118,7 @@ export class InstanceSteps {
   }
 
   async #create(name: string, leave: StepLeave): Promise<void> {
-    const { client, list, drafts, spent, launches } = this.#parts;
+    const { client, list, drafts, spent, launches } = this.#deps;
     const { seed, pollMs, lagMs } = this.#init;
     const request = drafts.get(name);
     if (request === undefined) throw new AgentError("NOT_FOUND", `${name} has no instance in ${client.place}`);
@@ -134,7 +134,7 @@ export class InstanceSteps {
     const state = stateOf(instance);
     if (state === "running") return;
     if (state !== "suspended") throw unfit(name, state, "resumed");
-    await this.#parts.client.start(instance.InstanceId, leave.mayBegin);
+    await this.#deps.client.start(instance.InstanceId, leave.mayBegin);
     await this.#unmark(instance, leave);
     await this.#untilStarted(name, instance, leave);
   }
@@ -146,7 +146,7 @@ export class InstanceSteps {
     if (state !== "running") throw unfit(name, state, "suspended");
     const { InstanceId, HibernationOptions } = instance;
     if (instance.State?.Name === "pending") await this.#untilStarted(name, instance, leave);
-    const { client } = this.#parts;
+    const { client } = this.#deps;
     await client.stop(InstanceId, HibernationOptions?.Configured === true ? { Hibernate: true } : {}, leave.mayBegin);
     await client.tag(InstanceId, [{ Key: suspendedTag, Value: "yes" }], leave.mayBegin);
     await this.#until(name, instance, "suspended", leave);
@@ -176,7 +176,7 @@ export class InstanceSteps {
     }
     const state = stateOf(instance);
     if (state === "running" || (state === "stopping" && force)) {
-      await this.#parts.client.stop(instance.InstanceId, force ? { Force: true } : {}, leave.mayBegin);
+      await this.#deps.client.stop(instance.InstanceId, force ? { Force: true } : {}, leave.mayBegin);
     }
     await this.#unmark(instance, leave);
     return instance;
@@ -184,7 +184,7 @@ export class InstanceSteps {
 
   /** First the disks are made to stay: an instance takes with it those that it was told to. */
   async #terminate(name: string, { mayBegin }: StepLeave): Promise<void> {
-    const { client, list, drafts, spent, launches } = this.#parts;
+    const { client, list, drafts, spent, launches } = this.#deps;
     drafts.delete(name);
     const instance = await this.#find(name);
     if (instance === undefined) return;
@@ -211,7 +211,7 @@ export class InstanceSteps {
 
   async #unmark(instance: KnownInstance, { mayBegin }: StepLeave): Promise<void> {
     if (tagOn(instance, suspendedTag) === undefined) return;
-    await this.#parts.client.untag(instance.InstanceId, suspendedTag, mayBegin);
+    await this.#deps.client.untag(instance.InstanceId, suspendedTag, mayBegin);
   }
 
   /** A start can be accepted and then fall back to `stopped`, for lack of capacity or of a volume's key. */
@@ -251,7 +251,7 @@ export class InstanceSteps {
     { signal }: StepLeave,
     isReached: (now: KnownInstance) => boolean,
   ): Promise<boolean> {
-    const { client, list } = this.#parts;
+    const { client, list } = this.#deps;
     const endMs = performance.now() + limitMs;
     for (;;) {
       const now = await this.#find(name);
@@ -272,12 +272,12 @@ export class InstanceSteps {
   async #require(name: string, what: string): Promise<KnownInstance> {
     const instance = await this.#find(name);
     if (instance !== undefined) return instance;
-    if (this.#parts.drafts.has(name)) throw unfit(name, "not created yet", what);
-    throw new AgentError("NOT_FOUND", `${name} has no instance in ${this.#parts.client.place}`);
+    if (this.#deps.drafts.has(name)) throw unfit(name, "not created yet", what);
+    throw new AgentError("NOT_FOUND", `${name} has no instance in ${this.#deps.client.place}`);
   }
 
   async #find(name: string): Promise<KnownInstance | undefined> {
-    const found = await this.#parts.list.of(name);
+    const found = await this.#deps.list.of(name);
     const unknown = whyStateUnknown(name, found);
     if (unknown !== undefined) throw new AgentError("OPERATION_FAILED", unknown);
     return found[0];

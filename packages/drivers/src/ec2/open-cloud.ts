@@ -1,7 +1,7 @@
 import type { CloudType } from "@berth/model";
 import { AgentError } from "@berth/runtime/agent-error";
 import type { BerthConfig, CloudSettings } from "@berth/runtime/config/berth-config";
-import { CloudClient, type CloudClientComponents, type CloudSdk } from "./cloud-client.ts";
+import { CloudClient, type CloudClientDependencies, type CloudSdk } from "./cloud-client.ts";
 import { CloudHypervisor } from "./cloud-hypervisor.ts";
 import { tokenDirectoryOf } from "./recent-launches.ts";
 
@@ -23,7 +23,7 @@ export async function openCloudClient(
   type: CloudType,
   uri: string,
   settings: CloudSettings,
-  pace: Pick<CloudClientComponents, "paceMs"> = {},
+  pace: Pick<CloudClientDependencies, "paceMs"> = {},
 ): Promise<CloudClient> {
   const endpoint = endpointOf(type, uri);
   const sdk = await loadSdk(type);

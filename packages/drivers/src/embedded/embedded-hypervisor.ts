@@ -22,7 +22,7 @@ import { applyNetworkStep } from "./network-steps.ts";
 import type { StateStore } from "./state-store.ts";
 import { knownDomains, lifecycleDifferences, watchStateFile } from "./state-watch.ts";
 
-export interface EmbeddedComponents {
+export interface EmbeddedDependencies {
   /** Where the state is kept; shared by every process that opens the same file. */
   readonly store: StateStore;
 }
@@ -47,8 +47,8 @@ export class EmbeddedHypervisor implements Hypervisor {
   #compared: EmbeddedState | undefined;
   #unwatch: (() => void) | undefined;
 
-  constructor(components: EmbeddedComponents) {
-    this.#store = components.store;
+  constructor(deps: EmbeddedDependencies) {
+    this.#store = deps.store;
   }
 
   async observe(): Promise<Observation> {

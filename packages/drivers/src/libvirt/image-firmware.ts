@@ -18,8 +18,8 @@ const patienceMs = 10_000;
 
 /** Whether the image at an absolute path boots with UEFI only. False where that cannot be told. */
 export async function needsEfi(path: string): Promise<boolean> {
-  const folder = await mkdtemp(join(tmpdir(), "berth-image-"));
-  const start = join(folder, "start");
+  const directory = await mkdtemp(join(tmpdir(), "berth-image-"));
+  const start = join(directory, "start");
   try {
     // qemu-img knows every format that a guest can have, and is there wherever libvirt makes disks.
     await run("qemu-img", ["dd", "-U", "-O", "raw", `bs=${tableBytes}`, "count=1", `if=${path}`, `of=${start}`], {
@@ -29,7 +29,7 @@ export async function needsEfi(path: string): Promise<boolean> {
   } catch {
     return false;
   } finally {
-    await rm(folder, { recursive: true, force: true });
+    await rm(directory, { recursive: true, force: true });
   }
 }
 

@@ -78,11 +78,11 @@ export async function changeLive(connection: Connection, domain: Domain, step: L
 }
 
 /** The kernel leaves out the processors that the host does not have. */
-const processorsMost = 1024;
+const processorsMax = 1024;
 
 function processorsOf({ processors }: { readonly processors?: string }): readonly number[] {
   const stated = processors === undefined ? undefined : readProcessors(processors);
-  return stated === undefined ? Array.from({ length: processorsMost }, (_, index) => index) : [...stated];
+  return stated === undefined ? Array.from({ length: processorsMax }, (_, index) => index) : [...stated];
 }
 
 /** At the place that the next start gives it, so that the guest finds the same device there; else wherever there is room now. */

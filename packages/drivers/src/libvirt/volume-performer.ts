@@ -46,20 +46,20 @@ export class VolumePerformer {
   }
 
   /** The active dir pool of a folder: the one there is, or a new one that lasts. */
-  async #poolFor(folder: string): Promise<StoragePool> {
+  async #poolFor(directory: string): Promise<StoragePool> {
     const { pools } = this.#connection;
     const known = await pools.list();
     for (const pool of known) {
-      if ((await this.#folderOf(pool)) === folder) return this.#activated(pool);
+      if ((await this.#directoryOf(pool)) === directory) return this.#activated(pool);
     }
     const taken = new Set(known.map(({ name }) => name));
-    const name = [basename(folder), folder.slice(1).replaceAll("/", "-")].find((wanted) => !taken.has(wanted));
+    const name = [basename(directory), directory.slice(1).replaceAll("/", "-")].find((wanted) => !taken.has(wanted));
     if (name === undefined || name === "") {
-      throw new AgentError("OPERATION_FAILED", `no name is free for a storage pool of ${folder}`, {
-        remedy: `define a dir pool with the target ${folder}`,
+      throw new AgentError("OPERATION_FAILED", `no name is free for a storage pool of ${directory}`, {
+        remedy: `define a dir pool with the target ${directory}`,
       });
     }
-    const target = newElement("target", {}, [newElement("path", {}, [folder])]);
+    const target = newElement("target", {}, [newElement("path", {}, [directory])]);
     const xml = writeXml(newElement("pool", { type: "dir" }, [newElement("name", {}, [name]), target]));
     return this.#activated(await pools.define(xml));
   }
@@ -73,7 +73,7 @@ export class VolumePerformer {
     return pool;
   }
 
-  async #folderOf(pool: StoragePool): Promise<string | undefined> {
+  async #directoryOf(pool: StoragePool): Promise<string | undefined> {
     const parsed = parseXml(await this.#connection.pools.xml(pool));
     const path = parsed.ok ? descend(parsed.root, "target", "path") : undefined;
     return path && textOf(path).replace(/(.)\/+$/, "$1");

@@ -43,7 +43,7 @@ export interface Containers {
 export type FreezerState = "thawed" | "freezing" | "frozen";
 
 /** Groups in which libvirt makes those of guests: partitions, and slices of systemd. */
-const partitionFolder = /^(?:machine|system|user)$|\.partition$|\.slice$/;
+const partitionDirectory = /^(?:machine|system|user)$|\.partition$|\.slice$/;
 
 /**
  * All containers of libvirt on this machine; a handful of directories are read where there are none.
@@ -51,12 +51,12 @@ const partitionFolder = /^(?:machine|system|user)$|\.partition$|\.slice$/;
  */
 export function findContainers({ cgroupRoot = "/sys/fs/cgroup", runDirectory }: ContainerPaths = {}): Containers {
   try {
-    const found = containerFolders(freezerRoot(cgroupRoot));
+    const found = containerDirectories(freezerRoot(cgroupRoot));
     const records = readContainerRecords(runDirectory);
-    const groups = found.flatMap(({ folder, machine }) => {
+    const groups = found.flatMap(({ folder: directory, machine }) => {
       const owner = records.find(({ id, name }) => machineName(id, name) === machine);
-      const pid = anyProcessOf(folder);
-      return pid === undefined ? [] : [{ folder, machine, owner, pid }];
+      const pid = anyProcessOf(directory);
+      return pid === undefined ? [] : [{ folder: directory, machine, owner, pid }];
     });
     return { groups, records };
   } catch (cause) {
@@ -76,22 +76,22 @@ export function groupsOf(named: NamedContainer, groups: readonly ContainerGroup[
 /** On a host with the first version of control groups, the freezer is a tree of its own. */
 function freezerRoot(cgroupRoot: string): string {
   const own = join(cgroupRoot, "freezer");
-  return foldersIn(own).length > 0 ? own : cgroupRoot;
+  return directoriesIn(own).length > 0 ? own : cgroupRoot;
 }
 
 /** Never looks inside a container's group, where the guest chooses the names. */
-function containerFolders(parent: string): readonly Pick<ContainerGroup, "folder" | "machine">[] {
-  return foldersIn(parent).flatMap((name) => {
-    const folder = join(parent, name);
+function containerDirectories(parent: string): readonly Pick<ContainerGroup, "folder" | "machine">[] {
+  return directoriesIn(parent).flatMap((name) => {
+    const directory = join(parent, name);
     const machine = machineOf(name);
-    if (machine !== undefined) return [{ folder, machine }];
-    return partitionFolder.test(name) ? containerFolders(folder) : [];
+    if (machine !== undefined) return [{ folder: directory, machine }];
+    return partitionDirectory.test(name) ? containerDirectories(directory) : [];
   });
 }
 
-function foldersIn(folder: string): readonly string[] {
+function directoriesIn(directory: string): readonly string[] {
   try {
-    return readdirSync(folder, { withFileTypes: true }).flatMap((entry) => (entry.isDirectory() ? [entry.name] : []));
+    return readdirSync(directory, { withFileTypes: true }).flatMap((entry) => (entry.isDirectory() ? [entry.name] : []));
   } catch (error) {
     if (isGone(error)) return [];
     throw error;
@@ -99,39 +99,39 @@ function foldersIn(folder: string): readonly string[] {
 }
 
 /** The group and all groups in it: a container may have its own systemd. */
-function treeOf(folder: string): readonly string[] {
-  return [folder, ...foldersIn(folder).flatMap((name) => treeOf(join(folder, name)))];
+function treeOf(directory: string): readonly string[] {
+  return [directory, ...directoriesIn(directory).flatMap((name) => treeOf(join(directory, name)))];
 }
 
-function processesIn(folder: string): readonly number[] {
-  return textOf(join(folder, "cgroup.procs")).split("\n").filter(Boolean).map(Number);
+function processesIn(directory: string): readonly number[] {
+  return textOf(join(directory, "cgroup.procs")).split("\n").filter(Boolean).map(Number);
 }
 
 /** A process that moves between sub-groups can be missed by one pass over them. */
-function anyProcessOf(folder: string): number | undefined {
-  let [pid] = processesIn(folder);
-  for (let pass = 0; pid === undefined && pass < 3; pass += 1) [pid] = treeOf(folder).flatMap(processesIn);
+function anyProcessOf(directory: string): number | undefined {
+  let [pid] = processesIn(directory);
+  for (let pass = 0; pid === undefined && pass < 3; pass += 1) [pid] = treeOf(directory).flatMap(processesIn);
   return pid;
 }
 
 /** A state that cannot be read is `freezing`: neither confirmed stopped nor known to need no thaw. */
-export function freezerState({ folder }: ContainerGroup): FreezerState {
+export function freezerState({ folder: directory }: ContainerGroup): FreezerState {
   try {
-    const first = textOf(join(folder, "freezer.state")).trim();
+    const first = textOf(join(directory, "freezer.state")).trim();
     if (first !== "") return first.toLowerCase() as FreezerState;
-    if (/^frozen 1$/m.test(textOf(join(folder, "cgroup.events")))) return "frozen";
-    return textOf(join(folder, "cgroup.freeze")).trim() === "1" ? "freezing" : "thawed";
+    if (/^frozen 1$/m.test(textOf(join(directory, "cgroup.events")))) return "frozen";
+    return textOf(join(directory, "cgroup.freeze")).trim() === "1" ? "freezing" : "thawed";
   } catch {
     return "freezing";
   }
 }
 
 /** Asks the kernel to stop all of its processes, or to let them go on. Throws what the file system throws. */
-export function setFrozen({ folder }: Pick<ContainerGroup, "folder">, frozen: boolean): void {
-  const [file, word] = existsSync(join(folder, "freezer.state"))
+export function setFrozen({ folder: directory }: Pick<ContainerGroup, "folder">, frozen: boolean): void {
+  const [file, word] = existsSync(join(directory, "freezer.state"))
     ? ["freezer.state", frozen ? "FROZEN" : "THAWED"]
     : ["cgroup.freeze", frozen ? "1" : "0"];
-  writeFileSync(join(folder, file), word, { flag: "r+" });
+  writeFileSync(join(directory, file), word, { flag: "r+" });
 }
 
 /**
@@ -144,7 +144,7 @@ export function killContainer(group: ContainerGroup): boolean {
     setFrozen(group, true);
     const tree = treeOf(group.folder);
     for (const pid of tree.flatMap(processesIn)) kill(pid);
-    for (const folder of tree.toReversed()) unlessGone(() => setFrozen({ folder }, false));
+    for (const directory of tree.toReversed()) unlessGone(() => setFrozen({ folder: directory }, false));
     return true;
   } catch (error) {
     return isGone(error) && !existsSync(group.folder);

@@ -27,7 +27,7 @@ const endDeadlineMs = 20_000;
 const pollMs = 20;
 const askAgainMs = 200;
 
-export interface ContainerHypervisorComponents extends ContainerPaths {
+export interface ContainerHypervisorDependencies extends ContainerPaths {
   readonly libvirt: Hypervisor;
 }
 
@@ -40,7 +40,7 @@ export class ContainerHypervisor extends LibvirtBasedHypervisor {
   /** Containers that have ended, but that libvirt reported as running at the last poll. */
   #missed = new Set<string>();
 
-  constructor({ libvirt, ...paths }: ContainerHypervisorComponents) {
+  constructor({ libvirt, ...paths }: ContainerHypervisorDependencies) {
     super(libvirt);
     this.#paths = paths;
   }

@@ -15,7 +15,7 @@ const destroyPatienceMs = 10_000;
 /** So many looks may pass until libvirt learns of an end that was not its doing. */
 const learningLooks = 20;
 /** As many as Xen counts. */
-const pausesMost = 255;
+const pausesMax = 255;
 
 export class XenSteps {
   readonly #libvirt: Hypervisor;
@@ -46,7 +46,7 @@ export class XenSteps {
   async resume(step: StepOf<"resume-domain">, mayBegin: () => void = () => {}): Promise<void> {
     const refusal = await refusalOf(this.#libvirt.perform(step, undefined, mayBegin));
     if (refusal?.code === "ABORTED") throw refusal;
-    for (let pauses = 0; pauses <= pausesMost; pauses += 1) {
+    for (let pauses = 0; pauses <= pausesMax; pauses += 1) {
       const domain = await this.#find(step);
       if (domain === undefined && refusal !== undefined) throw refusal;
       if (domain?.state !== "paused") return;

@@ -10,7 +10,7 @@ import { LanQuestions } from "./lan-questions.ts";
 /** mDNS's own port. */
 const defaultPort = 5353;
 /** Members of a fleet in which all answer while one is missing. In a larger one so many answers would be a flood. */
-const answeringMost = 32;
+const answeringMax = 32;
 /** Default delays before discovery starts and stops, in ms: an ordinary restart is over by then, and peers may still be querying. */
 const beginsAfterMs = 5_000;
 const endsAfterMs = 60_000;
@@ -27,7 +27,7 @@ export interface LanDiscoveryInit {
   readonly always: boolean;
 }
 
-export interface LanComponents {
+export interface LanDependencies {
   readonly peerId: PeerId;
   readonly addressManager: { getAddresses(): readonly Multiaddr[] };
 }
@@ -39,7 +39,7 @@ export type LanMode = "off" | "answers" | "asks";
 export function wantedMode({ heard, all }: { readonly heard: number; readonly all: number }): LanMode {
   if (heard === all) return "off";
   if (heard === 0) return "asks";
-  return all < answeringMost ? "answers" : "off";
+  return all < answeringMax ? "answers" : "off";
 }
 
 /**
@@ -51,7 +51,7 @@ export class LanDiscovery {
   readonly #init: LanDiscoveryInit;
   readonly #found = new Map<string, readonly string[]>();
   readonly #switch: LanSwitch;
-  #components: LanComponents | undefined;
+  #deps: LanDependencies | undefined;
   #running: LanQuestions | undefined;
 
   constructor(init: LanDiscoveryInit) {
@@ -65,14 +65,14 @@ export class LanDiscovery {
   }
 
   /** libp2p starts and stops it with the node. Not as its discovery: that would keep every machine that ever answered. */
-  service(components: LanComponents): { start(): Promise<void>; stop(): Promise<void> } {
+  service(deps: LanDependencies): { start(): Promise<void>; stop(): Promise<void> } {
     return {
       start: async () => {
-        this.#components = components;
+        this.#deps = deps;
         await this.#run(this.#switch.mode);
       },
       stop: async () => {
-        this.#components = undefined;
+        this.#deps = undefined;
         await this.#run("off");
       },
     };
@@ -80,7 +80,7 @@ export class LanDiscovery {
 
   /** Call at every tick, with the number of reachable peers. */
   look(nowMs: number, peers: { readonly heard: number; readonly all: number }): void {
-    if (this.#init.always || this.#components === undefined) return;
+    if (this.#init.always || this.#deps === undefined) return;
     const mode = this.#switch.look(nowMs, wantedMode(peers));
     if (mode !== undefined) void this.#run(mode);
   }
@@ -90,10 +90,10 @@ export class LanDiscovery {
     const before = this.#running;
     this.#running = undefined;
     await before?.stop();
-    if (mode === "off" || this.#components === undefined) return;
+    if (mode === "off" || this.#deps === undefined) return;
     // The fleet's name does not belong on the wire; its hash keeps two fleets apart as well.
     const label = createHash("sha256").update(`berth-lan ${fleet}`).digest("hex").slice(0, 16);
-    const { peerId, addressManager } = this.#components;
+    const { peerId, addressManager } = this.#deps;
     this.#running = new LanQuestions({
       service: `_berth-${label}._udp.local`,
       port: port ?? defaultPort,

@@ -28,7 +28,7 @@ export type GreetingVerdict =
   | { readonly kind: "clones"; readonly clones: Clones };
 
 /** Runs that are remembered of one host. */
-const runsMost = 8;
+const runsMax = 8;
 /** A clone is reported for this long after its last activity, in ms. */
 const toldMs = 120_000;
 
@@ -65,7 +65,7 @@ export class CloneDetector {
       known.seenMs = nowMs;
       return { kind: "clones", clones: known.clones };
     }
-    known.runs = [...runs, greeting].slice(-runsMost);
+    known.runs = [...runs, greeting].slice(-runsMax);
     // The agent of the accepted machine was restarted.
     if (known.clones?.kept.at === greeting.at) known.clones = { ...known.clones, kept: greeting };
     return current.at === greeting.at || !isFormerHeard ? { kind: "ordinary" } : { kind: "moved", former: current };

@@ -16,7 +16,7 @@ import { cut } from "./silent-links.ts";
 /** A run seen within this time counts as alive when another sends its hello, in ms. @default 5 s: more than the heartbeat interval */
 const aliveMs = 5_000;
 
-export interface CloneGuardParts {
+export interface CloneGuardDependencies {
   readonly node: PeerNode;
   readonly links: PeerLinks;
   readonly tally: PeerTally;
@@ -26,16 +26,16 @@ export interface CloneGuardParts {
 
 /** Keeps the link to the first of two machines with one key, and the second one out. */
 export class CloneGuard {
-  readonly #parts: CloneGuardParts;
+  readonly #deps: CloneGuardDependencies;
   readonly #watch = new CloneDetector();
 
-  constructor(parts: CloneGuardParts) {
-    this.#parts = parts;
+  constructor(deps: CloneGuardDependencies) {
+    this.#deps = deps;
   }
 
   /** Call with each hello, before the peer record counts it as activity. */
   greeted({ member, connection }: PeerLink, { life }: Hello, record: PeerRecord): void {
-    const { clock, tally, connections } = this.#parts;
+    const { clock, tally, connections } = this.#deps;
     const now = clock.nowMs;
     const isFormerHeard = record.state === "up" && record.silentMs(now) < aliveMs;
     const verdict = this.#watch.greeted(member.hostId, { life, at: hostOf(connection.remoteAddr) }, isFormerHeard, now);
@@ -54,16 +54,16 @@ export class CloneGuard {
 
   /** Whether a connection is of the second machine. */
   refuses({ hostId }: Member, address: Multiaddr, isHeard: boolean): boolean {
-    return this.#watch.refuses(hostId, hostOf(address), isHeard, this.#parts.clock.nowMs);
+    return this.#watch.refuses(hostId, hostOf(address), isHeard, this.#deps.clock.nowMs);
   }
 
   clonesOf({ hostId }: Member): Clones | undefined {
-    return this.#watch.clonesOf(hostId, this.#parts.clock.nowMs);
+    return this.#watch.clonesOf(hostId, this.#deps.clock.nowMs);
   }
 
   /** A host that this one dials would else wait for ever behind its copy, which has its place. */
   async #askFormer(member: Member, at: string): Promise<void> {
-    const { node, links } = this.#parts;
+    const { node, links } = this.#deps;
     const addresses = member.addresses.map((address) => multiaddr(`${address}/p2p/${member.peerId}`));
     const former = addresses.filter((address) => hostOf(address) === at);
     if (former.length === 0) return;

@@ -4,13 +4,13 @@ import { type PeerTiming, suspicionMs } from "../peer-timing.ts";
 import type { PeerLinks } from "../transport/peer-links.ts";
 import type { AwakeClock } from "./awake-clock.ts";
 import type { PeerRecord } from "./peer-record.ts";
-import { SilentLinks, type SilentLinksParts } from "./silent-links.ts";
+import { SilentLinks, type SilentLinksDependencies } from "./silent-links.ts";
 import type { Suspicions } from "./suspicions.ts";
 
 /** A link that is replaced by another within this time was never down. Milliseconds. */
 const replaceMs = 200;
 
-export interface SilenceWatchParts extends Pick<SilentLinksParts, "onBroken"> {
+export interface SilenceWatchDependencies extends Pick<SilentLinksDependencies, "onBroken"> {
   readonly clock: AwakeClock;
   readonly timing: PeerTiming;
   readonly links: PeerLinks;
@@ -24,18 +24,18 @@ export interface SilenceWatchParts extends Pick<SilentLinksParts, "onBroken"> {
 
 /** Detects unreachable peers and handles their connections. */
 export class FailureDetector {
-  readonly #parts: SilenceWatchParts;
+  readonly #deps: SilenceWatchDependencies;
   readonly #silent: SilentLinks;
   #due: NodeJS.Timeout | undefined;
 
-  constructor(parts: SilenceWatchParts) {
-    this.#parts = parts;
-    this.#silent = new SilentLinks(parts);
+  constructor(deps: SilenceWatchDependencies) {
+    this.#deps = deps;
+    this.#silent = new SilentLinks(deps);
   }
 
   /** Checks every peer, and schedules an extra check for a deadline that falls before the next tick. */
   look(now: number): void {
-    const { clock, timing, suspicions, records } = this.#parts;
+    const { clock, timing, suspicions, records } = this.#deps;
     clearTimeout(this.#due);
     let dueMs = Number.POSITIVE_INFINITY;
     for (const record of records()) {
@@ -49,7 +49,7 @@ export class FailureDetector {
 
   /** Reports a peer as down, unless it already was. */
   tellDown(record: PeerRecord, reason: PeerDown["reason"]): void {
-    const { clock, suspicions, onDown } = this.#parts;
+    const { clock, suspicions, onDown } = this.#deps;
     const now = clock.nowMs;
     const event = record.down(now, reason, suspicions.sinceMs(record, now));
     if (event !== undefined) onDown(event);
@@ -60,7 +60,7 @@ export class FailureDetector {
   }
 
   #lookAt(record: PeerRecord, now: number): void {
-    const { links, suspicions } = this.#parts;
+    const { links, suspicions } = this.#deps;
     if (record.state === "down") {
       suspicions.lookAtDown(record, now);
       if (links.get(record.member.hostId)?.hello !== undefined) this.#silent.look(record, now);
@@ -76,7 +76,7 @@ export class FailureDetector {
 
   /** Closes a broken link before its peer is down, where waiting would only cost lease time. */
   #lookAtLink(record: PeerRecord, now: number): void {
-    const { links, timing, hasUntriedAddress } = this.#parts;
+    const { links, timing, hasUntriedAddress } = this.#deps;
     const link = links.get(record.member.hostId);
     if (link === undefined) return;
     if (record.suspectedMs !== undefined) {

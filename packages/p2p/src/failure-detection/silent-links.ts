@@ -7,7 +7,7 @@ import type { PeerRecord } from "./peer-record.ts";
 
 const silence = "closed because the peer stopped responding";
 
-export interface SilentLinksParts {
+export interface SilentLinksDependencies {
   readonly timing: Pick<PeerTiming, "suspectMs" | "keptMs">;
   readonly connections: (member: Member) => readonly Connection[];
   /** Before a connection is closed whose data the peer does not acknowledge. */
@@ -24,16 +24,16 @@ export interface SilentLinksParts {
  * twenty times as much as a heartbeat, so in an overloaded fleet it would silence more hosts.
  */
 export class SilentLinks {
-  readonly #parts: SilentLinksParts;
+  readonly #deps: SilentLinksDependencies;
   #reading: Promise<KernelAcks> | undefined;
 
-  constructor(parts: SilentLinksParts) {
-    this.#parts = parts;
+  constructor(deps: SilentLinksDependencies) {
+    this.#deps = deps;
   }
 
   /** To be called when a peer is called down that is still connected, and at every tick as long as it is. */
   look(record: PeerRecord, nowMs: number): void {
-    const { timing, connections } = this.#parts;
+    const { timing, connections } = this.#deps;
     if (nowMs - record.keptMs < timing.suspectMs) return;
     record.keptMs = nowMs;
     // After so long something may be stuck that no kernel knows of, such as a proxy in between.
@@ -59,19 +59,19 @@ export class SilentLinks {
 
   #acks(): Promise<KernelAcks> {
     // All peers of a partitioned host fall silent at once, so one read serves them all.
-    this.#reading ??= (this.#parts.readAcks ?? readKernelAcks)().finally(() => {
+    this.#reading ??= (this.#deps.readAcks ?? readKernelAcks)().finally(() => {
       this.#reading = undefined;
     });
     return this.#reading;
   }
 
   #cutBroken({ member }: PeerRecord, connection: Connection, arrival: Arrival | undefined): void {
-    if (connection.status === "open") this.#parts.onBroken?.(member, connection, arrival === "repeated-large");
+    if (connection.status === "open") this.#deps.onBroken?.(member, connection, arrival === "repeated-large");
     cut([connection], silence);
   }
 
   async #cutIfBroken(record: PeerRecord): Promise<void> {
-    const held = this.#parts.connections(record.member);
+    const held = this.#deps.connections(record.member);
     const acks = await this.#acks();
     if (record.state === "up") return;
     const arrivals = held.map((connection) => ({ connection, arrival: arrivalAt(acks, connection.remoteAddr) }));

@@ -16,7 +16,7 @@ import type { PeerRecord } from "./peer-record.ts";
 /** Others that are asked about one peer: one of them may be cut off as well. */
 const witnessesMax = 3;
 
-export interface SuspicionsParts {
+export interface SuspicionsDependencies {
   readonly self: HostId;
   readonly links: PeerLinks;
   readonly timing: PeerTiming;
@@ -25,10 +25,10 @@ export interface SuspicionsParts {
 }
 
 export class Suspicions {
-  readonly #parts: SuspicionsParts;
+  readonly #deps: SuspicionsDependencies;
 
-  constructor(parts: SuspicionsParts) {
-    this.#parts = parts;
+  constructor(deps: SuspicionsDependencies) {
+    this.#deps = deps;
   }
 
   /**
@@ -36,14 +36,14 @@ export class Suspicions {
    * dies, all others last received from it within one round of heartbeats.)
    */
   sinceMs(record: PeerRecord, nowMs: number): number {
-    const { suspectMs, confirmMs, tickMs } = this.#parts.timing;
+    const { suspectMs, confirmMs, tickMs } = this.#deps.timing;
     const lastHeardMs = nowMs - record.silentMs(nowMs);
-    return Math.max(nowMs - 2 * (suspectMs + confirmMs), lastHeardMs + this.#parts.links.beatPauseMs + tickMs);
+    return Math.max(nowMs - 2 * (suspectMs + confirmMs), lastHeardMs + this.#deps.links.beatPauseMs + tickMs);
   }
 
   /** The earliest time at which checking a peer that is up can change anything. */
   dueMs(record: PeerRecord, nowMs: number): number {
-    const { timing, links } = this.#parts;
+    const { timing, links } = this.#deps;
     const { suspectedMs } = record;
     if (suspectedMs !== undefined) return suspectedMs + timing.confirmMs;
     return nowMs - record.silentMs(nowMs) + suspicionMs(timing, links.beatPauseMs);
@@ -51,7 +51,7 @@ export class Suspicions {
 
   /** True if the peer was probed and did not answer in time. */
   isGone(record: PeerRecord, nowMs: number): boolean {
-    const { timing, links } = this.#parts;
+    const { timing, links } = this.#deps;
     if (record.suspectedMs === undefined && record.silentMs(nowMs) > suspicionMs(timing, links.beatPauseMs)) {
       this.#suspect(record, nowMs);
     }
@@ -62,13 +62,13 @@ export class Suspicions {
 
   /** Asks others again, now and then, about a peer that is down: for status. */
   lookAtDown(record: PeerRecord, nowMs: number): void {
-    const { suspectMs, confirmMs } = this.#parts.timing;
+    const { suspectMs, confirmMs } = this.#deps.timing;
     if (nowMs - record.askedMs > suspectMs + confirmMs) this.#askOthers(record, nowMs);
   }
 
   /** Answers a peer's probe. If the target is silent here too, this host probes it at once instead of waiting. */
   answer(from: PeerLink, { host }: Probe, nowMs: number): void {
-    const { self, record, timing, links } = this.#parts;
+    const { self, record, timing, links } = this.#deps;
     if (host === self) {
       from.sendProbe({ t: "probed", host, heardMs: 0 });
       return;
@@ -85,11 +85,11 @@ export class Suspicions {
   /** Takes a probe reply. A reply about the sender itself has already counted as activity. */
   take(from: HostId, { host, heardMs }: ProbeReply, nowMs: number): void {
     if (host === from) return;
-    this.#parts.record(host)?.heardThrough(from, heardMs === undefined ? undefined : nowMs - heardMs);
+    this.#deps.record(host)?.heardThrough(from, heardMs === undefined ? undefined : nowMs - heardMs);
   }
 
   #suspect(record: PeerRecord, nowMs: number): void {
-    const { links, tally } = this.#parts;
+    const { links, tally } = this.#deps;
     const { hostId } = record.member;
     record.suspectedMs = nowMs;
     tally.count("suspected");
@@ -101,7 +101,7 @@ export class Suspicions {
   #askOthers(record: PeerRecord, nowMs: number): void {
     const { hostId } = record.member;
     record.askedMs = nowMs;
-    const others = this.#parts.links.all().filter((link) => link.member.hostId !== hostId && link.can("probe"));
+    const others = this.#deps.links.all().filter((link) => link.member.hostId !== hostId && link.can("probe"));
     for (let asked = 0; asked < witnessesMax && others.length > 0; asked += 1) {
       const [link] = others.splice(Math.floor(Math.random() * others.length), 1);
       link?.sendProbe({ t: "probe", host: hostId });

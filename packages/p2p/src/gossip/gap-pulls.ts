@@ -15,10 +15,10 @@ import type { Hole } from "./gossip-sequence.ts";
 /** Batches of one answer. */
 const answersMax = 64;
 /** At a time: a host that misses batches of many is short of time, and each pull costs a stream. */
-const pullsMost = 4;
+const pullsMax = 4;
 const framing = { maxDataLength: frameBytesMax, maxBufferSize: readBufferBytes };
 
-export interface GapPullsParts {
+export interface GapPullsDependencies {
   readonly node: PeerNode;
   readonly names: ProtocolNames;
   readonly members: () => MemberList;
@@ -29,15 +29,15 @@ export interface GapPullsParts {
 
 /** Asks a host for gossip batches of its own that got lost, on a stream of their own so that votes do not wait behind them. */
 export class GapPulls {
-  readonly #parts: GapPullsParts;
+  readonly #deps: GapPullsDependencies;
   readonly #pulling = new Set<HostId>();
 
-  constructor(parts: GapPullsParts) {
-    this.#parts = parts;
+  constructor(deps: GapPullsDependencies) {
+    this.#deps = deps;
   }
 
   async start(): Promise<void> {
-    const { node, names } = this.#parts;
+    const { node, names } = this.#deps;
     for (const major of names.majors) {
       await node.handle(names.pulls(major), (stream, connection) => void this.#answer(stream, connection), {
         maxInboundStreams: 2,
@@ -47,14 +47,14 @@ export class GapPulls {
   }
 
   hasRoomFor(host: HostId): boolean {
-    return !this.#pulling.has(host) && this.#pulling.size < pullsMost;
+    return !this.#pulling.has(host) && this.#pulling.size < pullsMax;
   }
 
   /** Pulls a hole. What arrives is delivered like gossip; the rest is requested again at the next check. */
   async pull(member: Member, connection: Connection, major: number, hole: Hole): Promise<void> {
     if (this.#pulling.has(member.hostId)) return;
     this.#pulling.add(member.hostId);
-    const { names, tally } = this.#parts;
+    const { names, tally } = this.#deps;
     const signal = this.#limit();
     let stream: Stream | undefined;
     try {
@@ -64,7 +64,7 @@ export class GapPulls {
       for (let left = Math.min(answersMax, hole.to - hole.from + 1); left > 0; left -= 1) {
         const bytes = await frames.read({ signal });
         tally.count("gap-pulled");
-        this.#parts.onBatch(member, bytes.subarray());
+        this.#deps.onBatch(member, bytes.subarray());
       }
       await stream.close({ signal });
     } catch (error) {
@@ -76,11 +76,11 @@ export class GapPulls {
   }
 
   #limit(): AbortSignal {
-    return AbortSignal.timeout(pullMs * crowding(this.#parts.members().others.length));
+    return AbortSignal.timeout(pullMs * crowding(this.#deps.members().others.length));
   }
 
   async #answer(stream: Stream, connection: Connection): Promise<void> {
-    const { members, history, tally } = this.#parts;
+    const { members, history, tally } = this.#deps;
     const signal = this.#limit();
     try {
       const frames = lpStream(stream, framing);

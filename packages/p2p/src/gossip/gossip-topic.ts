@@ -16,7 +16,7 @@ import { GossipHistory } from "./gossip-history.ts";
 import type { Arrival } from "./gossip-sequence.ts";
 import { MeshWidth } from "./mesh-width.ts";
 
-export interface GossipTopicParts {
+export interface GossipTopicDependencies {
   readonly self: HostId;
   readonly node: PeerNode;
   readonly names: ProtocolNames;
@@ -40,14 +40,14 @@ export const lacksOwnStream = "an outbound gossip stream";
 export class GossipTopic {
   readonly history: GossipHistory;
   readonly mesh: MeshWidth;
-  readonly #parts: GossipTopicParts;
+  readonly #deps: GossipTopicDependencies;
   readonly #events: GossipTopicEvents;
   #scoreDecay: WallTicks | undefined;
 
-  constructor(parts: GossipTopicParts, events: GossipTopicEvents) {
-    this.#parts = parts;
+  constructor(deps: GossipTopicDependencies, events: GossipTopicEvents) {
+    this.#deps = deps;
     this.#events = events;
-    const { node, names } = parts;
+    const { node, names } = deps;
     this.mesh = new MeshWidth(
       node.services.gossip,
       names.majors.map((major) => names.topic(major)),
@@ -57,7 +57,7 @@ export class GossipTopic {
   }
 
   start(): void {
-    const { node, names } = this.#parts;
+    const { node, names } = this.#deps;
     for (const major of names.majors) {
       const topic = names.topic(major);
       node.services.gossip.topicValidators.set(topic, (_source, message) => this.#onPublished(message));
@@ -75,13 +75,13 @@ export class GossipTopic {
 
   /** Publishes one message; a push that is too big goes as two halves, each in its turn. */
   publish(message: Message): SendOutcome {
-    const { self, guards, tally, node, names } = this.#parts;
+    const { self, guards, tally, node, names } = this.#deps;
     const batch: GossipBatch = { t: "batch", ...this.history.next, origin: self, m: message };
     const bytes = encodeFrame(batch);
     if (guards.checkSize && bytes.length > frameBytesMax) return this.#publishHalves(message);
     this.history.add(bytes);
     tally.count("published");
-    node.services.gossip.publish(names.topic(this.#parts.commonMajor()), bytes).catch((error: unknown) => {
+    node.services.gossip.publish(names.topic(this.#deps.commonMajor()), bytes).catch((error: unknown) => {
       // A peer that misses it sees the number missing and pulls it.
       tally.warn("slow-reader", `a gossip batch was not published to all: ${String(error)}`);
     });
@@ -90,7 +90,7 @@ export class GossipTopic {
 
   /** What gossip with a connected peer lacks: our stream to it, its stream to us, or its subscription. */
   lackOf(peerId: PeerId, connections: readonly Connection[], major: number): string | undefined {
-    const { node, names } = this.#parts;
+    const { node, names } = this.#deps;
     const protocols = names.gossip;
     const streams = connections
       .flatMap(({ streams }) => streams)
@@ -104,7 +104,7 @@ export class GossipTopic {
   }
 
   read(member: Member, bytes: Uint8Array): GossipBatch | undefined {
-    const { tally } = this.#parts;
+    const { tally } = this.#deps;
     const decoded = decodeFrame(bytes, batchSchema);
     if (decoded.kind !== "ok") {
       const why = decoded.kind === "malformed" ? decoded.reason : "it exceeds the size limit";
@@ -123,7 +123,7 @@ export class GossipTopic {
   #publishHalves(message: Message): SendOutcome {
     const halves = splitMessage(message);
     if (halves === undefined) {
-      this.#parts.tally.warn("oversize", `a ${message.kind} message exceeds the size limit and was not published`);
+      this.#deps.tally.warn("oversize", `a ${message.kind} message exceeds the size limit and was not published`);
       return { kind: "dropped", reason: "oversize" };
     }
     const outcomes = halves.map((half) => this.publish(half));
@@ -133,7 +133,7 @@ export class GossipTopic {
   /** Called once per message, after gossipsub has verified the signature. What is rejected is not passed on either. */
   #onPublished(message: PublishedMessage): TopicValidatorResult {
     if (message.type !== "signed") return TopicValidatorResult.Reject;
-    const { tally, members } = this.#parts;
+    const { tally, members } = this.#deps;
     const member = members().peer(message.from.toString());
     if (member === undefined) {
       tally.warn("unknown-peer", `rejected gossip from ${message.from}, which is not on the member list`);

@@ -6,7 +6,7 @@
  */
 import type { AwakeClock } from "../failure-detection/awake-clock.ts";
 import type { PeerRecord } from "../failure-detection/peer-record.ts";
-import { dialMostMs } from "../peer-limits.ts";
+import { dialMaxMs } from "../peer-limits.ts";
 import type { PeerTiming } from "../peer-timing.ts";
 import { paddingBytesMax, pathsMax } from "../schemas/path-schema.ts";
 import type { PingChannel } from "./ping-channel.ts";
@@ -17,7 +17,7 @@ const reprobeMs = 15_000;
 /** A suspicion ends after this long without new evidence. */
 const expiryMs = 60_000;
 
-export interface MtuProbesParts {
+export interface MtuProbesDependencies {
   readonly clock: AwakeClock;
   readonly timing: PeerTiming;
   readonly record: PeerRecord;
@@ -37,13 +37,13 @@ type Verdict = "passes" | "fails" | "unreachable" | "unknown";
 
 /** The suspected addresses of one peer. */
 export class MtuProbes {
-  readonly #parts: MtuProbesParts;
+  readonly #deps: MtuProbesDependencies;
   /** The key is undefined for a peer that cannot be dialled. */
   readonly #suspects = new Map<string | undefined, Suspect>();
   #running: { untilMs: number; readonly limit: AbortController; channel?: PingChannel } | undefined;
 
-  constructor(parts: MtuProbesParts) {
-    this.#parts = parts;
+  constructor(deps: MtuProbesDependencies) {
+    this.#deps = deps;
   }
 
   /** A black hole is suspected or proven. */
@@ -61,7 +61,7 @@ export class MtuProbes {
   }
 
   suspect(address: string | undefined, wasDialled: boolean): void {
-    const { clock, onChange } = this.#parts;
+    const { clock, onChange } = this.#deps;
     const known = this.#suspects.get(address);
     if (known !== undefined) known.untilMs = clock.nowMs + expiryMs;
     else if (this.#suspects.size < pathsMax)
@@ -78,7 +78,7 @@ export class MtuProbes {
     for (const [address, suspect] of this.#suspects) {
       if (nowMs > suspect.untilMs) {
         this.#suspects.delete(address);
-        this.#parts.onChange();
+        this.#deps.onChange();
       } else if (mayProbe && address !== undefined && nowMs >= suspect.nextMs) {
         void this.#probe(address).then((verdict) => this.#judge(address, suspect, verdict));
         return;
@@ -92,9 +92,9 @@ export class MtuProbes {
   }
 
   async #probe(address: string): Promise<Verdict> {
-    const { clock, timing, record, dial } = this.#parts;
+    const { clock, timing, record, dial } = this.#deps;
     const limit = new AbortController();
-    this.#running = { untilMs: clock.nowMs + dialMostMs, limit };
+    this.#running = { untilMs: clock.nowMs + dialMaxMs, limit };
     const running = this.#running;
     try {
       running.channel = await dial(address, limit.signal);
@@ -111,7 +111,7 @@ export class MtuProbes {
   }
 
   #judge(address: string, suspect: Suspect, verdict: Verdict): void {
-    const { clock, onChange } = this.#parts;
+    const { clock, onChange } = this.#deps;
     if (verdict === "fails") {
       suspect.failures += 1;
       suspect.untilMs = clock.nowMs + expiryMs;

@@ -16,10 +16,10 @@ import type { PeerLink } from "../transport/peer-link.ts";
 import { type ProtocolNames, smallPacketsRequest } from "../transport/protocol-names.ts";
 import { MtuProbes } from "./mtu-probes.ts";
 import { AddressStates, BreakHistory } from "./path-history.ts";
-import { PingChannel, type PingChannelParts } from "./ping-channel.ts";
+import { PingChannel, type PingChannelDependencies } from "./ping-channel.ts";
 import { Standbys } from "./standbys.ts";
 
-export interface PeerPathsParts extends PingChannelParts {
+export interface PeerPathsDependencies extends PingChannelDependencies {
   readonly self: HostId;
   readonly node: PeerNode;
   readonly names: ProtocolNames;
@@ -31,7 +31,7 @@ export interface PeerPathsParts extends PingChannelParts {
  * only to a peer with the feature `paths`, because earlier releases take a second connection for a replacement of the first.
  */
 export class PeerPaths {
-  readonly #parts: PeerPathsParts;
+  readonly #deps: PeerPathsDependencies;
   readonly #record: PeerRecord;
   readonly #standbys: Standbys;
   readonly #probes: MtuProbes;
@@ -45,10 +45,10 @@ export class PeerPaths {
   #isReportDue = false;
   #keepsStandbys = false;
 
-  constructor(parts: PeerPathsParts, record: PeerRecord) {
-    this.#parts = parts;
+  constructor(deps: PeerPathsDependencies, record: PeerRecord) {
+    this.#deps = deps;
     this.#record = record;
-    const { clock, timing } = parts;
+    const { clock, timing } = deps;
     const common = { clock, timing, record, dial: this.#dial.bind(this) };
     this.#standbys = new Standbys({
       ...common,
@@ -87,13 +87,13 @@ export class PeerPaths {
   /** Takes a standby or a probe that the peer dialled. The two look alike from here. */
   accept(stream: Stream, connection: Connection): void {
     this.#noteSource(connection);
-    this.#standbys.add(new PingChannel(connection, stream, this.#parts));
+    this.#standbys.add(new PingChannel(connection, stream, this.#deps));
   }
 
   /** The network broke this connection. `mayBeMtu`: possibly only for large packets. */
   broken({ remoteAddr, direction }: Connection, mayBeMtu: boolean): void {
     const host = hostOf(remoteAddr);
-    this.#breaks.add(host, this.#parts.clock.nowMs);
+    this.#breaks.add(host, this.#deps.clock.nowMs);
     if (!mayBeMtu) return;
     const { addresses } = this.#record.member;
     const listed = addresses.find((address) => hostOf(multiaddr(address)) === host) ?? addresses[0];
@@ -122,7 +122,7 @@ export class PeerPaths {
   }
 
   onReport(link: PeerLink, report: PathReport): void {
-    this.#local.adopt(report.paths, this.#parts.clock.nowMs);
+    this.#local.adopt(report.paths, this.#deps.clock.nowMs);
     this.#reported = report;
     this.#sizePackets(link);
   }
@@ -132,7 +132,7 @@ export class PeerPaths {
    * @returns true if the link is silent and a standby is not, so that the link should move
    */
   tick(link: PeerLink | undefined, wantsStandbys: boolean, nowMs: number): boolean {
-    const { timing, members } = this.#parts;
+    const { timing, members } = this.#deps;
     // A new link has enough to do with gossip and status; more handshakes can wait.
     const settleMs = Math.min(timing.beatMs, 1_000) * crowding(members().others.length);
     const isSettled = link?.isWhole === true && nowMs - link.openedMs >= settleMs && link.can("paths");
@@ -162,7 +162,7 @@ export class PeerPaths {
   }
 
   status(nowMs: number): Pick<MemberStatus, "paths" | "blackHoles" | "flapping"> {
-    const { self } = this.#parts;
+    const { self } = this.#deps;
     const { member, state } = this.#record;
     const flapping = this.#breaks.flapping(nowMs);
     if (state !== "up") return flapping.length > 0 ? { flapping } : {};
@@ -188,7 +188,7 @@ export class PeerPaths {
     const isWanted = wantsStandbys && listed.length > 1;
     if (!isWanted && !this.#keepsStandbys) return;
     this.#keepsStandbys = isWanted;
-    const addresses = isWanted ? this.#parts.members().pathsTo(this.#record.member).slice(0, pathsMax) : [];
+    const addresses = isWanted ? this.#deps.members().pathsTo(this.#record.member).slice(0, pathsMax) : [];
     this.#standbys.maintain(addresses, link, nowMs);
     if (this.#remote.retain(addresses)) this.#isReportDue = true;
   }
@@ -207,12 +207,12 @@ export class PeerPaths {
   }
 
   async #dial(address: string, signal: AbortSignal): Promise<PingChannel> {
-    const { node, names } = this.#parts;
+    const { node, names } = this.#deps;
     const connection = await node.services.connect(multiaddr(`${address}/p2p/${this.#record.member.peerId}`), {
       signal,
     });
     try {
-      return new PingChannel(connection, await connection.newStream(names.pings, { signal }), this.#parts);
+      return new PingChannel(connection, await connection.newStream(names.pings, { signal }), this.#deps);
     } catch (error) {
       cut([connection], "no stream for pings");
       throw error;

@@ -7,7 +7,7 @@ import { type Ping, pingSchema } from "../schemas/path-schema.ts";
 import { decodeFrame, encodeFrame } from "../schemas/wire-codec.ts";
 import { FrameChannel } from "../transport/frame-channel.ts";
 
-export interface PingChannelParts {
+export interface PingChannelDependencies {
   readonly clock: AwakeClock;
   readonly timing: PeerTiming;
   readonly tally: PeerTally;
@@ -19,20 +19,20 @@ export class PingChannel {
   heardMs: number;
   /** When the unanswered ping was sent. */
   pingedMs: number | undefined;
-  readonly #parts: PingChannelParts;
+  readonly #deps: PingChannelDependencies;
   readonly #frames: FrameChannel;
   #answer: PromiseWithResolvers<boolean> | undefined;
   #isOpen = true;
 
-  constructor(connection: Connection, stream: Stream, parts: PingChannelParts) {
+  constructor(connection: Connection, stream: Stream, deps: PingChannelDependencies) {
     this.connection = connection;
-    this.#parts = parts;
-    this.heardMs = parts.clock.nowMs;
+    this.#deps = deps;
+    this.heardMs = deps.clock.nowMs;
     const onEnd = () => {
       this.#isOpen = false;
       this.#answer?.resolve(false);
     };
-    const init = { frameMs: parts.timing.frameMs, tally: parts.tally };
+    const init = { frameMs: deps.timing.frameMs, tally: deps.tally };
     this.#frames = new FrameChannel(stream, { onFrame: (bytes) => this.#onFrame(bytes), onEnd }, init);
   }
 
@@ -45,7 +45,7 @@ export class PingChannel {
     if (!this.#isOpen) return Promise.resolve(false);
     if (this.#answer === undefined) {
       this.#answer = Promise.withResolvers();
-      this.pingedMs = this.#parts.clock.nowMs;
+      this.pingedMs = this.#deps.clock.nowMs;
       this.#send({ t: "ping", padding: " ".repeat(paddingBytes) });
     }
     return this.#answer.promise;
@@ -63,11 +63,11 @@ export class PingChannel {
   #onFrame(bytes: Uint8Array): void {
     const frame = decodeFrame(bytes, pingSchema);
     if (frame.kind !== "ok") {
-      this.#parts.tally.warn(frame.kind, `invalid ping from ${this.connection.remoteAddr}`);
+      this.#deps.tally.warn(frame.kind, `invalid ping from ${this.connection.remoteAddr}`);
       this.close("invalid ping");
       return;
     }
-    this.heardMs = this.#parts.clock.nowMs;
+    this.heardMs = this.#deps.clock.nowMs;
     if (frame.value.t === "ping") {
       this.#send({ ...frame.value, t: "pong" });
       return;

@@ -2,7 +2,7 @@ import type { Connection } from "@libp2p/interface";
 import { dialledAddress } from "../discovery/addresses.ts";
 import type { AwakeClock } from "../failure-detection/awake-clock.ts";
 import type { PeerRecord } from "../failure-detection/peer-record.ts";
-import { dialMostMs } from "../peer-limits.ts";
+import { dialMaxMs } from "../peer-limits.ts";
 import type { PeerTiming } from "../peer-timing.ts";
 import { pathsMax } from "../schemas/path-schema.ts";
 import type { PeerLink } from "../transport/peer-link.ts";
@@ -11,7 +11,7 @@ import type { PingChannel } from "./ping-channel.ts";
 /** The longest pause between dials of an address that has never worked. */
 const unprovenPauseMs = 30_000;
 
-export interface StandbysParts {
+export interface StandbysDependencies {
   readonly clock: AwakeClock;
   readonly timing: PeerTiming;
   readonly record: PeerRecord;
@@ -40,12 +40,12 @@ interface Redial {
  * these too, and pings each once per lease. Both sides ping them as soon as the link is silent.
  */
 export class Standbys {
-  readonly #parts: StandbysParts;
+  readonly #deps: StandbysDependencies;
   readonly #all = new Map<Connection, Standby>();
   readonly #redials = new Map<string, Redial>();
 
-  constructor(parts: StandbysParts) {
-    this.#parts = parts;
+  constructor(deps: StandbysDependencies) {
+    this.#deps = deps;
   }
 
   has(connection: Connection): boolean {
@@ -67,7 +67,7 @@ export class Standbys {
 
   /** The peer answers on a standby, and has had a tick to do so on the silent link. */
   isLinkBypassed(nowMs: number): boolean {
-    const dueMs = nowMs - this.#parts.timing.tickMs / 2;
+    const dueMs = nowMs - this.#deps.timing.tickMs / 2;
     return [...this.#all.values()].some(({ provenMs }) => provenMs !== undefined && provenMs <= dueMs);
   }
 
@@ -80,7 +80,7 @@ export class Standbys {
 
   /** Pings what is due, and closes what does not answer. */
   watch(link: PeerLink | undefined, nowMs: number): void {
-    const { record } = this.#parts;
+    const { record } = this.#deps;
     const isLinkHeard = link !== undefined && record.state === "up" && record.suspectedMs === undefined;
     for (const standby of this.#all.values()) {
       if (!standby.channel.isOpen) this.#close(standby, "its stream ended");
@@ -93,10 +93,10 @@ export class Standbys {
   maintain(addresses: readonly string[], link: PeerLink, nowMs: number): void {
     const inUse = dialledAddress(link.connection.remoteAddr);
     const missing = new Set(addresses.filter((address) => address !== inUse));
-    if (addresses.includes(inUse)) this.#parts.onState(inUse, true);
+    if (addresses.includes(inUse)) this.#deps.onState(inUse, true);
     for (const standby of this.#dialled()) {
       const address = dialledAddress(standby.channel.connection.remoteAddr);
-      if (missing.delete(address)) this.#parts.onState(address, true);
+      if (missing.delete(address)) this.#deps.onState(address, true);
       else this.#close(standby, "no longer needed");
     }
     for (const [address, { limit }] of this.#redials) {
@@ -122,7 +122,7 @@ export class Standbys {
   }
 
   #watchIdle(standby: Standby, nowMs: number): void {
-    const { timing, record, onBroken, onState } = this.#parts;
+    const { timing, record, onBroken, onState } = this.#deps;
     const { channel } = standby;
     const isDialled = channel.connection.direction === "outbound";
     standby.provenMs = undefined;
@@ -145,7 +145,7 @@ export class Standbys {
     const { channel } = standby;
     if (channel.pingedMs === undefined) {
       if (standby.provenMs === undefined) void this.#prove(standby);
-    } else if (!hasLink && nowMs - channel.pingedMs > this.#parts.timing.connectMs) {
+    } else if (!hasLink && nowMs - channel.pingedMs > this.#deps.timing.connectMs) {
       this.#close(standby, "no answer to a ping");
     }
   }
@@ -153,13 +153,13 @@ export class Standbys {
   /** Two round trips: by the second, a peer that was only busy has also read and answered the probe on its link. */
   async #prove(standby: Standby): Promise<void> {
     const { channel } = standby;
-    if ((await channel.ping()) && (await channel.ping())) standby.provenMs = this.#parts.clock.nowMs;
+    if ((await channel.ping()) && (await channel.ping())) standby.provenMs = this.#deps.clock.nowMs;
   }
 
   async #dial(address: string, redial: Redial): Promise<void> {
-    const { clock, timing, dial, hasWorked, onState } = this.#parts;
+    const { clock, timing, dial, hasWorked, onState } = this.#deps;
     redial.limit = new AbortController();
-    const signal = AbortSignal.any([redial.limit.signal, AbortSignal.timeout(dialMostMs)]);
+    const signal = AbortSignal.any([redial.limit.signal, AbortSignal.timeout(dialMaxMs)]);
     try {
       this.add(await dial(address, signal));
     } catch {

@@ -1,4 +1,4 @@
-import { matchesMost } from "@berth/claims";
+import { matchesMax } from "@berth/claims";
 import { z } from "zod";
 import { count, counter, guestId, head, hostId, short, text } from "./common-schema.ts";
 
@@ -10,7 +10,7 @@ const hostAdvert = z.strictObject({
   load: z.number().nonnegative(),
   draining: z.boolean(),
   hypervisor: z.boolean(),
-  matches: z.array(text).max(matchesMost),
+  matches: z.array(text).max(matchesMax),
   leased: z.boolean(),
 });
 const guestAdvert = z.strictObject({

@@ -5,7 +5,7 @@ import { multiaddr } from "@multiformats/multiaddr";
 import { hostOf } from "../discovery/addresses.ts";
 import type { AwakeClock } from "../failure-detection/awake-clock.ts";
 import { cut } from "../failure-detection/silent-links.ts";
-import { crowding, dialMostMs, dialMs } from "../peer-limits.ts";
+import { crowding, dialMaxMs, dialMs } from "../peer-limits.ts";
 import type { Member } from "../peer-network.ts";
 import type { PeerTally } from "../peer-tally.ts";
 import type { PeerTiming } from "../peer-timing.ts";
@@ -20,7 +20,7 @@ const firstPauseMs = 100;
 const pauseMaxMs = 400;
 /** With more hosts than these out of reach, they take turns: a dial a millisecond adds up in a fleet that boots or is cut in two. */
 const fewMissing = 4;
-const turnMostMs = 8_000;
+const turnMaxMs = 8_000;
 /** Pause for a host that answered and cannot be talked to (another key, another fleet, no common version). */
 const hopelessPauseMs = 30_000;
 
@@ -47,7 +47,7 @@ interface Dial {
   readonly limit: AbortController;
 }
 
-export interface DiallerParts {
+export interface DiallerDependencies {
   readonly node: PeerNode;
   readonly links: PeerLinks;
   readonly tally: PeerTally;
@@ -67,18 +67,18 @@ export interface DiallerParts {
 
 /** Dials members without a link for ever, with growing pauses and jitter: two hosts that lost each other meet again. */
 export class Dialler {
-  readonly #parts: DiallerParts;
+  readonly #deps: DiallerDependencies;
   readonly #attempts = new Map<HostId, Attempt>();
   /** When a lost link last came back: the way may be open to the others too, and none waits for its turn. */
   #healedMs = Number.NEGATIVE_INFINITY;
 
-  constructor(parts: DiallerParts) {
-    this.#parts = parts;
+  constructor(deps: DiallerDependencies) {
+    this.#deps = deps;
   }
 
   succeeded(member: Member): void {
     const attempt = this.#attempt(member);
-    if (attempt.isLost === true) this.#healedMs = this.#parts.clock.nowMs;
+    if (attempt.isLost === true) this.#healedMs = this.#deps.clock.nowMs;
     attempt.isLost = false;
     attempt.failures = 0;
     attempt.timeouts = 0;
@@ -88,7 +88,7 @@ export class Dialler {
   lost(member: Member): void {
     const attempt = this.#attempt(member);
     attempt.isLost = true;
-    const { clock, timing, standby } = this.#parts;
+    const { clock, timing, standby } = this.#deps;
     attempt.urgentUntilMs = clock.nowMs + timing.urgentMs;
     attempt.nextMs = clock.nowMs + (standby(member) === undefined ? firstPauseMs * Math.random() : 0);
   }
@@ -99,18 +99,18 @@ export class Dialler {
 
   /** Dials the peers that are due, and gives up what takes too long. */
   tick(members: readonly Member[]): void {
-    const now = this.#parts.clock.nowMs;
+    const now = this.#deps.clock.nowMs;
     for (const { dial } of this.#attempts.values()) if (dial !== undefined && now > dial.untilMs) dial.limit.abort();
-    const { links, isDialled } = this.#parts;
+    const { links, isDialled } = this.#deps;
     const missing = members.filter((member) => links.get(member.hostId) === undefined && isDialled(member));
-    const turnMs = Math.min(turnMostMs, pauseMaxMs * Math.max(0, missing.length - fewMissing));
+    const turnMs = Math.min(turnMaxMs, pauseMaxMs * Math.max(0, missing.length - fewMissing));
     for (const member of missing) {
       const attempt = this.#attempt(member);
       const takesTurn = attempt.failures > 1 && attempt.nextMs > this.#healedMs + pauseMaxMs;
       if (attempt.dial !== undefined || now < attempt.nextMs + (takesTurn ? turnMs * attempt.place : 0)) continue;
-      if (this.#parts.standby(member) === "pending") continue;
+      if (this.#deps.standby(member) === "pending") continue;
       attempt.place = 2 * Math.random();
-      const waitMs = Math.min(dialMostMs, dialMs * 2 ** attempt.timeouts) * crowding(members.length);
+      const waitMs = Math.min(dialMaxMs, dialMs * 2 ** attempt.timeouts) * crowding(members.length);
       attempt.dial = { waitMs, untilMs: now + waitMs, limit: new AbortController() };
       void this.#dial(member, attempt, attempt.dial, crowding(members.length));
     }
@@ -127,12 +127,12 @@ export class Dialler {
   }
 
   async #dial(member: Member, attempt: Attempt, dial: Dial, crowded: number): Promise<void> {
-    const { links, tally, clock } = this.#parts;
+    const { links, tally, clock } = this.#deps;
     const { signal } = dial.limit;
     tally.count("dialled");
     let pauseMs = Math.min(pauseMaxMs, firstPauseMs * (this.#isUrgent(attempt) ? crowded : 2 ** attempt.failures));
     try {
-      const standby = this.#parts.standby(member);
+      const standby = this.#deps.standby(member);
       if (typeof standby === "object") await this.#promote(standby, member, signal);
       else await links.open(await this.#connect(member, attempt, dial, crowded), member, signal);
     } catch (error) {
@@ -143,7 +143,7 @@ export class Dialler {
         tally.warn("wrong-key", text, member.hostId);
         pauseMs = hopelessPauseMs;
       } else if (nameOf(error) === "UnsupportedProtocolError") {
-        if ((await this.#parts.diagnose(member)) !== undefined) pauseMs = hopelessPauseMs;
+        if ((await this.#deps.diagnose(member)) !== undefined) pauseMs = hopelessPauseMs;
       } else if (attempt.failures === 0) {
         tally.info("dial-failed", `${member.hostId} cannot be reached: ${reasonOf(error)}`, member.hostId);
       }
@@ -155,11 +155,11 @@ export class Dialler {
   }
 
   #isUrgent({ timeouts, urgentUntilMs }: Attempt): boolean {
-    return timeouts === 0 && this.#parts.clock.nowMs < urgentUntilMs;
+    return timeouts === 0 && this.#deps.clock.nowMs < urgentUntilMs;
   }
 
   async #promote(standby: Connection, member: Member, signal: AbortSignal): Promise<void> {
-    const { links, tally } = this.#parts;
+    const { links, tally } = this.#deps;
     try {
       await links.open(standby, member, signal);
     } catch (error) {
@@ -170,7 +170,7 @@ export class Dialler {
   }
 
   async #connect(member: Member, attempt: Attempt, dial: Dial, crowded: number): Promise<Connection> {
-    const { node, clock, timing, connections, addressesOf } = this.#parts;
+    const { node, clock, timing, connections, addressesOf } = this.#deps;
     const { signal } = dial.limit;
     const existing = connections(member).find(({ status }) => status === "open");
     if (existing !== undefined) return existing;

@@ -8,7 +8,7 @@ import { type HostId, largeRequestFrom, type Message } from "@berth/claims";
 import { Listeners } from "../listeners.ts";
 import { SlowLane } from "./slow-lane.ts";
 
-export interface InboxParts {
+export interface InboxDependencies {
   /** Gossip without what no origin has signed. Not asked of what was dropped. */
   readonly checked: (from: HostId, message: Message) => Message;
   readonly onDropped: () => void;
@@ -25,7 +25,7 @@ export class Inbox {
   readonly #gossip: SlowLane<Letter>;
   readonly #claims: SlowLane<Letter & { readonly id: string }>;
 
-  constructor({ checked, onDropped, isLagging }: InboxParts) {
+  constructor({ checked, onDropped, isLagging }: InboxDependencies) {
     this.#gossip = new SlowLane({
       ...{ onDropped, isLagging },
       deliver: ({ from, message }) => this.listeners.emitNow(from, checked(from, message)),

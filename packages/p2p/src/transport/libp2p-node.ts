@@ -29,7 +29,7 @@ export type PeerNode = Libp2p<{
   readonly connect: Connect;
 }>;
 
-export interface PeerNodeParts {
+export interface PeerNodeDependencies {
   readonly init: PeerNetworkInit;
   readonly names: ProtocolNames;
   readonly guards: PeerGuards;
@@ -40,8 +40,8 @@ export interface PeerNodeParts {
 }
 
 /** A libp2p node with limits, not yet started. It discovers nothing: peers come from the member list. */
-export function createPeerNode(parts: PeerNodeParts): Promise<PeerNode> {
-  const { init, names, guards, tally, members, lan } = parts;
+export function createPeerNode(deps: PeerNodeDependencies): Promise<PeerNode> {
+  const { init, names, guards, tally, members, lan } = deps;
   const probes = new PortProbes();
   const memberCount = members().others.length;
   return createLibp2p({
@@ -73,7 +73,7 @@ export function createPeerNode(parts: PeerNodeParts): Promise<PeerNode> {
         },
       }),
     ],
-    connectionGater: connectionRules(parts, probes),
+    connectionGater: connectionRules(deps, probes),
     connectionManager: connectionLimits(memberCount, guards),
     // A second net below our own heartbeats, slow enough to cost nothing: each ping is a stream of its own. By default it takes a host
     // that is busy for five seconds, this one included, for a reason to cut all its links.
@@ -119,8 +119,8 @@ function connectionLimits(memberCount: number, guards: PeerGuards) {
     outboundStreamProtocolNegotiationTimeout: guards.negotiationMs * crowding,
     inboundStreamProtocolNegotiationTimeout: Math.max(limits.greetingTimeoutMs, meetingMs),
     // Our own loop gives up sooner, by a clock that stands still while this process does.
-    dialTimeout: limits.dialMostMs * crowding,
-    addressDialTimeout: limits.dialMostMs * crowding,
+    dialTimeout: limits.dialMaxMs * crowding,
+    addressDialTimeout: limits.dialMaxMs * crowding,
     // Dialling again is our own loop's: libp2p's stops for good after a minute.
     reconnectRetries: 0,
   };
@@ -171,7 +171,7 @@ function latin1(bytes: Uint8Array | undefined): string {
  * Noise has already proved that the remote side holds the key of its peer id. Only members may connect or be dialled,
  * and of two machines with one key only the first.
  */
-function connectionRules({ members, tally, isClone }: PeerNodeParts, probes: PortProbes): ConnectionGater {
+function connectionRules({ members, tally, isClone }: PeerNodeDependencies, probes: PortProbes): ConnectionGater {
   const isStranger = (peerId: PeerId) => members().peer(peerId.toString()) === undefined;
   const refuse = (peerId: PeerId) => {
     if (!isStranger(peerId)) return false;

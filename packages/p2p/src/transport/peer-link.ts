@@ -26,7 +26,7 @@ const malformedMax = 32;
 /** Heartbeats whose sending time is remembered for the round trip. */
 const beatsRemembered = 16;
 
-export interface PeerLinkParts {
+export interface PeerLinkDependencies {
   readonly fleet: string;
   readonly tally: PeerTally;
   readonly timing: PeerTiming;
@@ -64,7 +64,7 @@ export class PeerLink {
   readonly member: Member;
   readonly major: number;
   readonly openedMs: number;
-  readonly #parts: PeerLinkParts;
+  readonly #deps: PeerLinkDependencies;
   readonly #events: PeerLinkEvents;
   readonly #messages: FrameChannel;
   readonly #sentMs = new Map<number, number>();
@@ -80,15 +80,15 @@ export class PeerLink {
   #roundTripMs: number | undefined;
   #ended = false;
 
-  constructor(ends: PeerLinkEnds, stream: Stream, parts: PeerLinkParts, events: PeerLinkEvents) {
+  constructor(ends: PeerLinkEnds, stream: Stream, deps: PeerLinkDependencies, events: PeerLinkEvents) {
     this.connection = ends.connection;
     this.member = ends.member;
     this.major = ends.major;
-    this.#parts = parts;
+    this.#deps = deps;
     this.#events = events;
-    this.openedMs = parts.clock.nowMs;
+    this.openedMs = deps.clock.nowMs;
     this.#messages = this.#channel(stream, (bytes) => this.#onMessageFrame(bytes));
-    this.#messages.offer(encodeFrame(parts.hello(ends.member)), "urgent");
+    this.#messages.offer(encodeFrame(deps.hello(ends.member)), "urgent");
   }
 
   get hello(): Hello | undefined {
@@ -154,13 +154,13 @@ export class PeerLink {
     const now = performance.now();
     // By what has passed and not by what is now: a late tick must not lose a turn.
     // And a tick that comes a moment early is the one that it was meant to be.
-    const turn = Math.floor((Date.now() + this.#parts.timing.tickMs / 4) / pauseMs + phase);
+    const turn = Math.floor((Date.now() + this.#deps.timing.tickMs / 4) / pauseMs + phase);
     if (this.#beats === undefined || turn === this.#lastTurn) return;
     this.#lastTurn = turn;
     this.#beatNumber += 1;
     this.#sentMs.set(this.#beatNumber, now);
     this.#sentMs.delete(this.#beatNumber - beatsRemembered);
-    const { life, seq } = this.#parts.hello(this.member);
+    const { life, seq } = this.#deps.hello(this.member);
     const { n, atMs } = this.#heardBeat;
     const heldMs = n === 0 ? 0 : now - atMs;
     this.#beats.offer(encodeFrame({ t: "beat", life, seq, n: this.#beatNumber, echo: n, heldMs }), "urgent");
@@ -176,7 +176,7 @@ export class PeerLink {
   }
 
   #channel(stream: Stream, onFrame: (bytes: Uint8Array) => void): FrameChannel {
-    const { tally, timing } = this.#parts;
+    const { tally, timing } = this.#deps;
     return new FrameChannel(stream, { onFrame, onEnd: (error) => this.end(error) }, { frameMs: timing.frameMs, tally });
   }
 
@@ -212,7 +212,7 @@ export class PeerLink {
     const arrival = this.#notices.take(frame);
     if (arrival.kind === "waiting") return;
     if (arrival.kind === "replayed") {
-      this.#parts.tally.warn("replayed", `${this.member.hostId} sent duplicate notice ${frame.id}`, this.member.hostId);
+      this.#deps.tally.warn("replayed", `${this.member.hostId} sent duplicate notice ${frame.id}`, this.member.hostId);
       return;
     }
     const notice = this.#valid(arrival);
@@ -222,7 +222,7 @@ export class PeerLink {
   /** Asked before anything is decoded, so that a flood costs as little as it can. */
   #isAllowed(bytes: Uint8Array): boolean {
     if (this.#events.isAllowed(this, bytes.length)) return true;
-    this.#parts.tally.warn("flooded", `${this.member.hostId} exceeds the message rate limit`, this.member.hostId);
+    this.#deps.tally.warn("flooded", `${this.member.hostId} exceeds the message rate limit`, this.member.hostId);
     return false;
   }
 
@@ -230,11 +230,11 @@ export class PeerLink {
     const { hostId } = this.member;
     if (hello === undefined) {
       this.end();
-    } else if (hello.fleet !== this.#parts.fleet) {
-      this.#parts.tally.warn("wrong-fleet", `${hostId} claims to belong to fleet ${hello.fleet}`, hostId);
+    } else if (hello.fleet !== this.#deps.fleet) {
+      this.#deps.tally.warn("wrong-fleet", `${hostId} claims to belong to fleet ${hello.fleet}`, hostId);
       this.end();
     } else if (hello.host !== hostId) {
-      this.#parts.tally.warn("malformed", `${hostId} identifies as ${hello.host}`, hostId);
+      this.#deps.tally.warn("malformed", `${hostId} identifies as ${hello.host}`, hostId);
       this.end();
     } else {
       this.#hello = hello;
@@ -248,7 +248,7 @@ export class PeerLink {
     if (beat === undefined) return;
     const { hostId } = this.member;
     if (beat.n <= this.#heardBeat.n) {
-      this.#parts.tally.warn("replayed", `${hostId} sent duplicate heartbeat ${beat.n}`, hostId);
+      this.#deps.tally.warn("replayed", `${hostId} sent duplicate heartbeat ${beat.n}`, hostId);
       return;
     }
     const now = performance.now();
@@ -265,11 +265,11 @@ export class PeerLink {
       case "ok":
         return decoded.value;
       case "oversize":
-        this.#parts.tally.warn("oversize", "a message from a peer exceeds the size limit", this.member.hostId);
+        this.#deps.tally.warn("oversize", "a message from a peer exceeds the size limit", this.member.hostId);
         this.end();
         return undefined;
       case "malformed":
-        this.#parts.tally.warn("malformed", `invalid message from a peer: ${decoded.reason}`, this.member.hostId);
+        this.#deps.tally.warn("malformed", `invalid message from a peer: ${decoded.reason}`, this.member.hostId);
         this.#malformed += 1;
         if (this.#malformed >= malformedMax) this.end();
         return undefined;

@@ -5,10 +5,10 @@ import type { MemberList } from "../identity/member-list.ts";
 import type { Member } from "../peer-network.ts";
 import { beatPauseMs } from "../peer-timing.ts";
 import type { PeerNode } from "./libp2p-node.ts";
-import { PeerLink, type PeerLinkEvents, type PeerLinkParts } from "./peer-link.ts";
+import { PeerLink, type PeerLinkEvents, type PeerLinkDependencies } from "./peer-link.ts";
 import type { ProtocolNames } from "./protocol-names.ts";
 
-export interface PeerLinksParts extends PeerLinkParts {
+export interface PeerLinksDependencies extends PeerLinkDependencies {
   readonly node: PeerNode;
   readonly names: ProtocolNames;
   readonly members: () => MemberList;
@@ -20,12 +20,12 @@ export interface PeerLinksParts extends PeerLinkParts {
 
 /** The link to each member: opened by the side that dialled, taken by the other. A newer link replaces an older one. */
 export class PeerLinks {
-  readonly #parts: PeerLinksParts;
+  readonly #deps: PeerLinksDependencies;
   readonly #events: PeerLinkEvents;
   readonly #links = new Map<HostId, PeerLink>();
 
-  constructor(parts: PeerLinksParts, events: PeerLinkEvents) {
-    this.#parts = parts;
+  constructor(deps: PeerLinksDependencies, events: PeerLinkEvents) {
+    this.#deps = deps;
     this.#events = {
       ...events,
       onEnd: (link) => {
@@ -37,7 +37,7 @@ export class PeerLinks {
   }
 
   async start(): Promise<void> {
-    const { node, names } = this.#parts;
+    const { node, names } = this.#deps;
     const options = { maxInboundStreams: 2, maxOutboundStreams: 2 };
     for (const major of names.majors) {
       await node.handle(names.messages(major), (stream, connection) => this.#onMessages(stream, connection), options);
@@ -59,27 +59,27 @@ export class PeerLinks {
    * @throws libp2p's UnsupportedProtocolError where the other side shares no major, or belongs to another fleet
    */
   async open(connection: Connection, member: Member, signal: AbortSignal): Promise<void> {
-    const { names } = this.#parts;
+    const { names } = this.#deps;
     const offers = names.majors.map((major) => names.messages(major));
     const stream = await connection.newStream(offers, { signal });
     const major = names.majorOf(stream.protocol);
-    const link = this.#take(new PeerLink({ connection, member, major }, stream, this.#parts, this.#events));
+    const link = this.#take(new PeerLink({ connection, member, major }, stream, this.#deps, this.#events));
     const beats = await connection.newStream(names.heartbeats(major), { signal });
     link.attachHeartbeats(beats);
   }
 
   /** Between two heartbeats to one peer, and of each peer to this host. Milliseconds. */
   get beatPauseMs(): number {
-    return beatPauseMs(this.#parts.timing, this.#links.size, this.#parts.beatPeersMax);
+    return beatPauseMs(this.#deps.timing, this.#links.size, this.#deps.beatPeersMax);
   }
 
   /** Sends heartbeats that are due, and ends links whose peer sends no hello. */
   tick(nowMs: number): void {
     const pauseMs = this.beatPauseMs;
     // Where they take turns each link has its own moment, evenly spread: of those that wait for a dead peer, one waits only a moment.
-    const inTurns = pauseMs > this.#parts.timing.beatMs;
+    const inTurns = pauseMs > this.#deps.timing.beatMs;
     for (const [slot, link] of this.all().entries()) {
-      if (link.hello === undefined && nowMs - link.openedMs > this.#parts.greetMs) {
+      if (link.hello === undefined && nowMs - link.openedMs > this.#deps.greetMs) {
         link.end(new AgentError("ABORTED", `${link.member.hostId} did not complete the handshake`));
       }
       link.beat({ pauseMs, phase: inTurns ? slot / this.#links.size : 0 });
@@ -95,13 +95,13 @@ export class PeerLinks {
   }
 
   #onMessages(stream: Stream, connection: Connection): void {
-    const member = this.#parts.members().peer(connection.remotePeer.toString());
+    const member = this.#deps.members().peer(connection.remotePeer.toString());
     if (member === undefined) {
       stream.abort(new AgentError("ABORTED", "not a member"));
       return;
     }
-    const major = this.#parts.names.majorOf(stream.protocol);
-    this.#take(new PeerLink({ connection, member, major }, stream, this.#parts, this.#events));
+    const major = this.#deps.names.majorOf(stream.protocol);
+    this.#take(new PeerLink({ connection, member, major }, stream, this.#deps, this.#events));
   }
 
   #onBeats(stream: Stream, connection: Connection): void {

@@ -10,26 +10,26 @@ const pauseMs = 250;
 /** Queue limit: a fleet of ten sends this many in a few seconds when all its guests change. */
 const waitingMax = 512;
 
-export interface SlowLaneParts<T> {
+export interface SlowLaneDependencies<T> {
   readonly deliver: (item: T) => void;
   readonly onDropped: () => void;
   readonly isLagging: () => boolean;
 }
 
 export class SlowLane<T> {
-  readonly #parts: SlowLaneParts<T>;
+  readonly #deps: SlowLaneDependencies<T>;
   #waiting: T[] = [];
   #immediate: NodeJS.Immediate | undefined;
   #timer: NodeJS.Timeout | undefined;
 
-  constructor(parts: SlowLaneParts<T>) {
-    this.#parts = parts;
+  constructor(deps: SlowLaneDependencies<T>) {
+    this.#deps = deps;
   }
 
   take(item: T): void {
     if (this.#waiting.length >= waitingMax) {
       this.#waiting.shift();
-      this.#parts.onDropped();
+      this.#deps.onDropped();
     }
     this.#waiting.push(item);
     this.#schedule();
@@ -49,7 +49,7 @@ export class SlowLane<T> {
 
   #schedule(): void {
     if (this.#waiting.length === 0 || this.#immediate !== undefined || this.#timer !== undefined) return;
-    if (this.#parts.isLagging()) this.#timer = setTimeout(() => this.#slice(), pauseMs);
+    if (this.#deps.isLagging()) this.#timer = setTimeout(() => this.#slice(), pauseMs);
     else this.#immediate = setImmediate(() => this.#slice());
   }
 
@@ -61,7 +61,7 @@ export class SlowLane<T> {
       do {
         const next = this.#waiting.shift();
         if (next === undefined) return;
-        this.#parts.deliver(next);
+        this.#deps.deliver(next);
       } while (performance.now() < untilMs);
     } finally {
       this.#schedule();

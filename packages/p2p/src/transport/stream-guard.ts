@@ -10,9 +10,9 @@ export const guardMs = 500;
 /** A peer that once was whole may lack a stream for this long. Milliseconds. */
 const lackMs = 1_000;
 /** The longest timeout for a peer that was repeatedly disconnected and never had all its streams, in ms. */
-const lackMostMs = 32_000;
+const lackMaxMs = 32_000;
 
-export interface StreamGuardParts {
+export interface StreamGuardDependencies {
   readonly tally: PeerTally;
   /** Time that setting up a stream may take; a fresh connection has as much more. Milliseconds. */
   readonly negotiationMs: number;
@@ -40,17 +40,17 @@ interface Lack {
  * overloaded, so its gossip stream is first requested again, and its timeout doubles with each disconnect.
  */
 export class StreamGuard {
-  readonly #parts: StreamGuardParts;
+  readonly #deps: StreamGuardDependencies;
   readonly #lacks = new Map<HostId, Lack>();
 
-  constructor(parts: StreamGuardParts) {
-    this.#parts = parts;
+  constructor(deps: StreamGuardDependencies) {
+    this.#deps = deps;
   }
 
   /** Checks every peer. `nowMs` is of the awake clock, so a host that was suspended blames no peer. */
   look(members: readonly Member[], nowMs: number): void {
     for (const member of members) {
-      const connections = this.#parts.connections(member);
+      const connections = this.#deps.connections(member);
       const known = this.#lacks.get(member.hostId) ?? { sinceMs: nowMs, wasWhole: false, cuts: 0 };
       this.#lacks.set(member.hostId, known);
       if (connections.length === 0) {
@@ -58,14 +58,14 @@ export class StreamGuard {
         known.wasWhole = false;
         continue;
       }
-      const lack = this.#parts.lackOf(member);
+      const lack = this.#deps.lackOf(member);
       if (lack === undefined) {
         this.#lacks.set(member.hostId, { sinceMs: nowMs, wasWhole: true, cuts: 0 });
         continue;
       }
-      const limitMs = known.wasWhole ? lackMs : (lackMs + this.#parts.negotiationMs) * 2 ** known.cuts;
-      if (nowMs - known.sinceMs <= Math.min(limitMs, lackMostMs) * crowding(members.length)) continue;
-      if (!known.wasWhole && known.isReopened !== true && this.#parts.reopen(member, lack)) {
+      const limitMs = known.wasWhole ? lackMs : (lackMs + this.#deps.negotiationMs) * 2 ** known.cuts;
+      if (nowMs - known.sinceMs <= Math.min(limitMs, lackMaxMs) * crowding(members.length)) continue;
+      if (!known.wasWhole && known.isReopened !== true && this.#deps.reopen(member, lack)) {
         known.isReopened = true;
         known.sinceMs = nowMs;
         continue;
@@ -76,8 +76,8 @@ export class StreamGuard {
   }
 
   async #cut(member: Member, lack: string, connections: readonly Connection[]): Promise<void> {
-    await this.#parts.diagnose(member);
-    this.#parts.tally.warn("guard-cut", `${member.hostId} is connected without ${lack}: reconnecting`, member.hostId);
+    await this.#deps.diagnose(member);
+    this.#deps.tally.warn("guard-cut", `${member.hostId} is connected without ${lack}: reconnecting`, member.hostId);
     for (const connection of connections) connection.abort(new AgentError("ABORTED", `without ${lack}`));
   }
 }

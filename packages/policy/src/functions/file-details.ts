@@ -1,6 +1,6 @@
 /** The fields that `filestat` tells of a file, each as the text that CFEngine gives. */
 import type { FileDetails } from "../evaluate/policy-world.ts";
-import { baseNameOf, folderOf } from "./path-functions.ts";
+import { baseNameOf, directoryOf } from "./path-functions.ts";
 
 const kinds: Readonly<Record<number, readonly [letter: string, name: string]>> = {
   1: ["p", "FIFO/pipe"],
@@ -31,7 +31,7 @@ const fields: Readonly<Record<string, (details: FileDetails, path: string) => st
   dev_minor: ({ device }) => (device & 0xff) | ((device >> 12) & 0xfff00),
   dev_major: ({ device }) => (device >> 8) & 0xfff,
   basename: (_details, path) => baseNameOf(path),
-  dirname: (_details, path) => folderOf(path),
+  dirname: (_details, path) => directoryOf(path),
   linktarget: ({ link }, path) => link?.target ?? path,
   linktarget_shallow: ({ link }, path) => link?.text ?? path,
 };

@@ -31,21 +31,21 @@ export function filesMatching(pattern: string, context: FunctionContext): string
   return variants.flatMap((variant) => fill("", variant.split("/").slice(1), search));
 }
 
-function fill(folder: string, parts: readonly string[], search: Search): string[] {
+function fill(directory: string, parts: readonly string[], search: Search): string[] {
   const [part, ...rest] = parts;
-  if (part === undefined) return [folder];
+  if (part === undefined) return [directory];
   if (!/[*?[\\]/.test(part)) {
-    const path = `${folder}/${part}`;
+    const path = `${directory}/${part}`;
     return rest.length > 0 || exists(path, search) ? fill(path, rest, search) : [];
   }
-  const names = search.looks > looksMax ? undefined : search.context.world.folderNames?.(folder || "/");
+  const names = search.looks > looksMax ? undefined : search.context.world.folderNames?.(directory || "/");
   search.looks += names?.length ?? 0;
   search.context.spend(names?.length ?? 0);
   const isNamed = nameMatcher(part, search.context);
   return [...(names ?? [])]
     .filter((name) => isNamed(name) && (part.startsWith(".") || !name.startsWith(".")))
     .sort()
-    .flatMap((name) => fill(`${folder}/${name}`, rest, search));
+    .flatMap((name) => fill(`${directory}/${name}`, rest, search));
 }
 
 function exists(path: string, { context: { world } }: Search): boolean {

@@ -3,7 +3,7 @@ import { data, list } from "../evaluate/policy-value.ts";
 import { filesMatching } from "./file-glob.ts";
 import { type Argument, type FunctionContext, type FunctionFamily, parameter, textAt } from "./function-types.ts";
 import { numberAt } from "./number-functions.ts";
-import { folderOf } from "./path-functions.ts";
+import { directoryOf } from "./path-functions.ts";
 import { selectMatching } from "./pattern-argument.ts";
 
 const upwards: FunctionFamily[string] = {
@@ -34,10 +34,10 @@ export const fileSearchFunctions = {
     ],
     returns: "slist",
     apply: (args, context, position) => {
-      const folder = textAt(args, 0);
-      const names = context.world.folderNames?.(folder);
+      const directory = textAt(args, 0);
+      const names = context.world.folderNames?.(directory);
       if (names === undefined) {
-        context.fail("POLICY_FILE_UNREADABLE", `lsdir: cannot read the directory ${folder}`, position, "warning");
+        context.fail("POLICY_FILE_UNREADABLE", `lsdir: cannot read the directory ${directory}`, position, "warning");
         return undefined;
       }
       const all = [".", "..", ...names].sort();
@@ -45,7 +45,7 @@ export const fileSearchFunctions = {
       const withPath = ["true", "yes", "on"].includes(textAt(args, 2));
       return selected === undefined
         ? undefined
-        : list(withPath ? selected.map((name) => `${folder}/${name}`) : selected);
+        : list(withPath ? selected.map((name) => `${directory}/${name}`) : selected);
     },
   },
 } satisfies FunctionFamily;
@@ -54,12 +54,12 @@ export const fileSearchFunctions = {
 function filesAbove(args: readonly Argument[], context: FunctionContext): string[] {
   const levels = args.length > 2 ? numberAt(args, 2) : Number.POSITIVE_INFINITY;
   const found: string[] = [];
-  let folder = textAt(args, 0).replace(/\/+$/, "");
+  let directory = textAt(args, 0).replace(/\/+$/, "");
   for (let level = 0; level <= levels; level += 1) {
-    found.push(...filesMatching(`${folder}/${textAt(args, 1)}`, context));
-    const above = folderOf(folder);
-    if (folder === "" || above === "/") break;
-    folder = above;
+    found.push(...filesMatching(`${directory}/${textAt(args, 1)}`, context));
+    const above = directoryOf(directory);
+    if (directory === "" || above === "/") break;
+    directory = above;
   }
   return found;
 }

@@ -20,7 +20,7 @@ export const pathFunctions = {
   dirname: {
     parameters: [parameter("path")],
     returns: "string",
-    apply: (args) => scalar(folderOf(textAt(args, 0).replace(/\/{2,}/g, "/"))),
+    apply: (args) => scalar(directoryOf(textAt(args, 0).replace(/\/{2,}/g, "/"))),
   },
   lastnode: {
     parameters: [parameter("path"), parameter("separator", "regex")],
@@ -46,7 +46,7 @@ export function baseNameOf(path: string): string {
 }
 
 /** What the last part of a path lies in: `/a` of `/a/b/`. */
-export function folderOf(path: string): string {
+export function directoryOf(path: string): string {
   const bare = path.replace(/\/+$/, "");
   if (bare === "") return path.slice(0, 1);
   const at = bare.lastIndexOf("/");

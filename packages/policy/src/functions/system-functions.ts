@@ -42,14 +42,14 @@ export const systemFunctions = {
   },
 } satisfies FunctionFamily;
 
-function settingsBelow(folder: string, context: FunctionContext): [string, JsonValue][] {
+function settingsBelow(directory: string, context: FunctionContext): [string, JsonValue][] {
   const { world } = context;
   const found: [string, JsonValue][] = [];
-  const folders = [folder];
-  for (let at = folders.shift(); at !== undefined && found.length < namesMax; at = folders.shift()) {
+  const directories = [directory];
+  for (let at = directories.shift(); at !== undefined && found.length < namesMax; at = directories.shift()) {
     for (const name of world.folderNames?.(at) ?? []) {
       const path = `${at}/${name}`;
-      if (world.fileStatus(path)?.kind === "directory") folders.push(path);
+      if (world.fileStatus(path)?.kind === "directory") directories.push(path);
       else {
         const file = world.readFile(path);
         if (file.ok) found.push([path.slice(settings.length + 1).replaceAll("/", "."), file.text.trimEnd()]);

@@ -11,31 +11,31 @@ bundle agent refused { reports: "cf-agent refuses this policy"; }
 
 /** Runs policies with cf-agent in a working directory of its own, so that nothing of this machine's CFEngine is touched. */
 export class CfAgent {
-  readonly #folder: string;
+  readonly #directory: string;
   readonly #environment: Readonly<Record<string, string | undefined>>;
   #runs = 0;
 
-  private constructor(folder: string) {
-    this.#folder = folder;
-    this.#environment = { ...process.env, CFENGINE_TEST_OVERRIDE_WORKDIR: folder };
+  private constructor(directory: string) {
+    this.#directory = directory;
+    this.#environment = { ...process.env, CFENGINE_TEST_OVERRIDE_WORKDIR: directory };
   }
 
   /** @param folder an empty folder */
-  static async prepare(folder: string): Promise<CfAgent> {
-    const agent = new CfAgent(folder);
-    await mkdir(join(folder, "bin"));
-    await mkdir(join(folder, "ppkeys"), { mode: 0o700 });
+  static async prepare(directory: string): Promise<CfAgent> {
+    const agent = new CfAgent(directory);
+    await mkdir(join(directory, "bin"));
+    await mkdir(join(directory, "ppkeys"), { mode: 0o700 });
     // A policy that it refuses would otherwise have it start CFEngine's own daemons.
-    await mkdir(join(folder, "inputs"), { mode: 0o700 });
-    await writeFile(join(folder, "inputs", "failsafe.cf"), refusal, { mode: 0o600 });
-    await symlink("/usr/bin/cf-promises", join(folder, "bin", "cf-promises"));
+    await mkdir(join(directory, "inputs"), { mode: 0o700 });
+    await writeFile(join(directory, "inputs", "failsafe.cf"), refusal, { mode: 0o600 });
+    await symlink("/usr/bin/cf-promises", join(directory, "bin", "cf-promises"));
     await run("/usr/bin/cf-key", [], { env: agent.#environment });
     return agent;
   }
 
   /** The texts that the policy's reports print, in order. */
   async reportsOf(policy: string): Promise<readonly string[]> {
-    const path = join(this.#folder, `policy${this.#runs++}.cf`);
+    const path = join(this.#directory, `policy${this.#runs++}.cf`);
     await writeFile(path, policy, { mode: 0o600 });
     const { stdout } = await run("/usr/bin/cf-agent", ["-K", "-f", path], { env: this.#environment, timeout: 20_000 });
     const lines = stdout.split("\n").filter((line) => line.startsWith("R: "));

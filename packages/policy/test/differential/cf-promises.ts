@@ -18,12 +18,12 @@ const runsAtOnce = 2;
  * @param folder an empty folder for the policy files
  * @returns verdicts in the order of the policies
  */
-export async function askCfPromises(folder: string, policies: readonly string[]): Promise<readonly Verdict[]> {
+export async function askCfPromises(directory: string, policies: readonly string[]): Promise<readonly Verdict[]> {
   const verdicts: Verdict[] = [];
   let next = 0;
   const worker = async (): Promise<void> => {
     for (let index = next++; index < policies.length; index = next++) {
-      verdicts[index] = await askOne(join(folder, `p${index}.cf`), policies[index] ?? "");
+      verdicts[index] = await askOne(join(directory, `p${index}.cf`), policies[index] ?? "");
     }
   };
   await Promise.all(Array.from({ length: runsAtOnce }, worker));

@@ -12,7 +12,7 @@ export type SpaceVerdict = "enough" | "low" | "full";
 
 const mebibyte = 1_048_576;
 /** Low means under 5% of the disk, capped at this. */
-const lowMost = 512 * mebibyte;
+const lowMax = 512 * mebibyte;
 const fullBytes = mebibyte;
 const lowFiles = 1_000;
 
@@ -23,7 +23,7 @@ export async function readDiskSpace(directory: string): Promise<DiskSpace> {
 
 export function verdictOf({ freeBytes, totalBytes, freeFiles = lowFiles }: DiskSpace): SpaceVerdict {
   if (freeBytes < fullBytes || freeFiles === 0) return "full";
-  return freeBytes < Math.min(lowMost, totalBytes / 20) || freeFiles < lowFiles ? "low" : "enough";
+  return freeBytes < Math.min(lowMax, totalBytes / 20) || freeFiles < lowFiles ? "low" : "enough";
 }
 
 /** A message with its remedy; undefined while there is enough space. */

@@ -34,7 +34,7 @@ const housekeepingMs = 500;
 /** How late the dead-man's file is with the flaw `actsBeforeFeed`. */
 const feedLateMs = 1000;
 /** What a stopped process's sockets hold before the peers' connections break. */
-const backlogMost = 5000;
+const backlogMax = 5000;
 
 /** One life of an agent on one machine. */
 export class AgentProcess {
@@ -174,7 +174,7 @@ export class AgentProcess {
   handle(event: HostEvent): void {
     if (!this.#alive) return;
     if (this.halted) {
-      if (event.kind !== "wake" && this.#backlog.length < backlogMost) this.#backlog.push(event);
+      if (event.kind !== "wake" && this.#backlog.length < backlogMax) this.#backlog.push(event);
       return;
     }
     if (event.kind === "policy") this.machine.policyHeardMs = this.#ports.queue.nowMs;

@@ -14,7 +14,7 @@ interface Agent {
 /** How long one thread may take to notice the other's message. */
 const handOverMs = 0.3;
 /** What a stopped process's UDP socket holds. */
-const datagramsMost = 250;
+const datagramsMax = 250;
 
 /** An agent's lease thread: it runs on while the main thread is stalled. */
 export class KeeperThread {
@@ -62,7 +62,7 @@ export class KeeperThread {
 
   receive(from: string, message: Extension): void {
     if (this.#agent.stopped) {
-      if (this.#datagrams.length < datagramsMost) this.#datagrams.push([from, message]);
+      if (this.#datagrams.length < datagramsMax) this.#datagrams.push([from, message]);
       return;
     }
     const reply = this.#keeper.receive(from, message);

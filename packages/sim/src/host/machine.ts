@@ -15,7 +15,7 @@ import type { Hypervisor } from "./hypervisor.ts";
  * Reasons why something is off are counted, and the machine is brought to what the counts say: two faults that overlap
  * end independently of each other.
  */
-export interface MachineParts {
+export interface MachineDependencies {
   readonly node: number;
   readonly name: string;
   readonly isHypervisor: boolean;
@@ -87,19 +87,19 @@ export class Machine implements ProcessHost {
   #uuidOf: (guest: string) => string;
   #onWatchdog = (): void => this.#watchdogDue();
 
-  constructor(parts: MachineParts, ports: HostPorts, configFile: Configuration) {
-    this.node = parts.node;
-    this.name = parts.name;
-    this.identity = parts.name;
-    this.isHypervisor = parts.isHypervisor;
-    this.clock = parts.clock;
-    this.disk = parts.disk;
-    this.storage = parts.storage;
-    this.hypervisor = parts.hypervisor;
-    this.watchdogMs = parts.watchdogMs;
-    this.memoryKib = parts.memoryKib;
-    this.#random = parts.random;
-    this.#uuidOf = parts.uuidOf;
+  constructor(deps: MachineDependencies, ports: HostPorts, configFile: Configuration) {
+    this.node = deps.node;
+    this.name = deps.name;
+    this.identity = deps.name;
+    this.isHypervisor = deps.isHypervisor;
+    this.clock = deps.clock;
+    this.disk = deps.disk;
+    this.storage = deps.storage;
+    this.hypervisor = deps.hypervisor;
+    this.watchdogMs = deps.watchdogMs;
+    this.memoryKib = deps.memoryKib;
+    this.#random = deps.random;
+    this.#uuidOf = deps.uuidOf;
     this.#ports = ports;
     this.configFile = configFile;
   }

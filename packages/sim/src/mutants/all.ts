@@ -1,4 +1,4 @@
-import { scenarioFolder } from "../scenario/folders.ts";
+import { scenarioDirectory } from "../scenario/folders.ts";
 import { runScenario } from "../scenario/scenario.ts";
 import { generateFleet } from "../seeds/generate-fleet.ts";
 import { runFleet } from "../seeds/run-fleet.ts";
@@ -62,7 +62,7 @@ export interface MutantOutcome {
 /** Runs a mutant's own directed fleets, then seeds, until the oracle speaks or the stated number is used up. */
 export function runMutant(mutant: Mutant): MutantOutcome {
   if (mutant.scenarios !== undefined) {
-    const ends = mutant.scenarios.map((name) => [name, runScenario(scenarioFolder(name), mutant.world).failures[0]]);
+    const ends = mutant.scenarios.map((name) => [name, runScenario(scenarioDirectory(name), mutant.world).failures[0]]);
     return {
       caught: ends.every(([, failure]) => failure !== undefined),
       text: ends.map(([name, failure]) => `${name}: ${failure ?? "ends as expected"}`).join("; "),

@@ -4,7 +4,7 @@ import type { Machine } from "../host/machine.ts";
 import { type ClaimOracle, compareBallots, isTombstone } from "./claims.ts";
 import type { ViolationCode } from "./violation.ts";
 
-interface Parts {
+interface Dependencies {
   readonly machines: readonly Machine[];
   readonly claims: ClaimOracle;
   /** Whether the guest's data is modelled. The simulator never deletes data. */
@@ -13,14 +13,14 @@ interface Parts {
 }
 
 export class CollectionOracle {
-  readonly #parts: Parts;
+  readonly #deps: Dependencies;
   /** By voter and register: the ballot of the last tombstone. */
   readonly #erased = new Map<string, Ballot>();
   /** The ballot of the last tombstone that a voter has dropped. */
   readonly #cleared = new Map<GuestId, Ballot>();
 
-  constructor(parts: Parts) {
-    this.#parts = parts;
+  constructor(deps: Dependencies) {
+    this.#deps = deps;
   }
 
   /** How many registers have lost their value. */
@@ -35,29 +35,29 @@ export class CollectionOracle {
     const { promised, acceptedBallot, value } = record.value;
     const erased = this.#erased.get(`${voter}\n${guest}`);
     if (erased !== undefined && compareBallots(promised, erased) < 0)
-      this.#parts.report("PROMISE_BROKEN", `${voter} takes ballot ${promised.n} for ${guest}, erased at ${erased.n}`);
+      this.#deps.report("PROMISE_BROKEN", `${voter} takes ballot ${promised.n} for ${guest}, erased at ${erased.n}`);
     if (erased !== undefined && value === undefined && compareBallots(promised, erased) === 0)
       this.#cleared.set(guest, erased);
     if (acceptedBallot === undefined || value === undefined || !isTombstone(value)) return;
     this.#erased.set(`${voter}\n${guest}`, acceptedBallot);
-    const before = this.#parts.claims.owner(guest);
+    const before = this.#deps.claims.owner(guest);
     if (before === undefined || compareBallots(before.ballot, acceptedBallot) >= 0) return;
     const why = this.#stillNeeded(guest, before.value);
-    if (why !== undefined) this.#parts.report("COLLECTED_EARLY", `${voter} erases ${guest}, although ${why}`);
+    if (why !== undefined) this.#deps.report("COLLECTED_EARLY", `${voter} erases ${guest}, although ${why}`);
   }
 
   sent(message: Message): void {
     // The founder of a new voter set may have left the old one long ago.
-    if (message.kind !== "prepare-reply" || this.#cleared.size === 0 || this.#parts.claims.wasReset) return;
+    if (message.kind !== "prepare-reply" || this.#cleared.size === 0 || this.#deps.claims.wasReset) return;
     for (const { guest, acceptedBallot } of message.results) {
       const cleared = this.#cleared.get(guest);
       if (cleared !== undefined && acceptedBallot !== undefined && compareBallots(acceptedBallot, cleared) < 0)
-        this.#parts.report("CLAIM_RESURRECTED", `${message.voter} reports a value of ${guest} that was erased`);
+        this.#deps.report("CLAIM_RESURRECTED", `${message.voter} reports a value of ${guest} that was erased`);
     }
   }
 
   #stillNeeded(name: GuestId, { owner, inc, runId }: ClaimValue): string | undefined {
-    const { machines, claims, hasData } = this.#parts;
+    const { machines, claims, hasData } = this.#deps;
     const [run, holder] = runId.split("\n");
     const claim = holder === undefined ? undefined : claims.owner(holder)?.value;
     if (holder !== undefined) return claim?.runId.split("\t", 1)[0] === run ? `${holder} holds it` : undefined;

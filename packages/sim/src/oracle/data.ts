@@ -29,7 +29,7 @@ export interface DataFigures {
   staleInWindow: number;
 }
 
-interface Parts {
+interface Dependencies {
   readonly queue: EventQueue;
   readonly machines: readonly Machine[];
   readonly claims: ClaimOracle;
@@ -38,7 +38,7 @@ interface Parts {
 
 export class DataOracle {
   readonly data: GuestData;
-  readonly #parts: Parts;
+  readonly #deps: Dependencies;
   readonly #figures: DataFigures;
   /** Every record that was made, in the order of versions. */
   readonly #records: StateRecord[] = [];
@@ -50,9 +50,9 @@ export class DataOracle {
   #era = 0;
   #required: StateVersion | undefined;
 
-  constructor(data: GuestData, parts: Parts, figures: DataFigures) {
+  constructor(data: GuestData, deps: Dependencies, figures: DataFigures) {
     this.data = data;
-    this.#parts = parts;
+    this.#deps = deps;
     this.#figures = figures;
   }
 
@@ -77,12 +77,12 @@ export class DataOracle {
     } else if (isStale) {
       const found = `write ${image.generation} on ${image.path} and firmware state ${firmware}`;
       const wrote = `${this.#generation} on ${last.image.path} and ${last.firmware}`;
-      this.#parts.report("STALE_DATA", `${process.guest} executes on ${machine.name} with ${found}; it wrote ${wrote}`);
+      this.#deps.report("STALE_DATA", `${process.guest} executes on ${machine.name} with ${found}; it wrote ${wrote}`);
     }
     if (isPlanted) this.#changedMs.push(undefined);
-    else if (process.copiedAfter !== undefined && image !== last?.image) this.#changedMs.push(this.#parts.queue.nowMs);
+    else if (process.copiedAfter !== undefined && image !== last?.image) this.#changedMs.push(this.#deps.queue.nowMs);
     this.wrote(machine, process);
-    this.#closeWindow(this.#parts.claims.owner(process.guest));
+    this.#closeWindow(this.#deps.claims.owner(process.guest));
   }
 
   wrote({ node }: Machine, process: GuestProcess): void {
@@ -94,7 +94,7 @@ export class DataOracle {
 
   /** The executing copy has another disk or other firmware state from now on. */
   changed(machine: Machine, process: GuestProcess): void {
-    this.#changedMs.push(this.#parts.queue.nowMs);
+    this.#changedMs.push(this.#deps.queue.nowMs);
     this.wrote(machine, process);
   }
 
@@ -106,7 +106,7 @@ export class DataOracle {
     this.#closeWindow(now);
     if (now.value.owner !== null) return;
     // A release carries the owner's last version, so it closes the window even if the version is missing from it.
-    const owner = this.#parts.machines.find(({ identity }) => identity === before?.value.owner);
+    const owner = this.#deps.machines.find(({ identity }) => identity === before?.value.owner);
     const key = recordKey({ kind: "released", guest: this.data.name, value: null });
     const released = owner?.disk.records.get(key) as DurableRecord | undefined;
     if (released?.kind === "released") this.#confirm(released.value?.version);
@@ -130,7 +130,7 @@ export class DataOracle {
 
   /** After `reset-quorum`, versions continue from the newest record that a surviving host has. */
   #forgetLostRecords(): void {
-    const held = this.#parts.machines
+    const held = this.#deps.machines
       .filter(({ powered }) => powered)
       .map(({ disk }) => (disk.records.get(storedKey(this.data.name)) as StoredRecord | undefined)?.record);
     const kept = this.#records.filter((record) => held.some((each) => isRecordCurrent(each, record)));
@@ -146,7 +146,7 @@ export class DataOracle {
     if (version === undefined || !this.isInWindow) return;
     if (!this.#records.every((record) => !isRecordCurrent(record, version) || this.#describesLast(record))) return;
     for (const atMs of this.#changedMs)
-      if (atMs !== undefined) this.#figures.windowsMs.push(this.#parts.queue.nowMs - atMs);
+      if (atMs !== undefined) this.#figures.windowsMs.push(this.#deps.queue.nowMs - atMs);
     this.#changedMs = [];
   }
 

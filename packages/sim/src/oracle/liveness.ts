@@ -4,7 +4,7 @@ import type { GuestSpec } from "../world/fleet-spec.ts";
 import { voterOf } from "./stored-identity.ts";
 
 /** A change of voters is asked for every ten seconds, of another agent each time: in a calm fleet one of so many times is enough. */
-const unheardMost = 4;
+const unheardMax = 4;
 
 /**
  * Is the fleet whole again? Asked when the last fault is over and the bound has passed.
@@ -18,7 +18,7 @@ export function livenessViolation(fleet: Fleet): string[] {
   if (resetIsMissing(fleet)) return ["the new voter set that the operator asked for does not answer"];
   if (!hasQuorum(fleet)) return [];
   const missing: string[] = [];
-  if (fleet.operator.unheard >= unheardMost)
+  if (fleet.operator.unheard >= unheardMax)
     missing.push("the change of voters that the operator asks for does not happen");
   for (const [index, guest] of fleet.spec.guests.entries()) {
     const problem = lookAt(fleet, guest, index) ?? replicaProblem(fleet, guest, index);

@@ -5,7 +5,7 @@ import type { Machine } from "../host/machine.ts";
 import type { EventQueue } from "../time/event-queue.ts";
 import type { ViolationCode } from "./violation.ts";
 
-interface Parts {
+interface Dependencies {
   readonly queue: EventQueue;
   readonly guests: readonly string[];
   /** A claim that began before the obstacle was found has ended after this long. */
@@ -14,13 +14,13 @@ interface Parts {
 }
 
 export class ObstacleOracle {
-  readonly #parts: Parts;
+  readonly #deps: Dependencies;
   /** By life of an agent, and by guest: since when it has reported an obstacle and had no copy, which it would have to claim to hand it on. */
   readonly #sinceMs = new WeakMap<object, Map<string, number>>();
   readonly #runs = new Set<string>();
 
-  constructor(parts: Parts) {
-    this.#parts = parts;
+  constructor(deps: Dependencies) {
+    this.#deps = deps;
   }
 
   notified({ agent, hypervisor }: Machine, notice: Notice): void {
@@ -31,7 +31,7 @@ export class ObstacleOracle {
   }
 
   sent(from: Machine, message: Message): void {
-    const { guests, report } = this.#parts;
+    const { guests, report } = this.#deps;
     if (message.kind === "fence" && message.confirmedBy === undefined) {
       if (guests.every((guest) => this.#isObstructed(from, guest)))
         report("CLAIMED_UNREADY", `${from.name} can start no guest, and fences ${message.host}`);
@@ -48,7 +48,7 @@ export class ObstacleOracle {
 
   #isObstructed({ agent, hypervisor }: Machine, guest: string): boolean {
     const sinceMs = agent && this.#sinceMs.get(agent)?.get(guest);
-    const { queue, graceMs } = this.#parts;
+    const { queue, graceMs } = this.#deps;
     return sinceMs !== undefined && queue.nowMs - sinceMs > graceMs && !hypervisor.processes.has(guest);
   }
 }

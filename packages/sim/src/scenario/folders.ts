@@ -12,6 +12,6 @@ export function scenarioNames(): string[] {
 }
 
 /** The path of a scenario's folder. */
-export function scenarioFolder(name: string): string {
+export function scenarioDirectory(name: string): string {
   return `${root}${name}`;
 }

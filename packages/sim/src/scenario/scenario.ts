@@ -19,8 +19,8 @@ export interface ScenarioResult {
 }
 
 /** Runs the commands of one scenario folder. */
-export function runScenario(folder: string, options: WorldOptions = {}): ScenarioResult {
-  const scenario = parseScenario(readFileSync(join(folder, "commands"), "utf8"));
+export function runScenario(directory: string, options: WorldOptions = {}): ScenarioResult {
+  const scenario = parseScenario(readFileSync(join(directory, "commands"), "utf8"));
   const journal = new Journal();
   const world = new World(scenario.spec, { ...options, journal });
   const failures: string[] = [];
@@ -48,9 +48,9 @@ export function runScenario(folder: string, options: WorldOptions = {}): Scenari
 }
 
 /** Runs a scenario and compares its journal with the golden one, or (with `update`) writes the golden one. */
-export function checkScenario(folder: string, update: boolean): readonly string[] {
-  const { journal, failures } = runScenario(folder);
-  const golden = join(folder, "log.golden");
+export function checkScenario(directory: string, update: boolean): readonly string[] {
+  const { journal, failures } = runScenario(directory);
+  const golden = join(directory, "log.golden");
   if (update) {
     writeFileSync(golden, journal);
     return failures;

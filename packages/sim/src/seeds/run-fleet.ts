@@ -24,7 +24,7 @@ export interface FleetResult {
 
 const sliceMs = 10_000;
 /** Per slice. A host that repeats a claim as fast as the voters answer sends about 5,000. */
-const acceptsMost = 2_500;
+const acceptsMax = 2_500;
 
 /** A loop of claims breaks no guarantee, but would keep the run from ending. */
 function runUntil(world: World, untilMs: number): void {
@@ -32,7 +32,7 @@ function runUntil(world: World, untilMs: number): void {
   while (world.queue.nowMs < untilMs && world.oracle.violations.length === 0) {
     const before = accepts();
     world.runUntil(Math.min(untilMs, world.queue.nowMs + sliceMs));
-    if (accepts() - before > acceptsMost) world.oracle.report("LIVELOCK", `${accepts() - before} ACCEPTs within 10 s`);
+    if (accepts() - before > acceptsMax) world.oracle.report("LIVELOCK", `${accepts() - before} ACCEPTs within 10 s`);
   }
 }
 

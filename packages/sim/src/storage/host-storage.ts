@@ -16,9 +16,9 @@ export interface StorageListener {
   landed(process: GuestProcess, waking: boolean): void;
 }
 
-const writeMostMs = 50;
+const writeMaxMs = 50;
 /** A quarter of the guests that stop have a write under way: one begins every 100 ms. */
-const underWayFromMs = -3 * writeMostMs;
+const underWayFromMs = -3 * writeMaxMs;
 
 /** One host's side of the storage. */
 export class HostStorage implements StorageContact {
@@ -89,7 +89,7 @@ export class HostStorage implements StorageContact {
       connection.drained.push(done);
       return;
     }
-    const underWayMs = this.steady ? 0 : this.#random.between(underWayFromMs, writeMostMs);
+    const underWayMs = this.steady ? 0 : this.#random.between(underWayFromMs, writeMaxMs);
     if (underWayMs > 0) this.#queue.after(underWayMs, done, undefined);
     else done();
   }
@@ -122,7 +122,7 @@ export class HostStorage implements StorageContact {
     const connection = this.#connections.get(process);
     if (connection?.waits !== true || this.lostMs !== undefined) return;
     this.#land(connection, false);
-    this.#free(connection, 1, writeMostMs);
+    this.#free(connection, 1, writeMaxMs);
   }
 
   /** The process is killed while the kernel has requests of it. */
@@ -215,7 +215,7 @@ export class HostStorage implements StorageContact {
     for (const connection of this.#connections.values()) {
       if (connection.severed && connection.process.isFrozen === true) continue;
       if (connection.waits || connection.executes) this.#land(connection, waking);
-      this.#free(connection, 1, writeMostMs);
+      this.#free(connection, 1, writeMaxMs);
     }
     for (const connection of this.#closing.splice(0)) connection.disk.close(connection);
   }

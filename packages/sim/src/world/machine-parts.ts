@@ -2,7 +2,7 @@
 import { Disk, type DiskListener } from "../host/disk.ts";
 import { HostClock } from "../host/host-clock.ts";
 import { Hypervisor, type HypervisorListener, measuredTimes } from "../host/hypervisor.ts";
-import type { MachineParts } from "../host/machine.ts";
+import type { MachineDependencies } from "../host/machine.ts";
 import type { GuestDisk } from "../storage/guest-disk.ts";
 import { HostStorage, type StorageListener } from "../storage/host-storage.ts";
 import type { EventQueue } from "../time/event-queue.ts";
@@ -29,7 +29,7 @@ export function machineParts(
   node: number,
   { spec, queue, watchdogMs, steadyHypervisors, diskOf }: MachinePlace,
   listener: DiskListener & HypervisorListener & StorageListener,
-): MachineParts {
+): MachineDependencies {
   const random = Prng.stream(spec.seed, `machine ${node}`);
   // Hosts take the extremes in turn: the worst case is a slow holder under fast voters, and the other way round.
   const rate = 1 + spec.rho * (spec.timing === "ordinary" ? random.between(-1, 1) : node % 2 === 0 ? -1 : 1);

@@ -10,7 +10,7 @@ import type { PageFacts } from "./page-facts.ts";
 /** Up to so many guests have large names, and up to so many small ones; of more only those that do not run keep theirs. */
 const sizes = { large: 60, small: 400 };
 /** Up to so many guests, the reasons of all are in the page. */
-export const explainedMost = 20;
+export const explainedMax = 20;
 
 /** Word and class of one copy. One that runs needs no word: it is the rule. */
 function shown(copy: GuestItem): readonly [kind: string, word: string] {
@@ -59,7 +59,7 @@ function boat(copy: GuestItem, { names }: PageFacts, areMarks: boolean): Markup 
   const text = html`${copy.name}${note !== "" && html` <small>${note}</small>`}`;
   // One letter more for each of thousands is what a slow line feels.
   if (areMarks && kind === "runs") return html`<li>${text}`;
-  const target = names.size <= explainedMost ? `#why-${copy.name}` : `?guest=${encodeURIComponent(copy.name)}`;
+  const target = names.size <= explainedMax ? `#why-${copy.name}` : `?guest=${encodeURIComponent(copy.name)}`;
   return html`<li${kind !== "runs" && html` class="${kind}"`}><a href="${target}">${text}</a>`;
 }
 

@@ -1,22 +1,22 @@
 /** Why one guest is where it is: shown beside the map while the address names it, so that it needs no script. */
 
 import { shellWord } from "@berth/model";
-import { explainedMost } from "./guest-map.ts";
+import { explainedMax } from "./guest-map.ts";
 import { html, type Markup } from "./markup.ts";
 import type { PageFacts } from "./page-facts.ts";
 import { act } from "./verdict.ts";
 
 /** Guests of findings whose reasons are in the page beforehand. */
-const troubledMost = 6;
+const troubledMax = 6;
 const signs = { yes: "✓", no: "✕", unknown: "?" } as const;
 
 /** The texts of the guests that are asked for, or that may well be. */
 export function guestReasons(facts: PageFacts): Markup {
   const { asked, names, found } = facts;
-  const troubled = found.flatMap(({ guests }) => guests).slice(0, troubledMost);
+  const troubled = found.flatMap(({ guests }) => guests).slice(0, troubledMax);
   const wanted = new Set([
     ...(asked === undefined ? [] : [asked]),
-    ...(names.size <= explainedMost ? [...names, ...troubled] : []),
+    ...(names.size <= explainedMax ? [...names, ...troubled] : []),
   ]);
   return html`<div id="whys" data-part>${[...wanted].map((name) => reason(name, facts, name === asked))}</div>`;
 }

@@ -47,7 +47,7 @@ const quietMs = 60_000;
 /** The same thing within this time is one step. */
 const togetherMs = 5_000;
 /** Hosts that do the same are told one by one up to so many. */
-const singlyMost = 3;
+const singlyMax = 3;
 
 const guestsText = (names: readonly string[]) => (names.length > 6 ? `${names.length} guests` : listed(names, 6));
 
@@ -139,7 +139,7 @@ function together(groups: readonly Group[]): readonly Group[] {
   return [...Map.groupBy(groups, ({ code }) => code).values()]
     .flatMap((same) => {
       const [first] = same;
-      if (first === undefined || same.length <= singlyMost || first.byHost === "") return same;
+      if (first === undefined || same.length <= singlyMax || first.byHost === "") return same;
       const all = (key: "names" | "who" | "about") => new Set(same.flatMap((group) => [...group[key]]));
       return [{ ...first, names: all("names"), who: all("who"), about: all("about") }];
     })

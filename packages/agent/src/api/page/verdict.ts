@@ -14,9 +14,9 @@ const marks: Readonly<Record<FindingItem["level"] | "well", string>> = {
   ...{ now: "✕", itself: "◐", today: "▲", note: "✓", well: "✓" },
 };
 /** Findings that are shown at once; more open by a click. */
-const shownMost = 4;
+const shownMax = 4;
 /** Lines of one finding; `berth status` has all. */
-const linesMost = 3;
+const linesMax = 3;
 
 /** For the tab: what matters, before the browser cuts it off. */
 export function pageTitle({ first, status: { fleet } }: PageFacts): string {
@@ -51,7 +51,7 @@ function votersText({ status: { hosts, lease } }: PageFacts): string {
 
 /** What is told only as a headline needs no second line that says the same. */
 function reasons({ lines, guests, what_to_do: remedy }: FindingItem): Markup {
-  const shown = lines.slice(0, linesMost);
+  const shown = lines.slice(0, linesMax);
   const rest = Math.max(lines.length, guests.length) - shown.length;
   return html`${shown.map((line) => html`<p>${line}</p>`)}${rest > 0 && html`<p>and ${rest} more</p>`}<p>${prose(remedy)}</p>`;
 }
@@ -61,8 +61,8 @@ export function furtherFindings({ found, first }: PageFacts): Markup {
   const rest = found.filter((one) => one !== first);
   const row = (one: FindingItem) =>
     html`<li class="${one.level}">${icon(one.level)}<div><h2>${one.headline}</h2><p><b>${words[one.level]}.</b> ${one.lines.slice(0, 1)}</p><p>${prose(one.what_to_do)}</p></div>${act(one)}`;
-  const more = rest.slice(shownMost);
-  return html`<section id="more" data-part>${rest.length > 0 && html`<ul class="finds">${rest.slice(0, shownMost).map(row)}</ul>`}${
+  const more = rest.slice(shownMax);
+  return html`<section id="more" data-part>${rest.length > 0 && html`<ul class="finds">${rest.slice(0, shownMax).map(row)}</ul>`}${
     more.length > 0 &&
     html`<details id="rest"><summary>${more.length} more</summary><ul class="finds">${more.map(row)}</ul></details>`
   }</section>`;

@@ -22,7 +22,7 @@ export interface AgentEvent extends LogEvent {
 /** Bytes of one file before another is begun. @default 1 MiB: about 5,000 entries, read within some 10 ms when an operator asks */
 const fileBytes = 1_048_576;
 /** Lines that wait for a disk that does not write; more are dropped and counted. */
-const waitingMost = 2_000;
+const waitingMax = 2_000;
 /** Read at startup to find the newest entry. */
 const tailBytes = 65_536;
 
@@ -92,7 +92,7 @@ export class EventFile {
 
   /** Adds an entry; returns at once. */
   append(event: KeptEvent): void {
-    if (this.#waiting.length >= waitingMost) this.#dropped += 1;
+    if (this.#waiting.length >= waitingMax) this.#dropped += 1;
     else this.#waiting.push(`${checksummedLine(JSON.stringify(event))}\n`);
     this.#writing ??= this.#write();
   }
@@ -163,7 +163,7 @@ function eventOf(text: string | undefined): KeptEvent | undefined {
 }
 
 /** The last lines of a file; a line that they begin within is left out. */
-function readTail(path: string, bytesMost: number = tailBytes): string {
+function readTail(path: string, bytesMax: number = tailBytes): string {
   let file: number;
   try {
     file = openSync(path, "r");
@@ -172,10 +172,10 @@ function readTail(path: string, bytesMost: number = tailBytes): string {
   }
   try {
     const { size } = fstatSync(file);
-    const bytes = Buffer.alloc(Math.min(size, bytesMost));
+    const bytes = Buffer.alloc(Math.min(size, bytesMax));
     const read = readSync(file, bytes, 0, bytes.length, size - bytes.length);
     const text = bytes.subarray(0, read).toString("utf8");
-    return size > bytesMost ? text.slice(text.indexOf("\n") + 1) : text;
+    return size > bytesMax ? text.slice(text.indexOf("\n") + 1) : text;
   } finally {
     closeSync(file);
   }

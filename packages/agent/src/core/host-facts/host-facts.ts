@@ -45,10 +45,10 @@ export function readHostFacts(workDir: string, hypervisors: HypervisorFacts, now
 /** Undefined where the table of accounts has no such user. */
 function ownUser(): UserFacts | undefined {
   try {
-    const { username: name, uid, gid, homedir: homeFolder, shell } = userInfo();
+    const { username: name, uid, gid, homedir: homeDirectory, shell } = userInfo();
     const accounts = (readTextOrUndefined("/etc/passwd") ?? "").split("\n").map((line) => line.split(":"));
     const description = accounts.find(([account]) => account === name)?.[4] ?? "";
-    return { name, uid, gid, description, homeFolder, shell: shell ?? "" };
+    return { name, uid, gid, description, homeFolder: homeDirectory, shell: shell ?? "" };
   } catch {
     return undefined;
   }

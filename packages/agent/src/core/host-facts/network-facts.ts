@@ -10,7 +10,7 @@ export interface InterfaceFacts {
   readonly mac?: string;
 }
 
-const interfaceFolder = "/sys/class/net";
+const interfaceDirectory = "/sys/class/net";
 /** IFF_UP of netdevice(7). */
 const flagUp = 1;
 
@@ -20,7 +20,7 @@ export function interfaceFacts(): InterfaceFacts[] {
   const names = new Set([...Object.keys(addressed), ...listInterfaces()]);
   return [...names].map((name) => {
     const addresses = addressed[name] ?? [];
-    const mac = addresses[0]?.mac ?? readTextOrUndefined(`${interfaceFolder}/${name}/address`)?.trim();
+    const mac = addresses[0]?.mac ?? readTextOrUndefined(`${interfaceDirectory}/${name}/address`)?.trim();
     return {
       name,
       up: addresses.length > 0 || isUp(name),
@@ -34,14 +34,14 @@ export function interfaceFacts(): InterfaceFacts[] {
 
 function listInterfaces(): string[] {
   try {
-    return readdirSync(interfaceFolder);
+    return readdirSync(interfaceDirectory);
   } catch {
     return [];
   }
 }
 
 function isUp(name: string): boolean {
-  const flags = Number(readTextOrUndefined(`${interfaceFolder}/${name}/flags`) ?? "0");
+  const flags = Number(readTextOrUndefined(`${interfaceDirectory}/${name}/flags`) ?? "0");
   return (flags & flagUp) !== 0;
 }
 

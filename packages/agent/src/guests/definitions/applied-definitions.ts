@@ -19,11 +19,11 @@ interface QuietDefinition {
  * looked at as for the first time. So nothing waits for the disk here.
  */
 export class AppliedDefinitions {
-  readonly #folder: string;
+  readonly #directory: string;
   readonly #quiet = new Map<string, QuietDefinition>();
 
   constructor(components: { readonly stateDir: string }) {
-    this.#folder = join(components.stateDir, "applied");
+    this.#directory = join(components.stateDir, "applied");
   }
 
   /** The record, if it has exactly these texts and nothing waits for the next start: then nothing else has to be read. */
@@ -67,7 +67,7 @@ export class AppliedDefinitions {
     const file = this.#fileOf(uuid);
     this.#quiet.delete(uuid);
     try {
-      mkdirSync(this.#folder, { recursive: true, mode: 0o700 });
+      mkdirSync(this.#directory, { recursive: true, mode: 0o700 });
       writeFileSync(`${file}.new`, `${checksummedLine(JSON.stringify(applied))}\n`, { mode: 0o600 });
       renameSync(`${file}.new`, file);
     } catch (cause) {
@@ -87,7 +87,7 @@ export class AppliedDefinitions {
   }
 
   async uuids(): Promise<readonly string[]> {
-    const names = await readdir(this.#folder).catch(() => []);
+    const names = await readdir(this.#directory).catch(() => []);
     return names.flatMap((name) => /^([\w-]+)\.definition$/.exec(name)?.[1] ?? []);
   }
 
@@ -102,6 +102,6 @@ export class AppliedDefinitions {
   }
 
   #fileOf(uuid: string): string {
-    return `${this.#folder}/${encodeURIComponent(uuid)}.definition`;
+    return `${this.#directory}/${encodeURIComponent(uuid)}.definition`;
   }
 }

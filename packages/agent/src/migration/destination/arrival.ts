@@ -5,7 +5,7 @@ import { settledWithin } from "@berth/runtime/process/settled-within";
 import { markUnfinished } from "@berth/storage";
 import { AppliedDefinitions } from "../../guests/definitions/applied-definitions.ts";
 import { imageAt } from "../disks/disk-images.ts";
-import { removeCopies, syncFolderOf } from "../disks/disk-ledger.ts";
+import { removeCopies, syncDirectoryOf } from "../disks/disk-ledger.ts";
 import type { CallResponse, OfferedDisk, CallRequest } from "../calls.ts";
 import { type MigrationContext, openMover } from "../context.ts";
 import { acquireOffered } from "./acquire-offered.ts";
@@ -22,7 +22,7 @@ export class Arrival {
   readonly ticket: string;
   /** The hypervisor's last word, once the copy is whole. */
   cookie: string | undefined;
-  readonly #parts: MigrationContext;
+  readonly #context: MigrationContext;
   readonly #made: string[] = [];
   #mover: MigrationDriver | undefined;
   #receiving: IncomingMigration | undefined;
@@ -32,13 +32,13 @@ export class Arrival {
   #isOver = false;
 
   /** Has the protocol expect the guest. @throws AgentError OPERATION_INVALID where it will not */
-  constructor(parts: MigrationContext, { id, guest, from }: Pick<Arrival, "id" | "guest" | "from">, pausedByHand: boolean) {
-    const refusal = refusalOf(parts, guest, from);
+  constructor(context: MigrationContext, { id, guest, from }: Pick<Arrival, "id" | "guest" | "from">, pausedByHand: boolean) {
+    const refusal = refusalOf(context, guest, from);
     if (refusal !== undefined) throw new AgentError("OPERATION_INVALID", refusal);
-    parts.protocol.handle({ kind: "arrival", guest, from, ...(pausedByHand && { pausedByHand }) });
-    const ticket = parts.ownership.guest(guest)?.arrival?.ticket;
-    if (ticket === undefined) throw new AgentError("OPERATION_INVALID", `${parts.self} cannot accept it now`);
-    this.#parts = parts;
+    context.protocol.handle({ kind: "arrival", guest, from, ...(pausedByHand && { pausedByHand }) });
+    const ticket = context.ownership.guest(guest)?.arrival?.ticket;
+    if (ticket === undefined) throw new AgentError("OPERATION_INVALID", `${context.self} cannot accept it now`);
+    this.#context = context;
     this.id = id;
     this.guest = guest;
     this.from = from;
@@ -55,7 +55,7 @@ export class Arrival {
   }
 
   prepare(question: CallRequest<"prepare">): Promise<CallResponse<"prepare">> {
-    const preparing = this.#parts.diskAccess.use(this.guest, "migration", async (acquire) => {
+    const preparing = this.#context.diskAccess.use(this.guest, "migration", async (acquire) => {
       await acquireOffered(question, acquire);
       return this.#prepare(question);
     });
@@ -82,7 +82,7 @@ export class Arrival {
 
   /** About once a second: the source's last word may be lost, or its agent may have begun anew. */
   async look(): Promise<void> {
-    const { ownership, links, exchange } = this.#parts;
+    const { ownership, links, exchange } = this.#context;
     const view = ownership.guest(this.guest);
     const isWanted = view?.arrival?.ticket === this.ticket || (this.isPostCopy && view?.owned === true);
     if (!isWanted || !links.isUp(this.from)) return this.end(false);
@@ -104,8 +104,8 @@ export class Arrival {
   }
 
   async #prepare({ terms, disks, ...offer }: CallRequest<"prepare">): Promise<CallResponse<"prepare">> {
-    const { config, links, ownStarts } = this.#parts;
-    const mover = await openMover(this.#parts, this.guest);
+    const { config, links, ownStarts } = this.#context;
+    const mover = await openMover(this.#context, this.guest);
     this.#mover = mover;
     await this.#makeDisks(
       mover,
@@ -127,12 +127,12 @@ export class Arrival {
     for (const path of paths)
       if (await imageAt(path)) throw new AgentError("OPERATION_INVALID", `${path} already exists`);
     const { id, guest, ticket, from: peer } = this;
-    await this.#parts.ledger.put({ id, guest, peer, ticket, paths, side: "arriving", at: new Date().toISOString() });
+    await this.#context.ledger.put({ id, guest, peer, ticket, paths, side: "arriving", at: new Date().toISOString() });
     for (const disk of disks) {
       await markUnfinished(disk.path, `Unfinished copy of a disk of ${guest}. The original is on ${peer}.`);
       await mover.makeDisk({ ...disk, backing: [] });
       this.#made.push(disk.path);
-      await syncFolderOf(disk.path);
+      await syncDirectoryOf(disk.path);
     }
   }
 
@@ -147,7 +147,7 @@ export class Arrival {
   }
 
   async #end(): Promise<void> {
-    const { links } = this.#parts;
+    const { links } = this.#context;
     await this.#preparing;
     await links.close(this.id);
     const isBroken = this.#mover !== undefined && this.cookie === undefined;
@@ -166,10 +166,10 @@ export class Arrival {
   }
 
   #tellOver(failed: boolean): void {
-    this.#parts.protocol.handle({ kind: "arrival-over", guest: this.guest, ticket: this.ticket, failed });
+    this.#context.protocol.handle({ kind: "arrival-over", guest: this.guest, ticket: this.ticket, failed });
   }
 
   #warn(text: string): void {
-    this.#parts.eventLog.write({ level: "warning", code: "MOVE_FAILED", guest: this.guest, text });
+    this.#context.eventLog.write({ level: "warning", code: "MOVE_FAILED", guest: this.guest, text });
   }
 }

@@ -7,17 +7,17 @@ import { type MigrationContext, withMover } from "../context.ts";
 import { Arrival } from "./arrival.ts";
 
 /** Finished arrivals are dropped, oldest first, beyond this many. */
-const keptMost = 1_000;
+const keptMax = 1_000;
 
 /** The guests that come to this host. The last arrival of each is kept, for its source may still ask. */
 export class Arrivals {
-  readonly #parts: MigrationContext;
+  readonly #context: MigrationContext;
   readonly #last = new Map<GuestId, Arrival>();
   /** Come by hand, and libvirt has not yet asked whether their process may start. */
   readonly #unstarted = new WeakSet<Arrival>();
 
-  constructor(parts: MigrationContext) {
-    this.#parts = parts;
+  constructor(context: MigrationContext) {
+    this.#context = context;
   }
 
   /** While it is not over. */
@@ -49,7 +49,7 @@ export class Arrivals {
   ): Promise<Result> {
     const arrival = this.#find(from, id);
     if (arrival === undefined) throw new AgentError("NOT_FOUND", "the migration is no longer known");
-    return withMover(this.#parts, arrival.guest, ({ checkpoints }) => {
+    return withMover(this.#context, arrival.guest, ({ checkpoints }) => {
       if (checkpoints === undefined)
         throw new AgentError("OPERATION_INVALID", "its hypervisor does not support checkpoints");
       return work(checkpoints);
@@ -58,14 +58,14 @@ export class Arrivals {
 
   /** Of a move, or of a trial of the link. */
   drop(from: HostId, id: string): Promise<void> {
-    return this.#find(from, id)?.end(true) ?? this.#parts.links.close(id);
+    return this.#find(from, id)?.end(true) ?? this.#context.links.close(id);
   }
 
   /** libvirt asks whether a guest may migrate here that no agent sends. Throws why not. */
   async byHand(guest: GuestId, owner: HostId, acquireDisks: () => Promise<void>): Promise<void> {
     const arrival = await this.#expect(randomId(), guest, owner);
     try {
-      await this.#parts.exchange.ask(owner, "follow", { id: arrival.id, guest, ticket: arrival.ticket });
+      await this.#context.exchange.ask(owner, "follow", { id: arrival.id, guest, ticket: arrival.ticket });
       await acquireDisks();
       this.#unstarted.add(arrival);
     } catch (error) {
@@ -90,9 +90,9 @@ export class Arrivals {
 
   async #expect(id: string, guest: GuestId, from: HostId, pausedByHand = false): Promise<Arrival> {
     await this.of(guest)?.look();
-    const arrival = new Arrival(this.#parts, { id, guest, from }, pausedByHand);
+    const arrival = new Arrival(this.#context, { id, guest, from }, pausedByHand);
     this.#last.delete(guest);
-    for (const [name, { isOver }] of this.#last) if (isOver && this.#last.size >= keptMost) this.#last.delete(name);
+    for (const [name, { isOver }] of this.#last) if (isOver && this.#last.size >= keptMax) this.#last.delete(name);
     this.#last.set(guest, arrival);
     return arrival;
   }

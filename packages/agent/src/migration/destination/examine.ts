@@ -3,7 +3,7 @@
 import type { HostId } from "@berth/claims";
 import { isSeedPath } from "@berth/domain-xml";
 import { unfinishedMarkPath } from "@berth/storage";
-import { folderObstacle, imageAt, roomObstacle } from "../disks/disk-images.ts";
+import { directoryObstacle, imageAt, roomObstacle } from "../disks/disk-images.ts";
 import { diskWay } from "../disks/disk-way.ts";
 import { directOffer } from "../link/transport.ts";
 import type { CallResponse, CallRequest } from "../calls.ts";
@@ -12,14 +12,14 @@ import { awaitsAcquire } from "./acquire-offered.ts";
 
 /** Without `xml` only the disks are looked at, and no hypervisor is asked. */
 export async function examine(
-  parts: MigrationContext,
+  context: MigrationContext,
   from: HostId,
   { guest, xml, disks }: CallRequest<"examine">,
 ): Promise<CallResponse<"examine">> {
-  const refusal = xml === undefined ? undefined : refusalOf(parts, guest, from);
+  const refusal = xml === undefined ? undefined : refusalOf(context, guest, from);
   if (refusal !== undefined) return { refusal, copied: [], lacksDisk: false };
   // The source decides by this whether the guest may boot here, and the result reaches it before this answer.
-  if (xml !== undefined) await parts.readiness.refresh(guest);
+  if (xml !== undefined) await context.readiness.refresh(guest);
   const paths = disks.flatMap(({ top, below }) => [top, ...below].map(({ path }) => path));
   const here = new Map(await Promise.all(paths.map(async (path) => [path, await imageAt(path)] as const)));
   for (const disk of disks)
@@ -35,21 +35,21 @@ export async function examine(
   const copied = disks.filter((_, index) => ways[index] === "copy");
   const obstacle =
     ways.find((way) => typeof way !== "string") ??
-    (await folderObstacle(copied)) ??
+    (await directoryObstacle(copied)) ??
     (await roomObstacle(copied)) ??
-    (xml === undefined ? undefined : await withMover(parts, guest, (mover) => mover.destinationObstacle(xml)));
+    (xml === undefined ? undefined : await withMover(context, guest, (mover) => mover.destinationObstacle(xml)));
   // A local file of the same name is not the guest's disk.
   const lacksDisk = disks.some(
     ({ access, top }, index) => access !== "read" && ways[index] !== "there" && (top.local || !here.get(top.path)),
   );
   const hasImages = disks.every(({ access, top }) => access === "read" || here.get(top.path) !== undefined);
-  const direct = xml === undefined ? undefined : await incomingOffer(parts, guest);
+  const direct = xml === undefined ? undefined : await incomingOffer(context, guest);
   return { obstacle, copied: copied.map(({ target }) => target), lacksDisk, hasImages, direct };
 }
 
-async function incomingOffer(parts: MigrationContext, guest: string): Promise<CallResponse<"examine">["direct"]> {
-  const { direct, address } = parts.agent.moves;
-  const offer = direct ? await withMover(parts, guest, (mover) => directOffer(parts, mover)) : undefined;
+async function incomingOffer(context: MigrationContext, guest: string): Promise<CallResponse<"examine">["direct"]> {
+  const { direct, address } = context.agent.moves;
+  const offer = direct ? await withMover(context, guest, (mover) => directOffer(context, mover)) : undefined;
   return offer && address === "" ? { ...offer, obstacle: "has no moves.address" } : offer;
 }
 

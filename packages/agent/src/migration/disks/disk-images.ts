@@ -62,15 +62,15 @@ export function copyBytes({ format, capacityBytes, top, below }: OfferedDisk): n
 }
 
 /** Both agents must be able to rename a disk that is copied. */
-export async function folderObstacle(disks: readonly OfferedDisk[]): Promise<Obstacle | undefined> {
-  for (const folder of disks.map(({ path }) => dirname(path))) {
-    const code = await access(folder, constants.W_OK).catch((error: NodeJS.ErrnoException) => error.code);
+export async function directoryObstacle(disks: readonly OfferedDisk[]): Promise<Obstacle | undefined> {
+  for (const directory of disks.map(({ path }) => dirname(path))) {
+    const code = await access(directory, constants.W_OK).catch((error: NodeJS.ErrnoException) => error.code);
     if (code === "ENOENT")
-      return { why: `directory ${folder} does not exist`, remedy: "create it, or mount the storage" };
+      return { why: `directory ${directory} does not exist`, remedy: "create it, or mount the storage" };
     if (code === undefined) continue;
     const remedy =
-      code === "EROFS" ? `add ReadWritePaths=${folder} with \`systemctl edit berth-agent\`` : "make root its owner";
-    return { why: `the agent cannot write to ${folder}`, remedy };
+      code === "EROFS" ? `add ReadWritePaths=${directory} with \`systemctl edit berth-agent\`` : "make root its owner";
+    return { why: `the agent cannot write to ${directory}`, remedy };
   }
   return undefined;
 }
@@ -79,13 +79,13 @@ export async function folderObstacle(disks: readonly OfferedDisk[]): Promise<Obs
 export async function roomObstacle(disks: readonly OfferedDisk[]): Promise<Obstacle | undefined> {
   const needed = new Map<number, number>();
   for (const disk of disks) {
-    const folder = dirname(disk.path);
-    const [{ dev }, { bavail, bsize }] = await Promise.all([stat(folder), statfs(folder)]);
+    const directory = dirname(disk.path);
+    const [{ dev }, { bavail, bsize }] = await Promise.all([stat(directory), statfs(directory)]);
     const bytes = (needed.get(dev) ?? 0) + copyBytes(disk);
     needed.set(dev, bytes);
     const lacksMib = Math.ceil((bytes - bavail * bsize) / 2 ** 20);
     if (lacksMib > 0)
-      return { why: `${folder} needs ${lacksMib} MiB more free space for its disks`, remedy: "free space there" };
+      return { why: `${directory} needs ${lacksMib} MiB more free space for its disks`, remedy: "free space there" };
   }
   return undefined;
 }

@@ -43,7 +43,7 @@ export async function setAside(entry: DiskEntry, onRenamed = () => {}): Promise<
     if (present.has(asidePath(entry, path))) continue;
     await rename(path, asidePath(entry, path));
     onRenamed();
-    await syncFolderOf(path);
+    await syncDirectoryOf(path);
   }
   return paths.map((path) => asidePath(entry, path));
 }
@@ -52,28 +52,28 @@ export async function setAside(entry: DiskEntry, onRenamed = () => {}): Promise<
 export async function removeCopies(paths: readonly string[]): Promise<void> {
   for (const path of paths) {
     await rm(path, { force: true });
-    await syncFolderOf(path);
+    await syncDirectoryOf(path);
   }
 }
 
 /** Makes a new or removed name last. */
-export async function syncFolderOf(path: string): Promise<void> {
-  const folder = await open(dirname(path));
-  await folder.sync().finally(() => folder.close());
+export async function syncDirectoryOf(path: string): Promise<void> {
+  const directory = await open(dirname(path));
+  await directory.sync().finally(() => directory.close());
 }
 
 /** One file for each move, in `moves` of the state folder. */
 export class DiskLedger {
-  readonly #folder: string;
+  readonly #directory: string;
   readonly #entries = new Map<string, DiskEntry>();
 
   /** @throws AgentError STATE_FILE_CORRUPT */
   constructor(stateDir: string) {
-    this.#folder = join(stateDir, "moves");
-    const names = existsSync(this.#folder) ? readdirSync(this.#folder) : [];
+    this.#directory = join(stateDir, "moves");
+    const names = existsSync(this.#directory) ? readdirSync(this.#directory) : [];
     for (const name of names.filter((each) => each.endsWith(".json"))) {
-      const entry = readEntry(join(this.#folder, name));
-      if (entry.side === "left" && Date.now() - Date.parse(entry.at) > keptMs) rmSync(join(this.#folder, name));
+      const entry = readEntry(join(this.#directory, name));
+      if (entry.side === "left" && Date.now() - Date.parse(entry.at) > keptMs) rmSync(join(this.#directory, name));
       else this.#entries.set(entry.id, entry);
     }
   }
@@ -88,23 +88,23 @@ export class DiskLedger {
   }
 
   fileOf(id: string): string {
-    return join(this.#folder, `${id}.json`);
+    return join(this.#directory, `${id}.json`);
   }
 
   /** Not in the agent's own thread: a disk that is being copied to is slow to sync. */
   async put(entry: DiskEntry): Promise<void> {
     const file = this.fileOf(entry.id);
-    if (await mkdir(this.#folder, { recursive: true, mode: 0o700 })) await syncFolderOf(this.#folder);
+    if (await mkdir(this.#directory, { recursive: true, mode: 0o700 })) await syncDirectoryOf(this.#directory);
     await writeFile(`${file}.new`, JSON.stringify(entry), { mode: 0o600, flush: true });
     await rename(`${file}.new`, file);
-    await syncFolderOf(file);
+    await syncDirectoryOf(file);
     this.#entries.set(entry.id, entry);
   }
 
   async remove(id: string): Promise<void> {
     if (!this.#entries.has(id)) return;
     await rm(this.fileOf(id), { force: true });
-    await syncFolderOf(this.fileOf(id));
+    await syncDirectoryOf(this.fileOf(id));
     this.#entries.delete(id);
   }
 }

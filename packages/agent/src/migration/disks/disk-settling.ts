@@ -7,18 +7,18 @@ import { existing } from "./disk-images.ts";
 import { type DiskEntry, isDecided, setAside } from "./disk-ledger.ts";
 
 /** Throws while it cannot be settled. The move itself must be over on this host. */
-export function settleDisks(parts: MigrationContext, entry: DiskEntry): Promise<void> {
-  return entry.side === "arriving" ? settleCopies(parts, entry) : settleOriginals(parts, entry);
+export function settleDisks(context: MigrationContext, entry: DiskEntry): Promise<void> {
+  return entry.side === "arriving" ? settleCopies(context, entry) : settleOriginals(context, entry);
 }
 
-async function settleOriginals(parts: MigrationContext, entry: DiskEntry): Promise<void> {
+async function settleOriginals(context: MigrationContext, entry: DiskEntry): Promise<void> {
   const { guest, peer, id } = entry;
-  if (!(await isDecided(entry))) return parts.ledger.remove(id);
-  await withMover(parts, guest, (mover) => mover.destroy());
+  if (!(await isDecided(entry))) return context.ledger.remove(id);
+  await withMover(context, guest, (mover) => mover.destroy());
   const stale = await setAside(entry);
-  await parts.ledger.put({ ...entry, side: "left" });
-  const text = `the disks of ${guest} are now on ${peer}. ${parts.self} keeps the old copies until you remove them: rm ${stale.join(" ")}`;
-  parts.eventLog.write({ level: "info", code: "DISK_STALE", guest, text });
+  await context.ledger.put({ ...entry, side: "left" });
+  const text = `the disks of ${guest} are now on ${peer}. ${context.self} keeps the old copies until you remove them: rm ${stale.join(" ")}`;
+  context.eventLog.write({ level: "info", code: "DISK_STALE", guest, text });
 }
 
 async function settleCopies(

@@ -13,7 +13,7 @@ export type Transport =
   | { readonly kind: "direct"; readonly here: DirectOffer; readonly there: DirectOffer };
 
 /** A channel is a thread at each end. */
-const channelsMost = 4;
+const channelsMax = 4;
 
 /** Undefined unless this host has opted in, and its hypervisor has the transport. */
 export async function directOffer({ agent, links }: MigrationContext, mover: MigrationDriver): Promise<DirectOffer | undefined> {
@@ -43,5 +43,5 @@ export function channelCount(
   { postCopy, bandwidth }: Pick<MoveTuning, "bandwidth"> & { readonly postCopy: boolean },
 ): number {
   if (postCopy || bandwidth > 0 || here.version !== there.version) return 1;
-  return Math.min(channelsMost, here.cpus, there.cpus);
+  return Math.min(channelsMax, here.cpus, there.cpus);
 }

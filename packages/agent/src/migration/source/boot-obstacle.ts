@@ -9,9 +9,9 @@ export function reportedObstacle({ readiness }: MigrationContext, guest: GuestId
 }
 
 /** The same where the destination is not asked. One of an older release checks nothing, and would boot without the data. */
-export function bootObstacle(parts: MigrationContext, guest: GuestId, to: HostId): Obstacle | undefined {
-  const { readiness, startCheck, self } = parts;
-  if (readiness.hasReported(to)) return reportedObstacle(parts, guest, to);
+export function bootObstacle(context: MigrationContext, guest: GuestId, to: HostId): Obstacle | undefined {
+  const { readiness, startCheck, self } = context;
+  if (readiness.hasReported(to)) return reportedObstacle(context, guest, to);
   const local = startCheck.recordOf(guest)?.disks.find(({ shared }) => !shared);
   if (local === undefined || startCheck.waiver(guest) !== undefined) return undefined;
   return { why: `its disk ${local.source.place} is only on ${self}`, remedy: `upgrade Berth on ${to}` };

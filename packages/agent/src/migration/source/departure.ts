@@ -30,12 +30,12 @@ export class Departure {
   #disks: DiskEntry | undefined;
   #hasLeft = false;
 
-  constructor(parts: MigrationContext, { id, guest, to }: Pick<Departure, "id" | "guest" | "to">, journey: Journey) {
-    this.parts = parts;
+  constructor(context: MigrationContext, { id, guest, to }: Pick<Departure, "id" | "guest" | "to">, journey: Journey) {
+    this.parts = context;
     this.id = id;
     this.guest = guest;
     this.to = to;
-    parts.board.begin(guest, to, "preparing");
+    context.board.begin(guest, to, "preparing");
     this.over = this.#run(journey);
   }
 
@@ -104,18 +104,18 @@ export class Departure {
   }
 
   async #run(journey: Journey): Promise<void> {
-    const { parts, id, guest, to } = this;
-    const failure = await withMover(parts, guest, (mover) => journey(this, mover)).then(
+    const { parts: context, id, guest, to } = this;
+    const failure = await withMover(context, guest, (mover) => journey(this, mover)).then(
       () => undefined,
       (error: unknown) => this.signal.reason ?? error,
     );
-    await parts.links.close(id);
+    await context.links.close(id);
     // Both are made up for: the destination asks by itself, and so does the next tick.
-    if (!this.#hasLeft) parts.exchange.ask(to, "drop", { id }).catch(() => {});
-    if (this.#disks !== undefined) await settleDisks(parts, this.#disks).catch(() => {});
+    if (!this.#hasLeft) context.exchange.ask(to, "drop", { id }).catch(() => {});
+    if (this.#disks !== undefined) await settleDisks(context, this.#disks).catch(() => {});
     if (failure === undefined) return this.show({ phase: "arrived", memory_left_bytes: 0, disk_left_bytes: 0 });
     const [reason, boots] = [reasonOf(failure), failure instanceof MustBoot];
-    if (parts.board.get(guest)?.phase !== "boot") this.show({ phase: boots ? "boot" : "failed", reason });
+    if (context.board.get(guest)?.phase !== "boot") this.show({ phase: boots ? "boot" : "failed", reason });
     this.#end.resolve({ outcome: "failed", reason, ...(boots && { boots }) });
   }
 }

@@ -23,13 +23,13 @@ interface ByHand extends CallRequest<"follow"> {
 /** The guests that leave this host. */
 export class Departures {
   readonly requests: MoveRequests;
-  readonly #parts: MigrationContext;
+  readonly #context: MigrationContext;
   readonly #underWay = new Map<GuestId, Departure>();
   readonly #byHand = new Map<GuestId, ByHand>();
 
-  constructor(parts: MigrationContext) {
-    this.#parts = parts;
-    this.requests = new MoveRequests(parts);
+  constructor(context: MigrationContext) {
+    this.#context = context;
+    this.requests = new MoveRequests(context);
   }
 
   of(guest: GuestId): Departure | undefined {
@@ -40,7 +40,7 @@ export class Departures {
   async move({ guest, to, pausedByHand, liveOnly }: Extract<Action, { kind: "move" }>): Promise<ActionResult> {
     const byHand = this.#byHand.get(guest)?.to === to ? this.#byHand.get(guest) : undefined;
     const request = this.requests.of(guest);
-    const tuning = { ...this.#parts.agent.moves, ...request?.tuning };
+    const tuning = { ...this.#context.agent.moves, ...request?.tuning };
     const journey: Journey = (departure, mover) =>
       byHand === undefined
         ? sendGuest(departure, mover, {
@@ -49,7 +49,7 @@ export class Departures {
             pausedByHand: pausedByHand === true,
           })
         : followManualMigration(departure, mover, byHand.ticket, byHand.answer);
-    const departure = new Departure(this.#parts, { id: byHand?.id ?? randomId(), guest, to }, journey);
+    const departure = new Departure(this.#context, { id: byHand?.id ?? randomId(), guest, to }, journey);
     this.#underWay.set(guest, departure);
     void departure.over.then(() => this.of(guest) === departure && this.#underWay.delete(guest));
     const end = await departure.end;
@@ -60,7 +60,7 @@ export class Departures {
   /** The destination's libvirtd is about to take the guest in by an operator's hand. Resolves once the protocol knows it as moving. */
   async follow(to: HostId, question: CallRequest<"follow">): Promise<void> {
     const { guest } = question;
-    const { protocol } = this.#parts;
+    const { protocol } = this.#context;
     this.requests.requireOwned(guest);
     if (this.of(guest) !== undefined) throw new AgentError("OPERATION_INVALID", `${guest} is already migrating`);
     const { promise, resolve: answer } = Promise.withResolvers<string | undefined>();
@@ -78,7 +78,7 @@ export class Departures {
 
   /** `left` is known of a move with disks only; of others the protocol tells. */
   async outcome(id: string): Promise<CallResponse<"outcome">> {
-    const entry = this.#parts.ledger.get(id);
+    const entry = this.#context.ledger.get(id);
     if ([...this.#underWay.values(), ...this.#byHand.values()].some((each) => each.id === id))
       return { guest: "moving" };
     return { guest: entry !== undefined && (await isDecided(entry)) ? "left" : "stayed" };

@@ -22,11 +22,11 @@ const listenMs = 5_000;
 
 /** Accepted migration requests: passed to the protocol, and kept until the guest has left. */
 export class MoveRequests {
-  readonly #parts: MigrationContext;
+  readonly #context: MigrationContext;
   readonly #requests = new Map<GuestId, MoveRequest>();
 
-  constructor(parts: MigrationContext) {
-    this.#parts = parts;
+  constructor(context: MigrationContext) {
+    this.#context = context;
   }
 
   of(guest: GuestId): MoveRequest | undefined {
@@ -34,7 +34,7 @@ export class MoveRequests {
   }
 
   start({ moves, tuning = {}, drain = false, anyway = false, bootAfter }: CallRequest<"start">): void {
-    const { board, clock } = this.#parts;
+    const { board, clock } = this.#context;
     const nowMs = clock.now().bootMs;
     if (drain) {
       const live = moves.filter(({ boots }) => !boots).map(({ guest }) => guest);
@@ -55,7 +55,7 @@ export class MoveRequests {
 
   /** Continues the stored deadline of a drain that an earlier agent began. */
   resumeDrain(): void {
-    const { ownership, board, clock } = this.#parts;
+    const { ownership, board, clock } = this.#context;
     const { drainTerms, guests } = ownership.view();
     if (drainTerms?.bootAtMs === undefined) return;
     const bootAtMs = Math.max(drainTerms.bootAtMs, clock.now().bootMs + listenMs);
@@ -67,7 +67,7 @@ export class MoveRequests {
   }
 
   cancel(guest: GuestId): void {
-    const { board, self } = this.#parts;
+    const { board, self } = this.#context;
     if (this.of(guest)?.drain === true)
       throw new AgentError("OPERATION_INVALID", `${self} is being drained: \`berth undrain ${self}\` keeps its guests`);
     if (this.of(guest) === undefined && board.underWay(guest) === undefined)
@@ -81,7 +81,7 @@ export class MoveRequests {
 
   /** The protocol has forgotten the request. A drain tries again, on the same terms. */
   failed(guest: GuestId, reason: string): void {
-    const { board, self } = this.#parts;
+    const { board, self } = this.#context;
     const request = this.of(guest);
     if (request === undefined) return;
     if (!request.drain) this.#requests.delete(guest);
@@ -92,9 +92,9 @@ export class MoveRequests {
   }
 
   tick(): void {
-    const { ownership, board, eventLog, clock } = this.#parts;
+    const { ownership, board, eventLog, clock } = this.#context;
     for (const [guest, { bootAtMs, drain, anyway }] of this.#requests) {
-      const held = whyHeld(this.#parts, guest);
+      const held = whyHeld(this.#context, guest);
       if (ownership.guest(guest)?.owned !== true) {
         this.#requests.delete(guest);
         if (board.get(guest)?.phase === "waiting")
@@ -114,13 +114,13 @@ export class MoveRequests {
 
   /** @throws AgentError OPERATION_INVALID */
   requireOwned(guest: GuestId): void {
-    const { ownership, self } = this.#parts;
+    const { ownership, self } = this.#context;
     if (ownership.guest(guest)?.owned !== true)
       throw new AgentError("OPERATION_INVALID", `${self} does not own ${guest}`);
   }
 
   #withdraw(guest: GuestId): void {
-    const { board, ownership } = this.#parts;
+    const { board, ownership } = this.#context;
     this.#requests.delete(guest);
     if (board.underWay(guest) === undefined && ownership.guest(guest)?.owned === true)
       board.change(guest, { phase: "failed", reason: "the migration is no longer needed" });
@@ -128,6 +128,6 @@ export class MoveRequests {
   }
 
   #submit(command: OperatorCommand): void {
-    this.#parts.protocol.handle({ kind: "operator", command });
+    this.#context.protocol.handle({ kind: "operator", command });
   }
 }

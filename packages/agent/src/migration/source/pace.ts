@@ -5,7 +5,7 @@ import type { MoveItem } from "../calls.ts";
 /** A link that carries nothing for this long is cut, whatever TCP thinks. */
 export const stalledMs = 60_000;
 /** Auto-converge has reached its 99 % after some twenty rounds. */
-const roundsMost = 30;
+const roundsMax = 30;
 /** Speed is the mean of so long. */
 const windowMs = 5_000;
 
@@ -40,7 +40,7 @@ export class Pace {
 
   #hopeless({ sent, total }: MigrationProgress["memory"], atMs: number): string | undefined {
     if (atMs - this.#movedMs >= stalledMs) return `no data was transferred for ${stalledMs / 1000} s`;
-    if (sent <= roundsMost * total) return undefined;
+    if (sent <= roundsMax * total) return undefined;
     return "it changes its memory faster than the network can copy it: raise --max-pause, or use --post-copy-after";
   }
 }

@@ -11,23 +11,23 @@ import { whyHeld } from "./held.ts";
 import { preflight } from "./preflight.ts";
 
 /** Hosts that a plan looks at for one where the guest can go live. */
-const triedMost = 4;
+const triedMax = 4;
 
 /** Without `to`: the best host to which it goes live, else the best on which it boots. */
-export async function planMove(parts: MigrationContext, { guest, to, among = [] }: CallRequest<"plan">): Promise<MovePlan> {
-  const underWay = parts.board.underWay(guest);
+export async function planMove(context: MigrationContext, { guest, to, among = [] }: CallRequest<"plan">): Promise<MovePlan> {
+  const underWay = context.board.underWay(guest);
   if (underWay !== undefined && (to ?? underWay.to) === underWay.to) return { ...underWay, how: "live", remedy: null };
-  const blank = { guest, from: parts.self, reason: null, remedy: null, memory_bytes: 0, disk_bytes: 0 };
-  const reason = underWay === undefined ? whyHeld(parts, guest) : `it is migrating to ${underWay.to}`;
+  const blank = { guest, from: context.self, reason: null, remedy: null, memory_bytes: 0, disk_bytes: 0 };
+  const reason = underWay === undefined ? whyHeld(context, guest) : `it is migrating to ${underWay.to}`;
   if (reason !== undefined) return { ...blank, to: null, how: "stay", reason };
-  if (to !== undefined) return { ...blank, to, ...(await planTo(parts, guest, to)) };
-  const all = parts.ownership.placement();
-  const books = whyNeverLive(parts, guest) === undefined ? { ...all, guests: all.guests.map(migratingLive) } : all;
+  if (to !== undefined) return { ...blank, to, ...(await planTo(context, guest, to)) };
+  const all = context.ownership.placement();
+  const books = whyNeverLive(context, guest) === undefined ? { ...all, guests: all.guests.map(migratingLive) } : all;
   const plans: MovePlan[] = [];
   for (;;) {
     const hosts = books.hosts.filter(({ host }) => plans.every((plan) => plan.to !== host));
     const place = planLeaving({ ...books, hosts }, [guest, ...among]).get(guest);
-    if (!place?.host || plans.length === triedMost) {
+    if (!place?.host || plans.length === triedMax) {
       const nowhere = {
         ...blank,
         to: null,
@@ -36,23 +36,23 @@ export async function planMove(parts: MigrationContext, { guest, to, among = [] 
       } as const;
       return plans.find(({ how }) => how === "boot") ?? plans[0] ?? nowhere;
     }
-    const plan = { ...blank, to: place.host, ...(await planTo(parts, guest, place.host)) };
+    const plan = { ...blank, to: place.host, ...(await planTo(context, guest, place.host)) };
     if (plan.how === "live") return plan;
     plans.push(plan);
   }
 }
 
 async function planTo(
-  parts: MigrationContext,
+  context: MigrationContext,
   guest: GuestId,
   to: HostId,
 ): Promise<Pick<MovePlan, "how"> & Partial<MovePlan>> {
-  const boots = whyNeverLive(parts, guest);
-  const unfit = boots && bootObstacle(parts, guest, to);
+  const boots = whyNeverLive(context, guest);
+  const unfit = boots && bootObstacle(context, guest, to);
   if (unfit !== undefined) return { how: "stay", reason: `${boots?.reason}, and ${unfit.why}` };
   if (boots !== undefined) return { how: "boot", ...boots };
   try {
-    const way = await withMover(parts, guest, (mover) => preflight(parts, mover, guest, to));
+    const way = await withMover(context, guest, (mover) => preflight(context, mover, guest, to));
     if (way.how !== "live") return { how: way.how, reason: way.why, remedy: way.remedy };
     const disk_bytes = way.copied.reduce((sum, disk) => sum + copyBytes(disk), 0);
     const { transport } = way;
@@ -63,10 +63,10 @@ async function planTo(
   }
 }
 
-function whyNeverLive(parts: MigrationContext, guest: GuestId): { reason: string; remedy?: string } | undefined {
-  const domain = parts.domains.byName.get(guest);
-  if (!isMovable(parts.policy.promises.get(guest), parts.config)) return { reason: "only KVM guests can migrate live" };
-  if (parts.policy.modeOf(guest) !== "quorum")
+function whyNeverLive(context: MigrationContext, guest: GuestId): { reason: string; remedy?: string } | undefined {
+  const domain = context.domains.byName.get(guest);
+  if (!isMovable(context.policy.promises.get(guest), context.config)) return { reason: "only KVM guests can migrate live" };
+  if (context.policy.modeOf(guest) !== "quorum")
     return { reason: "in gossip mode there are no voters to transfer its claim", remedy: "give it mode=quorum" };
   if (domain === undefined || !isActive(domain.state)) return { reason: "it is not running" };
   if (domain.state === "unknown") return { reason: `its state is unknown: ${whyUnknown(domain)}` };

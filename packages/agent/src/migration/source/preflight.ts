@@ -3,7 +3,7 @@
 import type { GuestId, HostId } from "@berth/claims";
 import type { MigrationDriver, Obstacle, RunningGuest } from "@berth/drivers/migration-driver";
 import { AgentError } from "@berth/runtime/agent-error";
-import { folderObstacle, offeredDisks } from "../disks/disk-images.ts";
+import { directoryObstacle, offeredDisks } from "../disks/disk-images.ts";
 import { chooseTransport, directOffer, type Transport } from "../link/transport.ts";
 import type { OfferedDisk } from "../calls.ts";
 import type { MigrationContext } from "../context.ts";
@@ -22,12 +22,12 @@ export interface LiveWay {
 export type MigrationMethod = LiveWay | ({ readonly how: "boot" | "stay" } & Obstacle);
 
 /** Throws where the destination does not take the guest at this moment. */
-export async function preflight(parts: MigrationContext, mover: MigrationDriver, guest: GuestId, to: HostId): Promise<MigrationMethod> {
-  const { links, exchange, self } = parts;
+export async function preflight(context: MigrationContext, mover: MigrationDriver, guest: GuestId, to: HostId): Promise<MigrationMethod> {
+  const { links, exchange, self } = context;
   if (!links.isUp(to)) throw new AgentError("AGENT_UNREACHABLE", `${to} is unreachable`);
   const isOlder = !links.knowsMoves(to);
   // Storage that hangs at the destination is not touched again.
-  const known = isOlder || kindOn(parts, guest, to) === "unknown" ? bootObstacle(parts, guest, to) : undefined;
+  const known = isOlder || kindOn(context, guest, to) === "unknown" ? bootObstacle(context, guest, to) : undefined;
   if (known !== undefined) return { how: "stay", ...known };
   if (isOlder)
     return {
@@ -42,21 +42,21 @@ export async function preflight(parts: MigrationContext, mover: MigrationDriver,
   const copied = disks.filter(({ target }) => there.copied.includes(target));
   // libvirt would let the next question wait for that one.
   if (await mover.progress()) throw new AgentError("OPERATION_INVALID", "it is already migrating");
-  const reported = reportedObstacle(parts, guest, to);
-  if (reported !== undefined && (kindOn(parts, guest, to) ?? "unknown") === "unknown")
+  const reported = reportedObstacle(context, guest, to);
+  if (reported !== undefined && (kindOn(context, guest, to) ?? "unknown") === "unknown")
     return { how: "stay", ...reported, ...(there.obstacle && { remedy: there.obstacle.remedy }) };
   const obstacle =
     (await mover.sourceObstacle()) ??
     on(to, there.obstacle) ??
-    on(self, await folderObstacle(copied)) ??
+    on(self, await directoryObstacle(copied)) ??
     (await links.tryOut(to, exchange));
   if (obstacle === undefined) {
-    const offers = { here: await directOffer(parts, mover), there: there.direct };
-    return { how: "live", running, disks, copied, transport: await chooseTransport(parts, to, offers) };
+    const offers = { here: await directOffer(context, mover), there: there.direct };
+    return { how: "live", running, disks, copied, transport: await chooseTransport(context, to, offers) };
   }
-  const lacksData = there.lacksDisk && parts.startCheck.waiver(guest) === undefined;
+  const lacksData = there.lacksDisk && context.startCheck.waiver(guest) === undefined;
   // An older release does not tell what prevents only a live migration from what prevents a boot too.
-  const isDoubtful = !parts.readiness.hasReported(to) && (there.obstacle !== undefined || there.lacksDisk);
+  const isDoubtful = !context.readiness.hasReported(to) && (there.obstacle !== undefined || there.lacksDisk);
   return { how: reported !== undefined || lacksData || isDoubtful ? "stay" : "boot", ...obstacle };
 }
 

@@ -1,4 +1,4 @@
-import { type HostId, holdMostMs, holdsMost } from "@berth/claims";
+import { type HostId, holdMaxMs, holdsMax } from "@berth/claims";
 import { holdSubject } from "@berth/p2p/schemas/common-schema";
 import { AgentError } from "@berth/runtime/agent-error";
 import * as z from "zod";
@@ -45,14 +45,14 @@ export const hold = operation({
 });
 
 function refuseBeyondLimits({ subject, seconds }: HoldRequest, { claims }: AgentSnapshot): void {
-  if (seconds * 1_000 > holdMostMs)
+  if (seconds * 1_000 > holdMaxMs)
     throw refusal(
-      `a hold can last ${holdMostMs / 3_600_000} h at most`,
+      `a hold can last ${holdMaxMs / 3_600_000} h at most`,
       "request a shorter hold, and extend it before it expires",
     );
   const others = claims.holds?.orders.filter((order) => order.subject !== subject) ?? [];
-  if (others.length >= holdsMost)
-    throw refusal(`${holdsMost} holds are in force, which is the limit`, "end one: `berth hold` lists them");
+  if (others.length >= holdsMax)
+    throw refusal(`${holdsMax} holds are in force, which is the limit`, "end one: `berth hold` lists them");
 }
 
 /** The host that the hold cannot do without. */

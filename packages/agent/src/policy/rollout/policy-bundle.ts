@@ -25,14 +25,14 @@ const executablesEntry = ".berth-executables";
  * @throws AgentError OPERATION_FAILED for a file that cannot be read, or a policy that is too big
  */
 export function packPolicy(entry: string, paths: readonly string[]): PolicyContent {
-  const folder = dirname(entry);
-  const inside = [...new Set([entry, ...paths])].map((file) => relative(folder, file)).filter(isInside);
-  const files = readFiles(folder, inside.sort());
+  const directory = dirname(entry);
+  const inside = [...new Set([entry, ...paths])].map((file) => relative(directory, file)).filter(isInside);
+  const files = readFiles(directory, inside.sort());
   // Bytes as characters: a policy need not be UTF-8.
   const texts = files.map(({ name, bytes }) => [name, bytes.toString("latin1")]);
   const executables = files.filter(({ isExecutable }) => isExecutable).map(({ name }) => name);
   if (executables.length > 0) texts.push([executablesEntry, Buffer.from(executables.join("\0")).toString("latin1")]);
-  return sealed(relative(folder, entry), texts, folder, files);
+  return sealed(relative(directory, entry), texts, directory, files);
 }
 
 /** The same files, with text appended to the entry file. A policy that has no files yet gets a `promises.cf`. @throws as `packPolicy` */
@@ -46,12 +46,12 @@ export async function withAppended({ entry, bundle }: PolicyContent, addition: s
   return sealed(name, texts, "the fleet's policy", sizes);
 }
 
-function sealed(entry: string, texts: readonly string[][], folder: string, files: readonly SizedFile[]): PolicyContent {
+function sealed(entry: string, texts: readonly string[][], directory: string, files: readonly SizedFile[]): PolicyContent {
   const text = JSON.stringify(Object.fromEntries(texts));
   const bundle = gzipSync(text, { level: 9 }).toString("base64");
   if (bundle.length > bundleCharsMax) {
     const size = `${Math.ceil(bundle.length / 1_000)} kB compressed, and at most ${bundleCharsMax / 1_000} kB are allowed`;
-    throw tooBig(folder, files, size);
+    throw tooBig(directory, files, size);
   }
   return { entry, bundle, digest: digestOf(`${entry}\0${text}`) };
 }
@@ -62,21 +62,21 @@ interface SizedFile {
 }
 
 /** Checks the receivers' limit before reading and again before encoding: a disk image must not exhaust memory. */
-function readFiles(folder: string, names: readonly string[]) {
+function readFiles(directory: string, names: readonly string[]) {
   const found = names.map((name) => {
-    const { size, mode } = reading(join(folder, name), (path) => statSync(path));
+    const { size, mode } = reading(join(directory, name), (path) => statSync(path));
     return { name, size, isExecutable: (mode & 0o111) !== 0 };
   });
   const requireFit = (sizes: readonly number[]) => {
     const total = sizes.reduce((sum, size) => sum + size, 0);
     if (total <= unpackedMax) return;
     const mib = (bytes: number) => `${Math.ceil(bytes / 1024 ** 2)} MiB`;
-    throw tooBig(folder, found, `${mib(total)} before compression, and at most ${mib(unpackedMax)} are allowed`);
+    throw tooBig(directory, found, `${mib(total)} before compression, and at most ${mib(unpackedMax)} are allowed`);
   };
   requireFit(found.map(({ size }) => size));
   const files = found.map((file) => ({
     ...file,
-    bytes: reading(join(folder, file.name), (path) => readBytes(path, "state")),
+    bytes: reading(join(directory, file.name), (path) => readBytes(path, "state")),
   }));
   requireFit(files.map(({ bytes }) => encodedSize(bytes)));
   return files;
@@ -92,25 +92,25 @@ function encodedSize(bytes: Buffer): number {
   return size;
 }
 
-function tooBig(folder: string, files: readonly SizedFile[], size: string): AgentError {
+function tooBig(directory: string, files: readonly SizedFile[], size: string): AgentError {
   const largest = files.reduce((a, b) => (b.size > a.size ? b : a)).name;
-  return new AgentError("OPERATION_FAILED", `the ${files.length} files of ${folder} are too big: ${size}`, {
+  return new AgentError("OPERATION_FAILED", `the ${files.length} files of ${directory} are too big: ${size}`, {
     remedy: `push a directory that contains only the policy, without images or other data; the largest file is ${largest}`,
   });
 }
 
 /** Every file of a folder and those below, hidden ones left out. @throws AgentError OPERATION_FAILED */
-export function filesBelow(folder: string): readonly string[] {
+export function filesBelow(directory: string): readonly string[] {
   try {
-    const names = readdirSync(folder).filter((name) => !name.startsWith(".") && !name.endsWith("~"));
+    const names = readdirSync(directory).filter((name) => !name.startsWith(".") && !name.endsWith("~"));
     return names.flatMap((name) => {
-      const path = join(folder, name);
+      const path = join(directory, name);
       const status = statSync(path);
       return status.isDirectory() ? filesBelow(path) : status.isFile() ? [path] : [];
     });
   } catch (error) {
     if (error instanceof AgentError) throw error;
-    throw new AgentError("OPERATION_FAILED", `${folder} cannot be read: ${reasonOf(error)}`, { cause: error });
+    throw new AgentError("OPERATION_FAILED", `${directory} cannot be read: ${reasonOf(error)}`, { cause: error });
   }
 }
 
@@ -121,13 +121,13 @@ export function filesBelow(folder: string): readonly string[] {
  */
 export async function unpackPolicy(
   { entry, bundle }: PolicyContent & { readonly entry: string },
-  folder: string,
+  directory: string,
 ): Promise<string> {
   const files = await readBundle(bundle);
   const executables = new Set(files.get(executablesEntry)?.toString().split("\0"));
   files.delete(executablesEntry);
   if (!files.has(entry)) throw invalid(`it has no file ${entry}`);
-  const [draft, replaced] = [`${folder}.new`, `${folder}.old`];
+  const [draft, replaced] = [`${directory}.new`, `${directory}.old`];
   for (const leftover of [draft, replaced]) await rm(leftover, { recursive: true, force: true });
   // One at a time: the claim store's writes need the same thread pool.
   for (const [name, bytes] of files) {
@@ -136,10 +136,10 @@ export async function unpackPolicy(
     await writeFile(path, bytes, { mode: executables.has(name) ? 0o700 : 0o600, flush: true });
   }
   // Synchronous: the folder may hold the policy in force, which the agent must never find missing.
-  if (existsSync(folder)) renameSync(folder, replaced);
-  renameSync(draft, folder);
+  if (existsSync(directory)) renameSync(directory, replaced);
+  renameSync(draft, directory);
   await rm(replaced, { recursive: true, force: true });
-  return join(folder, entry);
+  return join(directory, entry);
 }
 
 async function readBundle(bundle: string): Promise<Map<string, Buffer>> {

@@ -9,7 +9,7 @@ import { pushedPolicyPath } from "../../membership/pushed-policy-path.ts";
 import { readFollowed, treeName, treesPath } from "./followed-policy.ts";
 import { type PolicyContent, unpackPolicy } from "./policy-bundle.ts";
 
-const keptMost = 20;
+const keptMax = 20;
 
 /** The folder with one file for each, which changes with every new one. */
 export function documentsPath(stateDir: string): string {
@@ -54,7 +54,7 @@ export function intactDocument(stateDir: string, number: number): PolicyDocument
 /** Keeps one; the oldest go, except the newest for all hosts. Throws what the file system throws. */
 export function keepDocument(stateDir: string, document: PolicyDocument): void {
   writeJson(join(documentsPath(stateDir), `${document.number}.json`), document);
-  for (const number of keptNumbers(stateDir).slice(keptMost)) {
+  for (const number of keptNumbers(stateDir).slice(keptMax)) {
     if (number === newestForAll(stateDir)?.number) continue;
     rmSync(join(documentsPath(stateDir), `${number}.json`), { force: true });
   }
@@ -73,9 +73,9 @@ export async function tidyTrees(stateDir: string): Promise<void> {
   }
 }
 
-function namesIn(folder: string): readonly string[] {
+function namesIn(directory: string): readonly string[] {
   try {
-    return readdirSync(folder);
+    return readdirSync(directory);
   } catch {
     return [];
   }

@@ -36,13 +36,13 @@ export function requireSameUnpacked(
   original: { readonly entry: string; readonly load: PolicyLoad },
   config: BerthConfig,
 ): Promise<void> {
-  const folder = dirname(original.entry);
+  const directory = dirname(original.entry);
   const compare = async (path: string, root: string) => {
     const memo = new PolicyMemo();
     const load = await loadPolicy({ files: [path], config: { ...config, policyPath: path } }, memo);
     const missing = memo.paths
       .filter((file) => file.startsWith(root) && !existsSync(file))
-      .map((file) => resolve(folder, relative(dirname(path), file)))
+      .map((file) => resolve(directory, relative(dirname(path), file)))
       .filter((file) => existsSync(file) && statSync(file).isFile());
     const why =
       missing.length > 0 ? `it reads ${missing.join(", ")}, which would not be sent` : difference(original.load, load);
@@ -51,11 +51,11 @@ export function requireSameUnpacked(
       "OPERATION_FAILED",
       `the hosts would get a different policy than the one checked here: ${why}`,
       {
-        remedy: `put everything that the policy reads or runs under ${folder}, and push that directory`,
+        remedy: `put everything that the policy reads or runs under ${directory}, and push that directory`,
       },
     );
   };
-  return withUnpacked(content, config, compare, dirname(folder));
+  return withUnpacked(content, config, compare, dirname(directory));
 }
 
 function difference(checked: PolicyLoad, unpacked: PolicyLoad): string | undefined {

@@ -31,12 +31,12 @@ export interface FindingRule {
 }
 
 /** More lines of one kind than these are counted. */
-const linesMost = 20;
+const linesMax = 20;
 
 /** @returns the first lines, and how many more there are */
 export function atMost(lines: readonly string[]): readonly string[] {
-  if (lines.length <= linesMost) return lines;
-  return [...lines.slice(0, linesMost), `and ${lines.length - linesMost} more`];
+  if (lines.length <= linesMax) return lines;
+  return [...lines.slice(0, linesMax), `and ${lines.length - linesMax} more`];
 }
 
 /** `3 voters`, `1 voter`. */

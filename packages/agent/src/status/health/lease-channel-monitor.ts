@@ -25,7 +25,7 @@ export interface LeaseChannelState {
 }
 
 /** A voter is reported after so many unanswered probes in a row. */
-const missedMost = 3;
+const missedMax = 3;
 const retryMs = 1_000;
 const quietMs = 60_000;
 
@@ -56,7 +56,7 @@ export class LeaseChannelMonitor implements Service {
 
   /** Voters that answer over TCP only. */
   get blocked(): readonly HostId[] {
-    return [...this.#missed].flatMap(([host, missed]) => (missed > missedMost ? [host] : []));
+    return [...this.#missed].flatMap(([host, missed]) => (missed > missedMax ? [host] : []));
   }
 
   get state(): LeaseChannelState {
@@ -140,7 +140,7 @@ export class LeaseChannelMonitor implements Service {
   /** It has missed a probe, but has shown since that it is alive. */
   #isDoubtful({ member, heardAgeMs = Number.POSITIVE_INFINITY }: MemberStatus): boolean {
     const missed = this.#missed.get(member.hostId) ?? 0;
-    return missed > 1 && missed <= missedMost && heardAgeMs < this.tickMs - retryMs;
+    return missed > 1 && missed <= missedMax && heardAgeMs < this.tickMs - retryMs;
   }
 
   #onChannel(event: ChannelEvent): void {

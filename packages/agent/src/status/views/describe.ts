@@ -14,7 +14,7 @@ import { replicasText, replicationItems } from "./replication.ts";
 import { changesElsewhere } from "./waiting-changes.ts";
 
 /** Events that a description ends with. */
-const eventsMost = 10;
+const eventsMax = 10;
 
 /** What can be described. */
 export type DescribedKind = "guest" | "host" | "network";
@@ -178,5 +178,5 @@ function passJson(kind: "guest" | "network", name: string, { lastPass }: AgentSn
 }
 
 function eventsOf(events: readonly AgentEvent[], concerns: (event: AgentEvent) => boolean): readonly EventItem[] {
-  return events.filter(concerns).slice(-eventsMost);
+  return events.filter(concerns).slice(-eventsMax);
 }

@@ -5,7 +5,7 @@ import type { AgentSnapshot } from "../agent-snapshot.ts";
 import type { GuestItem, PromiseItem } from "../items/status-items.ts";
 import { copyText, guestItemsByName } from "./fleet-guests.ts";
 import { matchingHosts, networkItems, passAgeSeconds } from "./host-things.ts";
-import { explainedMost, nowhereText, runsNowhere } from "./runs-nowhere.ts";
+import { explainedMax, nowhereText, runsNowhere } from "./runs-nowhere.ts";
 import { changesElsewhere } from "./waiting-changes.ts";
 
 /** The items of `berth get promises`. */
@@ -22,7 +22,7 @@ export function promiseItems(snapshot: AgentSnapshot): PromiseItem[] {
     const copies = promise.kind === "guest" ? (guests.get(promise.name) ?? []) : [];
     const fault =
       copies.find(({ condition }) => condition !== undefined)?.condition_reason ??
-      (runsNowhere(copies) ? nowhereText(snapshot, copies, ++told <= explainedMost) : undefined);
+      (runsNowhere(copies) ? nowhereText(snapshot, copies, ++told <= explainedMax) : undefined);
     return {
       name: promise.name,
       kind: promise.kind,

@@ -9,7 +9,7 @@ import { copyText, knownGuests } from "./fleet-guests.ts";
 import { reachabilityByHost } from "./reachability.ts";
 
 /** Guests whose obstacles are told in a list; of more, `berth explain` tells them. Each costs a look at every host. */
-export const explainedMost = 20;
+export const explainedMax = 20;
 /** States of a promise that ask for an executing guest. */
 const wantsRunning: ReadonlySet<string> = new Set(["create", "running"]);
 

@@ -20,13 +20,13 @@ import { passAgeSeconds } from "./host-things.ts";
 import { misplacedGuests } from "./misplaced-guests.ts";
 import { peerNetworkItem } from "./network-status.ts";
 import { replicationItems } from "./replication.ts";
-import { explainedMost, isNotRunning, obstaclesOf, obstacleText, runsNowhere } from "./runs-nowhere.ts";
+import { explainedMax, isNotRunning, obstaclesOf, obstacleText, runsNowhere } from "./runs-nowhere.ts";
 import { driftedDisks } from "./waiting-changes.ts";
 
 /** How far back alarms are shown: long enough for the person who comes in the morning to ask for the rest by `berth events`. */
 export const alarmsMs = 3_600_000;
 /** Alarms on one screen. */
-const alarmsMost = 10;
+const alarmsMax = 10;
 
 /** The item of `berth status`. @param events those of the last {@link alarmsMs} */
 export function statusItem(snapshot: AgentSnapshot, events: readonly AgentEvent[]): JudgedStatus {
@@ -166,7 +166,7 @@ function notRunning(snapshot: AgentSnapshot): StatusItem["guests"]["not_running"
   const silent = [...guestItemsByName(snapshot)].filter(([, items]) => isNotRunning(items));
   return silent.map(([name, items], index) => {
     const isNowhere = runsNowhere(items);
-    const isExplained = isNowhere && index < explainedMost;
+    const isExplained = isNowhere && index < explainedMax;
     const reason = isExplained ? obstacleText(obstaclesOf(snapshot, name)) : (items[0]?.here?.reason ?? "");
     return { name, state: items.map(copyText).join("; "), reason, is_nowhere: isNowhere };
   });
@@ -202,6 +202,6 @@ function alarms(events: readonly AgentEvent[]): StatusItem["alarms"] {
   const recent = events.filter(({ level }) => level === "alarm");
   const groups = Map.groupBy(recent.reverse(), ({ code, text }) => `${code} ${text}`);
   return [...groups.values()]
-    .slice(0, alarmsMost)
+    .slice(0, alarmsMax)
     .flatMap(([newest, ...older]) => (newest === undefined ? [] : [{ ...newest, times: older.length + 1 }]));
 }

@@ -108,7 +108,7 @@ export class StateRecordStore {
         await handle.sync();
       });
       await rename(draft, file);
-      await withFile(await open(this.#directory, "r"), (folder) => folder.sync());
+      await withFile(await open(this.#directory, "r"), (directory) => directory.sync());
     } catch (cause) {
       await rm(draft, { force: true }).catch(() => {});
       throw new AgentError("STATE_FILE_UNAVAILABLE", `${file} cannot be written: ${reasonOf(cause)}`, { cause });

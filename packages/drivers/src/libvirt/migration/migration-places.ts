@@ -9,21 +9,21 @@ import type { MigrationSockets, RunningDisk } from "../../migration-driver.ts";
 import { rootOf } from "./running-disks.ts";
 
 /** libvirt's AppArmor profile lets a guest's QEMU, and no other, use `*.tunnelmigrate.dest.NAME` in folders below /run/libvirt. */
-const folder = "/run/libvirt/berth";
+const directory = "/run/libvirt/berth";
 
 /** The folder is open to QEMU's group. */
 export async function migrationSockets({ host }: Connection, guest: string): Promise<MigrationSockets> {
   const group = /<baselabel type='\w+'>\+\d+:\+(\d+)</.exec(await host.capabilities())?.[1];
-  await mkdir(folder, { recursive: true });
-  if (group !== undefined) await chown(folder, -1, Number(group));
-  await chmod(folder, 0o770);
+  await mkdir(directory, { recursive: true });
+  if (group !== undefined) await chown(directory, -1, Number(group));
+  await chmod(directory, 0o770);
   return migrationSocketPaths(guest);
 }
 
 export function migrationSocketPaths(guest: string): MigrationSockets {
   // A socket's path has 107 bytes at most, and stands in a URI.
   const name = /^[\w.-]{1,64}$/.test(guest) ? guest : hash("sha1", guest);
-  return { memory: join(folder, `m.tunnelmigrate.dest.${name}`), disks: join(folder, `d.tunnelmigrate.dest.${name}`) };
+  return { memory: join(directory, `m.tunnelmigrate.dest.${name}`), disks: join(directory, `d.tunnelmigrate.dest.${name}`) };
 }
 
 /** libvirt refuses to look into a pool while it makes a volume there. */
