@@ -33,7 +33,10 @@ export async function measureKvmOnly(
   const libvirtd = await startLibvirtd();
   try {
     const programs = [join(import.meta.dirname, "../.."), releasedCheckout].map((checkout, index): Program => {
-      const places = { BERTH_STATE_DIR: join(directory, `state-${index}`), BERTH_RUN_DIR: join(directory, `run-${index}`) };
+      const places = {
+        BERTH_STATE_DIR: join(directory, `state-${index}`),
+        BERTH_RUN_DIR: join(directory, `run-${index}`),
+      };
       const environment = { ...places, BERTH_URIS: `kvm=${libvirtd.qemuUri()}` };
       return { command: join(checkout, "packages/cli/bin/berth.js"), args: ["converge", "-K", policy], environment };
     });

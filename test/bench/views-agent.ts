@@ -5,8 +5,8 @@
 import { join } from "node:path";
 import { startApi } from "../../packages/agent/src/api/start-api.ts";
 import { EventLog } from "../../packages/agent/src/core/events/event-log.ts";
-import { buildSnapshot, guestWord } from "../../packages/agent/test/api/snapshot-builder.ts";
 import { fakeAgent } from "../../packages/agent/test/api/fake-agent.ts";
+import { buildSnapshot, guestWord } from "../../packages/agent/test/api/snapshot-builder.ts";
 
 const [directory = "", condition] = process.argv.slice(2);
 const hosts = Array.from({ length: 50 }, (_, index) => `h${index + 1}`);

@@ -11,7 +11,8 @@ let directory: string;
 
 beforeEach(() => {
   directory = mkdtempSync(join(tmpdir(), "berth-shutdown-"));
-  for (const sub of ["deploy", "packages/cli/bin", "state", "path"]) mkdirSync(join(directory, sub), { recursive: true });
+  for (const sub of ["deploy", "packages/cli/bin", "state", "path"])
+    mkdirSync(join(directory, sub), { recursive: true });
   copyFileSync(script, join(directory, "deploy/host-shutdown.sh"));
   standIn("path/virsh", 'case "$*" in *qemu*list*) printf "web1\\nother\\n" ;; esac');
   writeFileSync(join(directory, "state/owned-guests"), '["web1","web2"] 12345678\n');
@@ -20,7 +21,9 @@ afterEach(() => rmSync(directory, { recursive: true, force: true }));
 
 /** A command that writes its words into `asked` and then does as told. */
 function standIn(path: string, does: string): void {
-  writeFileSync(join(directory, path), `#!/bin/sh\necho "\${0##*/} $*" >> "${directory}/asked"\n${does}\n`, { mode: 0o755 });
+  writeFileSync(join(directory, path), `#!/bin/sh\necho "\${0##*/} $*" >> "${directory}/asked"\n${does}\n`, {
+    mode: 0o755,
+  });
 }
 
 /** What was asked of the stand-ins, as the host is in `state` and Berth does as told. */

@@ -57,7 +57,8 @@ describe("libvirt's hook script", () => {
 });
 
 describe("libvirt's hook script, for a guest that no list of Berth's names", () => {
-  const answer = (script: string) => writeFileSync(join(directory, "packages/cli/bin/berth.js"), `#!/bin/sh\n${script}\n`);
+  const answer = (script: string) =>
+    writeFileSync(join(directory, "packages/cli/bin/berth.js"), `#!/bin/sh\n${script}\n`);
 
   test("lets it start within a second when Berth hangs, fails or is broken", () => {
     writeFileSync(join(directory, "promised-guests"), '00000000 ["web1"]\n');

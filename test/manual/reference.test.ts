@@ -3,10 +3,10 @@
 import { readFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { metricDescriptions } from "@berth/agent/api/agent-metrics";
-import { type FindingCode, findingRules, manualSection } from "@berth/agent/status/findings/findings";
 import { requestLimits } from "@berth/agent/api/http-connection";
 import { routes } from "@berth/agent/api/route-table";
 import { unpackedMax } from "@berth/agent/policy/rollout/policy-bundle";
+import { type FindingCode, findingRules, manualSection } from "@berth/agent/status/findings/findings";
 import { maxJoinRequestBytes } from "@berth/p2p/schemas/join-schema";
 import { jsonDepthMax } from "@berth/policy";
 import { fileSchema } from "@berth/runtime/config/config-file";

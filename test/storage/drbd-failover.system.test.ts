@@ -1,5 +1,5 @@
-import type { StatusItem } from "@berth/agent/status/items/status-items";
 import { agentClient } from "@berth/agent/api/client";
+import type { StatusItem } from "@berth/agent/status/items/status-items";
 import { expect } from "vitest";
 import { drbd, machineOf } from "./scenarios/drbd-storage.ts";
 import { readSectors } from "./scenarios/lab-testbed.ts";

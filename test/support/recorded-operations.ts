@@ -1,6 +1,6 @@
-import type { AgentSnapshot } from "@berth/agent/status/agent-snapshot";
 import type { OperationRequest } from "@berth/agent/operations/check-request";
 import { Operations } from "@berth/agent/operations/operations";
+import type { AgentSnapshot } from "@berth/agent/status/agent-snapshot";
 import type { OperatorCommand } from "@berth/claims";
 import { AgentError } from "@berth/runtime/agent-error";
 

@@ -1,9 +1,9 @@
 import { once } from "node:events";
 import { type AddressInfo, createServer } from "node:net";
 import { expect, it } from "vitest";
-import { portResults } from "../src/doctor/port-check.ts";
 import { diagnosePort, openingAdvice } from "../src/core/host-facts/port-diagnosis.ts";
 import { probePort } from "../src/core/host-facts/port-probe.ts";
+import { portResults } from "../src/doctor/port-check.ts";
 
 const peers = { purpose: "peers", port: 7946 } as const;
 

@@ -53,7 +53,9 @@ export interface TrialDependencies {
 }
 
 /** For each attribute a guest without it, and one with it. */
-export function attributeTrials(deps: TrialDependencies): ReadonlyMap<string, readonly [AttributeTrial, AttributeTrial]> {
+export function attributeTrials(
+  deps: TrialDependencies,
+): ReadonlyMap<string, readonly [AttributeTrial, AttributeTrial]> {
   const { resources, baseline, network, spec } = deps;
   const { env_baseline: _, ...bare } = resources;
   const base = { resources };

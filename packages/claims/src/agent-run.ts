@@ -1,8 +1,8 @@
 import type { Claimant } from "./claimant/claimant.ts";
 import type { Collection } from "./collection/collection.ts";
 import type { Gossip } from "./gossip/gossip.ts";
-import type { GuestController } from "./guests/guest-controller.ts";
 import type { LocalState } from "./guests/context.ts";
+import type { GuestController } from "./guests/guest-controller.ts";
 import type { HoldOrders } from "./hold/hold-orders.ts";
 import type { LongLease } from "./hold/long-lease.ts";
 import type { RestartGrace } from "./hold/restart-grace.ts";

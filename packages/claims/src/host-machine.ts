@@ -3,18 +3,18 @@
  * and whatever came of it is in the outbox, in order. Nothing here decides anything about safety.
  */
 
+import type { AgentRun } from "./agent-run.ts";
 import type { HostEvent, OperatorCommand, StartEvent } from "./events.ts";
-import { buildPlacementSnapshot } from "./guests/placement-input.ts";
 import { beginDrain, endDrain, offerTerms, setCordon } from "./guests/drain-terms.ts";
 import { onGuestFault } from "./guests/faults.ts";
 import { buildFeed } from "./guests/feed.ts";
 import { strandedGuests } from "./guests/leaving.ts";
 import { noteSurrendered, onStores } from "./guests/lost-store.ts";
+import { buildPlacementSnapshot } from "./guests/placement-input.ts";
 import { onReadiness } from "./guests/readiness.ts";
 import { onRecorded } from "./guests/state-record.ts";
 import { hasCopyOrClaim, isSwitchedOff } from "./hold/held-guests.ts";
-import type { GuestView, ReceivedEntry, Host, HostInit, HostSummary, HostView } from "./host.ts";
-import type { AgentRun } from "./agent-run.ts";
+import type { GuestView, Host, HostInit, HostSummary, HostView, ReceivedEntry } from "./host.ts";
 import { onArrival, refusesArrival } from "./move/arrival.ts";
 import { onConfigChange, onLeasesExtended, onMessage } from "./on-message.ts";
 import { Outbox } from "./outbox.ts";
@@ -24,8 +24,8 @@ import type { Ready } from "./ready.ts";
 import type { Rules } from "./rules.ts";
 import { type LifeDependencies, startAgentRun } from "./start-agent-run.ts";
 import type { Now } from "./time.ts";
-import { guestView, hostStanding, hostView } from "./view.ts";
 import type { GuestId, HostId } from "./types.ts";
+import { guestView, hostStanding, hostView } from "./view.ts";
 
 /** Far more than ten thousand guests need in portions. An agent that crashes is started again; one that spins is not. */
 const roundsMax = 10_000;

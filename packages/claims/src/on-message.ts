@@ -1,13 +1,14 @@
 /** A message comes in: it goes to the small machine that asked for it or that it is for, or nowhere. */
-import type { ExtenderReport } from "./lease-extender/types.ts";
+
 import type { AgentRun } from "./agent-run.ts";
+import type { ExtenderReport } from "./lease-extender/types.ts";
 import type { GossipMessage, Message, VoterReply, VoterRequest } from "./messages.ts";
 import type { Outbox } from "./outbox.ts";
 import { claimLeaseMs } from "./profile.ts";
 import type { Rules } from "./rules.ts";
 import type { Now } from "./time.ts";
-import { extendLease } from "./voter/lease-view.ts";
 import type { Configuration, HostId } from "./types.ts";
+import { extendLease } from "./voter/lease-view.ts";
 
 /** What the handling of messages needs besides the life. */
 export interface MessageDependencies {
@@ -19,8 +20,7 @@ export interface MessageDependencies {
 export function onMessage(deps: MessageDependencies, life: AgentRun, from: HostId, message: Message, now: Now): void {
   if (message.fleet !== life.membership.fleet) return;
   // Before the message itself, so that a new voter has the stops on disk when it becomes active.
-  if ("stops" in message && deps.rules.learnsStopsFrom(message.kind))
-    life.holds.stops.merge(message.stops ?? [], now);
+  if ("stops" in message && deps.rules.learnsStopsFrom(message.kind)) life.holds.stops.merge(message.stops ?? [], now);
   if (message.kind === "config-notice") {
     onNotice(life, from, message.config, message.sealed, now);
     return;

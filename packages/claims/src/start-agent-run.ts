@@ -1,5 +1,6 @@
 /** The first event of a life: everything that an agent's machine consists of, made from what the last life left on the disk. */
 
+import type { AgentRun } from "./agent-run.ts";
 import { Claimant } from "./claimant/claimant.ts";
 import type { ClaimantDependencies } from "./claimant/parts.ts";
 import { Collection } from "./collection/collection.ts";
@@ -7,19 +8,18 @@ import { defaultRetentionMs } from "./collection/retention.ts";
 import type { StartEvent } from "./events.ts";
 import { Gossip } from "./gossip/gossip.ts";
 import { ClaimPace } from "./guests/claim-pace.ts";
+import type { LocalState } from "./guests/context.ts";
 import { storedDrain } from "./guests/drain-terms.ts";
 import { GuestController } from "./guests/guest-controller.ts";
-import type { LocalState } from "./guests/context.ts";
 import { HoldOrders } from "./hold/hold-orders.ts";
 import { LongLease } from "./hold/long-lease.ts";
 import { RestartGrace } from "./hold/restart-grace.ts";
 import { Holder } from "./holder/holder.ts";
 import type { HostInit } from "./host.ts";
-import type { AgentRun } from "./agent-run.ts";
 import { Membership } from "./membership.ts";
 import type { Outbox } from "./outbox.ts";
-import { StartupBarrier } from "./placement/startup-barrier.ts";
 import { hashText } from "./placement/rendezvous.ts";
+import { StartupBarrier } from "./placement/startup-barrier.ts";
 import type { Random } from "./random.ts";
 import type { DeadManTimes } from "./ready.ts";
 import type { Identity } from "./records.ts";

@@ -1,9 +1,10 @@
 /** What status and the planner see of a host's machine: a copy, made on demand. */
 
+import type { AgentRun } from "./agent-run.ts";
 import { shutdownMsOf } from "./guests/actions.ts";
+import type { ControllerContext } from "./guests/context.ts";
 import { formerOwners } from "./guests/disk-fence.ts";
 import { lossText } from "./guests/lost-store.ts";
-import type { ControllerContext } from "./guests/context.ts";
 import { awaitsText } from "./guests/runs.ts";
 import { type GuestState, isActive } from "./guests/state.ts";
 import { claimedVersion, needsRecord } from "./guests/state-record.ts";
@@ -11,7 +12,6 @@ import { troubleOf } from "./guests/trouble.ts";
 import { isSwitchedOff } from "./hold/held-guests.ts";
 import { isRestart } from "./hold/hold-messages.ts";
 import type { GuestView, HostSummary, HostView } from "./host.ts";
-import type { AgentRun } from "./agent-run.ts";
 import { majority } from "./quorum.ts";
 import type { Now } from "./time.ts";
 import { bothPassed } from "./time.ts";

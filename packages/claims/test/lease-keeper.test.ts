@@ -1,12 +1,12 @@
 import { describe, expect, test } from "vitest";
+import { LeaseExtender } from "../src/lease-extender/lease-extender.ts";
 import {
   type ExtendedLease,
-  type Extension,
   type ExtenderCommand,
   type ExtenderReport,
+  type Extension,
   withExtension,
 } from "../src/lease-extender/types.ts";
-import { LeaseExtender } from "../src/lease-extender/lease-extender.ts";
 import { profiles } from "../src/profile.ts";
 import { productionRules } from "../src/rules.ts";
 

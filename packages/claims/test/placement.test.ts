@@ -1,10 +1,10 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import {
+  balance,
   type PlacementGuest,
   type PlacementHost,
   type PlacementSnapshot,
-  balance,
   plan,
   planLeaving,
   planLoss,
@@ -65,7 +65,8 @@ const fleets = fc
       guests.map(([size, wishes], at) => guest(`g${at}`, size, null, wishes)),
     ),
   );
-const forAll = (holds: (fleet: PlacementSnapshot) => void) => fc.assert(fc.property(fleets, holds), { seed: 16, numRuns: 200 });
+const forAll = (holds: (fleet: PlacementSnapshot) => void) =>
+  fc.assert(fc.property(fleets, holds), { seed: 16, numRuns: 200 });
 const settled = (fleet: PlacementSnapshot, places = planned(fleet)): PlacementSnapshot => ({
   ...fleet,
   guests: fleet.guests.map((g) => ({ ...g, host: places.get(g.guest)?.host ?? null })),

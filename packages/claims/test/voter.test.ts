@@ -7,8 +7,8 @@ import { profiles } from "../src/profile.ts";
 import { applyRecord, type DurableRecord } from "../src/records.ts";
 import { productionRules } from "../src/rules.ts";
 import type { Now } from "../src/time.ts";
-import { Voter } from "../src/voter/voter.ts";
 import type { Ballot, ClaimValue, Profile } from "../src/types.ts";
+import { Voter } from "../src/voter/voter.ts";
 import { configuration } from "./small-machine.ts";
 
 /** One voter, its disk, and a clock that the test turns. */

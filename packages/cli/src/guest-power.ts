@@ -1,10 +1,11 @@
 /** What `reboot`, `stop` and `start` share. */
-import type { GuestItem } from "@berth/agent/status/items/status-items";
+
 import type { AgentClient } from "@berth/agent/api/client";
+import type { GuestItem } from "@berth/agent/status/items/status-items";
 import type { Command } from "commander";
-import { type OutcomeOptions, addOutcomeOption } from "./output/outcomes.ts";
 import { type AgentOptions, addAgentOptions } from "./agent-session.ts";
 import { addOperatorOption } from "./operation.ts";
+import { addOutcomeOption, type OutcomeOptions } from "./output/outcomes.ts";
 import type { Session } from "./session.ts";
 import { type Progress, type Wait, waitUntil } from "./wait-until.ts";
 

@@ -1,12 +1,12 @@
-import type { PushEffect } from "@berth/agent/status/views/push-effects";
 import type { PolicyContent } from "@berth/agent/policy/rollout/policy-bundle";
+import type { PushEffect } from "@berth/agent/status/views/push-effects";
 import { reasonOf } from "@berth/runtime/agent-error";
-import type { OutcomeOptions } from "./output/outcomes.ts";
 import { connect } from "./agent-session.ts";
 import { type ConfirmOptions, confirmAct } from "./confirm.ts";
 import { readDaemonConfig } from "./host-config.ts";
 import type { FleetOptions } from "./membership/fleet-options.ts";
 import type { ListView } from "./output/list-view.ts";
+import type { OutcomeOptions } from "./output/outcomes.ts";
 import type { Session } from "./session.ts";
 
 export interface PreviewOptions extends FleetOptions, OutcomeOptions, ConfirmOptions {}

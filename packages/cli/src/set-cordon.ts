@@ -1,7 +1,7 @@
-import { type OutcomeOptions, printOutcomes } from "./output/outcomes.ts";
 import { type AgentOptions, connect } from "./agent-session.ts";
 import { someOf } from "./confirm.ts";
-import { requesterName, prepare } from "./operation.ts";
+import { prepare, requesterName } from "./operation.ts";
+import { type OutcomeOptions, printOutcomes } from "./output/outcomes.ts";
 import type { Session } from "./session.ts";
 
 export interface CordonOptions extends AgentOptions, OutcomeOptions {

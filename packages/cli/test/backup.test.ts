@@ -31,7 +31,10 @@ async function storeOf(host: string) {
 describe("berth fleet backup and restore", () => {
   it("bring a host back with its keys and an empty store, so that nothing it once promised counts again", async () => {
     const copy = join(directory, "h1.backup");
-    const before = { home: openFleetHome(join(directory, "h1")), key: (await loadHostKey(join(directory, "h1"))).peerId };
+    const before = {
+      home: openFleetHome(join(directory, "h1")),
+      key: (await loadHostKey(join(directory, "h1"))).peerId,
+    };
     const { disk } = await storeOf("h1");
     expect((await berth(`fleet backup ${copy}`)).exitCode).toBe(0);
     expect((await berth(`fleet restore ${copy}`)).stderr).toContain("already a member of fleet shop");

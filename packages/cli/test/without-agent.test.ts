@@ -44,7 +44,10 @@ describe("without an agent", () => {
 
   it("lists this host alone where there is no fleet either, and says what needs one", async () => {
     const config = join(directory, "config.yaml");
-    writeFileSync(config, `state_dir: ${directory}\nrun_dir: ${directory}/none\nembedded: true\npolicy: ${directory}/none.cf\n`);
+    writeFileSync(
+      config,
+      `state_dir: ${directory}\nrun_dir: ${directory}/none\nembedded: true\npolicy: ${directory}/none.cf\n`,
+    );
     expect(await run(["get", "guests", "--config", config])).toEqual({
       exitCode: 0,
       stdout: "",

@@ -11,10 +11,10 @@ import {
   isCloudType,
   isDoctorDomain,
 } from "@berth/model";
-import { unsupportedFeatures } from "./unsupported-features.ts";
 import { bytesPerUnit, sizeKib } from "./memory-size.ts";
 import { mistakeAt as error, type SpecError } from "./spec-error.ts";
 import { placeInSpec, type SourceLookup } from "./spec-place.ts";
+import { unsupportedFeatures } from "./unsupported-features.ts";
 import { normalUuid, uuidElement } from "./uuid.ts";
 import { readMachine } from "./vmware/machine-reading.ts";
 import { readSwitch } from "./vmware/virtual-switch.ts";

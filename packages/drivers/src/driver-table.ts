@@ -11,10 +11,10 @@ import { type BerthConfig, uriOf } from "@berth/runtime/config/berth-config";
 import type { DiskAuth } from "@berth/storage";
 import type { FenceDriver } from "./fence-driver.ts";
 import type { ConsoleOpener, ConsoleRequest } from "./guest-console.ts";
-import type { MigrationDriver } from "./migration-driver.ts";
 import type { HostFit } from "./host-fit.ts";
 import type { Hypervisor } from "./hypervisor.ts";
 import type { ProcessPaths } from "./libvirt/guest-process.ts";
+import type { MigrationDriver } from "./migration-driver.ts";
 import { PoolVolumes } from "./pool-volumes.ts";
 import { isControlDomain, isOwnXen } from "./xen/control-domain.ts";
 

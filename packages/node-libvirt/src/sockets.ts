@@ -94,8 +94,7 @@ function candidates(
   deps: SocketDependencies,
 ): readonly [string, ...string[]] {
   const session = deps.uid !== 0 && (path === "/session" || (driver === "test" && transport !== undefined));
-  const place = (prefix: string) =>
-    session ? sessionSocket(uri, prefix, deps) : systemSocket(prefix, readOnly, deps);
+  const place = (prefix: string) => (session ? sessionSocket(uri, prefix, deps) : systemSocket(prefix, readOnly, deps));
   const direct = place(`virt${driver.toLowerCase()}d`);
   const legacy = place("libvirt");
   switch (mode) {

@@ -24,7 +24,9 @@ beforeAll(async () => {
   for (const name of directories) await mkdir(join(directory, name), { mode: 0o700 });
   await copyFile("/usr/bin/cf-promises", join(directory, "bin", "cf-promises"));
   // Its own failsafe policy would look for a policy server.
-  await writeFile(join(directory, "inputs", "failsafe.cf"), 'bundle agent main { reports: "refused"; }', { mode: 0o600 });
+  await writeFile(join(directory, "inputs", "failsafe.cf"), 'bundle agent main { reports: "refused"; }', {
+    mode: 0o600,
+  });
   await run("cf-key", []);
 });
 

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import type { Fault } from "../src/faults/faults.ts";
-import { probedStory, storageCut } from "../src/mutants/lost-store.ts";
 import { fencedDisk, kernelsDisk } from "../src/mutants/directed-fleet.ts";
+import { probedStory, storageCut } from "../src/mutants/lost-store.ts";
 import { runFleet } from "../src/seeds/run-fleet.ts";
 import type { FleetSpec, GuestSpec } from "../src/world/fleet-spec.ts";
 import { World } from "../src/world/world.ts";

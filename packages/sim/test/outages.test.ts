@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import { outageMutants } from "../src/mutants/outages.ts";
 import { directedFleet } from "../src/mutants/directed-fleet.ts";
+import { outageMutants } from "../src/mutants/outages.ts";
 import { livenessViolation } from "../src/oracle/liveness.ts";
 import { endOfRun } from "../src/seeds/generate-fleet.ts";
 import { World } from "../src/world/world.ts";

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { generateFleet, endOfRun } from "../src/seeds/generate-fleet.ts";
+import { endOfRun, generateFleet } from "../src/seeds/generate-fleet.ts";
 import { World } from "../src/world/world.ts";
 import { testSeeds } from "./seed-suite.ts";
 

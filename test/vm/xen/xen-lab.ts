@@ -40,7 +40,12 @@ export class XenLab {
     execFileSync("cp", ["--sparse=always", "--reflink=auto", join(image, "root.img"), join(directory, "disk.img")]);
     this.run("sh", "-c", `ip tuntap add ${name} mode tap && ip link set ${name} master wire up`);
     const number = this.#machines.length + 1;
-    const places = { image, folder: directory, load: join(this.folder, "load.tar"), wire: { namespace: this.#namespace } };
+    const places = {
+      image,
+      folder: directory,
+      load: join(this.folder, "load.tar"),
+      wire: { namespace: this.#namespace },
+    };
     const machine = new Machine({ name, number, watchdog: false, guests, ...hostMemory, ...places });
     this.#machines.push(machine);
     await machine.powerOn();

@@ -1,6 +1,6 @@
 import type { AgentSnapshot } from "../status/agent-snapshot.ts";
-import type { RunningAgent } from "./running-agent.ts";
 import { alarmsMs, type JudgedStatus, statusItem } from "../status/views/status-item.ts";
+import type { RunningAgent } from "./running-agent.ts";
 
 /** The one screen of an agent at this moment, with what is to be looked at. */
 export function agentStatus(agent: RunningAgent, snapshot: AgentSnapshot = agent.snapshot()): JudgedStatus {

@@ -1,8 +1,8 @@
 /** Puts the fleet's own spelling into a request before any route sees it. A new route gets this by naming its field `guest`. */
 import type { AgentSnapshot } from "../status/agent-snapshot.ts";
-import { hasOtherForms, nameFinder } from "./typed-name.ts";
 import { knownGuests } from "../status/views/fleet-guests.ts";
 import { reachabilityByHost } from "../status/views/reachability.ts";
+import { hasOtherForms, nameFinder } from "./typed-name.ts";
 
 const knownNames = {
   guest: (snapshot: AgentSnapshot) => knownGuests(snapshot).keys(),

@@ -10,9 +10,9 @@ import { type EnvironmentPromise, hypervisorOf, isManagedType, type Outcome, typ
 import type { PromisePlan, Step } from "@berth/planner";
 import { dependenciesOf } from "@berth/policy";
 import { AgentError } from "@berth/runtime/agent-error";
-import { guestHold } from "../membership/holds.ts";
 import type { HostContext } from "../core/host-context.ts";
 import type { PolicyInForce } from "../core/policy-in-force.ts";
+import { guestHold } from "../membership/holds.ts";
 import type { StartCheck } from "../storage/records/start-check.ts";
 import { ConnectionCaches } from "./connection-caches.ts";
 import type { ManagedPass } from "./managed-pass.ts";

@@ -21,8 +21,8 @@ import {
 import { AgentError } from "@berth/runtime/agent-error";
 import { managedGuestUuid } from "@berth/runtime/config/managed-place";
 import { settledWithin } from "@berth/runtime/process/settled-within";
-import type { HostHypervisors } from "../guests/host-hypervisors.ts";
 import type { HostContext } from "../core/host-context.ts";
+import type { HostHypervisors } from "../guests/host-hypervisors.ts";
 import { ConnectionCaches } from "./connection-caches.ts";
 import { Pass } from "./pass.ts";
 import type { PromiseReport } from "./pass-report.ts";

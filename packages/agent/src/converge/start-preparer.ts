@@ -2,16 +2,16 @@ import type { GuestId, StateVersion } from "@berth/claims";
 import { parseXml, withOverlay, writeXml } from "@berth/domain-xml";
 import { operands } from "@berth/model";
 import { AgentError } from "@berth/runtime/agent-error";
+import type { HostContext } from "../core/host-context.ts";
 import { AppliedDefinitions } from "../guests/definitions/applied-definitions.ts";
 import type { HostHypervisors } from "../guests/host-hypervisors.ts";
-import type { HostContext } from "../core/host-context.ts";
-import type { FleetPass } from "./fleet-pass.ts";
+import type { AcquireDisks, DiskAccess } from "../storage/disk-access.ts";
 import { canInstall, hasOriginal, installFirmware } from "../storage/records/firmware-state.ts";
 import type { StartCheck, StartVerdict } from "../storage/records/start-check.ts";
 import type { StateRecordStore, StoredRecord } from "../storage/records/state-record-store.ts";
 import type { StateRecorder } from "../storage/records/state-recorder.ts";
-import type { AcquireDisks, DiskAccess } from "../storage/disk-access.ts";
 import type { ReplicaController } from "../storage/replica-controller.ts";
+import type { FleetPass } from "./fleet-pass.ts";
 
 interface Dependencies extends Pick<HostContext, "config" | "policy"> {
   readonly hypervisors: Pick<HostHypervisors, "of" | "hasMemory">;

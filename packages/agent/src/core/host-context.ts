@@ -8,8 +8,8 @@ import type { PeerNetwork } from "@berth/p2p/peer-network";
 import type { HostClock } from "@berth/runtime/clock/host-clock";
 import type { AgentConfig } from "@berth/runtime/config/agent-config";
 import type { BerthConfig } from "@berth/runtime/config/berth-config";
-import type { EventLog } from "./events/event-log.ts";
 import type { CurrentPolicy } from "./current-policy.ts";
+import type { EventLog } from "./events/event-log.ts";
 import type { ObservedDomains } from "./observed-domains.ts";
 import type { Ownership } from "./ownership.ts";
 

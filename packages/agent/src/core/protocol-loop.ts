@@ -14,9 +14,9 @@ import type { PeerNetwork } from "@berth/p2p/peer-network";
 import { WallTicks } from "@berth/runtime/clock/wall-ticks";
 import { processTimer } from "@berth/runtime/process/process-timer";
 import type { DeadManLink } from "../dead-man/dead-man-link.ts";
-import type { LeaseWorker } from "./lease/lease-worker.ts";
 import type { RecordStore } from "../store/record-store.ts";
 import type { HostContext } from "./host-context.ts";
+import type { LeaseWorker } from "./lease/lease-worker.ts";
 
 export interface LoopDependencies extends Pick<HostContext, "clock" | "events"> {
   readonly machine: Host;

@@ -1,6 +1,6 @@
 import { managedPlaces } from "@berth/runtime/config/managed-place";
-import type { AgentSnapshot } from "../status/agent-snapshot.ts";
 import { release } from "../core/release.ts";
+import type { AgentSnapshot } from "../status/agent-snapshot.ts";
 import type { Services } from "./services.ts";
 
 /** Copies the agent's state without waiting for anything. */

@@ -1,7 +1,7 @@
 import { AgentError } from "@berth/runtime/agent-error";
-import type { FindingItem } from "../status/items/status-items.ts";
 import { agentClient } from "../api/client.ts";
 import type { FindingCode } from "../status/findings/findings.ts";
+import type { FindingItem } from "../status/items/status-items.ts";
 import { type CheckedHost, type CheckResult, type HostCheck, warning } from "./host-check.ts";
 
 const codes: readonly string[] = [

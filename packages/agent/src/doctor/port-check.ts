@@ -3,9 +3,9 @@ import { createServer } from "node:net";
 import { defaultListen } from "@berth/p2p/discovery/addresses";
 import { AgentError } from "@berth/runtime/agent-error";
 import { agentClient } from "../api/client.ts";
+import { openingAdvice } from "../core/host-facts/port-diagnosis.ts";
 import { listed } from "../status/findings/finding.ts";
 import type { PortCheck } from "../status/health/port-monitor.ts";
-import { openingAdvice } from "../core/host-facts/port-diagnosis.ts";
 import { type CheckedHost, type CheckResult, failure, type HostCheck, ok, warning } from "./host-check.ts";
 
 /** Whether peers reach this host's ports and it reaches theirs; without an agent, whether the peer port is free. */

@@ -2,11 +2,11 @@
 import { existsSync } from "node:fs";
 import { type GuestPromise, isManagedType } from "@berth/model";
 import { classifyDisk, type DiskHost, FenceCoverage } from "@berth/storage";
-import { listed } from "../status/findings/finding.ts";
 import { fencedDisks } from "../policy/fenced-disks.ts";
 import { promisedDefinition } from "../policy/promised-definition.ts";
 import { guestRule } from "../policy/promised-guests.ts";
 import { lateWriteStoppers } from "../policy/write-protection.ts";
+import { listed } from "../status/findings/finding.ts";
 import { type CheckedHost, type CheckResult, ok, warning } from "./host-check.ts";
 
 /** One line for the guests that are protected alike. */

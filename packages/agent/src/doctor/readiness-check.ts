@@ -1,7 +1,7 @@
 import { AgentError } from "@berth/runtime/agent-error";
-import type { GuestItem } from "../status/items/status-items.ts";
 import { agentClient } from "../api/client.ts";
 import { atMost } from "../status/findings/finding.ts";
+import type { GuestItem } from "../status/items/status-items.ts";
 import { blockedText, isBlocked } from "../status/views/failover-text.ts";
 import { type CheckedHost, type CheckResult, type HostCheck, ok, warning } from "./host-check.ts";
 

@@ -1,7 +1,7 @@
 import type { GuestPromise } from "@berth/model";
 import { adviseOn, type ClassifiedDisk, classifyDisk, type DiskHost, type StorageHost } from "@berth/storage";
-import { listed } from "../status/findings/finding.ts";
 import { promisedDefinition } from "../policy/promised-definition.ts";
+import { listed } from "../status/findings/finding.ts";
 import { type CheckResult, warning } from "./host-check.ts";
 
 /** A Ceph tool takes 60 MB. */

@@ -1,6 +1,6 @@
 import { AgentError } from "@berth/runtime/agent-error";
-import type { StoreItem } from "../status/items/status-items.ts";
 import { agentClient } from "../api/client.ts";
+import type { StoreItem } from "../status/items/status-items.ts";
 import { type CheckedHost, type CheckResult, type HostCheck, ok, warning } from "./host-check.ts";
 
 /** The running agent's probes of this host's stores. */

@@ -3,13 +3,13 @@ import { driverOf, openGuestMover } from "@berth/drivers/driver-table";
 import type { MigrationDriver } from "@berth/drivers/migration-driver";
 import { type GuestPromise, isManagedType } from "@berth/model";
 import type { BerthConfig } from "@berth/runtime/config/berth-config";
-import type { HostHypervisors } from "../guests/host-hypervisors.ts";
-import type { OwnStarts } from "../guests/own-starts.ts";
 import type { HostContext } from "../core/host-context.ts";
 import type { ProtocolLoop } from "../core/protocol-loop.ts";
+import type { HostHypervisors } from "../guests/host-hypervisors.ts";
+import type { OwnStarts } from "../guests/own-starts.ts";
 import type { Readiness } from "../readiness/readiness.ts";
-import type { StartCheck } from "../storage/records/start-check.ts";
 import type { DiskAccess } from "../storage/disk-access.ts";
+import type { StartCheck } from "../storage/records/start-check.ts";
 import type { DiskLedger } from "./disks/disk-ledger.ts";
 import type { FleetLinks } from "./link/fleet-links.ts";
 import type { MigrationList } from "./migration-list.ts";
@@ -39,7 +39,10 @@ export function isMovable(promise: GuestPromise | undefined, config: BerthConfig
   return promise !== undefined && !isManagedType(promise.type) && driverOf(promise.type, config).migrate !== undefined;
 }
 
-export async function openMover({ config, hypervisors, agent }: MigrationDependencies, guest: GuestId): Promise<MigrationDriver> {
+export async function openMover(
+  { config, hypervisors, agent }: MigrationDependencies,
+  guest: GuestId,
+): Promise<MigrationDriver> {
   return openGuestMover(await hypervisors.of(guest), guest, agent.runDir, config);
 }
 

@@ -4,11 +4,14 @@ import type { PeerNetwork } from "@berth/p2p/peer-network";
 import { Requests } from "@berth/p2p/requests";
 import { AgentError, reasonOf } from "@berth/runtime/agent-error";
 import type { z } from "zod";
-import { type CallResponse, type Call, moveCalls, type CallRequest } from "./calls.ts";
+import { type Call, type CallRequest, type CallResponse, moveCalls } from "./calls.ts";
 
 /** A handler's error is rethrown on the calling host. */
 export type CallHandlers = {
-  readonly [Name in Call]: (from: HostId, question: CallRequest<Name>) => CallResponse<Name> | Promise<CallResponse<Name>>;
+  readonly [Name in Call]: (
+    from: HostId,
+    question: CallRequest<Name>,
+  ) => CallResponse<Name> | Promise<CallResponse<Name>>;
 };
 
 /** `prepare` starts a process, and during `finish` the guest is paused. Calls not listed are answered from memory. */

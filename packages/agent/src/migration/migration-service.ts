@@ -4,9 +4,10 @@ import { type Action, eitherPassed, type GuestId, type LogEvent } from "@berth/c
 import type { HostKey } from "@berth/p2p/identity/host-key";
 import { reasonOf } from "@berth/runtime/agent-error";
 import { unfinishedMarkPath } from "@berth/storage";
-import type { ActionResult } from "../guests/action-executor.ts";
 import type { HostContext } from "../core/host-context.ts";
 import type { NoticeHandlers, Service } from "../core/service.ts";
+import type { ActionResult } from "../guests/action-executor.ts";
+import type { MigrationContext, MigrationDependencies } from "./context.ts";
 import { Arrivals } from "./destination/arrivals.ts";
 import { examine } from "./destination/examine.ts";
 import { type DiskEntry, DiskLedger } from "./disks/disk-ledger.ts";
@@ -14,7 +15,6 @@ import { settleDisks } from "./disks/disk-settling.ts";
 import { FleetLinks } from "./link/fleet-links.ts";
 import { MigrationList } from "./migration-list.ts";
 import { type CallHandlers, MigrationRpc } from "./migration-rpc.ts";
-import type { MigrationContext, MigrationDependencies } from "./context.ts";
 import { Departures } from "./source/departures.ts";
 import { planMove } from "./source/plan-move.ts";
 

@@ -1,8 +1,8 @@
 import type { HostId } from "@berth/claims";
 import { AgentError } from "@berth/runtime/agent-error";
+import { holdAgainst, refuseHeld } from "../membership/holds.ts";
 import type { AgentSnapshot } from "../status/agent-snapshot.ts";
 import { reachabilityByHost } from "../status/views/reachability.ts";
-import { holdAgainst, refuseHeld } from "../membership/holds.ts";
 import { type Command, operationOf } from "./command-table.ts";
 import type { Effect } from "./operation.ts";
 

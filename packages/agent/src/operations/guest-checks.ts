@@ -67,7 +67,13 @@ type Demand = keyof typeof demands;
 export function obstacleOn(host: HostId, guest: GuestId, snapshot: AgentSnapshot, demand: Demand): string | undefined {
   const on = requireHost(host, snapshot);
   if (!on.heard) return `it is unreachable (${on.silence})`;
-  const question = { snapshot, guest, on, known: knownGuests(snapshot).get(guest), heard: reachabilityByHost(snapshot) };
+  const question = {
+    snapshot,
+    guest,
+    on,
+    known: knownGuests(snapshot).get(guest),
+    heard: reachabilityByHost(snapshot),
+  };
   const steps = [...explainPolicy(question), ...explainProtection(question)];
   const { checks, tolerates } = demands[demand];
   const refused = steps.find(({ check, verdict }) => verdict === "no" && checks.includes(check))?.text;

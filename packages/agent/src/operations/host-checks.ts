@@ -1,9 +1,9 @@
 import type { HostId } from "@berth/claims";
 import { closestWord } from "@berth/policy";
 import { AgentError } from "@berth/runtime/agent-error";
+import { hostHold, refuseHeld } from "../membership/holds.ts";
 import type { AgentSnapshot } from "../status/agent-snapshot.ts";
 import { type Reachability, reachabilityByHost } from "../status/views/reachability.ts";
-import { hostHold, refuseHeld } from "../membership/holds.ts";
 import type { Context } from "./operation.ts";
 import { remoteFailure } from "./remote-failure.ts";
 
@@ -75,7 +75,9 @@ export function deadOptions(hosts: readonly HostId[]): string {
 }
 
 function reachableVoters(snapshot: AgentSnapshot): HostId[] {
-  return snapshot.claims.config.voters.map(({ host }) => host).filter((host) => reachabilityByHost(snapshot).get(host)?.heard);
+  return snapshot.claims.config.voters
+    .map(({ host }) => host)
+    .filter((host) => reachabilityByHost(snapshot).get(host)?.heard);
 }
 
 export function hasQuorum(snapshot: AgentSnapshot): boolean {

@@ -1,8 +1,8 @@
 import type { GuestId, HostId, OperatorCommand } from "@berth/claims";
 import type { RebootCommand } from "@berth/p2p/agent-notice";
 import * as z from "zod";
-import type { AgentSnapshot } from "../status/agent-snapshot.ts";
 import type { MoveRequests } from "../migration/source/move-requests.ts";
+import type { AgentSnapshot } from "../status/agent-snapshot.ts";
 
 export const name = z.string().min(1).max(256);
 export const text = z.string().trim().min(1).max(256);

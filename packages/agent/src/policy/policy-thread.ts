@@ -3,11 +3,11 @@ import { getPriority, setPriority } from "node:os";
 import { parentPort, workerData } from "node:worker_threads";
 import { diskHost, riskyMountOf } from "@berth/storage";
 import { beforeEachPath } from "./path-stamps.ts";
-import type { BesidesAnswer, BesidesRequest, ProbeRequest } from "./worker-evaluation.ts";
 import { evaluateFiles } from "./policy-evaluation.ts";
 import { WatchedWorld } from "./policy-memo.ts";
 import { createPolicyWorld } from "./policy-world.ts";
 import { withYaml } from "./policy-yaml.ts";
+import type { BesidesAnswer, BesidesRequest, ProbeRequest } from "./worker-evaluation.ts";
 
 // On Linux this is the priority of this thread alone: where processors are short, the one that renews the lease goes first.
 setPriority(Math.min(19, getPriority() + 10));

@@ -1,4 +1,4 @@
-import type { Action, PlacementSnapshot, GossipEntry, HostId, HostView, StartObstacle } from "@berth/claims";
+import type { Action, GossipEntry, HostId, HostView, PlacementSnapshot, StartObstacle } from "@berth/claims";
 import type { GuestType, Observation } from "@berth/model";
 import type {
   FailedPromise,
@@ -12,12 +12,12 @@ import type {
 import type { MemberDocument } from "@berth/p2p/member-document";
 import type { MemberStatus, PeerCounter } from "@berth/p2p/peer-network";
 import type { RolloutView } from "@berth/p2p/pushed-policy";
+import type { PassReport } from "../converge/pass-report.ts";
+import type { PolicyInForce } from "../core/policy-in-force.ts";
+import type { NoticeOf } from "../core/service.ts";
 import type { DeadManHeartbeat, DeadManSign } from "../dead-man/dead-man-link.ts";
 import type { LeaseChannelState } from "./health/lease-channel-monitor.ts";
 import type { PortFault } from "./health/port-monitor.ts";
-import type { PolicyInForce } from "../core/policy-in-force.ts";
-import type { NoticeOf } from "../core/service.ts";
-import type { PassReport } from "../converge/pass-report.ts";
 
 /** What another host said, and how long ago, ms of this host's boot clock. */
 export interface Aged<T> {

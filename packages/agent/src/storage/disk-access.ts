@@ -25,9 +25,9 @@ import {
 import type { HostContext } from "../core/host-context.ts";
 import { ownIpAddresses } from "../core/host-facts/ip-addresses.ts";
 import { promisedDefinition } from "../policy/promised-definition.ts";
-import type { StateRecordStore } from "./records/state-record-store.ts";
 import { AcquiredDisks } from "./acquired-disks.ts";
 import { formerAddresses } from "./former-addresses.ts";
+import type { StateRecordStore } from "./records/state-record-store.ts";
 import type { ScsiFence } from "./scsi-fence.ts";
 
 interface Dependencies extends Pick<HostContext, "eventLog"> {

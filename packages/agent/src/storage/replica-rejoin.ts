@@ -4,8 +4,8 @@ import { reasonOf } from "@berth/runtime/agent-error";
 import type { StorageHost } from "@berth/storage";
 import type { HostContext } from "../core/host-context.ts";
 import type { Service } from "../core/service.ts";
-import { type ReplicaSources, replicasOf } from "./records/replicas-of.ts";
 import type { DiskAccess } from "./disk-access.ts";
+import { type ReplicaSources, replicasOf } from "./records/replicas-of.ts";
 import type { ReplicaController } from "./replica-controller.ts";
 import type { ReplicaReader } from "./replica-reader.ts";
 

@@ -1,10 +1,10 @@
 import type { DurableRecord } from "@berth/claims";
 import { AgentError, reasonOf } from "@berth/runtime/agent-error";
 import type { FileLock } from "@berth/runtime/state/file-lock";
-import { WriteAheadLog } from "./write-ahead-log.ts";
 import type { Checkpointer } from "./checkpointer.ts";
 import type { RecordStore } from "./record-store.ts";
 import type { EntryChange, StoreContents } from "./store-contents.ts";
+import { WriteAheadLog } from "./write-ahead-log.ts";
 
 interface Waiting {
   readonly batch: readonly DurableRecord[];

@@ -3,7 +3,6 @@ import { mkdir } from "node:fs/promises";
 import { dirname } from "node:path";
 import { AgentError } from "@berth/runtime/agent-error";
 import { acquireFileLock, type FileLock } from "@berth/runtime/state/file-lock";
-import { WriteAheadLog, type JournalReading } from "./write-ahead-log.ts";
 import { Checkpointer } from "./checkpointer.ts";
 import { LevelRecordStore } from "./level-record-store.ts";
 import type { RecordStore } from "./record-store.ts";
@@ -13,6 +12,7 @@ import { corrupt, locked, unavailable } from "./store-failures.ts";
 import { foundStore, storePaths } from "./store-founding.ts";
 import { readMarker, type StoreMarker } from "./store-marker.ts";
 import { levelContents, savedContents } from "./stored-contents.ts";
+import { type JournalReading, WriteAheadLog } from "./write-ahead-log.ts";
 
 /** How long a second opener waits for the first to end. @default 2 s: a restart overlaps a little, a mistake lasts */
 const lockWaitMs = 2_000;

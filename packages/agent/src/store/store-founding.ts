@@ -2,9 +2,9 @@ import { randomUUID } from "node:crypto";
 import { mkdir, open, rename, rm } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { Level } from "level";
-import { WriteAheadLog } from "./write-ahead-log.ts";
 import { encodeHead, headKey, StoreContents, storeSchema } from "./store-contents.ts";
 import { writeMarker } from "./store-marker.ts";
+import { WriteAheadLog } from "./write-ahead-log.ts";
 
 export function storePaths(path: string): {
   readonly marker: string;

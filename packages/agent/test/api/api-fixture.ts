@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { onTestFinished } from "vitest";
 import { agentClient } from "../../src/api/client.ts";
 import { type RunningApi, startApi } from "../../src/api/start-api.ts";
-import { keptLog, fakeAgent } from "./fake-agent.ts";
+import { fakeAgent, keptLog } from "./fake-agent.ts";
 
 /** What one test works on; made before each. */
 export class ApiFixture {

@@ -1,11 +1,11 @@
 import { expect, it } from "vitest";
+import { checkRequest } from "../../src/operations/check-request.ts";
+import type { Command } from "../../src/operations/command-table.ts";
 import { failoverOf } from "../../src/status/views/failover.ts";
 import { isBlocked } from "../../src/status/views/failover-text.ts";
 import { knownGuests } from "../../src/status/views/fleet-guests.ts";
 import { hostItems } from "../../src/status/views/fleet-hosts.ts";
 import { statusItem } from "../../src/status/views/status-item.ts";
-import { checkRequest } from "../../src/operations/check-request.ts";
-import type { Command } from "../../src/operations/command-table.ts";
 import { guestPromise } from "../guest-promise.ts";
 import { buildSnapshot, type Moment } from "./snapshot-builder.ts";
 

@@ -2,9 +2,9 @@
 
 import type { AgentLog } from "@berth/runtime/process/agent-log";
 import { type RecordedOperations, recordedOperations } from "../../../../test/support/recorded-operations.ts";
-import type { AgentSnapshot } from "../../src/status/agent-snapshot.ts";
 import type { RunningAgent } from "../../src/api/running-agent.ts";
 import type { AgentEvent } from "../../src/core/events/event-file.ts";
+import type { AgentSnapshot } from "../../src/status/agent-snapshot.ts";
 
 /** What the agent was told, beside the agent. */
 export interface FakeAgent extends RunningAgent {

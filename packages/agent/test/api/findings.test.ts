@@ -1,11 +1,11 @@
 /** What is worth a person's attention, judged once for all views. */
 import { driftTag } from "@berth/p2p/agent-notice";
 import { describe, expect, it } from "vitest";
+import { fleetKeyTrouble } from "../../src/membership/key-copies.ts";
 import { explainGuest } from "../../src/status/views/explain-guest.ts";
 import { guestItems } from "../../src/status/views/fleet-guests.ts";
 import { statusItem } from "../../src/status/views/status-item.ts";
 import { changesElsewhere } from "../../src/status/views/waiting-changes.ts";
-import { fleetKeyTrouble } from "../../src/membership/key-copies.ts";
 import { guestPromise } from "../guest-promise.ts";
 import { buildSnapshot, guestWord, type Moment } from "./snapshot-builder.ts";
 

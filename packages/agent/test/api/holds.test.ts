@@ -1,10 +1,10 @@
 /** Holds that are refused or warned of, at moments that real agents take long to reach. */
 import { type HoldOrder, holdsMax } from "@berth/claims";
 import { expect, it } from "vitest";
+import { checkRequest } from "../../src/operations/check-request.ts";
 import type { AgentSnapshot } from "../../src/status/agent-snapshot.ts";
 import type { HoldRequest } from "../../src/status/items/hold-items.ts";
 import { statusItem } from "../../src/status/views/status-item.ts";
-import { checkRequest } from "../../src/operations/check-request.ts";
 import { buildSnapshot, type Moment } from "./snapshot-builder.ts";
 
 function heldFleet(orders: readonly HoldOrder[], more: Partial<Moment> = {}) {

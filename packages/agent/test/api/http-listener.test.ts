@@ -6,7 +6,7 @@ import { type AddressInfo, createServer } from "node:net";
 import { beforeEach, describe, expect, it, onTestFinished } from "vitest";
 import { isServedName, parseHttpAddress } from "../../src/api/http-address.ts";
 import { ApiFixture } from "./api-fixture.ts";
-import { oneHost, fakeAgent } from "./fake-agent.ts";
+import { fakeAgent, oneHost } from "./fake-agent.ts";
 
 let ground: ApiFixture;
 beforeEach(() => {

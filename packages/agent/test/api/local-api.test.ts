@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { beforeEach, describe, expect, it } from "vitest";
 import { agentClient } from "../../src/api/client.ts";
 import { ApiFixture } from "./api-fixture.ts";
-import { oneHost, fakeAgent } from "./fake-agent.ts";
+import { fakeAgent, oneHost } from "./fake-agent.ts";
 
 let ground: ApiFixture;
 beforeEach(() => {

@@ -1,8 +1,8 @@
 import type { MemberStatus } from "@berth/p2p/peer-network";
 import { expect, it } from "vitest";
 import type { AgentSnapshot } from "../../src/status/agent-snapshot.ts";
-import { statusItem } from "../../src/status/views/status-item.ts";
 import { ClockSkew } from "../../src/status/peer-status/clock-skew.ts";
+import { statusItem } from "../../src/status/views/status-item.ts";
 import { buildSnapshot } from "./snapshot-builder.ts";
 
 /** What h1 finds, given this status of h2. */

@@ -1,7 +1,7 @@
 import { expect, it } from "vitest";
-import type { AgentSnapshot } from "../../src/status/agent-snapshot.ts";
 import { checkRequest, type OperationRequest } from "../../src/operations/check-request.ts";
 import { type Command, commandTable } from "../../src/operations/command-table.ts";
+import type { AgentSnapshot } from "../../src/status/agent-snapshot.ts";
 import { buildSnapshot } from "./snapshot-builder.ts";
 
 const operator = "ann";

@@ -1,8 +1,8 @@
 import type { NetworkPromise, ObservedNetwork, Outcome } from "@berth/model";
 import { expect, it } from "vitest";
+import type { PassReport } from "../../src/converge/pass-report.ts";
 import type { AgentSnapshot } from "../../src/status/agent-snapshot.ts";
 import { promiseItems } from "../../src/status/views/promise-items.ts";
-import type { PassReport } from "../../src/converge/pass-report.ts";
 import { guestPromise } from "../guest-promise.ts";
 import { oneHost } from "./fake-agent.ts";
 

@@ -3,12 +3,12 @@ import type { ClassifiedDisk } from "@berth/storage";
 import { expect, it } from "vitest";
 import { createAgentMetrics } from "../../src/api/agent-metrics.ts";
 import { statusPage } from "../../src/api/page/status-page.ts";
+import { sharedReplicas } from "../../src/doctor/storage-advice.ts";
 import { describeResource } from "../../src/status/views/describe.ts";
 import { explainGuest } from "../../src/status/views/explain-guest.ts";
 import { statusItem } from "../../src/status/views/status-item.ts";
-import { sharedReplicas } from "../../src/doctor/storage-advice.ts";
-import { buildSnapshot } from "./snapshot-builder.ts";
 import { fakeAgent } from "./fake-agent.ts";
+import { buildSnapshot } from "./snapshot-builder.ts";
 
 /** db runs on h2 and is mirrored to h3, as seen from h1. */
 function fleet(reports: Readonly<Record<string, Partial<ReplicaReport>>>) {

@@ -1,7 +1,7 @@
 import { expect, it } from "vitest";
 import { withKnownNames } from "../../src/api/request-names.ts";
 import { ApiFixture } from "./api-fixture.ts";
-import { oneHost, fakeAgent } from "./fake-agent.ts";
+import { fakeAgent, oneHost } from "./fake-agent.ts";
 
 const [stored, typed] = ["l\u00e4den", "la\u0308den"];
 

@@ -9,10 +9,10 @@ import { HypervisorConnections } from "@berth/drivers/hypervisor-connections";
 import type { Observation } from "@berth/model";
 import { defaultConfig } from "@berth/runtime/config/berth-config";
 import { type StepInit, stepOf } from "../../../../test/support/drivers/contract-host.ts";
-import { PolicyState } from "../../src/core/current-policy.ts";
-import { DomainState } from "../../src/core/observed-domains.ts";
 import { FleetPass } from "../../src/converge/fleet-pass.ts";
 import type { PromiseReport } from "../../src/converge/pass-report.ts";
+import { PolicyState } from "../../src/core/current-policy.ts";
+import { DomainState } from "../../src/core/observed-domains.ts";
 import { loadPolicy } from "../../src/policy/policy-load.ts";
 import { fleetPolicy, type GuestLine } from "../fleet-policy.ts";
 

@@ -6,9 +6,9 @@ import { join } from "node:path";
 import { defaultAgentConfig } from "@berth/runtime/config/agent-config";
 import { defaultConfig } from "@berth/runtime/config/berth-config";
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
+import { PolicyService } from "../../src/converge/policy-service.ts";
 import { HostHypervisors } from "../../src/guests/host-hypervisors.ts";
 import { knownTypesPath } from "../../src/guests/known-types.ts";
-import { PolicyService } from "../../src/converge/policy-service.ts";
 import { promisedGuestsPath, readPromisedGuests, writePromisedGuests } from "../../src/store/promised-guests-file.ts";
 import { fleetPolicy } from "../fleet-policy.ts";
 import { hostContext } from "./host-context.ts";
@@ -25,7 +25,12 @@ function service() {
   const told: string[][] = [];
   const problems: string[] = [];
   const changed = vi.fn();
-  const config = { ...defaultConfig, stateDir: directory, policyPath: join(directory, "promises.cf"), allowExecresult: true };
+  const config = {
+    ...defaultConfig,
+    stateDir: directory,
+    policyPath: join(directory, "promises.cf"),
+    allowExecresult: true,
+  };
   const context = { ...hostContext(), config };
   context.events.on("policy-changed", changed);
   const parts = new PolicyService({
@@ -66,7 +71,10 @@ test("what is promised is told at the next pass where a hypervisor could not be 
 
 test("names that an earlier life left are replaced, also where nothing is promised any more", async () => {
   writePromisedGuests(directory, ["old1"]);
-  writeFileSync(join(directory, "promises.cf"), 'body common control { bundlesequence => { "x" }; } bundle agent x { }');
+  writeFileSync(
+    join(directory, "promises.cf"),
+    'body common control { bundlesequence => { "x" }; } bundle agent x { }',
+  );
   await service().parts.reload();
   expect(readPromisedGuests(directory)).toEqual({ kind: "known", guests: [] });
 });

@@ -9,7 +9,7 @@ import { fleetKeyHash, loadFleetKey } from "../../src/membership/fleet-key.ts";
 import { changeMembers, rotateFleetKey } from "../../src/membership/fleet-ledger.ts";
 import { withoutMember, withRole, withSelfReport } from "../../src/membership/member-changes.ts";
 import { signMembers } from "../../src/membership/member-signing.ts";
-import { MembershipFixture, freeAddress, type RunningHost, soon, upOf } from "./membership-fixture.ts";
+import { freeAddress, MembershipFixture, type RunningHost, soon, upOf } from "./membership-fixture.ts";
 
 type Three = readonly [RunningHost, RunningHost, RunningHost];
 const three = (hosts: readonly RunningHost[]) => hosts as unknown as Three;

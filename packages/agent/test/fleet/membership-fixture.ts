@@ -9,9 +9,9 @@ import type { PeerLogLine } from "@berth/p2p/peer-network";
 import { expect } from "vitest";
 import { ownLoopback } from "../../../../test/support/loopback.ts";
 import { foundFleet, openFleetHome } from "../../src/membership/fleet-home.ts";
-import { MembershipManager } from "../../src/membership/membership-manager.ts";
 import { invite } from "../../src/membership/invite.ts";
 import { type JoinInit, joinFleet } from "../../src/membership/join-fleet.ts";
+import { MembershipManager } from "../../src/membership/membership-manager.ts";
 import { openRecordStore } from "../../src/store/open-record-store.ts";
 
 /** One host of a fleet on loopback: real files, a real peer network, a keeper, and no protocol. */

@@ -3,7 +3,7 @@
 import type { AgentNotice, RemoteCommand } from "@berth/p2p/agent-notice";
 import type { MemberRole, MemberStatus, SendOutcome } from "@berth/p2p/peer-network";
 import { describe, expect, it } from "vitest";
-import { RemoteCommands, type OrderDependencies } from "../../src/operations/remote-commands.ts";
+import { type OrderDependencies, RemoteCommands } from "../../src/operations/remote-commands.ts";
 
 type Told = { readonly to: string; readonly notice: AgentNotice };
 const queued: SendOutcome = { kind: "queued" };

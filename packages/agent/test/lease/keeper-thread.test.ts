@@ -1,8 +1,8 @@
 import { generateKeyPairSync } from "node:crypto";
 import { once } from "node:events";
 import { expect, test } from "vitest";
-import { LeaseChannelMonitor } from "../../src/status/health/lease-channel-monitor.ts";
 import { LeaseWorker } from "../../src/core/lease/lease-worker.ts";
+import { LeaseChannelMonitor } from "../../src/status/health/lease-channel-monitor.ts";
 
 test("a lease thread that crashes is reported, and the protocol loop can go on calling it", async () => {
   const signer = generateKeyPairSync("ed25519").privateKey;

@@ -2,10 +2,10 @@ import { existsSync, mkdtempSync, readFileSync, renameSync, rmSync, symlinkSync,
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { describe, expect, it, onTestFinished } from "vitest";
+import type { Image, OfferedDisk } from "../../src/migration/calls.ts";
 import { directoryObstacle, imageAt, roomObstacle } from "../../src/migration/disks/disk-images.ts";
 import { asidePath, type DiskEntry, DiskLedger, isDecided, setAside } from "../../src/migration/disks/disk-ledger.ts";
 import { diskWay } from "../../src/migration/disks/disk-way.ts";
-import type { Image, OfferedDisk } from "../../src/migration/calls.ts";
 
 const top: Image = { path: "/d/a", name: "a", local: true, isFile: true, inode: "7", bytes: 9, usedBytes: 9 };
 const base: Image = { ...top, path: "/d/base", name: "base" };

@@ -1,7 +1,7 @@
 import { mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import type { ReceivedEntry, HostEvent, PromisedGuest } from "@berth/claims";
+import type { HostEvent, PromisedGuest, ReceivedEntry } from "@berth/claims";
 import type { Observation, ObservedDomain } from "@berth/model";
 import { expect, onTestFinished, test } from "vitest";
 import { AppliedDefinitions } from "../../src/guests/definitions/applied-definitions.ts";

@@ -26,9 +26,9 @@ import { rotateFleetKey } from "../../src/membership/fleet-ledger.ts";
 import { makeFleet } from "../../src/membership/make-fleet.ts";
 import { readFollowed, withFollowedPolicy } from "../../src/policy/rollout/followed-policy.ts";
 import { filesBelow, ownFiles, packPolicy, unpackPolicy } from "../../src/policy/rollout/policy-bundle.ts";
-import { earlierPolicy, pushPolicy } from "../../src/policy/rollout/policy-push.ts";
 import { keptNumbers } from "../../src/policy/rollout/policy-history.ts";
-import { type RolloutDependencies, RolloutController } from "../../src/policy/rollout/rollout-controller.ts";
+import { earlierPolicy, pushPolicy } from "../../src/policy/rollout/policy-push.ts";
+import { RolloutController, type RolloutDependencies } from "../../src/policy/rollout/rollout-controller.ts";
 import { rolloutStates } from "../../src/policy/rollout/rollout-states.ts";
 import { deliver } from "../daemon/host-context.ts";
 

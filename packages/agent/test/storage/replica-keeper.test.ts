@@ -76,7 +76,10 @@ async function h2(pair: Partial<RecordedReplicas> | undefined) {
     diskAccess: { holds: () => false, whileIdle: (_guest: string, work: () => Promise<void>) => work() },
     replicaReader: new ReplicaReader({} as StorageHost, () => ({ backend, location: {} }) as unknown as ClassifiedDisk),
   };
-  const keeper: ReplicaController = new ReplicaController({ ...deps, recorder: new StateRecorder(deps as never) } as never);
+  const keeper: ReplicaController = new ReplicaController({
+    ...deps,
+    recorder: new StateRecorder(deps as never),
+  } as never);
   return {
     ...{ keeper, state, rejoined, domains: deps.domains.byName },
     rejoin: new ReplicaRejoin({ ...deps, replicas: keeper } as never),

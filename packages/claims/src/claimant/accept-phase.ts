@@ -6,8 +6,8 @@ import type { Now } from "../time.ts";
 import type { ClaimValue, GuestId } from "../types.ts";
 import type { Attempt } from "./attempt.ts";
 import type { Claiming } from "./claiming.ts";
-import { heldBy, markHolder } from "./resource-claims.ts";
 import type { Proposal } from "./proposal.ts";
+import { heldBy, markHolder } from "./resource-claims.ts";
 import { allUnfenced, runName, unfencedOf, withUnfenced } from "./unfenced.ts";
 
 /** A reason why a claim cannot be written. */

@@ -2,9 +2,9 @@
 import { type Accept, guestsPerMessage, largeRequestFrom, type Prepare } from "../messages.ts";
 import type { Now } from "../time.ts";
 import type { Ballot, GuestId, VoterId } from "../types.ts";
-import type { ResourceId } from "./resource-claims.ts";
 import type { ClaimantDependencies } from "./parts.ts";
-import type { Intent, SideIntent, Proposal } from "./proposal.ts";
+import type { Intent, Proposal, SideIntent } from "./proposal.ts";
+import type { ResourceId } from "./resource-claims.ts";
 
 /** A large request is first repeated after so long. */
 const largeResendMs = 1_000;

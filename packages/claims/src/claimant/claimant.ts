@@ -9,17 +9,17 @@ import { ballotAbove } from "../ballot.ts";
 import type { AcceptReply, FenceReply, PrepareReply } from "../messages.ts";
 import type { Now } from "../time.ts";
 import type { Ballot, ClaimValue, GuestId, HostId } from "../types.ts";
+import { write } from "./accept-phase.ts";
 import { Attempt } from "./attempt.ts";
 import type { Claiming } from "./claiming.ts";
 import { Fences } from "./fences.ts";
 import { LateAccepts } from "./late-accepts.ts";
-import { type ResourceId, markHolder, markText } from "./resource-claims.ts";
 import { onAcceptReply } from "./on-accept-reply.ts";
 import { onFenceStand } from "./on-fence-reply.ts";
 import { onPrepareReply } from "./on-prepare-reply.ts";
 import type { ClaimantDependencies } from "./parts.ts";
-import type { Ended, Intent, Outcome, SideIntent, Proposal } from "./proposal.ts";
-import { write } from "./accept-phase.ts";
+import type { Ended, Intent, Outcome, Proposal, SideIntent } from "./proposal.ts";
+import { markHolder, markText, type ResourceId } from "./resource-claims.ts";
 
 /** Repeat a request after this long without enough answers. @default 400 ms: several round trips of any LAN */
 const resendMs = 400;

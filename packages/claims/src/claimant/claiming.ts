@@ -4,7 +4,7 @@ import type { Attempt } from "./attempt.ts";
 import type { Fences } from "./fences.ts";
 import type { LateAccepts } from "./late-accepts.ts";
 import type { ClaimantDependencies } from "./parts.ts";
-import type { Ended, SideIntent, Proposal } from "./proposal.ts";
+import type { Ended, Proposal, SideIntent } from "./proposal.ts";
 
 /** What the handlers of the single answers need of the claimant. */
 export interface Claiming {

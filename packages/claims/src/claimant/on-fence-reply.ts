@@ -1,8 +1,8 @@
 import type { FenceReply } from "../messages.ts";
 import type { Now } from "../time.ts";
+import { accept } from "./accept-phase.ts";
 import type { Claiming } from "./claiming.ts";
 import type { FenceStand } from "./fences.ts";
-import { accept } from "./accept-phase.ts";
 
 /** A fence round moved (protocol, step 7): complete, every try that waited for it may write; called live, they all back off. */
 export function onFenceStand(claimant: Claiming, reply: FenceReply, stand: FenceStand, now: Now): void {

@@ -1,13 +1,13 @@
 /** A mark's register answered: free, this guest's already, or another guest's, whose own register then tells whether that still holds. */
 import type { Now } from "../time.ts";
 import type { ClaimValue, GuestId } from "../types.ts";
+import { accept, fenceableFromMs, fenceFirst } from "./accept-phase.ts";
 import type { Attempt } from "./attempt.ts";
 import type { Claiming } from "./claiming.ts";
-import { markHolder, markText } from "./resource-claims.ts";
 
 import type { Proposal } from "./proposal.ts";
+import { markHolder, markText } from "./resource-claims.ts";
 import { unfencedAfter, unfencedOf } from "./unfenced.ts";
-import { accept, fenceableFromMs, fenceFirst } from "./accept-phase.ts";
 
 /** A mark that a guest on a living host holds is asked for again after this long. @default 10 s: it is free when that guest stops, which a person decides */
 const heldAgainMs = 10_000;
@@ -44,7 +44,13 @@ export function decideLook(claimant: Claiming, attempt: Attempt, t: Proposal, no
 }
 
 /** @param found what the register of the guest that holds the mark says */
-function decideMark(claimant: Claiming, attempt: Attempt, waiting: Proposal, found: ClaimValue | undefined, now: Now): void {
+function decideMark(
+  claimant: Claiming,
+  attempt: Attempt,
+  waiting: Proposal,
+  found: ClaimValue | undefined,
+  now: Now,
+): void {
   const { rules, self, holder: me } = claimant.parts;
   const held = waiting.best?.value;
   const holder = markHolder(held);

@@ -4,12 +4,12 @@ import type { PrepareReply } from "../messages.ts";
 import { majority } from "../quorum.ts";
 import { stateVersionOf, withStateVersion } from "../state-version.ts";
 import type { Now } from "../time.ts";
+import { accept, fenceFirst, isLeftOver, tooManyUnfenced } from "./accept-phase.ts";
 import { type Attempt, attemptKey } from "./attempt.ts";
 import type { Claiming } from "./claiming.ts";
 import { decideHold, decideLook } from "./on-mark.ts";
 import type { Intent, Proposal } from "./proposal.ts";
 import { runName, unfencedAfter, unfencedOf, withUnfenced } from "./unfenced.ts";
-import { accept, fenceFirst, isLeftOver, tooManyUnfenced } from "./accept-phase.ts";
 
 /** How long others leave a handed-over guest to the host named in it (protocol, step 10), before they look again. */
 export const reservedMs = 5_000;

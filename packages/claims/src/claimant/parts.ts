@@ -5,8 +5,8 @@ import type { StartupBarrier } from "../placement/startup-barrier.ts";
 import type { Random } from "../random.ts";
 import type { Rules } from "../rules.ts";
 import type { GuestId, HostId } from "../types.ts";
-import type { ResourceId } from "./resource-claims.ts";
 import type { Intent } from "./proposal.ts";
+import type { ResourceId } from "./resource-claims.ts";
 
 /** What the files of this folder share. */
 export interface ClaimantDependencies {

@@ -10,11 +10,11 @@ import type { ControllerContext } from "../guests/context.ts";
 import { hashText } from "../placement/rendezvous.ts";
 import type { Random } from "../random.ts";
 import type { Now } from "../time.ts";
+import type { Ballot, FleetHost, GuestId, HostId } from "../types.ts";
 import { ChangeGuard } from "../voter/change-guard.ts";
 import { isObsolete, onCollect } from "../voter/on-collect.ts";
 import { floorRegister } from "../voter/state.ts";
 import type { Voter } from "../voter/voter.ts";
-import type { Ballot, FleetHost, GuestId, HostId } from "../types.ts";
 import {
   type Collect,
   type CollectEntry,

@@ -9,10 +9,10 @@ import type { Now } from "../time.ts";
 import type { HostId, PromisedGuest } from "../types.ts";
 import { avoidsUntilMs, mayClaim } from "./candidates.ts";
 import { setClaim } from "./claim-change.ts";
+import { silenceDueMs, verifyClaim, verifyDueMs } from "./claim-verification.ts";
+import { type ControllerContext, freeSlots, memoryLeftKib, memoryUnusedKib } from "./context.ts";
 import { runsElsewhere } from "./copies.ts";
-import { verifyClaim, verifyDueMs, silenceDueMs } from "./claim-verification.ts";
 import { isCordonedOff } from "./drain-terms.ts";
-import { type ControllerContext, memoryLeftKib, memoryUnusedKib, freeSlots } from "./context.ts";
 import { isOwnTurn, noteOccupied, noteVacant } from "./planning.ts";
 import { ownObstacle } from "./readiness.ts";
 import { crashWord } from "./runs.ts";
@@ -32,7 +32,9 @@ export function evaluateAbsent(context: ControllerContext, g: GuestState, promis
     return;
   }
   const knownDueMs = claimDueMs(context, g);
-  const silentMs = Number.isFinite(knownDueMs) ? undefined : Math.max(silenceDueMs(context, g), leftToOwnerMs(context, g));
+  const silentMs = Number.isFinite(knownDueMs)
+    ? undefined
+    : Math.max(silenceDueMs(context, g), leftToOwnerMs(context, g));
   const dueMs = silentMs ?? knownDueMs;
   if (isAnothers(context, g, promise, silentMs, now)) {
     noteOccupied(context, g, now);
@@ -43,7 +45,8 @@ export function evaluateAbsent(context: ControllerContext, g: GuestState, promis
   const vacancy = isOwn || isReserved || promise.wanted === "down" ? undefined : noteVacant(g, dueMs);
   g.vacancy = vacancy;
   if (!isDue(context, g, promise, dueMs, now)) return;
-  if (!(vacancy === undefined ? hasMemory(context, g, promise, now) : isOwnTurn(context, g, promise, vacancy, now))) return;
+  if (!(vacancy === undefined ? hasMemory(context, g, promise, now) : isOwnTurn(context, g, promise, vacancy, now)))
+    return;
   if (claim(context, g, now) && silentMs !== undefined) g.silenceAskedMs = now.bootMs;
 }
 

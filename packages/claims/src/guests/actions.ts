@@ -5,9 +5,9 @@
 import type { HostEvent } from "../events.ts";
 import { after, type Now } from "../time.ts";
 import type { HostId } from "../types.ts";
-import { isFrozen } from "./frozen.ts";
 import type { ControllerContext } from "./context.ts";
-import { type GuestState, isUnknown, effectivePromise } from "./state.ts";
+import { isFrozen } from "./frozen.ts";
+import { effectivePromise, type GuestState, isUnknown } from "./state.ts";
 
 /** An act that neither ended nor failed for this long is given up: ten times a slow start. */
 const actLimitMs = 60_000;
@@ -78,7 +78,13 @@ export function beginAction(
 }
 
 /** Suspends or destroys whatever else is under way; repeated while it shows no effect. A frozen guest is destroyed by the dead-man. */
-export function force(context: ControllerContext, g: GuestState, kind: "suspend" | "destroy", why: string, now: Now): void {
+export function force(
+  context: ControllerContext,
+  g: GuestState,
+  kind: "suspend" | "destroy",
+  why: string,
+  now: Now,
+): void {
   const { forced } = g;
   if (isFrozen(context, g)) {
     if (kind === "suspend" || forced?.kind === "destroy") return;

@@ -11,8 +11,8 @@ import { force } from "./actions.ts";
 import { mayAdopt } from "./candidates.ts";
 import { type Claim, free } from "./claim.ts";
 import { setClaim } from "./claim-change.ts";
-import { copiesOf } from "./copies.ts";
 import type { ControllerContext } from "./context.ts";
+import { copiesOf } from "./copies.ts";
 import { type GuestState, ownerOf, setPhase } from "./state.ts";
 import { survivor } from "./survivor-order.ts";
 

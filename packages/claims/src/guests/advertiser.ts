@@ -5,8 +5,8 @@ import { hostMarks } from "../placement/host-marks.ts";
 import type { Now } from "../time.ts";
 import type { GuestId, HostId } from "../types.ts";
 import { guestAdvert, hostAdvert, learnFromGossip } from "./adverts.ts";
-import { DuplicateWatch } from "./duplicates.ts";
 import type { ControllerContext } from "./context.ts";
+import { DuplicateWatch } from "./duplicates.ts";
 import { guestKey } from "./state.ts";
 
 /** Both directions of gossip. */

@@ -7,10 +7,10 @@ import { cordonMarks, markTexts } from "../placement/host-marks.ts";
 import type { Now } from "../time.ts";
 import type { ClaimValue, HostId } from "../types.ts";
 import { ownedClaim } from "./claim.ts";
+import { type ControllerContext, memoryLeftKib } from "./context.ts";
 import { isFresh } from "./copies.ts";
 import { isClosed } from "./drain-terms.ts";
-import { type ControllerContext, memoryLeftKib } from "./context.ts";
-import { type GuestState, isActive, isUnknown, effectivePromise } from "./state.ts";
+import { effectivePromise, type GuestState, isActive, isUnknown } from "./state.ts";
 
 /** Free memory is told in steps of 64 MiB, so that it is not news all the time. */
 const memoryStepKib = 65_536;

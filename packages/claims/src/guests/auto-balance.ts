@@ -1,9 +1,9 @@
 /** `balance: auto`: in a fleet that has been whole and still for a while, the fullest host sends guests away, live or not at all. */
 import { balance } from "../placement/balance.ts";
 import type { Now } from "../time.ts";
-import { buildPlacementSnapshot } from "./placement-input.ts";
-import { isFresh } from "./copies.ts";
 import type { ControllerContext } from "./context.ts";
+import { isFresh } from "./copies.ts";
+import { buildPlacementSnapshot } from "./placement-input.ts";
 
 /** So long no claim has changed before, and so long after one try comes the next. */
 const stillMs = 600_000;

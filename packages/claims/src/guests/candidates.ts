@@ -2,8 +2,8 @@
 
 import type { Now } from "../time.ts";
 import type { PromisedGuest } from "../types.ts";
+import { type ControllerContext, deadManAlive } from "./context.ts";
 import { isCordonedOff, isDrainedOf } from "./drain-terms.ts";
-import { deadManAlive, type ControllerContext } from "./context.ts";
 import { ownObstacle } from "./readiness.ts";
 import type { GuestState } from "./state.ts";
 

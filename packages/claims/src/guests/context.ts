@@ -15,7 +15,7 @@ import type { Rules } from "../rules.ts";
 import type { Now } from "../time.ts";
 import type { GuestId, HostId } from "../types.ts";
 import type { ClaimPace } from "./claim-pace.ts";
-import { type GuestState, newGuestState, type BatchKind } from "./state.ts";
+import { type BatchKind, type GuestState, newGuestState } from "./state.ts";
 import type { StoreKnowledge } from "./store-loss.ts";
 import type { PlansWanted } from "./vacancy.ts";
 

@@ -1,12 +1,12 @@
 /** Where the guests go that leave this host in order. All that leave for one reason are planned together, so that they do not all name the same empty host. */
 
 import { canGoLive } from "../move/departure.ts";
-import { migratingLive } from "../placement/snapshot.ts";
 import { planLeaving } from "../placement/plan.ts";
+import { migratingLive } from "../placement/snapshot.ts";
 import type { Now } from "../time.ts";
 import type { HostId } from "../types.ts";
-import { buildPlacementSnapshot, isLate } from "./placement-input.ts";
 import type { ControllerContext } from "./context.ts";
+import { buildPlacementSnapshot, isLate } from "./placement-input.ts";
 import { whereItGoes } from "./planning.ts";
 import { excludes, obstacleOn } from "./readiness.ts";
 import type { GuestState } from "./state.ts";
@@ -44,7 +44,9 @@ function nameHeirs(context: ControllerContext, first: GuestState, now: Now): voi
   const leaves = (g: GuestState) =>
     g.claim.is === "owned" && g.act?.kind !== "move" && (context.here.draining || g.promise?.eligible === false);
   const leaving = new Set([first, ...[...context.all.values()].filter((g) => leaves(g) && !stands(context, g, now))]);
-  const books = buildPlacementSnapshot(context, now, (g) => (leaving.has(g) ? { host: context.self } : whereItGoes(context, g, now)));
+  const books = buildPlacementSnapshot(context, now, (g) =>
+    leaving.has(g) ? { host: context.self } : whereItGoes(context, g, now),
+  );
   const live = new Set([...leaving].filter(canGoLive).map(({ guest }) => guest));
   const places = planLeaving(
     { ...books, guests: books.guests.map((each) => (live.has(each.guest) ? migratingLive(each) : each)) },

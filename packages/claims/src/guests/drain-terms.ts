@@ -6,7 +6,7 @@ import type { StartEvent } from "../events.ts";
 import type { DrainLimit, DrainTerms } from "../move/move-state.ts";
 import type { Now } from "../time.ts";
 import type { GuestId } from "../types.ts";
-import type { LocalState, ControllerContext } from "./context.ts";
+import type { ControllerContext, LocalState } from "./context.ts";
 import type { GuestState } from "./state.ts";
 
 /** Of a drain that an older release stored. */
@@ -100,7 +100,10 @@ export function setCordon(context: ControllerContext, isOn: boolean): void {
  * Whether the cordon keeps this host from claiming the guest. It does not for an operator's takeover, for a handover that was under way, or for a guest that
  * last ran here: after a reboot or a stop, that one may have no other host.
  */
-export function isCordonedOff({ here, self }: ControllerContext, { guest, known, claimRequested: wished }: GuestState): boolean {
+export function isCordonedOff(
+  { here, self }: ControllerContext,
+  { guest, known, claimRequested: wished }: GuestState,
+): boolean {
   if (here.cordon === undefined || wished || known?.owner === self) return false;
   return typeof known?.owner === "string" || !(known?.next === self || here.cordon.has(guest));
 }

@@ -10,13 +10,13 @@ import { evaluateAbsent } from "./absent.ts";
 import { beginAdoption } from "./adoption.ts";
 import { free, ownedClaim } from "./claim.ts";
 import { setClaim } from "./claim-change.ts";
+import type { ControllerContext } from "./context.ts";
 import { isAnothers } from "./copies.ts";
 import { evaluateGossipMode } from "./gossip-mode.ts";
 import { evaluateSurrendered } from "./lost-store.ts";
 import { evaluateOwned } from "./owned.ts";
-import type { ControllerContext } from "./context.ts";
 import { noteStage } from "./start-order.ts";
-import { type GuestState, isActive, effectivePromise, setPhase } from "./state.ts";
+import { effectivePromise, type GuestState, isActive, setPhase } from "./state.ts";
 import { proposeRelease } from "./stopping.ts";
 import { evaluateUnowned } from "./unowned.ts";
 
@@ -36,7 +36,8 @@ function evaluateClaim(context: ControllerContext, g: GuestState, now: Now): voi
     g.promise === undefined &&
     isActive(g) &&
     (g.claim.is === "lost" || context.rules.stopsStray(isAnothers(context, g, now)));
-  if (effectivePromise(g) === undefined && context.here.policySeen && context.here.observedOnce) g.lastPromise = leftOver(g, isStray);
+  if (effectivePromise(g) === undefined && context.here.policySeen && context.here.observedOnce)
+    g.lastPromise = leftOver(g, isStray);
   const promise = effectivePromise(g);
   if (promise === undefined) {
     setPhase(g, "idle", "not promised");

@@ -2,11 +2,15 @@
 import type { HostEvent } from "../events.ts";
 import type { Now } from "../time.ts";
 import { force, isFree } from "./actions.ts";
-import { deadManAlive, type ControllerContext } from "./context.ts";
+import { type ControllerContext, deadManAlive } from "./context.ts";
 import { noteReset } from "./runs.ts";
 import { type GuestState, isUnknown } from "./state.ts";
 
-export function onGuestFault(context: ControllerContext, event: Extract<HostEvent, { kind: "guest-fault" }>, now: Now): void {
+export function onGuestFault(
+  context: ControllerContext,
+  event: Extract<HostEvent, { kind: "guest-fault" }>,
+  now: Now,
+): void {
   const g = context.all.get(event.guest);
   if (g?.claim.is !== "owned" || g.observed === undefined || context.holds.ofGuest(g.guest) !== undefined) return;
   if (event.fault === "watchdog-reset") noteReset(context, g, now);

@@ -2,10 +2,10 @@
 import type { DeadManFeed, DeadManTimes, FeedGuest } from "../ready.ts";
 import type { Deadline } from "../time.ts";
 import { ownedClaim } from "./claim.ts";
+import type { ControllerContext } from "./context.ts";
 import { isFrozen } from "./frozen.ts";
 import { isSurrendering } from "./lost-store.ts";
-import type { ControllerContext } from "./context.ts";
-import { type GuestState, isActive, effectivePromise } from "./state.ts";
+import { effectivePromise, type GuestState, isActive } from "./state.ts";
 
 /** Long passed on both clocks: what stands in the file while there is no lease. */
 export const passedDeadline: Deadline = { bootMs: 0, monoMs: 0 };

@@ -21,7 +21,8 @@ export function awaitsOthers(context: ControllerContext, placementKey: string, n
   return gathering.others.some(({ host }) => {
     if (named?.has(host) === false) return false;
     return (
-      (gathering.awaits(host, now) && mayMatch(context, host, placementKey)) || (isSpreading && lags(context, host, now))
+      (gathering.awaits(host, now) && mayMatch(context, host, placementKey)) ||
+      (isSpreading && lags(context, host, now))
     );
   });
 }

@@ -3,29 +3,29 @@
  * compares what policy wants, what the registers say, what runs and whether the lease holds, and orders at most one act.
  */
 
-import { type ResourceId, marksOf } from "../claimant/resource-claims.ts";
 import type { Intent, Outcome } from "../claimant/proposal.ts";
+import { marksOf, type ResourceId } from "../claimant/resource-claims.ts";
 import type { HostEvent, OperatorCommand } from "../events.ts";
 import type { GossipEntry } from "../messages.ts";
 import type { DeadManFeed } from "../ready.ts";
 import type { DurableRecord } from "../records.ts";
 import type { Now } from "../time.ts";
 import type { GuestId, GuestObservation, HostId, PromisedGuest } from "../types.ts";
+import { Advertiser } from "./advertiser.ts";
 import { balanceByItself } from "./auto-balance.ts";
+import { type ControllerContext, deadManAlive, stateOf } from "./context.ts";
 import { confirmOff } from "./disk-fence.ts";
 import { allowBoot } from "./drain-terms.ts";
-import { recoverGuests } from "./recovery.ts";
 import { evaluate } from "./evaluate.ts";
 import { isForgettable } from "./forgetting.ts";
 import { noteFrozen } from "./frozen.ts";
 import { LoadCount } from "./load.ts";
 import { applyObservations, noteActDone } from "./observations.ts";
-import { Advertiser } from "./advertiser.ts";
 import { onOutcome } from "./outcomes.ts";
 import { refreshDueMs, refreshMs } from "./owned.ts";
-import { deadManAlive, type ControllerContext, stateOf } from "./context.ts";
 import { makePlan } from "./planning.ts";
 import { Promises } from "./promises.ts";
+import { recoverGuests } from "./recovery.ts";
 import { clearOldIncarnation } from "./reincarnation.ts";
 import { retry } from "./runs.ts";
 import { effectivePromise } from "./state.ts";

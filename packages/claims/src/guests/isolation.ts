@@ -5,8 +5,8 @@
 import type { Now } from "../time.ts";
 import type { PromisedGuest } from "../types.ts";
 import { force } from "./actions.ts";
-import { isFrozen, sayFrozen } from "./frozen.ts";
 import type { ControllerContext } from "./context.ts";
+import { isFrozen, sayFrozen } from "./frozen.ts";
 import { type GuestState, isActive, setPhase } from "./state.ts";
 
 /** One look at an owned guest while there is no lease: what its `on_isolated` says. */

@@ -6,9 +6,9 @@ import { settleMs } from "../placement/startup-barrier.ts";
 import type { Now } from "../time.ts";
 import type { GuestId, HostId, PromisedGuest } from "../types.ts";
 import { ownedClaim } from "./claim.ts";
-import { drainLimit } from "./drain-terms.ts";
-import { canTake, destinationOf } from "./destinations.ts";
 import type { ControllerContext } from "./context.ts";
+import { canTake, destinationOf } from "./destinations.ts";
+import { drainLimit } from "./drain-terms.ts";
 import { obstacleOn } from "./readiness.ts";
 import { crashWord } from "./runs.ts";
 import { type GuestState, isActive, whyDown } from "./state.ts";
@@ -164,7 +164,12 @@ function isHeirAway(context: ControllerContext, g: GuestState, now: Now, orHeld:
 }
 
 /** Why the guest should go, with the host it should go to; undefined when it stays. */
-function reasonToLeave(context: ControllerContext, g: GuestState, promise: PromisedGuest, now: Now): Leaving | undefined {
+function reasonToLeave(
+  context: ControllerContext,
+  g: GuestState,
+  promise: PromisedGuest,
+  now: Now,
+): Leaving | undefined {
   const heir = () => nextHost(context, g, now);
   if (context.here.switchingOff) return { why: "this host is shutting down", next: undefined };
   if (isHeld(context, g)) return undefined;

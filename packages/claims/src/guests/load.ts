@@ -4,7 +4,7 @@
  */
 import type { Claimant } from "../claimant/claimant.ts";
 import type { LocalState } from "./context.ts";
-import { type Counted, type GuestState, isActive, effectivePromise } from "./state.ts";
+import { type Counted, effectivePromise, type GuestState, isActive } from "./state.ts";
 
 const names = ["load", "memoryPendingKib", "memoryPromisedKib", "claiming", "starting"] as const;
 

@@ -9,12 +9,12 @@ import { planLeaving } from "../placement/plan.ts";
 import type { LateWrites, StoreUser } from "../store-report.ts";
 import type { Now } from "../time.ts";
 import type { GuestId, HostId } from "../types.ts";
-import { buildPlacementSnapshot } from "./placement-input.ts";
 import { ownedClaim } from "./claim.ts";
 import type { ControllerContext } from "./context.ts";
+import { buildPlacementSnapshot } from "./placement-input.ts";
 import { whereItGoes } from "./planning.ts";
 import { type GuestState, isActive, isUnknown, setPhase } from "./state.ts";
-import { releaseClaim, proposeRelease } from "./stopping.ts";
+import { proposeRelease, releaseClaim } from "./stopping.ts";
 import type { Span, StoreLoss } from "./store-loss.ts";
 import { lostStoreWord } from "./store-word.ts";
 
@@ -99,7 +99,13 @@ function lostStoreOf({ here, self }: ControllerContext, g: GuestState, { disks }
 }
 
 /** For how long `host` has reached all stores of the guest while this host had lost one. Undefined unless it reaches them now. */
-function overlapMs({ here }: ControllerContext, host: HostId, { disks }: StoreUser, lost: Span, now: Now): number | undefined {
+function overlapMs(
+  { here }: ControllerContext,
+  host: HostId,
+  { disks }: StoreUser,
+  lost: Span,
+  now: Now,
+): number | undefined {
   let { fromMs, toMs } = lost;
   for (const { store } of disks) {
     if (store === undefined) continue;
@@ -124,7 +130,12 @@ function whyItStays(context: ControllerContext, g: GuestState): string | undefin
   return undefined;
 }
 
-function whyUnsafe(context: ControllerContext, g: GuestState, user: StoreUser, lateWrites: LateWrites): string | undefined {
+function whyUnsafe(
+  context: ControllerContext,
+  g: GuestState,
+  user: StoreUser,
+  lateWrites: LateWrites,
+): string | undefined {
   const { disks, needsOperator } = user;
   const fence = needsOperator === true ? "confirmed" : g.promise?.diskFence;
   if (!context.rules.outrunsLateWrites(lateWrites, fence))
@@ -144,7 +155,9 @@ function chooseHosts(
   now: Now,
 ): (readonly [GuestId, HostId | undefined])[] {
   if (due.size === 0) return [];
-  const books = buildPlacementSnapshot(context, now, (g) => (due.has(g.guest) ? { host: context.self } : whereItGoes(context, g, now)));
+  const books = buildPlacementSnapshot(context, now, (g) =>
+    due.has(g.guest) ? { host: context.self } : whereItGoes(context, g, now),
+  );
   const guests = books.guests.map((booked) => {
     const proven = due.get(booked.guest);
     if (proven === undefined) return booked;
@@ -191,7 +204,11 @@ export function noteSurrendered(context: ControllerContext, guests: readonly Gue
 export function evaluateSurrendered(context: ControllerContext, g: GuestState, now: Now): void {
   if (g.claim.is === "owned") release(context, g, now);
   else proposeRelease(context, g, now);
-  setPhase(g, "stopping", "failing over because its storage is lost: its frozen copy is killed when the storage responds");
+  setPhase(
+    g,
+    "stopping",
+    "failing over because its storage is lost: its frozen copy is killed when the storage responds",
+  );
 }
 
 function release(context: ControllerContext, g: GuestState, now: Now): void {

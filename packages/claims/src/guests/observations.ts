@@ -8,8 +8,8 @@ import type { GuestId, GuestObservation } from "../types.ts";
 import { failuresBeforeAlarm, onActionDone, onObservation } from "./actions.ts";
 import { free } from "./claim.ts";
 import { setClaim } from "./claim-change.ts";
-import { onDiskFenced } from "./disk-fence.ts";
 import { type ControllerContext, stateOf } from "./context.ts";
+import { onDiskFenced } from "./disk-fence.ts";
 import { noteAwaits, noteRun } from "./runs.ts";
 import { type GuestState, isUnknown } from "./state.ts";
 
@@ -39,7 +39,13 @@ function look(context: ControllerContext, g: GuestState, observation: GuestObser
     before?.agentUp !== g.observed?.agentUp ||
     before?.unknownReason !== g.observed?.unknownReason ||
     before?.cause !== g.observed?.cause;
-  if (!changed && !g.awaitsObservation && g.forced === undefined && !g.resumeInFlight && observation?.autostart !== true)
+  if (
+    !changed &&
+    !g.awaitsObservation &&
+    g.forced === undefined &&
+    !g.resumeInFlight &&
+    observation?.autostart !== true
+  )
     return;
   const inFlight = g.resumeInFlight;
   onObservation(g);
@@ -58,7 +64,11 @@ function look(context: ControllerContext, g: GuestState, observation: GuestObser
 }
 
 /** An act ended. */
-export function noteActDone(context: ControllerContext, done: Extract<HostEvent, { kind: "act-done" }>, now: Now): void {
+export function noteActDone(
+  context: ControllerContext,
+  done: Extract<HostEvent, { kind: "act-done" }>,
+  now: Now,
+): void {
   const { act, outcome, reason } = done;
   const g = stateOf(context, act.guest);
   const inFlight = g.resumeInFlight;

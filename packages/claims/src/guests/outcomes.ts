@@ -7,8 +7,8 @@ import type { ClaimValue } from "../types.ts";
 import { free, ownedClaim } from "./claim.ts";
 import { setClaim } from "./claim-change.ts";
 import { askAgainAt, verifyClaim } from "./claim-verification.ts";
-import { refreshDueMs, refreshMs, refreshSettledMs } from "./owned.ts";
 import type { ControllerContext } from "./context.ts";
+import { refreshDueMs, refreshMs, refreshSettledMs } from "./owned.ts";
 import { crashWord } from "./runs.ts";
 import { type GuestState, guestKey, isActive } from "./state.ts";
 import { onVersionConfirmed } from "./state-record.ts";
@@ -132,7 +132,8 @@ function onElsewhere(
   if (g.arrival !== undefined) return;
   const other = value !== undefined && value.owner !== null && value.owner !== context.self;
   if (intent === "refresh" && g.claim.is === "owned") loseClaim(context, g, value);
-  if (value?.owner && other && isActive(g) && g.claim.is !== "owned") setClaim(context, g, { is: "lost", to: value.owner });
+  if (value?.owner && other && isActive(g) && g.claim.is !== "owned")
+    setClaim(context, g, { is: "lost", to: value.owner });
 }
 
 /** The registers say that an owned guest is not this host's: overruled by `confirm-dead`, or by a fence not heard of yet. */

@@ -7,13 +7,13 @@ import type { PromisedGuest } from "../types.ts";
 import { beginAction, failuresBeforeAlarm, force, isFree } from "./actions.ts";
 import { ownedClaim } from "./claim.ts";
 import { setClaim } from "./claim-change.ts";
+import { type ControllerContext, deadManAlive, freeSlots } from "./context.ts";
 import { fenceDisks, forgetFormerOwners } from "./disk-fence.ts";
 import { leaveToLibvirt } from "./dropped.ts";
 import { isFrozen, sayFrozen } from "./frozen.ts";
 import { isolate } from "./isolation.ts";
 import { leave } from "./leaving.ts";
 import { awaitsSurrender } from "./lost-store.ts";
-import { deadManAlive, type ControllerContext, freeSlots } from "./context.ts";
 import { noteDiskWell, staysPaused } from "./pauses.ts";
 import { awaitsText, forgetPause, runsText, seconds } from "./runs.ts";
 import { awaitsDependencies } from "./start-order.ts";
@@ -159,7 +159,12 @@ function start(context: ControllerContext, g: GuestState, promise: PromisedGuest
   const why = restores ? "claimed by this host; resuming from its saved memory" : "claimed by this host";
   if (!restores) forgetPause(context, g);
   const requires = context.rules.requiredVersion(claimedVersion(g));
-  beginAction(context, g, { kind: "start-paused", why, ...(restores && { restores }), ...(requires && { requires }) }, now);
+  beginAction(
+    context,
+    g,
+    { kind: "start-paused", why, ...(restores && { restores }), ...(requires && { requires }) },
+    now,
+  );
 }
 
 /** Until when a start is put off for what the last ones came to; undefined where it may begin now. */

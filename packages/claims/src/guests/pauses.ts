@@ -79,7 +79,11 @@ function waitsForDisk(context: ControllerContext, g: GuestState, now: Now): bool
   }
   if (now.bootMs < runs.diskAgainMs) {
     const leftMs = runs.diskAgainMs - now.bootMs;
-    setPhase(g, "suspended", `paused by an I/O error: no space, or its disk is unreachable; retrying in ${seconds(leftMs)}`);
+    setPhase(
+      g,
+      "suspended",
+      `paused by an I/O error: no space, or its disk is unreachable; retrying in ${seconds(leftMs)}`,
+    );
     context.wakeGuest(g, Math.min(runs.diskAgainMs, now.bootMs + lookMs));
     return true;
   }
@@ -132,7 +136,8 @@ function isPausedByHand(context: ControllerContext, g: GuestState, now: Now): bo
 /** It may have been an operator after all, who should know what became of his pause. */
 function noteGoesOn(context: ControllerContext, g: GuestState): void {
   const why = `${g.guest} was paused within a minute of the agent's start, possibly by the previous agent run: resuming it`;
-  if (g.reason !== why) note(context, g, "GUEST_RESUMED", `${why}; \`virsh suspend\` keeps it paused after that minute`);
+  if (g.reason !== why)
+    note(context, g, "GUEST_RESUMED", `${why}; \`virsh suspend\` keeps it paused after that minute`);
   setPhase(g, "starting", why);
 }
 

@@ -1,14 +1,14 @@
 /** The books of the fleet from what this host has heard: gossip, the voters' late lists, and its own plans that still stand. */
 
 import type { HostAdvert } from "../messages.ts";
-import type { PlacementGuest, PlacementHost, PlacementSnapshot } from "../placement/snapshot.ts";
 import { hostMarks, isDraining } from "../placement/host-marks.ts";
+import type { PlacementGuest, PlacementHost, PlacementSnapshot } from "../placement/snapshot.ts";
 import type { Now } from "../time.ts";
-import type { HostId, AffinityRules } from "../types.ts";
+import type { AffinityRules, HostId } from "../types.ts";
 import { hostAdvert } from "./adverts.ts";
 import { type ControllerContext, memoryLeftKib } from "./context.ts";
 import { obstaclesOf } from "./readiness.ts";
-import { type GuestState, effectivePromise } from "./state.ts";
+import { effectivePromise, type GuestState } from "./state.ts";
 
 /** Where memory is no limit a host says a number beyond all machines. */
 const unlimitedKib = 2 ** 50;
@@ -18,7 +18,11 @@ const noWishes: AffinityRules = {};
 export type Whereabouts = Pick<PlacementGuest, "host" | "isExpected" | "avoids">;
 
 /** @param whereOf where each guest is counted. @default where it is */
-export function buildPlacementSnapshot(context: ControllerContext, now: Now, whereOf = (g: GuestState) => whereItIs(context, g)): PlacementSnapshot {
+export function buildPlacementSnapshot(
+  context: ControllerContext,
+  now: Now,
+  whereOf = (g: GuestState) => whereItIs(context, g),
+): PlacementSnapshot {
   const { self, all, gossip, gathering, holds, here } = context;
   const guests: PlacementGuest[] = [];
   const promised = new Map<HostId | null, number>();
@@ -49,7 +53,11 @@ const aheadMs = 2_000;
  * A host that has just begun to claim says that it has less memory free before it says for which guests. A plan of those same guests would count them
  * twice, and differ from the one that the host itself goes by.
  */
-export function withoutClaimsUnderWay({ self, gossip }: ControllerContext, { hosts, guests }: PlacementSnapshot, now: Now): PlacementSnapshot {
+export function withoutClaimsUnderWay(
+  { self, gossip }: ControllerContext,
+  { hosts, guests }: PlacementSnapshot,
+  now: Now,
+): PlacementSnapshot {
   const carried = new Map<HostId | null, PlacementGuest[]>(hosts.map(({ host }) => [host, []]));
   for (const guest of guests) if (guest.isExpected !== true) carried.get(guest.host)?.push(guest);
   const settled = (of: PlacementHost): PlacementHost => {
@@ -86,6 +94,10 @@ function whyClosed(context: ControllerContext, host: HostId, advert: HostAdvert)
 }
 
 /** A majority has missed a renewal of it: it may be dying with the host whose guests are being placed. */
-export function isLate({ holder, membership }: ControllerContext, host: HostId, { inc }: { readonly inc: number }): boolean {
+export function isLate(
+  { holder, membership }: ControllerContext,
+  host: HostId,
+  { inc }: { readonly inc: number },
+): boolean {
   return Number.isFinite(holder.late.fenceableFromMs(membership.voterIds, host, inc));
 }

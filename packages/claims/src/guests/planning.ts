@@ -9,12 +9,12 @@ import { type Place, plan } from "../placement/plan.ts";
 import type { Now } from "../time.ts";
 import type { HostId, PromisedGuest } from "../types.ts";
 import { shutdownMsOf } from "./actions.ts";
-import { buildPlacementSnapshot, type Whereabouts, whereItIs, withoutClaimsUnderWay } from "./placement-input.ts";
 import { avoidsUntilMs } from "./candidates.ts";
+import { type ControllerContext, memoryLeftKib } from "./context.ts";
 import { isFresh } from "./copies.ts";
 import { isClosed, noteTakenElsewhere } from "./drain-terms.ts";
 import { awaitsOthers } from "./fresh.ts";
-import { type ControllerContext, memoryLeftKib } from "./context.ts";
+import { buildPlacementSnapshot, type Whereabouts, whereItIs, withoutClaimsUnderWay } from "./placement-input.ts";
 import { type GuestState, setPhase } from "./state.ts";
 import type { PlansWanted, Vacancy } from "./vacancy.ts";
 
@@ -208,7 +208,10 @@ function avoided(context: ControllerContext, g: GuestState, now: Now): readonly 
 /** Where it will be once what is planned and under way is done. */
 export function whereItGoes(context: ControllerContext, g: GuestState, now: Now): Whereabouts {
   const is = whereItIs(context, g);
-  const heir = g.plannedDestination !== undefined && g.plannedDestination.untilMs > now.bootMs ? g.plannedDestination.host : undefined;
+  const heir =
+    g.plannedDestination !== undefined && g.plannedDestination.untilMs > now.bootMs
+      ? g.plannedDestination.host
+      : undefined;
   const handedTo = g.vacancy === undefined && g.known?.owner === null ? g.known.next : undefined;
   const host = g.act?.kind === "move" ? g.act.to : (g.vacancy?.planned?.host ?? heir ?? handedTo);
   return host === undefined || host === is.host ? is : { host, isExpected: true };

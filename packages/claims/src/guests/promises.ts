@@ -3,8 +3,8 @@ import { hashText } from "../placement/rendezvous.ts";
 import type { Now } from "../time.ts";
 import type { GuestId, PromisedGuest } from "../types.ts";
 import { learnFromGossip } from "./adverts.ts";
-import { rememberNames } from "./forgetting.ts";
 import { type ControllerContext, stateOf } from "./context.ts";
+import { rememberNames } from "./forgetting.ts";
 import { forgetFailures, retry } from "./runs.ts";
 import { isActive } from "./state.ts";
 
@@ -90,7 +90,8 @@ export class Promises {
     if (isActive(g)) advertChanged(g);
     // Hosts that got this policy sooner may have claimed it.
     if (isUnknown)
-      for (const [origin, body] of gossip.store.guest(g.guest)) learnFromGossip(this.#context, g, { origin, body }, now);
+      for (const [origin, body] of gossip.store.guest(g.guest))
+        learnFromGossip(this.#context, g, { origin, body }, now);
   }
 
   /** The first look has been taken: from now on these names are known. */

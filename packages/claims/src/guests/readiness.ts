@@ -5,7 +5,10 @@ import type { GuestId, HostId } from "../types.ts";
 import type { ControllerContext } from "./context.ts";
 import { type GuestState, isActive } from "./state.ts";
 
-export function onReadiness(context: ControllerContext, { host, obstacles }: Extract<HostEvent, { kind: "readiness" }>): void {
+export function onReadiness(
+  context: ControllerContext,
+  { host, obstacles }: Extract<HostEvent, { kind: "readiness" }>,
+): void {
   const before = context.here.obstacles.get(host) ?? new Map<GuestId, StartObstacle>();
   const after = new Map(obstacles.map((obstacle) => [obstacle.guest, obstacle]));
   if (after.size === 0) context.here.obstacles.delete(host);

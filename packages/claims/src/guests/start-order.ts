@@ -11,8 +11,15 @@ import { type GuestState, isUnknown, setPhase } from "./state.ts";
 const lookMs = 250;
 
 /** Whether its start has to wait. */
-export function awaitsDependencies(context: ControllerContext, g: GuestState, { after = [] }: PromisedGuest, now: Now): boolean {
-  const stages = after.map((guest) => ({ guest, stage: stageOf(context, guest) })).filter(({ stage }) => stage !== "up");
+export function awaitsDependencies(
+  context: ControllerContext,
+  g: GuestState,
+  { after = [] }: PromisedGuest,
+  now: Now,
+): boolean {
+  const stages = after
+    .map((guest) => ({ guest, stage: stageOf(context, guest) }))
+    .filter(({ stage }) => stage !== "up");
   if (stages.length === 0) return false;
   const wait = g.startWait ?? { sinceMs: now.bootMs, begun: new Set(), isOver: false };
   g.startWait = wait;

@@ -20,7 +20,11 @@ export function needsRecord(g: GuestState): boolean {
 }
 
 /** Persists the version with the claim, and repeats the claim at the voters now. */
-export function onRecorded(context: ControllerContext, event: Extract<HostEvent, { kind: "recorded" }>, now: Now): void {
+export function onRecorded(
+  context: ControllerContext,
+  event: Extract<HostEvent, { kind: "recorded" }>,
+  now: Now,
+): void {
   const g = context.all.get(event.guest);
   const claim = g && ownedClaim(g);
   if (g === undefined || claim?.by !== "quorum") return;

@@ -9,9 +9,9 @@ import type { Now } from "../time.ts";
 import { beginAction, force, isFree, shutdownMsOf } from "./actions.ts";
 import { free, ownedClaim } from "./claim.ts";
 import { setClaim } from "./claim-change.ts";
-import { noteHandedOver, noteReleased } from "./drain-terms.ts";
 import type { ControllerContext } from "./context.ts";
-import { type GuestState, isActive, effectivePromise, setPhase } from "./state.ts";
+import { noteHandedOver, noteReleased } from "./drain-terms.ts";
+import { effectivePromise, type GuestState, isActive, setPhase } from "./state.ts";
 import { claimedVersion } from "./state-record.ts";
 
 /** Why a guest goes, and to whom. */
@@ -51,7 +51,8 @@ function shutdownOnce(context: ControllerContext, g: GuestState, leaving: Leavin
   const asked = g.stoppingSinceMs !== undefined && g.actSinceMs >= g.stoppingSinceMs && g.actSinceMs > 0;
   g.runs.askedUntilMs = Number.POSITIVE_INFINITY;
   const againMs = Math.min(askAgainMs, shutdownMsOf(g) / 6);
-  if (!asked || now.bootMs - g.actSinceMs >= againMs) beginAction(context, g, { kind: "shutdown", why: leaving.why }, now);
+  if (!asked || now.bootMs - g.actSinceMs >= againMs)
+    beginAction(context, g, { kind: "shutdown", why: leaving.why }, now);
   context.wakeGuest(g, now.bootMs + againMs);
 }
 

@@ -9,8 +9,8 @@ import type { PromisedGuest } from "../types.ts";
 import { force } from "./actions.ts";
 import { adopt } from "./adoption.ts";
 import { mayAdopt, mayClaim } from "./candidates.ts";
-import { runsElsewhere } from "./copies.ts";
 import type { ControllerContext } from "./context.ts";
+import { runsElsewhere } from "./copies.ts";
 import { type GuestState, ownerOf, setPhase, whyDown } from "./state.ts";
 
 /** How often the registers are asked about a copy that no host owns and this one cannot. */

@@ -4,8 +4,8 @@ import { priorityOf } from "../placement/snapshot.ts";
 import { Schedule } from "../schedule.ts";
 import type { Now } from "../time.ts";
 import type { GuestId } from "../types.ts";
-import { type LocalState, freeSlots } from "./context.ts";
-import type { GuestState, BatchKind } from "./state.ts";
+import { freeSlots, type LocalState } from "./context.ts";
+import type { BatchKind, GuestState } from "./state.ts";
 
 /** In so long every guest is looked at once, whether anything asks for it or not. Milliseconds. */
 const sweepMs = 5_000;

@@ -127,9 +127,7 @@ export class HoldOrders {
     all.sort((a, b) => b.serial - a.serial || (a.subject < b.subject ? -1 : 1));
     const [inForce, over] = [all.filter(({ untilMs }) => untilMs > 0), all.filter(({ untilMs }) => untilMs === 0)];
     // However many hosts restart at once, they displace no operator's hold.
-    const fitting = new Set(
-      inForce.toSorted((a, b) => Number(isRestart(a)) - Number(isRestart(b))).slice(0, holdsMax),
-    );
+    const fitting = new Set(inForce.toSorted((a, b) => Number(isRestart(a)) - Number(isRestart(b))).slice(0, holdsMax));
     const remembered = [...inForce.filter((order) => fitting.has(order)), ...over.slice(0, holdsMax)];
     this.#kept = new Map(remembered.map((order) => [order.subject, order]));
     for (const order of news)

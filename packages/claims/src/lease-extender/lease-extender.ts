@@ -7,7 +7,7 @@
 import { productionRules, type Rules } from "../rules.ts";
 import { after, holderRemainingMs, later, type Now } from "../time.ts";
 import type { HostId, VoterId } from "../types.ts";
-import type { ExtendedLease, Extension, Grant, ExtenderCommand, ExtenderReport, OwnLease } from "./types.ts";
+import type { ExtendedLease, ExtenderCommand, ExtenderReport, Extension, Grant, OwnLease } from "./types.ts";
 
 export interface KeeperPorts {
   now(): Now;

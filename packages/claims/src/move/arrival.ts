@@ -132,7 +132,12 @@ function drop({ outbox }: ControllerContext, { guest }: GuestState, arrival: Arr
 }
 
 /** True while something of it may be left. */
-function clearAway(context: ControllerContext, g: GuestState, dropped: NonNullable<Arrival["dropped"]>, now: Now): boolean {
+function clearAway(
+  context: ControllerContext,
+  g: GuestState,
+  dropped: NonNullable<Arrival["dropped"]>,
+  now: Now,
+): boolean {
   setPhase(g, "losing", dropped.why);
   if (isActive(g)) force(context, g, "destroy", dropped.why, now);
   else if (now.bootMs < dropped.sinceMs + lingerMs) context.wakeGuest(g, dropped.sinceMs + lingerMs);

@@ -2,10 +2,10 @@
 import type { HostEvent } from "../events.ts";
 import { beginAction, isFree } from "../guests/actions.ts";
 import { ownedClaim } from "../guests/claim.ts";
-import { drainLimit } from "../guests/drain-terms.ts";
 import type { ControllerContext } from "../guests/context.ts";
+import { drainLimit } from "../guests/drain-terms.ts";
 import { type GuestState, isActive, setPhase } from "../guests/state.ts";
-import { releaseClaim, type Leaving } from "../guests/stopping.ts";
+import { type Leaving, releaseClaim } from "../guests/stopping.ts";
 import { claimLeaseMs } from "../profile.ts";
 import type { Now } from "../time.ts";
 import type { HostId } from "../types.ts";
@@ -81,7 +81,12 @@ export function depart(context: ControllerContext, g: GuestState, to: HostId, wh
     return true;
   }
   moving.add(to);
-  beginAction(context, g, { kind: "move", to, why, pausedByHand, ...(!mayBoot(context, g) && { liveOnly: true }) }, now);
+  beginAction(
+    context,
+    g,
+    { kind: "move", to, why, pausedByHand, ...(!mayBoot(context, g) && { liveOnly: true }) },
+    now,
+  );
   context.touch(g);
   return true;
 }

@@ -3,9 +3,9 @@
  * so it ends, and cannot swing.
  */
 import type { GuestId, HostId } from "../types.ts";
-import { type PlacementGuest, type PlacementSnapshot, migratingLive } from "./snapshot.ts";
-import { conditions, guestOrder, wishes } from "./placement-rules.ts";
 import { type HostLoad, hostLoadsOf } from "./host-load.ts";
+import { conditions, guestOrder, wishes } from "./placement-rules.ts";
+import { migratingLive, type PlacementGuest, type PlacementSnapshot } from "./snapshot.ts";
 
 /** A host gives guests away while its promised memory is so much above the fleet's mean: ten points. */
 const fullnessAbove = 0.1;

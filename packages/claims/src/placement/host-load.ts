@@ -1,7 +1,7 @@
 /** One host while a plan is made: what it carries changes with every guest that is placed. */
 import type { HostId } from "../types.ts";
-import type { PlacementGuest, PlacementHost, PlacementSnapshot } from "./snapshot.ts";
 import { hashText } from "./rendezvous.ts";
+import type { PlacementGuest, PlacementHost, PlacementSnapshot } from "./snapshot.ts";
 
 /** A host with its guests. */
 export class HostLoad {

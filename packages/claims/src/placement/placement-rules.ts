@@ -4,9 +4,10 @@
  * Conditions leave the hosts that may have it. Each preference then keeps the best of those that are left, so a wish that no host can meet changes nothing.
  * Safety needs none of this: hosts that plan differently lose a ballot or some seconds.
  */
-import { type PlacementGuest, priorityOf } from "./snapshot.ts";
-import { hashText, mix } from "./rendezvous.ts";
+
 import type { HostLoad } from "./host-load.ts";
+import { hashText, mix } from "./rendezvous.ts";
+import { type PlacementGuest, priorityOf } from "./snapshot.ts";
 
 /** What must hold of a host. */
 export interface Condition {

@@ -1,8 +1,8 @@
 /** Applies the rules to some guests, one after the other: each counts for the next. */
 import type { GuestId, HostId } from "../types.ts";
-import type { PlacementGuest, PlacementSnapshot } from "./snapshot.ts";
-import { type Condition, type PlacementRules, placementRules, wishes } from "./placement-rules.ts";
 import { type HostLoad, hostLoadsOf } from "./host-load.ts";
+import { type Condition, type PlacementRules, placementRules, wishes } from "./placement-rules.ts";
+import type { PlacementGuest, PlacementSnapshot } from "./snapshot.ts";
 
 /** Where one guest goes. */
 export interface Place {
@@ -20,7 +20,11 @@ export interface Place {
 export type Plan = ReadonlyMap<GuestId, Place>;
 
 /** Places these guests of the books as if they were nowhere. */
-export function plan(books: PlacementSnapshot, guests: readonly PlacementGuest[], rules: PlacementRules = placementRules): Plan {
+export function plan(
+  books: PlacementSnapshot,
+  guests: readonly PlacementGuest[],
+  rules: PlacementRules = placementRules,
+): Plan {
   const byName = hostLoadsOf(books);
   const rooms = [...byName.values()];
   for (const guest of guests) byName.get(guest.host ?? "")?.remove(guest);
@@ -39,7 +43,11 @@ export function planLoss(books: PlacementSnapshot, lost: readonly HostId[]): Pla
 }
 
 /** Where these guests go when they leave their host in order: to no host that is held, and no guest is stopped for them. */
-export function planLeaving(books: PlacementSnapshot, names: readonly GuestId[], rules: PlacementRules = placementRules): Plan {
+export function planLeaving(
+  books: PlacementSnapshot,
+  names: readonly GuestId[],
+  rules: PlacementRules = placementRules,
+): Plan {
   const leaving = new Set(names);
   const hosts = books.hosts.map((host) => (host.isHeld ? { ...host, closed: "is held" } : host));
   const guests = books.guests.map((guest) =>
@@ -100,7 +108,12 @@ function cheapest<T>(items: readonly T[], costOf: (item: T) => number): readonly
 }
 
 /** Where only memory is short, guests that give way are stopped: on the host where the fewest must go. */
-function withoutHost(failed: Condition, rooms: readonly HostLoad[], guest: PlacementGuest, rules: PlacementRules): Place {
+function withoutHost(
+  failed: Condition,
+  rooms: readonly HostLoad[],
+  guest: PlacementGuest,
+  rules: PlacementRules,
+): Place {
   const why = failed.whyNot(rooms, guest);
   if (failed.name !== "memory") return { host: null, why };
   const going = new Map(rooms.map((room) => [room, toStop(room, guest, rules)]));

@@ -1,6 +1,6 @@
 /** What a plan is made from: the hosts, and where each guest is. Every host has the same books once it has heard the same. */
 import type { StartObstacle } from "../events.ts";
-import type { GuestId, HostId, AffinityRules } from "../types.ts";
+import type { AffinityRules, GuestId, HostId } from "../types.ts";
 
 /** The priority of a guest whose promise names none. */
 export const usualPriority = 50;

@@ -1,7 +1,7 @@
 import { guestsPerMessage, type SnapshotPage } from "../messages.ts";
+import type { GuestId, HostId, KnownHost, Register } from "../types.ts";
 import { addsTo, mergeHost, mergeRegister } from "../voter/merge.ts";
 import { allPages } from "../voter/snapshot-source.ts";
-import type { GuestId, HostId, KnownHost, Register } from "../types.ts";
 
 /** The registers of several old voters, merged as their pages arrive. */
 export class MergedState {

@@ -4,8 +4,8 @@ import type { Membership } from "../membership.ts";
 import type { Outbox } from "../outbox.ts";
 import type { Random } from "../random.ts";
 import type { Rules } from "../rules.ts";
-import type { Voter } from "../voter/voter.ts";
 import type { HostId } from "../types.ts";
+import type { Voter } from "../voter/voter.ts";
 
 /** What the files of this folder share. */
 export interface ChangeContext {

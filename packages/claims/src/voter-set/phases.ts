@@ -7,8 +7,8 @@ import type {
   SnapshotReply,
   VoterReply,
 } from "../messages.ts";
-import { baselineCursor, isPastBaseline } from "../voter/snapshot-source.ts";
 import type { Ballot, Configuration, HostId, Voter, VoterId } from "../types.ts";
+import { baselineCursor, isPastBaseline } from "../voter/snapshot-source.ts";
 import { Delivery } from "./delivery.ts";
 import { MergedState } from "./merged-state.ts";
 import type { ChangeContext } from "./parts.ts";

@@ -10,9 +10,9 @@ import type { OperatorCommand } from "../events.ts";
 import { isVoterCountAllowed } from "../quorum.ts";
 import type { Rules } from "../rules.ts";
 import type { Now } from "../time.ts";
+import type { Configuration, HostId, KnownHost } from "../types.ts";
 import { allPages } from "../voter/snapshot-source.ts";
 import type { VoterState } from "../voter/state.ts";
-import type { Configuration, HostId, KnownHost } from "../types.ts";
 import type { ChangeContext } from "./parts.ts";
 import { type Change, newChange } from "./phases.ts";
 

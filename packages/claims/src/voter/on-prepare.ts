@@ -9,7 +9,11 @@ import { promisedFor } from "./state.ts";
  * PREPARE, for many guests under one ballot: persist each promise, return what was accepted. The answer also
  * says how this voter sees the lease of every owner in it, so that no host is fenced that is merely unknown to the claimant.
  */
-export function onPrepare(deps: VoterDependencies, prepare: Prepare, now: Now): Pick<PrepareReply, "results" | "owners"> {
+export function onPrepare(
+  deps: VoterDependencies,
+  prepare: Prepare,
+  now: Now,
+): Pick<PrepareReply, "results" | "owners"> {
   const owners = new Map<HostId, LateHost>();
   const results = prepare.guests.map((guest) => {
     const result = promise(deps, prepare, guest);

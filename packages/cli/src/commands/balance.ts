@@ -1,14 +1,20 @@
 import type { AgentClient } from "@berth/agent/api/client";
-import { balance } from "@berth/agent/status/views/fleet-plan";
 import type { MovePlan } from "@berth/agent/migration/calls";
+import { balance } from "@berth/agent/status/views/fleet-plan";
 import type { Command } from "commander";
-import { type CommandOutcome, type OutcomeOptions, addOutcomeOption, printOutcomes, wantsData } from "../output/outcomes.ts";
 import { type AgentOptions, addAgentOptions, connect } from "../agent-session.ts";
 import { addConfirmOption, type ConfirmOptions, confirmAct, someOf } from "../confirm.ts";
 import { followMoves } from "../move/follow-moves.ts";
 import { addMoveOptions, type MoveOptions, tuningOf } from "../move/move-options.ts";
 import { planMoves, showPlans, startMoves } from "../move/plan-moves.ts";
-import { addOperatorOption, requesterName, prepare } from "../operation.ts";
+import { addOperatorOption, prepare, requesterName } from "../operation.ts";
+import {
+  addOutcomeOption,
+  type CommandOutcome,
+  type OutcomeOptions,
+  printOutcomes,
+  wantsData,
+} from "../output/outcomes.ts";
 import { parsePeriod } from "../period.ts";
 import type { Session } from "../session.ts";
 

@@ -3,11 +3,11 @@ import { AgentError } from "@berth/runtime/agent-error";
 import { readConfigLayers } from "@berth/runtime/config/config-reader";
 import { effectiveSettings, type Setting } from "@berth/runtime/config/effective-settings";
 import type { Command } from "commander";
-import { wantsData } from "../output/outcomes.ts";
 import { exitCodes } from "../exit-code.ts";
 import { daemonConfigInit } from "../host-config.ts";
 import { addHostOptions, addOutputOptions, type HostOptions, outputChoice } from "../options.ts";
 import type { ListView } from "../output/list-view.ts";
+import { wantsData } from "../output/outcomes.ts";
 import type { OutputChoice, Session } from "../session.ts";
 
 type Options = HostOptions & OutputChoice;

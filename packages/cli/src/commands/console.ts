@@ -2,10 +2,10 @@ import { AgentError } from "@berth/runtime/agent-error";
 import type { Command } from "commander";
 import { type AgentOptions, addAgentOptions, connect } from "../agent-session.ts";
 import { CliError } from "../cli-error.ts";
-import { addOperatorOption, requesterName, oldAgentError } from "../operation.ts";
+import { addOperatorOption, oldAgentError, requesterName } from "../operation.ts";
 import { parsePeriod } from "../period.ts";
-import type { Session } from "../session.ts";
 import { parseGuest } from "../resource-name.ts";
+import type { Session } from "../session.ts";
 
 interface Options extends AgentOptions {
   readonly force?: true;

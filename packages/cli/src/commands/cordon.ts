@@ -1,7 +1,7 @@
 import { type Command, Option } from "commander";
-import { addOutcomeOption } from "../output/outcomes.ts";
 import { addAgentOptions } from "../agent-session.ts";
 import { addOperatorOption } from "../operation.ts";
+import { addOutcomeOption } from "../output/outcomes.ts";
 import type { Session } from "../session.ts";
 import { type CordonOptions, setCordon } from "../set-cordon.ts";
 

@@ -8,13 +8,13 @@ import { diskFenceWords } from "@berth/runtime/config/disk-fence";
 import type { FenceParameters } from "@berth/runtime/config/fencing";
 import { readUtf8 } from "@berth/runtime/state/read-file";
 import type { Command } from "commander";
-import { type OutcomeOptions, addOutcomeOption, printOutcomes } from "../output/outcomes.ts";
 import { connect } from "../agent-session.ts";
 import { CliError } from "../cli-error.ts";
 import { exitCodes } from "../exit-code.ts";
 import { fleetSign } from "../fleet-sign.ts";
 import { readDaemonConfig } from "../host-config.ts";
 import { addFleetOptions, type FleetOptions } from "../membership/fleet-options.ts";
+import { addOutcomeOption, type OutcomeOptions, printOutcomes } from "../output/outcomes.ts";
 import type { Session } from "../session.ts";
 import { version } from "../version.ts";
 

@@ -3,8 +3,8 @@ import { type AgentOptions, addAgentOptions, connect } from "../agent-session.ts
 import { withKnownNames } from "../known-names.ts";
 import { addOutputOptions, outputChoice } from "../options.ts";
 import type { ListView } from "../output/list-view.ts";
-import type { OutputChoice, Session } from "../session.ts";
 import { parseResource } from "../resource-name.ts";
+import type { OutputChoice, Session } from "../session.ts";
 import { descriptionScreen } from "../views/description-screen.ts";
 import { addWatchOption, show, type WatchOptions } from "../watch.ts";
 

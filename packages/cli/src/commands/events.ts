@@ -1,5 +1,5 @@
-import type { EventItem } from "@berth/agent/status/items/status-items";
 import type { EventFilter } from "@berth/agent/api/client";
+import type { EventItem } from "@berth/agent/status/items/status-items";
 import type { Command } from "commander";
 import { type AgentOptions, addAgentOptions, connect } from "../agent-session.ts";
 import { CliError } from "../cli-error.ts";
@@ -7,8 +7,8 @@ import { addOutputOptions, outputChoice } from "../options.ts";
 import type { ListView } from "../output/list-view.ts";
 import { printable } from "../output/printable.ts";
 import { parseMoment } from "../period.ts";
-import type { OutputChoice, Session } from "../session.ts";
 import { parseGuest } from "../resource-name.ts";
+import type { OutputChoice, Session } from "../session.ts";
 
 interface Options extends AgentOptions, OutputChoice {
   readonly follow?: true;

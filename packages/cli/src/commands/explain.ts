@@ -1,5 +1,5 @@
-import type { ExplainStep, ExplanationItem } from "@berth/agent/status/items/status-items";
 import type { AgentClient } from "@berth/agent/api/client";
+import type { ExplainStep, ExplanationItem } from "@berth/agent/status/items/status-items";
 import type { Command } from "commander";
 import { type AgentOptions, addAgentOptions, connect } from "../agent-session.ts";
 import { CliError } from "../cli-error.ts";
@@ -9,8 +9,8 @@ import type { Painter } from "../output/colour.ts";
 import type { ListView } from "../output/list-view.ts";
 import { printable } from "../output/printable.ts";
 import { type Column, renderTable } from "../output/table.ts";
-import type { OutputChoice, Session } from "../session.ts";
 import { parseGuest } from "../resource-name.ts";
+import type { OutputChoice, Session } from "../session.ts";
 import { addWatchOption, show, type WatchOptions } from "../watch.ts";
 
 type Options = AgentOptions & OutputChoice & WatchOptions & { readonly on?: string };

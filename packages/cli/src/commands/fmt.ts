@@ -3,11 +3,11 @@ import { join } from "node:path";
 import { decodeText } from "@berth/runtime/process/decoded-text";
 import { readBytes, readFailure } from "@berth/runtime/state/read-file";
 import type { Command } from "commander";
-import { type OutcomeOptions, addOutcomeOption, wantsData } from "../output/outcomes.ts";
 import { CliError } from "../cli-error.ts";
 import { exitCodes } from "../exit-code.ts";
 import { renderFindings } from "../findings.ts";
 import type { ListView } from "../output/list-view.ts";
+import { addOutcomeOption, type OutcomeOptions, wantsData } from "../output/outcomes.ts";
 import { formatCount } from "../output/units.ts";
 import type { Session } from "../session.ts";
 

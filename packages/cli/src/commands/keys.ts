@@ -1,13 +1,13 @@
 import type { Command } from "commander";
-import { type OutcomeOptions, addOutcomeOption, printOutcomes } from "../output/outcomes.ts";
 import { addConfirmOption, type ConfirmOptions } from "../confirm.ts";
-import { type ForceOptions, recordDone } from "../membership/preconditions.ts";
 import { addFleetOptions, type FleetOptions, stateDirOf } from "../membership/fleet-options.ts";
 import { givenToken } from "../membership/given-token.ts";
 import { defineKeyCopies } from "../membership/key-commands.ts";
 import { removeMember } from "../membership/member-commands.ts";
+import { type ForceOptions, recordDone } from "../membership/preconditions.ts";
 import { addOutputOptions, outputChoice } from "../options.ts";
 import type { ListView } from "../output/list-view.ts";
+import { addOutcomeOption, type OutcomeOptions, printOutcomes } from "../output/outcomes.ts";
 import { parsePeriod } from "../period.ts";
 import type { OutputChoice, Session } from "../session.ts";
 import { version } from "../version.ts";
@@ -34,7 +34,9 @@ export function define(command: Command, session: Session): void {
     .option("--wait <time>", "how long to try to reach the host that created the token", "60s")
     .action((options: RotateOptions) => rotate(options, session));
   addFleetOptions(
-    addOutcomeOption(addConfirmOption(command.command("revoke").argument("<host>", "the host whose key is compromised"))),
+    addOutcomeOption(
+      addConfirmOption(command.command("revoke").argument("<host>", "the host whose key is compromised")),
+    ),
   )
     .summary("remove a host immediately because its key is compromised")
     .description("Removes a host immediately, even if it owns guests: its key can no longer open a connection.")

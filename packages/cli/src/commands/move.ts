@@ -1,7 +1,6 @@
 import type { AgentClient } from "@berth/agent/api/client";
 import type { MovePlan } from "@berth/agent/migration/calls";
 import type { Command } from "commander";
-import { type OutcomeOptions, addOutcomeOption, printOutcomes } from "../output/outcomes.ts";
 import { type AgentOptions, addAgentOptions, connect } from "../agent-session.ts";
 import { CliError } from "../cli-error.ts";
 import { addConfirmOption, type ConfirmOptions, confirmAct } from "../confirm.ts";
@@ -9,10 +8,11 @@ import { followMoves } from "../move/follow-moves.ts";
 import { addMoveOptions, type MoveOptions, tuningOf } from "../move/move-options.ts";
 import { moveView } from "../move/move-views.ts";
 import { listMoves, planMoves, showPlans, startMoves, unlessOlder } from "../move/plan-moves.ts";
-import { addOperatorOption, requesterName, prepare } from "../operation.ts";
+import { addOperatorOption, prepare, requesterName } from "../operation.ts";
+import { addOutcomeOption, type OutcomeOptions, printOutcomes } from "../output/outcomes.ts";
 import { parsePeriod } from "../period.ts";
-import type { Session } from "../session.ts";
 import { parseGuest } from "../resource-name.ts";
+import type { Session } from "../session.ts";
 
 interface Options extends AgentOptions, OutcomeOptions, ConfirmOptions, MoveOptions {
   readonly to?: string;

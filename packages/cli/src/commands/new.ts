@@ -1,14 +1,14 @@
 import { existsSync } from "node:fs";
 import { type NewGuest, newGuestPolicy } from "@berth/agent/converge/new-guest-policy";
-import { isSharedPath } from "@berth/agent/policy/shared-path";
 import { withFollowedPolicy } from "@berth/agent/policy/rollout/followed-policy";
+import { isSharedPath } from "@berth/agent/policy/shared-path";
 import { defaultCloudUser } from "@berth/policy";
 import type { BerthConfig } from "@berth/runtime/config/berth-config";
 import type { Command } from "commander";
-import { wantsData } from "../output/outcomes.ts";
 import { CliError } from "../cli-error.ts";
 import { readDaemonConfig } from "../host-config.ts";
 import { type GuestOptions, readNewGuest } from "../new-guest/guest-options.ts";
+import { wantsData } from "../output/outcomes.ts";
 import type { Session } from "../session.ts";
 import { addSignOptions, type SignOptions } from "./policy.ts";
 

@@ -1,5 +1,5 @@
-import type { GuestItem } from "@berth/agent/status/items/status-items";
 import type { PromiseReport } from "@berth/agent/converge/pass-report";
+import type { GuestItem } from "@berth/agent/status/items/status-items";
 import type { Command } from "commander";
 import { type AgentOptions, addSocketOption, connect, isInFleet } from "../agent-session.ts";
 import { CliError } from "../cli-error.ts";

@@ -4,7 +4,6 @@ import type { PolicyContent } from "@berth/agent/policy/rollout/policy-bundle";
 import type { HostRollout } from "@berth/agent/policy/rollout/rollout-states";
 import type { PolicyDocument } from "@berth/p2p/pushed-policy";
 import { type Command, Option } from "commander";
-import { type OutcomeOptions, addOutcomeOption, printOutcomes } from "../output/outcomes.ts";
 import { connect } from "../agent-session.ts";
 import { CliError } from "../cli-error.ts";
 import { addConfirmOption } from "../confirm.ts";
@@ -15,6 +14,7 @@ import { addFleetOptions, type FleetOptions, stateDirOf } from "../membership/fl
 import { requesterName } from "../operation.ts";
 import { addOutputOptions, outputChoice } from "../options.ts";
 import type { ListView } from "../output/list-view.ts";
+import { addOutcomeOption, type OutcomeOptions, printOutcomes } from "../output/outcomes.ts";
 import { formatCount } from "../output/units.ts";
 import { parsePeriod } from "../period.ts";
 import { confirmPush, type PreviewOptions, showPush } from "../push-preview.ts";
@@ -46,7 +46,9 @@ export function define(command: Command, session: Session): void {
     .description("Shows which pushed policy each host follows, and why a host does not follow the newest.")
     .option("--detailed-exitcode", "exit 2 while a host does not follow the newest one")
     .action((options: StatusOptions) => status(options, session));
-  addFleetOptions(addOutcomeOption(command.command("pull").argument("<directory>", "a directory that does not exist yet")))
+  addFleetOptions(
+    addOutcomeOption(command.command("pull").argument("<directory>", "a directory that does not exist yet")),
+  )
     .summary("copy the newest pushed policy into a directory")
     .description("Copies the newest pushed policy into a directory.")
     .action((directory: string, options: FleetOptions & OutcomeOptions) => pull(resolve(directory), options, session));

@@ -1,12 +1,12 @@
 import type { AgentClient } from "@berth/agent/api/client";
 import type { Command } from "commander";
-import { type OutcomeOptions, addOutcomeOption, printOutcomes } from "../output/outcomes.ts";
 import { type AgentOptions, addAgentOptions, connect } from "../agent-session.ts";
 import { addConfirmOption, type ConfirmOptions, confirmAct } from "../confirm.ts";
-import { addOperatorOption, requesterName, prepare } from "../operation.ts";
+import { addOperatorOption, prepare, requesterName } from "../operation.ts";
+import { addOutcomeOption, type OutcomeOptions, printOutcomes } from "../output/outcomes.ts";
 import { parsePeriod } from "../period.ts";
-import type { Session } from "../session.ts";
 import { parseGuest } from "../resource-name.ts";
+import type { Session } from "../session.ts";
 import { type Progress, waitUntil } from "../wait-until.ts";
 
 interface Options extends AgentOptions, OutcomeOptions, ConfirmOptions {

@@ -1,10 +1,10 @@
 import type { Command } from "commander";
-import { type OutcomeOptions, addOutcomeOption, printOutcomes } from "../output/outcomes.ts";
 import { type AgentOptions, addAgentOptions, connect } from "../agent-session.ts";
 import { CliError } from "../cli-error.ts";
 import { requireFenced } from "../confirm.ts";
 import { operatorName, prepare } from "../operation.ts";
 import { repeated } from "../options.ts";
+import { addOutcomeOption, type OutcomeOptions, printOutcomes } from "../output/outcomes.ts";
 import type { Session } from "../session.ts";
 
 interface Options extends AgentOptions, OutcomeOptions {

@@ -1,9 +1,9 @@
 import type { Command } from "commander";
-import { type OutcomeOptions, addOutcomeOption, printOutcomes } from "../output/outcomes.ts";
 import { type AgentOptions, addAgentOptions, connect } from "../agent-session.ts";
-import { addOperatorOption, requesterName, prepare } from "../operation.ts";
-import type { Session } from "../session.ts";
+import { addOperatorOption, prepare, requesterName } from "../operation.ts";
+import { addOutcomeOption, type OutcomeOptions, printOutcomes } from "../output/outcomes.ts";
 import { parseGuest } from "../resource-name.ts";
+import type { Session } from "../session.ts";
 
 interface Options extends AgentOptions, OutcomeOptions {
   readonly operator?: string;
@@ -15,7 +15,10 @@ export function define(command: Command, session: Session): void {
     .addHelpText("after", help)
     .action(async (text: string, options: Options) => {
       const guest = parseGuest(text);
-      const request = { command: { kind: "retry", guest }, operator: options.operator ?? requesterName(session) } as const;
+      const request = {
+        command: { kind: "retry", guest },
+        operator: options.operator ?? requesterName(session),
+      } as const;
       const { plan, send, remoteOperator: operator } = await prepare(await connect(options, session), request);
       const { host } = plan;
       await send();

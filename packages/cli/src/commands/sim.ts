@@ -91,7 +91,8 @@ function defineFaults(command: Command, session: Session): void {
   const fault = (usage: string, summary: string) =>
     withDirectory(command.command(usage)).summary(summary).description(summary);
   fault("partition <groups>", "groups of hosts that can reach only each other: h1,h2|h3,h4,h5").action(
-    (groups: string, options: DirectoryOption) => tell({ kind: "partition", groups: groupsIn(groups) }, options, session),
+    (groups: string, options: DirectoryOption) =>
+      tell({ kind: "partition", groups: groupsIn(groups) }, options, session),
   );
   fault("cut <host> <other>", "cut the link between two hosts")
     .option("--one-way", "drop only the traffic from the first to the second")
@@ -179,7 +180,9 @@ async function watch(options: DirectoryOption, session: Session): Promise<void> 
 
 async function tell(request: ControlRequest, { dir }: DirectoryOption, session: Session): Promise<void> {
   const { askSimulation } = await import("../simulation/control.ts");
-  const { runningSimulation, simulationFolder: simulationDirectory } = await import("../simulation/simulation-folder.ts");
+  const { runningSimulation, simulationFolder: simulationDirectory } = await import(
+    "../simulation/simulation-folder.ts"
+  );
   const answer = await askSimulation(runningSimulation(simulationDirectory(dir)).controlSocket, request);
   if (answer.kind === "done") {
     session.data(`${answer.did}\n`);

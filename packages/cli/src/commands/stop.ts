@@ -1,15 +1,15 @@
-import type { GuestItem } from "@berth/agent/status/items/status-items";
 import { startCommand, stoppedText } from "@berth/agent/membership/stops";
+import type { GuestItem } from "@berth/agent/status/items/status-items";
 import type { Command } from "commander";
-import { printOutcomes } from "../output/outcomes.ts";
 import { connect } from "../agent-session.ts";
 import { CliError } from "../cli-error.ts";
 import { addConfirmOption, type ConfirmOptions, confirmAct } from "../confirm.ts";
 import { addPowerOptions, awaitGuest, copiesOf, type PowerOptions } from "../guest-power.ts";
-import { requesterName, prepare } from "../operation.ts";
+import { prepare, requesterName } from "../operation.ts";
+import { printOutcomes } from "../output/outcomes.ts";
 import { parsePeriod } from "../period.ts";
-import type { Session } from "../session.ts";
 import { parseGuest } from "../resource-name.ts";
+import type { Session } from "../session.ts";
 
 interface Options extends PowerOptions, ConfirmOptions {
   readonly for?: string;

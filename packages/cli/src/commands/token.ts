@@ -1,12 +1,12 @@
 import type { TokenRecord, TokenState } from "@berth/agent/membership/token-store";
 import type { Command } from "commander";
-import { type CommandOutcome, type OutcomeOptions, addOutcomeOption, printOutcomes } from "../output/outcomes.ts";
 import { CliError } from "../cli-error.ts";
-import { recordDone } from "../membership/preconditions.ts";
 import { addFleetOptions, type FleetOptions, stateDirOf } from "../membership/fleet-options.ts";
+import { recordDone } from "../membership/preconditions.ts";
 import { noteTokens, tokenDetails } from "../membership/token-text.ts";
 import { addOutputOptions, choiceOption, outputChoice } from "../options.ts";
 import type { ListView } from "../output/list-view.ts";
+import { addOutcomeOption, type CommandOutcome, type OutcomeOptions, printOutcomes } from "../output/outcomes.ts";
 import { formatDuration } from "../output/units.ts";
 import { parsePeriod } from "../period.ts";
 import type { OutputChoice, Session } from "../session.ts";
@@ -37,7 +37,9 @@ export function define(command: Command, session: Session): void {
     .summary("list this host's tokens")
     .description("Lists the tokens that were created on this host, with their state.")
     .action((options: FleetOptions & OutputChoice) => list(options, session));
-  addFleetOptions(addOutcomeOption(command.command("revoke").argument("[id]", "token id, as shown by `berth token list`")))
+  addFleetOptions(
+    addOutcomeOption(command.command("revoke").argument("[id]", "token id, as shown by `berth token list`")),
+  )
     .summary("revoke a token")
     .description("Revokes a token, or with --all every open token.")
     .option("--all", "all open tokens")

@@ -1,7 +1,7 @@
 import type { Command } from "commander";
-import { type OutcomeOptions, addOutcomeOption, printOutcomes } from "../output/outcomes.ts";
 import { type AgentOptions, addAgentOptions, connect } from "../agent-session.ts";
-import { addOperatorOption, requesterName, prepare } from "../operation.ts";
+import { addOperatorOption, prepare, requesterName } from "../operation.ts";
+import { addOutcomeOption, type OutcomeOptions, printOutcomes } from "../output/outcomes.ts";
 import type { Session } from "../session.ts";
 
 interface Options extends AgentOptions, OutcomeOptions {
@@ -30,7 +30,12 @@ export function define(command: Command, session: Session): void {
       }
       const outcome = unchanged ? "unchanged" : "done";
       const details = { operator: unchanged ? null : remoteOperator };
-      await printOutcomes([{ act: "undrain", target: `host/${host}`, outcome, details }], options, session, plan.asSeenBy);
+      await printOutcomes(
+        [{ act: "undrain", target: `host/${host}`, outcome, details }],
+        options,
+        session,
+        plan.asSeenBy,
+      );
     });
 }
 

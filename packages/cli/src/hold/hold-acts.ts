@@ -1,12 +1,12 @@
 /** Each act returns on the word of the hosts that it concerns: only then may a cable be pulled. */
 
 import type { AgentClient } from "@berth/agent/api/client";
-import type { HoldRequest, HoldTaken } from "@berth/agent/status/items/hold-items";
 import { endCommand, subjectText, timeOfDay } from "@berth/agent/membership/holds";
-import type { CommandOutcome } from "../output/outcomes.ts";
+import type { HoldRequest, HoldTaken } from "@berth/agent/status/items/hold-items";
 import { CliError } from "../cli-error.ts";
 import { type ConfirmOptions, confirmAct, someOf } from "../confirm.ts";
 import { prepare } from "../operation.ts";
+import type { CommandOutcome } from "../output/outcomes.ts";
 import type { Session } from "../session.ts";
 import { type Progress, waitUntil } from "../wait-until.ts";
 

@@ -1,5 +1,5 @@
-import type { HoldItem } from "@berth/agent/status/items/hold-items";
 import { timeOfDay } from "@berth/agent/membership/holds";
+import type { HoldItem } from "@berth/agent/status/items/hold-items";
 import type { ListView } from "../output/list-view.ts";
 import { formatDuration } from "../output/units.ts";
 

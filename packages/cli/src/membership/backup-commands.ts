@@ -1,11 +1,11 @@
 import { isAbsolute, join } from "node:path";
 import type { Command } from "commander";
-import { type OutcomeOptions, addOutcomeOption, printOutcomes } from "../output/outcomes.ts";
+import { addOutcomeOption, type OutcomeOptions, printOutcomes } from "../output/outcomes.ts";
 import type { Session } from "../session.ts";
 import { startAgentUnit } from "./agent-unit.ts";
-import { recordDone } from "./preconditions.ts";
 import { addFleetOptions, type FleetOptions, stateDirOf } from "./fleet-options.ts";
 import { addPassphraseOptions, newPassphrase, oldPassphrase, type PassphraseOptions } from "./passphrase.ts";
+import { recordDone } from "./preconditions.ts";
 
 type BackupOptions = FleetOptions & OutcomeOptions & PassphraseOptions;
 
@@ -16,7 +16,9 @@ export function defineBackupCommands(fleet: Command, session: Session): void {
     .description("Writes this host's keys, member list, pushed policy and audit trail to a file.")
     .addHelpText("after", backupHelp)
     .action((file: string, options: BackupOptions) => backUp(file, options, session));
-  addFleetOptions(addOutcomeOption(fleet.command("restore").argument("<file>", "a file written by `berth fleet backup`")))
+  addFleetOptions(
+    addOutcomeOption(fleet.command("restore").argument("<file>", "a file written by `berth fleet backup`")),
+  )
     .summary("restore a host's membership from a backup")
     .description(
       "Restores a host's identity and membership on this machine. Its store starts empty, so the restore cannot cause split brain.",
@@ -37,7 +39,12 @@ async function backUp(file: string, options: BackupOptions, session: Session): P
     `${path} contains the keys and membership of ${host} in fleet ${fleet}. Store it securely on another machine.`,
   );
   const details = { host, kept_in: path, sealed: passphrase !== undefined };
-  await printOutcomes([{ act: "fleet backup", target: `fleet/${fleet}`, outcome: "done", details }], options, session, host);
+  await printOutcomes(
+    [{ act: "fleet backup", target: `fleet/${fleet}`, outcome: "done", details }],
+    options,
+    session,
+    host,
+  );
 }
 
 async function restore(file: string, options: BackupOptions, session: Session): Promise<void> {

@@ -1,15 +1,15 @@
 import type { Command } from "commander";
 import { Option } from "commander";
-import { type OutcomeOptions, addOutcomeOption, printOutcomes } from "../output/outcomes.ts";
 import { CliError } from "../cli-error.ts";
 import { choiceOption } from "../options.ts";
+import { addOutcomeOption, type OutcomeOptions, printOutcomes } from "../output/outcomes.ts";
 import { parsePeriod } from "../period.ts";
 import type { Session } from "../session.ts";
 import { version } from "../version.ts";
 import { startAgentUnit } from "./agent-unit.ts";
-import { recordDone } from "./preconditions.ts";
 import { addFleetOptions, collect, type FleetOptions, stateDirOf } from "./fleet-options.ts";
 import { givenToken, tokenSources } from "./given-token.ts";
+import { recordDone } from "./preconditions.ts";
 import { profileNames } from "./profile-command.ts";
 import { type MadeToken, noteTokens, tokenDetails } from "./token-text.ts";
 

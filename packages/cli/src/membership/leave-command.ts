@@ -1,16 +1,16 @@
 import { readdirSync } from "node:fs";
 import { join } from "node:path";
 import type { Command } from "commander";
-import { type OutcomeOptions, addOutcomeOption, printOutcomes } from "../output/outcomes.ts";
 import { connect } from "../agent-session.ts";
 import { CliError } from "../cli-error.ts";
 import { addConfirmOption, type ConfirmOptions, confirmAct, someOf } from "../confirm.ts";
 import { fleetSign } from "../fleet-sign.ts";
 import { operatorName } from "../operation.ts";
+import { addOutcomeOption, type OutcomeOptions, printOutcomes } from "../output/outcomes.ts";
 import type { Session } from "../session.ts";
 import { waitUntil } from "../wait-until.ts";
-import { type ForceOptions, recordDone, recordInsistence } from "./preconditions.ts";
 import { addFleetOptions, type FleetOptions, stateDirOf } from "./fleet-options.ts";
+import { type ForceOptions, recordDone, recordInsistence } from "./preconditions.ts";
 
 type LeaveOptions = FleetOptions & OutcomeOptions & ConfirmOptions & ForceOptions;
 
@@ -52,7 +52,12 @@ async function leave(options: LeaveOptions, session: Session): Promise<void> {
   });
   session.note(`${self} is no longer in a fleet. Its files of ${fleet} were moved to ${directory}.`);
   const details = { host: self, kept_in: directory };
-  await printOutcomes([{ act: "fleet leave", target: `fleet/${fleet}`, outcome: "done", details }], options, session, self);
+  await printOutcomes(
+    [{ act: "fleet leave", target: `fleet/${fleet}`, outcome: "done", details }],
+    options,
+    session,
+    self,
+  );
 }
 
 /** @returns where the files lie now. @throws AgentError STORE_LOCKED while the agent runs */

@@ -6,7 +6,7 @@
 import type { DiskView } from "@berth/agent/membership/leave-fleet";
 import { connect } from "../agent-session.ts";
 import { CliError } from "../cli-error.ts";
-import { requesterName, operatorName, prepare } from "../operation.ts";
+import { operatorName, prepare, requesterName } from "../operation.ts";
 import type { Session } from "../session.ts";
 import { type FleetOptions, stateDirOf } from "./fleet-options.ts";
 
@@ -34,7 +34,11 @@ export async function votersKnown(options: FleetOptions, session: Session): Prom
 }
 
 /** Why a host must not simply go: one clause for each reason, none when it may. @throws AgentError AGENT_UNREACHABLE */
-export async function removalBlockers(host: string, options: FleetOptions, session: Session): Promise<readonly string[]> {
+export async function removalBlockers(
+  host: string,
+  options: FleetOptions,
+  session: Session,
+): Promise<readonly string[]> {
   const client = await connect(options, session);
   const { config } = (await client.snapshot()).claims;
   const claims = (await client.list("claims")).items;

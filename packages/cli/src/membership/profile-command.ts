@@ -1,11 +1,11 @@
 import type { AgentClient } from "@berth/agent/api/client";
 import type { Command } from "commander";
-import { printOutcomes } from "../output/outcomes.ts";
 import { type AgentOptions, addAgentOptions, connect } from "../agent-session.ts";
 import { CliError } from "../cli-error.ts";
-import { addOperatorOption, requesterName, prepare } from "../operation.ts";
+import { addOperatorOption, prepare, requesterName } from "../operation.ts";
 import { addOutputOptions, choiceArgument, outputChoice } from "../options.ts";
 import type { ListView } from "../output/list-view.ts";
+import { printOutcomes } from "../output/outcomes.ts";
 import { parsePeriod } from "../period.ts";
 import type { OutputChoice, Session } from "../session.ts";
 import { type Progress, waitUntil } from "../wait-until.ts";

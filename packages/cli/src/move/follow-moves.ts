@@ -1,6 +1,6 @@
-import type { GuestItem } from "@berth/agent/status/items/status-items";
 import type { AgentClient } from "@berth/agent/api/client";
 import type { MoveItem, MovePlan } from "@berth/agent/migration/calls";
+import type { GuestItem } from "@berth/agent/status/items/status-items";
 import { CliError } from "../cli-error.ts";
 import { someOf } from "../confirm.ts";
 import type { Session } from "../session.ts";

@@ -1,9 +1,9 @@
 import type { AgentClient } from "@berth/agent/api/client";
-import type { MovePlan, CallRequest } from "@berth/agent/migration/calls";
+import type { CallRequest, MovePlan } from "@berth/agent/migration/calls";
 import { AgentError } from "@berth/runtime/agent-error";
 import { Semaphore } from "@berth/runtime/process/semaphore";
-import type { OutcomeOptions } from "../output/outcomes.ts";
 import { painter } from "../output/colour.ts";
+import type { OutcomeOptions } from "../output/outcomes.ts";
 import { renderTable } from "../output/table.ts";
 import type { Session } from "../session.ts";
 import type { MoveOptions } from "./move-options.ts";

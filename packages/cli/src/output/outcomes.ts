@@ -4,8 +4,8 @@
  */
 import type { Command } from "commander";
 import { choiceOption } from "../options.ts";
-import { type ListView, type OutputFormat, outputFormats } from "./list-view.ts";
 import type { Session } from "../session.ts";
+import { type ListView, type OutputFormat, outputFormats } from "./list-view.ts";
 
 export interface OutcomeOptions {
   readonly output: OutputFormat;

@@ -24,7 +24,13 @@ export function startDemonstrationFleet(directory: string, session: Session): Pr
   const onLine = (line: StoryLine) => {
     if (line.weight !== "detail") session.data(`${storyText(line, session.paint)}\n`);
   };
-  const plan = { hosts: hostNames(hostCount), profile: "fast", policy: guestsPolicy(guestCount), folder: directory, startMs };
+  const plan = {
+    hosts: hostNames(hostCount),
+    profile: "fast",
+    policy: guestsPolicy(guestCount),
+    folder: directory,
+    startMs,
+  };
   return Simulation.up({ ...plan, onLine });
 }
 

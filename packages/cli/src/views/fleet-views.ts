@@ -1,8 +1,15 @@
 /** How what the agent says of the fleet is shown in tables. In JSON its items stand as they came. */
 
-import type { ClaimItem, GuestItem, HostItem, NetworkItem, PeerItem, PromiseItem } from "@berth/agent/status/items/status-items";
-import { failoverText } from "@berth/agent/status/views/failover-text";
 import { stoppedText } from "@berth/agent/membership/stops";
+import type {
+  ClaimItem,
+  GuestItem,
+  HostItem,
+  NetworkItem,
+  PeerItem,
+  PromiseItem,
+} from "@berth/agent/status/items/status-items";
+import { failoverText } from "@berth/agent/status/views/failover-text";
 import type { ListView } from "../output/list-view.ts";
 import type { Column } from "../output/table.ts";
 import { formatBytes, formatDuration } from "../output/units.ts";

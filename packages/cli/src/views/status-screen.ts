@@ -2,8 +2,9 @@
  * The one screen. Its first line says whether a person must do anything; what must be looked at comes right below, and the rest is
  * there to be trusted or doubted.
  */
-import type { FindingItem, ReplicationItem, StatusItem } from "@berth/agent/status/items/status-items";
+
 import { deadManText, leaseText } from "@berth/agent/status/findings/lease-text";
+import type { FindingItem, ReplicationItem, StatusItem } from "@berth/agent/status/items/status-items";
 import type { Painter } from "../output/colour.ts";
 import { printable } from "../output/printable.ts";
 import { renderTable } from "../output/table.ts";

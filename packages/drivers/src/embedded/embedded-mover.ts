@@ -6,9 +6,10 @@ import { join } from "node:path";
 import { pipeline } from "node:stream/promises";
 import { setTimeout as delay } from "node:timers/promises";
 import { AgentError } from "@berth/runtime/agent-error";
+import type { Hypervisor } from "../hypervisor.ts";
 import type {
-  MigrationDriver,
   IncomingMigration,
+  MigrationDriver,
   MigrationOffer,
   MigrationOptions,
   MigrationProgress,
@@ -17,7 +18,6 @@ import type {
   OutgoingMigration,
   RunningGuest,
 } from "../migration-driver.ts";
-import type { Hypervisor } from "../hypervisor.ts";
 import { readDomainDefinition } from "./domain-definition.ts";
 
 /** MiB/s without a limit: a link of 10 Gbit/s. */

@@ -1,7 +1,7 @@
 import { mayHaveSecrets } from "@berth/domain-xml";
 import type { ObservedDomain } from "@berth/model";
 import type { Connection, Domain, Network } from "node-libvirt";
-import type { XmlResults, XmlOptions, XmlView } from "../hypervisor.ts";
+import type { XmlOptions, XmlResults, XmlView } from "../hypervisor.ts";
 import type { LibvirtChanges } from "./libvirt-changes.ts";
 import { isAnswer, isLibvirtCode, isUnknownFlag } from "./libvirt-failure.ts";
 import { fingerprintOf } from "./libvirt-observation.ts";

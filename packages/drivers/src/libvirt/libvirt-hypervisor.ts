@@ -11,8 +11,8 @@ import type {
   PollOptions,
   ReadDefinition,
   StepConcurrency,
-  XmlResults,
   XmlOptions,
+  XmlResults,
   XmlView,
 } from "../hypervisor.ts";
 import { watchDefinitionFiles } from "./definition-files.ts";

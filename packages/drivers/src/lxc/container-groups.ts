@@ -91,7 +91,9 @@ function containerDirectories(parent: string): readonly Pick<ContainerGroup, "fo
 
 function directoriesIn(directory: string): readonly string[] {
   try {
-    return readdirSync(directory, { withFileTypes: true }).flatMap((entry) => (entry.isDirectory() ? [entry.name] : []));
+    return readdirSync(directory, { withFileTypes: true }).flatMap((entry) =>
+      entry.isDirectory() ? [entry.name] : [],
+    );
   } catch (error) {
     if (isGone(error)) return [];
     throw error;

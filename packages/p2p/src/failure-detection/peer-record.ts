@@ -1,7 +1,7 @@
 import type { HostId } from "@berth/claims";
 import { GossipSequence } from "../gossip/gossip-sequence.ts";
 import type { Member, MemberStatus, PeerDown, PeerUp } from "../peer-network.ts";
-import { TokenBucket, directRate } from "../transport/token-bucket.ts";
+import { directRate, TokenBucket } from "../transport/token-bucket.ts";
 
 /** What is remembered of one member between its connections. All times are of the awake clock. */
 export class PeerRecord {

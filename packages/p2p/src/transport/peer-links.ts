@@ -5,7 +5,7 @@ import type { MemberList } from "../identity/member-list.ts";
 import type { Member } from "../peer-network.ts";
 import { beatPauseMs } from "../peer-timing.ts";
 import type { PeerNode } from "./libp2p-node.ts";
-import { PeerLink, type PeerLinkEvents, type PeerLinkDependencies } from "./peer-link.ts";
+import { PeerLink, type PeerLinkDependencies, type PeerLinkEvents } from "./peer-link.ts";
 import type { ProtocolNames } from "./protocol-names.ts";
 
 export interface PeerLinksDependencies extends PeerLinkDependencies {

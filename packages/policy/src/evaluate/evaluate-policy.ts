@@ -9,6 +9,7 @@ import { armAborts } from "./abort-classes.ts";
 import { defineAddedClasses, warnOfIgnored } from "./agent-control.ts";
 import type { RunSink } from "./bundle-run.ts";
 import { bundleSequence, startsSomething } from "./bundle-sequence.ts";
+import { cachedWorld } from "./cached-world.ts";
 import { checkClassCase } from "./check-class-case.ts";
 import { checkSelfReference } from "./check-self-reference.ts";
 import { checkValues } from "./check-values.ts";
@@ -23,10 +24,9 @@ import { addPassingGuests } from "./passing-guests.ts";
 import { loadAugments } from "./policy-augments.ts";
 import { absolutePath, directoryOf } from "./policy-path.ts";
 import type { PolicyWorld } from "./policy-world.ts";
-import { PrintedVariables } from "./printed-variables.ts";
 import { preEvaluate, rehearseAll } from "./pre-evaluate.ts";
+import { PrintedVariables } from "./printed-variables.ts";
 import { nameCalledGuests, runBundle } from "./run-bundle.ts";
-import { cachedWorld } from "./cached-world.ts";
 
 /** What one evaluation is given. */
 export interface EvaluationRequest {

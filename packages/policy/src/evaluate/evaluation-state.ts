@@ -3,7 +3,6 @@ import type { HostFacts } from "../hard-classes/host-facts.ts";
 import type { Body, Bundle, PolicyFile, PolicyPromise } from "../syntax/ast.ts";
 import { CallCache } from "./call-cache.ts";
 import type { ClassScope, ClassTable } from "./class-table.ts";
-import { Uncertainties } from "./uncertainties.ts";
 import { EvaluationBudget, evaluationLimits } from "./evaluation-budget.ts";
 import { FindingList } from "./finding-list.ts";
 import type { NamedTexts } from "./named-texts.ts";
@@ -12,6 +11,7 @@ import type { PolicyValue } from "./policy-value.ts";
 import type { PolicyWorld } from "./policy-world.ts";
 import { ReferenceCache } from "./reference-cache.ts";
 import { parseTemplate, type Template } from "./text-template.ts";
+import { Uncertainties } from "./uncertainties.ts";
 import { parseVariableName, type VariableName } from "./variable-name.ts";
 import { VariableTable } from "./variable-table.ts";
 

@@ -4,16 +4,21 @@ import type { Diagnostic } from "@berth/model";
 import { canonify } from "../hard-classes/canonify.ts";
 import type { Bundle, PolicyFile, PolicyPromise } from "../syntax/ast.ts";
 import { controlContext } from "./control-context.ts";
-import type { Uncertainty } from "./uncertainties.ts";
 import { evaluateValue } from "./evaluate-value.ts";
 import { type EvaluationContext, type EvaluationState, qualifiedName } from "./evaluation-state.ts";
 import { inputBodies } from "./policy-inputs.ts";
 import { bodyGuardHolds } from "./resolve-body.ts";
 import { runPromise } from "./run-promise.ts";
+import type { Uncertainty } from "./uncertainties.ts";
 import { qualifiedScope } from "./variable-table.ts";
 
 /** Puts what a promise defines in doubt, or warns where guests depend on it. */
-export function passDoubtOn(doubt: Uncertainty, type: string, promise: PolicyPromise, context: EvaluationContext): void {
+export function passDoubtOn(
+  doubt: Uncertainty,
+  type: string,
+  promise: PolicyPromise,
+  context: EvaluationContext,
+): void {
   const { state, scope, bundle } = context;
   if (type === "classes") {
     for (const name of promisersOf(promise, context)) state.doubts.classes.set(canonify(name), doubt);

@@ -7,9 +7,9 @@ import {
   type Host,
   type HostEvent,
   HostLoop,
-  ObservationOrder,
-  type LoopPorts,
   type LogEvent,
+  type LoopPorts,
+  ObservationOrder,
   recordKey,
   withExtension,
 } from "@berth/claims";

@@ -10,8 +10,8 @@ import type {
   HostInit,
   Message,
   Now,
-  ReachablePeer,
   PromisedGuest,
+  ReachablePeer,
 } from "@berth/claims";
 import type { GuestData } from "../data/guest-data.ts";
 import type { Notice, StateRecord } from "../data/state-record.ts";

@@ -1,4 +1,4 @@
-import type { Extension, ExtenderCommand, ExtenderReport } from "@berth/claims";
+import type { ExtenderCommand, ExtenderReport, Extension } from "@berth/claims";
 import type { LeaseExtender } from "@berth/claims/lease-keeper";
 import type { Scheduled } from "../time/event-queue.ts";
 import type { HostPorts, ProcessHost } from "./host-ports.ts";

@@ -1,6 +1,6 @@
 import { profiles } from "@berth/claims";
 import type { Fault, FaultBody } from "../faults/faults.ts";
-import { generateFleet, endOfRun } from "../seeds/generate-fleet.ts";
+import { endOfRun, generateFleet } from "../seeds/generate-fleet.ts";
 import { Prng } from "../time/prng.ts";
 import type { FleetSpec, ProfileName } from "../world/fleet-spec.ts";
 import { World } from "../world/world.ts";

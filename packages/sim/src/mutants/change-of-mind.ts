@@ -1,5 +1,5 @@
+import { anyHost, directedFleet, kernelsDisk } from "./directed-fleet.ts";
 import { type Mutant, mutant, withRules } from "./mutant.ts";
-import { anyHost, kernelsDisk, directedFleet } from "./directed-fleet.ts";
 
 /** Weakenings that show where policy, or a person, changes his mind in the middle of a fault. Each has schedules made for it. */
 export const changeOfMindMutants: readonly Mutant[] = [

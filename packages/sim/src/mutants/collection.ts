@@ -1,8 +1,8 @@
 import { majority } from "@berth/claims";
 import type { Fault } from "../faults/faults.ts";
 import type { FleetSpec, GuestSpec } from "../world/fleet-spec.ts";
-import { type Mutant, withRules } from "./mutant.ts";
 import { directedFleet } from "./directed-fleet.ts";
+import { type Mutant, withRules } from "./mutant.ts";
 
 /** The guest is shut down at 15 s and leaves policy at 25 s. Its registers can be deleted about ten seconds later. */
 function retired(faults: readonly Fault[], change: Partial<GuestSpec> = {}): FleetSpec {

@@ -2,8 +2,8 @@ import { productionRules } from "@berth/claims/testing";
 import type { DataSpec } from "../data/guest-data.ts";
 import { type Fault, forEverMs } from "../faults/faults.ts";
 import type { FleetSpec } from "../world/fleet-spec.ts";
-import { type Mutant, withRules } from "./mutant.ts";
 import { anyHost, directedFleet } from "./directed-fleet.ts";
+import { type Mutant, withRules } from "./mutant.ts";
 
 const { placement } = productionRules;
 

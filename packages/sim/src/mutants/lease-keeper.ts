@@ -1,6 +1,6 @@
 import type { Fault } from "../faults/faults.ts";
-import { type Mutant, mutant } from "./mutant.ts";
 import { anyHost, directedFleet } from "./directed-fleet.ts";
+import { type Mutant, mutant } from "./mutant.ts";
 
 const ownerStalls: Fault = { atMs: 20_000, kind: "agent-stall", host: 0, forMs: 45_000 };
 

@@ -1,8 +1,8 @@
 import type { Fault } from "../faults/faults.ts";
 import { storeFailoverMs } from "../faults/lost-stores.ts";
 import type { FleetSpec } from "../world/fleet-spec.ts";
+import { anyHost, directedFleet, fencedDisk, kernelsDisk } from "./directed-fleet.ts";
 import { type Mutant, withRules } from "./mutant.ts";
-import { anyHost, fencedDisk, kernelsDisk, directedFleet } from "./directed-fleet.ts";
 
 export function probedStory(...faults: readonly Fault[]): FleetSpec {
   return { ...directedFleet([anyHost, ...faults]), settings: { storeFailoverMs } };

@@ -1,8 +1,8 @@
 import { productionRules } from "@berth/claims/testing";
 import type { Fault } from "../faults/faults.ts";
 import { productionBuilds } from "../host/builds.ts";
-import { buildsWith, type Mutant, mutant, withRules } from "./mutant.ts";
 import { anyHost, directedFleet } from "./directed-fleet.ts";
+import { buildsWith, type Mutant, mutant, withRules } from "./mutant.ts";
 
 const outage = (forMs: number): Fault => ({ atMs: 20_000, kind: "outage", forMs });
 

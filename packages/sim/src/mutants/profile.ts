@@ -1,8 +1,8 @@
 import { grantMs } from "@berth/claims";
 import type { Fault } from "../faults/faults.ts";
 import type { FleetSpec } from "../world/fleet-spec.ts";
+import { anyHost, directedFleet, inTimings } from "./directed-fleet.ts";
 import { type Mutant, withRules } from "./mutant.ts";
-import { anyHost, inTimings, directedFleet } from "./directed-fleet.ts";
 
 /** The owner is cut off with a lease of 30 s just before the fleet changes to leases of 1.6 s. */
 function shortenedWithoutOwner(then: readonly Fault[]): readonly FleetSpec[] {

@@ -3,8 +3,8 @@ import { type Fault, forEverMs } from "../faults/faults.ts";
 import type { LoopFlaws } from "../host/builds.ts";
 import type { MirrorSpec } from "../replicas/mirror.ts";
 import type { FleetSpec } from "../world/fleet-spec.ts";
-import { buildsWith, type Mutant, mutant } from "./mutant.ts";
 import { directedFleet } from "./directed-fleet.ts";
+import { buildsWith, type Mutant, mutant } from "./mutant.ts";
 
 /** The guest starts on h1, and its other replica is on h2. Both notice a dead link at once, unless `mirror` says otherwise. */
 function mirrored(faults: readonly Fault[], mirror: Partial<MirrorSpec> = {}): FleetSpec {

@@ -1,8 +1,8 @@
 import { forEverMs } from "../faults/faults.ts";
 import type { DiskSpec } from "../storage/guest-disk.ts";
 import type { FleetSpec } from "../world/fleet-spec.ts";
+import { anyHost, directedFleet, inTimings } from "./directed-fleet.ts";
 import { type Mutant, mutant, withRules } from "./mutant.ts";
-import { anyHost, inTimings, directedFleet } from "./directed-fleet.ts";
 
 const cutOff = { kinds: ["partition", "storage-cut", "agent-stop"] as const, storage: true };
 

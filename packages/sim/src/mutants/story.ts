@@ -1,6 +1,6 @@
 import { generateFleet } from "../seeds/generate-fleet.ts";
+import { anyHost, directedFleet, fencedDisk, inTimings } from "./directed-fleet.ts";
 import { buildsWith, type Mutant, mutant, withRules } from "./mutant.ts";
-import { anyHost, fencedDisk, inTimings, directedFleet } from "./directed-fleet.ts";
 
 /** A resume is under way while the guest is given up, and the agent can see nothing of how it ends. */
 const resumeHangs = directedFleet([

@@ -1,7 +1,7 @@
 import { generateFleet } from "../seeds/generate-fleet.ts";
 import type { FleetSpec, GuestSpec } from "../world/fleet-spec.ts";
+import { directedFleet, inTimings } from "./directed-fleet.ts";
 import { type Mutant, withRules } from "./mutant.ts";
-import { inTimings, directedFleet } from "./directed-fleet.ts";
 
 /**
  * A change of voters in the moment after one voter alone has fenced a host.

@@ -2,8 +2,8 @@ import { grantMs } from "@berth/claims";
 import type { Machine } from "../host/machine.ts";
 import type { Fleet } from "../world/fleet.ts";
 import type { GuestSpec } from "../world/fleet-spec.ts";
-import { incarnationOf } from "./stored-identity.ts";
 import { isPausedByHand, twinOf, votersThere } from "./liveness.ts";
+import { incarnationOf } from "./stored-identity.ts";
 
 /**
  * Does every guest run again soon after the last thing that went wrong, while it is still wrong?

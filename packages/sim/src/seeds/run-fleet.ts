@@ -1,7 +1,7 @@
 import type { DataFigures } from "../oracle/data.ts";
 import { inTimeMs, whatIsLate } from "../oracle/in-time.ts";
-import type { Violation, ViolationCode } from "../oracle/violation.ts";
 import { livenessViolation } from "../oracle/liveness.ts";
+import type { Violation, ViolationCode } from "../oracle/violation.ts";
 import type { FleetSpec } from "../world/fleet-spec.ts";
 import { World } from "../world/world.ts";
 import type { WorldOptions } from "../world/world-options.ts";

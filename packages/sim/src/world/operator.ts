@@ -1,8 +1,8 @@
 import { type OperatorCommand, profiles, type Voter } from "@berth/claims";
 import { endOf } from "../faults/faults.ts";
 import type { Machine } from "../host/machine.ts";
-import { voterOf } from "../oracle/stored-identity.ts";
 import { hasQuorum } from "../oracle/liveness.ts";
+import { voterOf } from "../oracle/stored-identity.ts";
 import type { Fleet } from "./fleet.ts";
 import { nodeCount, type ProfileName } from "./fleet-spec.ts";
 

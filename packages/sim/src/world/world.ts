@@ -3,10 +3,10 @@ import {
   type DurableRecord,
   type Extension,
   type Message,
-  type ReachablePeer,
   type Profile,
   type PromisedGuest,
   profiles,
+  type ReachablePeer,
 } from "@berth/claims";
 import { GuestData } from "../data/guest-data.ts";
 import { isNotice, type Notice, replicasText } from "../data/state-record.ts";

@@ -6,10 +6,10 @@
 import { doctorDomains, hookProof } from "@berth/model";
 import { AgentError, reasonOf } from "@berth/runtime/agent-error";
 import type { AgentConfig } from "@berth/runtime/config/agent-config";
-import { agentClient } from "../client.ts";
-import type { HookVerdict } from "../running-agent.ts";
 import { ownedGuestsPath, readOwnedGuests } from "../../store/owned-guests-file.ts";
 import { readPromisedGuests } from "../../store/promised-guests-file.ts";
+import { agentClient } from "../client.ts";
+import type { HookVerdict } from "../running-agent.ts";
 
 export interface HookRequest {
   readonly guest: string;

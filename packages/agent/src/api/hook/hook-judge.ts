@@ -2,13 +2,13 @@ import { setTimeout as delay } from "node:timers/promises";
 import type { GuestId } from "@berth/claims";
 import { reasonOf } from "@berth/runtime/agent-error";
 import { DiskAccessError, diskHost, unfinishedCopyProblem } from "@berth/storage";
-import type { HookVerdict } from "../running-agent.ts";
-import type { OwnStarts } from "../../guests/own-starts.ts";
 import type { HostContext } from "../../core/host-context.ts";
+import type { OwnStarts } from "../../guests/own-starts.ts";
 import type { MigrationService } from "../../migration/migration-service.ts";
-import { disksOf, type StartCheck } from "../../storage/records/start-check.ts";
 import type { AcquireDisks, DiskAccess } from "../../storage/disk-access.ts";
+import { disksOf, type StartCheck } from "../../storage/records/start-check.ts";
 import type { ReplicaController } from "../../storage/replica-controller.ts";
+import type { HookVerdict } from "../running-agent.ts";
 import { identityConflict, startIdentity } from "./hook-identity.ts";
 import { hookVerdict } from "./hook-verdict.ts";
 

@@ -7,8 +7,8 @@
 import type { GuestId, GuestView, HostId } from "@berth/claims";
 import type { GuestPromise } from "@berth/model";
 import { guestWord } from "@berth/model";
-import type { HookVerdict } from "../running-agent.ts";
 import { startCommand } from "../../membership/stops.ts";
+import type { HookVerdict } from "../running-agent.ts";
 
 export interface HookQuestion {
   readonly guest: GuestId;

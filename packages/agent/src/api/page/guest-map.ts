@@ -2,8 +2,9 @@
  * Each host is a quay and each guest a boat moored at it: one at two quays, at none, or at a quay that is out of sight stands out. A host keeps its
  * place whatever happens, so that a wall is learnt by heart.
  */
-import type { GuestItem, HostItem } from "../../status/items/status-items.ts";
+
 import { isStarting } from "../../status/findings/guest-findings.ts";
+import type { GuestItem, HostItem } from "../../status/items/status-items.ts";
 import { counted, html, type Markup, span } from "./markup.ts";
 import type { PageFacts } from "./page-facts.ts";
 

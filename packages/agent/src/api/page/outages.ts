@@ -1,8 +1,9 @@
 /**
  * The journals of all hosts, told as outages: what happened together is one story, with the seconds since its start.
  */
-import type { EventItem } from "../../status/items/status-items.ts";
+
 import { listed, verb } from "../../status/findings/finding.ts";
+import type { EventItem } from "../../status/items/status-items.ts";
 
 /** One entry, with the host whose journal it is from. */
 export interface StoryEntry extends Pick<EventItem, "level" | "code"> {

@@ -2,12 +2,12 @@
 import { hash } from "node:crypto";
 import type { ServerResponse } from "node:http";
 import type { AgentSnapshot } from "../../status/agent-snapshot.ts";
-import { agentStatus } from "../agent-status.ts";
-import type { RunningAgent } from "../running-agent.ts";
 import { explainGuest } from "../../status/views/explain-guest.ts";
 import { guestItems, guestItemsByName } from "../../status/views/fleet-guests.ts";
 import { peerItems } from "../../status/views/fleet-hosts.ts";
 import { changesElsewhere } from "../../status/views/waiting-changes.ts";
+import { agentStatus } from "../agent-status.ts";
+import type { RunningAgent } from "../running-agent.ts";
 import { type StoryEntry, storyCodes } from "./outages.ts";
 import { pageScript, pageStyle } from "./page-assets.ts";
 import type { PageInput } from "./page-facts.ts";

@@ -1,6 +1,7 @@
 /** Beside the map: what happened, who hears whom, and which changes wait. */
-import type { PeerItem } from "../../status/items/status-items.ts";
+
 import { listed } from "../../status/findings/finding.ts";
+import type { PeerItem } from "../../status/items/status-items.ts";
 import { replicasText, stateText } from "../../status/views/replication.ts";
 import { counted, html, type Markup, span } from "./markup.ts";
 import { type Outage, outages } from "./outages.ts";

@@ -3,7 +3,7 @@
  * libuv's thread pool with the rest of the agent. `test/e2e/lease-thread.system.test.ts` traces it.
  */
 import { parentPort, receiveMessageOnPort, workerData } from "node:worker_threads";
-import type { Extension, HostId, ExtenderCommand } from "@berth/claims";
+import type { ExtenderCommand, Extension, HostId } from "@berth/claims";
 import { LeaseExtender } from "@berth/claims/lease-keeper";
 import { LeaseChannel } from "@berth/p2p/lease-channel/lease-channel";
 import { kernelReadings } from "@berth/runtime/clock/kernel-clocks";

@@ -3,10 +3,10 @@ import type { GuestId, HostId } from "@berth/claims";
 import { openGuestConsole } from "@berth/drivers/driver-table";
 import { Requests } from "@berth/p2p/requests";
 import { AgentError, type AgentErrorCode, reasonOf } from "@berth/runtime/agent-error";
-import { type AuditEntry, appendAuditAsync } from "../../membership/audit-trail.ts";
-import type { HostHypervisors } from "../host-hypervisors.ts";
 import type { HostContext, Membership } from "../../core/host-context.ts";
 import type { NoticeHandlers, NoticeOf, Service } from "../../core/service.ts";
+import { type AuditEntry, appendAuditAsync } from "../../membership/audit-trail.ts";
+import type { HostHypervisors } from "../host-hypervisors.ts";
 import {
   type Attachment,
   type ConsoleCall,

@@ -1,9 +1,9 @@
 import { AgentError } from "@berth/runtime/agent-error";
 import { classifyDisk, diskHost } from "@berth/storage";
 import type { AcquireDisks } from "../../storage/disk-access.ts";
+import type { CallRequest, OfferedDisk } from "../calls.ts";
 import { imageAt } from "../disks/disk-images.ts";
 import { diskWay } from "../disks/disk-way.ts";
-import type { OfferedDisk, CallRequest } from "../calls.ts";
 
 /** A shared device that is acquired here may not exist before that. */
 export function awaitsAcquire({ access, path, top }: OfferedDisk): boolean {

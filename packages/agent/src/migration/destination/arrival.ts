@@ -1,13 +1,13 @@
 import type { GuestId, HostId } from "@berth/claims";
-import type { MigrationDriver, IncomingMigration } from "@berth/drivers/migration-driver";
+import type { IncomingMigration, MigrationDriver } from "@berth/drivers/migration-driver";
 import { AgentError, reasonOf } from "@berth/runtime/agent-error";
 import { settledWithin } from "@berth/runtime/process/settled-within";
 import { markUnfinished } from "@berth/storage";
 import { AppliedDefinitions } from "../../guests/definitions/applied-definitions.ts";
+import type { CallRequest, CallResponse, OfferedDisk } from "../calls.ts";
+import { type MigrationContext, openMover } from "../context.ts";
 import { imageAt } from "../disks/disk-images.ts";
 import { removeCopies, syncDirectoryOf } from "../disks/disk-ledger.ts";
-import type { CallResponse, OfferedDisk, CallRequest } from "../calls.ts";
-import { type MigrationContext, openMover } from "../context.ts";
 import { acquireOffered } from "./acquire-offered.ts";
 import { refusalOf } from "./examine.ts";
 
@@ -32,7 +32,11 @@ export class Arrival {
   #isOver = false;
 
   /** Has the protocol expect the guest. @throws AgentError OPERATION_INVALID where it will not */
-  constructor(context: MigrationContext, { id, guest, from }: Pick<Arrival, "id" | "guest" | "from">, pausedByHand: boolean) {
+  constructor(
+    context: MigrationContext,
+    { id, guest, from }: Pick<Arrival, "id" | "guest" | "from">,
+    pausedByHand: boolean,
+  ) {
     const refusal = refusalOf(context, guest, from);
     if (refusal !== undefined) throw new AgentError("OPERATION_INVALID", refusal);
     context.protocol.handle({ kind: "arrival", guest, from, ...(pausedByHand && { pausedByHand }) });

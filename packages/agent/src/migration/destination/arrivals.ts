@@ -2,7 +2,7 @@ import type { GuestId, HostId } from "@berth/claims";
 import type { GuestCheckpoints } from "@berth/drivers/migration-driver";
 import { randomId } from "@berth/p2p/requests";
 import { AgentError } from "@berth/runtime/agent-error";
-import type { CallResponse, CallRequest } from "../calls.ts";
+import type { CallRequest, CallResponse } from "../calls.ts";
 import { type MigrationContext, withMover } from "../context.ts";
 import { Arrival } from "./arrival.ts";
 

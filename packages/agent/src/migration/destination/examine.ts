@@ -3,11 +3,11 @@
 import type { HostId } from "@berth/claims";
 import { isSeedPath } from "@berth/domain-xml";
 import { unfinishedMarkPath } from "@berth/storage";
+import type { CallRequest, CallResponse } from "../calls.ts";
+import { type MigrationContext, withMover } from "../context.ts";
 import { directoryObstacle, imageAt, roomObstacle } from "../disks/disk-images.ts";
 import { diskWay } from "../disks/disk-way.ts";
 import { directOffer } from "../link/transport.ts";
-import type { CallResponse, CallRequest } from "../calls.ts";
-import { type MigrationContext, withMover } from "../context.ts";
 import { awaitsAcquire } from "./acquire-offered.ts";
 
 /** Without `xml` only the disks are looked at, and no hypervisor is asked. */
@@ -54,7 +54,11 @@ async function incomingOffer(context: MigrationContext, guest: string): Promise<
 }
 
 /** Why this host does not take the guest at this moment. */
-export function refusalOf({ ownership, ledger, self }: MigrationContext, guest: string, from: HostId): string | undefined {
+export function refusalOf(
+  { ownership, ledger, self }: MigrationContext,
+  guest: string,
+  from: HostId,
+): string | undefined {
   if (ledger.open.some((entry) => entry.guest === guest))
     return `${self} is still processing the disks of an earlier migration`;
   return ownership.refusesArrival(guest, from);

@@ -16,7 +16,10 @@ export type Transport =
 const channelsMax = 4;
 
 /** Undefined unless this host has opted in, and its hypervisor has the transport. */
-export async function directOffer({ agent, links }: MigrationContext, mover: MigrationDriver): Promise<DirectOffer | undefined> {
+export async function directOffer(
+  { agent, links }: MigrationContext,
+  mover: MigrationDriver,
+): Promise<DirectOffer | undefined> {
   if (!agent.moves.direct || mover.directVersion === undefined) return undefined;
   const obstacle = await links.direct.obstacle();
   return { version: await mover.directVersion(), cpus: availableParallelism(), obstacle };

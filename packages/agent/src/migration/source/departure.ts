@@ -3,10 +3,10 @@ import type { GuestId, HostId } from "@berth/claims";
 import type { MigrationDriver } from "@berth/drivers/migration-driver";
 import { AgentError, reasonOf } from "@berth/runtime/agent-error";
 import type { ActionResult } from "../../guests/action-executor.ts";
-import { asidePath, type DiskEntry, isDecided, setAside } from "../disks/disk-ledger.ts";
-import { settleDisks } from "../disks/disk-settling.ts";
 import type { MoveItem, OfferedDisk } from "../calls.ts";
 import { type MigrationContext, withMover } from "../context.ts";
+import { asidePath, type DiskEntry, isDecided, setAside } from "../disks/disk-ledger.ts";
+import { settleDisks } from "../disks/disk-settling.ts";
 
 /** Between two looks at a migration. */
 export const watchMs = 250;

@@ -3,9 +3,9 @@
 import { type GuestId, type HostId, migratingLive, planLeaving } from "@berth/claims";
 import { isActive, whyUnknown } from "@berth/model";
 import { reasonOf } from "@berth/runtime/agent-error";
-import { copyBytes } from "../disks/disk-images.ts";
-import type { MovePlan, CallRequest } from "../calls.ts";
+import type { CallRequest, MovePlan } from "../calls.ts";
 import { isMovable, type MigrationContext, withMover } from "../context.ts";
+import { copyBytes } from "../disks/disk-images.ts";
 import { bootObstacle } from "./boot-obstacle.ts";
 import { whyHeld } from "./held.ts";
 import { preflight } from "./preflight.ts";
@@ -14,7 +14,10 @@ import { preflight } from "./preflight.ts";
 const triedMax = 4;
 
 /** Without `to`: the best host to which it goes live, else the best on which it boots. */
-export async function planMove(context: MigrationContext, { guest, to, among = [] }: CallRequest<"plan">): Promise<MovePlan> {
+export async function planMove(
+  context: MigrationContext,
+  { guest, to, among = [] }: CallRequest<"plan">,
+): Promise<MovePlan> {
   const underWay = context.board.underWay(guest);
   if (underWay !== undefined && (to ?? underWay.to) === underWay.to) return { ...underWay, how: "live", remedy: null };
   const blank = { guest, from: context.self, reason: null, remedy: null, memory_bytes: 0, disk_bytes: 0 };
@@ -65,7 +68,8 @@ async function planTo(
 
 function whyNeverLive(context: MigrationContext, guest: GuestId): { reason: string; remedy?: string } | undefined {
   const domain = context.domains.byName.get(guest);
-  if (!isMovable(context.policy.promises.get(guest), context.config)) return { reason: "only KVM guests can migrate live" };
+  if (!isMovable(context.policy.promises.get(guest), context.config))
+    return { reason: "only KVM guests can migrate live" };
   if (context.policy.modeOf(guest) !== "quorum")
     return { reason: "in gossip mode there are no voters to transfer its claim", remedy: "give it mode=quorum" };
   if (domain === undefined || !isActive(domain.state)) return { reason: "it is not running" };

@@ -3,10 +3,10 @@
 import type { GuestId, HostId } from "@berth/claims";
 import type { MigrationDriver, Obstacle, RunningGuest } from "@berth/drivers/migration-driver";
 import { AgentError } from "@berth/runtime/agent-error";
-import { directoryObstacle, offeredDisks } from "../disks/disk-images.ts";
-import { chooseTransport, directOffer, type Transport } from "../link/transport.ts";
 import type { OfferedDisk } from "../calls.ts";
 import type { MigrationContext } from "../context.ts";
+import { directoryObstacle, offeredDisks } from "../disks/disk-images.ts";
+import { chooseTransport, directOffer, type Transport } from "../link/transport.ts";
 import { bootObstacle, reportedObstacle } from "./boot-obstacle.ts";
 
 /** All that a live move needs to know. */
@@ -22,7 +22,12 @@ export interface LiveWay {
 export type MigrationMethod = LiveWay | ({ readonly how: "boot" | "stay" } & Obstacle);
 
 /** Throws where the destination does not take the guest at this moment. */
-export async function preflight(context: MigrationContext, mover: MigrationDriver, guest: GuestId, to: HostId): Promise<MigrationMethod> {
+export async function preflight(
+  context: MigrationContext,
+  mover: MigrationDriver,
+  guest: GuestId,
+  to: HostId,
+): Promise<MigrationMethod> {
   const { links, exchange, self } = context;
   if (!links.isUp(to)) throw new AgentError("AGENT_UNREACHABLE", `${to} is unreachable`);
   const isOlder = !links.knowsMoves(to);

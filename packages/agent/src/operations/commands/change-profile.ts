@@ -16,7 +16,9 @@ export const changeProfile = operation({
   detail: ({ ignore_watchdog }) => (ignore_watchdog === true ? "ignoring watchdog devices" : undefined),
   validate({ kind, profile: name, ignore_watchdog }, { snapshot }) {
     const profile = profiles[name];
-    const members = [...reachabilityByHost(snapshot).values()].filter(({ member }) => member && member.role !== "observer");
+    const members = [...reachabilityByHost(snapshot).values()].filter(
+      ({ member }) => member && member.role !== "observer",
+    );
     if (!members.some(({ self }) => self))
       throw new AgentError("NOT_AUTHORISED", `${snapshot.self} is an observer or no longer a member`, {
         remedy: "Change the profile on a host whose role is voter or member.",

@@ -1,12 +1,12 @@
 import type { GuestId, HostId } from "@berth/claims";
 import * as z from "zod";
+import { promisedMemoryKib } from "../../policy/start-resources.ts";
 import type { AgentSnapshot } from "../../status/agent-snapshot.ts";
 import { listed } from "../../status/findings/finding.ts";
 import { failoverOf } from "../../status/views/failover.ts";
 import { knownGuests } from "../../status/views/fleet-guests.ts";
 import { freeMemory } from "../../status/views/free-memory.ts";
 import { reachabilityByHost } from "../../status/views/reachability.ts";
-import { promisedMemoryKib } from "../../policy/start-resources.ts";
 import { isForWitness, refusal } from "../host-checks.ts";
 import { operation } from "../operation.ts";
 

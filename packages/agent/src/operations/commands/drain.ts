@@ -1,7 +1,7 @@
 import * as z from "zod";
+import { guestHold } from "../../membership/holds.ts";
 import { failoverOf } from "../../status/views/failover.ts";
 import { blockedText, isBlocked } from "../../status/views/failover-text.ts";
-import { guestHold } from "../../membership/holds.ts";
 import { guestsOwnedBy, whyStranded } from "../guest-checks.ts";
 import { isForWitness, refusal, requireHost, requireNotHeld } from "../host-checks.ts";
 import { operation } from "../operation.ts";

@@ -22,7 +22,9 @@ export const hold = operation({
   detail: ({ without = [] }) => (without.length === 0 ? undefined : `without ${without.join(", ")}`),
   validate(command, { snapshot }) {
     const { kind, subject, seconds, without = [] } = command;
-    const members = [...reachabilityByHost(snapshot).values()].filter(({ member }) => member && member.role !== "observer");
+    const members = [...reachabilityByHost(snapshot).values()].filter(
+      ({ member }) => member && member.role !== "observer",
+    );
     if (!members.some(({ self }) => self))
       throw new AgentError(
         "NOT_AUTHORISED",

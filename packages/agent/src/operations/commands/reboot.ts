@@ -1,9 +1,9 @@
 import { guestWord, isManagedType } from "@berth/model";
 import * as z from "zod";
-import { itemsOf } from "../../status/views/fleet-guests.ts";
-import { reachabilityByHost } from "../../status/views/reachability.ts";
 import { guestHold, refuseHeld } from "../../membership/holds.ts";
 import { startCommand, stoppedOf, stoppedText } from "../../membership/stops.ts";
+import { itemsOf } from "../../status/views/fleet-guests.ts";
+import { reachabilityByHost } from "../../status/views/reachability.ts";
 import { requireGuest, requireOwnedHere, requireOwner } from "../guest-checks.ts";
 import { refusal } from "../host-checks.ts";
 import { name, operation } from "../operation.ts";

@@ -24,7 +24,9 @@ export const resetQuorum = operation({
         `${unnamed.join(", ")}: unreachable and not named by --dead; a quorum may exist there`,
         `Verify that it is powered off, and add: ${deadOptions(unnamed)}`,
       );
-    const survivors = strict ? [...reachabilityByHost(snapshot).keys()].filter((host) => !deadHosts.includes(host)) : [self];
+    const survivors = strict
+      ? [...reachabilityByHost(snapshot).keys()].filter((host) => !deadHosts.includes(host))
+      : [self];
     requireNotHeld(
       snapshot,
       survivors.map((host) => `host/${host}`),

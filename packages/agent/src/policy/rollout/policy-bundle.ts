@@ -46,7 +46,12 @@ export async function withAppended({ entry, bundle }: PolicyContent, addition: s
   return sealed(name, texts, "the fleet's policy", sizes);
 }
 
-function sealed(entry: string, texts: readonly string[][], directory: string, files: readonly SizedFile[]): PolicyContent {
+function sealed(
+  entry: string,
+  texts: readonly string[][],
+  directory: string,
+  files: readonly SizedFile[],
+): PolicyContent {
   const text = JSON.stringify(Object.fromEntries(texts));
   const bundle = gzipSync(text, { level: 9 }).toString("base64");
   if (bundle.length > bundleCharsMax) {

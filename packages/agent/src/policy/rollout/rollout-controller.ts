@@ -12,17 +12,17 @@ import { formatPosition } from "@berth/model";
 import type { AgentNotice } from "@berth/p2p/agent-notice";
 import type { PolicyDocument, RolloutStatus, RolloutView } from "@berth/p2p/pushed-policy";
 import { reasonOf } from "@berth/runtime/agent-error";
-import { FileWatch } from "../../membership/file-watch.ts";
-import { lockFleetFiles } from "../../membership/fleet-files.ts";
 import type { HostContext, Membership } from "../../core/host-context.ts";
 import { type NoticeHandlers, retainMembers, type Service } from "../../core/service.ts";
+import { FileWatch } from "../../membership/file-watch.ts";
+import { lockFleetFiles } from "../../membership/fleet-files.ts";
 import { diskHostFor } from "../disk-host.ts";
 import { identityFindings } from "../identity-findings.ts";
 import { loadPolicy } from "../policy-load.ts";
 import { storageFindings } from "../storage-findings.ts";
 import { type FollowedPolicy, follow, readFollowed } from "./followed-policy.ts";
-import { compareStandings, isPolicyOf, placeOf } from "./policy-push.ts";
 import { documentsPath, keepDocument, layOut, newestDocument, newestForAll, tidyTrees } from "./policy-history.ts";
+import { compareStandings, isPolicyOf, placeOf } from "./policy-push.ts";
 
 /** Ticks between two status notices to a random peer, which make up for lost ones. */
 const ticksPerResend = 8;

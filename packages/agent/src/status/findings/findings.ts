@@ -7,7 +7,7 @@
 
 import type { FindingItem } from "../items/status-items.ts";
 import { noFailover } from "./failover-findings.ts";
-import type { FindingRule, FindingInput } from "./finding.ts";
+import type { FindingInput, FindingRule } from "./finding.ts";
 import * as guests from "./guest-findings.ts";
 import * as holds from "./hold-findings.ts";
 import * as hosts from "./host-findings.ts";

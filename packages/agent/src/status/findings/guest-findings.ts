@@ -97,7 +97,10 @@ export function hasUnknownState({ guests }: FindingInput): FindingResult | undef
   return found && { ...found, command: `berth explain guest/${found.guests?.[0]}` };
 }
 
-function ailing(copies: readonly GuestItem[], words: readonly [one: string, several: string]): FindingResult | undefined {
+function ailing(
+  copies: readonly GuestItem[],
+  words: readonly [one: string, several: string],
+): FindingResult | undefined {
   if (copies.length === 0) return undefined;
   const names = copies.map(({ name }) => name);
   return {

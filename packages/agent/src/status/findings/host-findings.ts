@@ -1,8 +1,8 @@
 /** What can be wrong with hosts and with what lies between them. */
 import type { HostItem } from "../items/status-items.ts";
 import { atMost, type FindingInput, type FindingResult, listed, plural, verb } from "./finding.ts";
-import { doubtfulPorts } from "./port-findings.ts";
 import { deadManText, leaseText } from "./lease-text.ts";
+import { doubtfulPorts } from "./port-findings.ts";
 
 /** An agent that has just started has not had the time to hear another host. */
 const aloneSeconds = 15;

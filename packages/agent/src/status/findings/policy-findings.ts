@@ -22,7 +22,9 @@ export function policyFindings({ status: { policy, host } }: FindingInput): Find
 }
 
 /** A host that promises nothing takes no guest. */
-export function noPolicy({ status: { policy, hypervisor_host: runsGuests, host } }: FindingInput): FindingResult | undefined {
+export function noPolicy({
+  status: { policy, hypervisor_host: runsGuests, host },
+}: FindingInput): FindingResult | undefined {
   if (policy.generation > 0 || !(runsGuests || policy.bad)) return undefined;
   return {
     headline: `No policy is in force on ${host}`,

@@ -1,11 +1,11 @@
 /** Pings the agents of guests with the tag `agent_timeout`, and reports to the protocol those that `agent-silence.ts` gives up on. */
 import type { GuestId } from "@berth/claims";
-import { guestHold, hostHold } from "../../membership/holds.ts";
-import type { HostGuests } from "../../guests/host-guests.ts";
-import type { HostHypervisors } from "../../guests/host-hypervisors.ts";
 import type { HostContext } from "../../core/host-context.ts";
 import type { ProtocolLoop } from "../../core/protocol-loop.ts";
 import type { Service } from "../../core/service.ts";
+import type { HostGuests } from "../../guests/host-guests.ts";
+import type { HostHypervisors } from "../../guests/host-hypervisors.ts";
+import { guestHold, hostHold } from "../../membership/holds.ts";
 import { type Excuses, judgeSilence, noSilence, type Ping, type Silence } from "./agent-silence.ts";
 
 interface Dependencies extends Pick<HostContext, "home" | "clock" | "policy" | "domains" | "ownership"> {

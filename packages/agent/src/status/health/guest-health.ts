@@ -1,7 +1,7 @@
-import { type PlacementSnapshot, type GuestId, type GuestView, type HostId, planLoss } from "@berth/claims";
+import { type GuestId, type GuestView, type HostId, type PlacementSnapshot, planLoss } from "@berth/claims";
 import type { HealthCondition, HostHealth } from "@berth/p2p/agent-notice";
-import type { HostGuests } from "../../guests/host-guests.ts";
 import type { HostContext } from "../../core/host-context.ts";
+import type { HostGuests } from "../../guests/host-guests.ts";
 import type { DiskAccess } from "../../storage/disk-access.ts";
 
 type Report = Pick<HostHealth, "ailing" | "roomless" | "overbooked">;

@@ -3,10 +3,10 @@ import type { GuestId } from "@berth/claims";
 import { addressesMax, type GuestProbes, type GuestWiring } from "@berth/drivers/guest-probes";
 import { isActive } from "@berth/model";
 import { type GuestNetworkReport, maxNoticeLength } from "@berth/p2p/agent-notice";
-import type { HostHypervisors } from "../../guests/host-hypervisors.ts";
 import type { HostContext } from "../../core/host-context.ts";
 import { ReplicatedValue } from "../../core/replicated-value.ts";
 import type { NoticeOf, Service } from "../../core/service.ts";
+import type { HostHypervisors } from "../../guests/host-hypervisors.ts";
 import { Uplinks } from "./uplinks.ts";
 
 interface Dependencies extends Pick<HostContext, "clock" | "network" | "policy" | "domains" | "eventLog"> {

@@ -1,8 +1,8 @@
 import type { HostId, LogEvent } from "@berth/claims";
-import type { HostHypervisors } from "../../guests/host-hypervisors.ts";
 import type { HostContext, Membership } from "../../core/host-context.ts";
 import type { ProtocolLoop } from "../../core/protocol-loop.ts";
 import type { Service } from "../../core/service.ts";
+import type { HostHypervisors } from "../../guests/host-hypervisors.ts";
 import type { DeadManMonitor } from "./dead-man-monitor.ts";
 import { clonedHosts } from "./host-problems.ts";
 import type { LagMonitor } from "./lag-monitor.ts";

@@ -4,12 +4,12 @@ import { endpointsOf } from "@berth/p2p/lease-channel/endpoints";
 import type { ChannelPeer, Endpoint } from "@berth/p2p/lease-channel/lease-channel";
 import type { Member, MemberStatus } from "@berth/p2p/peer-network";
 import { reasonOf } from "@berth/runtime/agent-error";
-import { peersOf } from "../../membership/member-readings.ts";
 import type { HostContext, Membership } from "../../core/host-context.ts";
-import type { ProtocolLoop } from "../../core/protocol-loop.ts";
-import type { Service } from "../../core/service.ts";
 import type { LeaseWorker } from "../../core/lease/lease-worker.ts";
 import type { ChannelEvent } from "../../core/lease/thread-messages.ts";
+import type { ProtocolLoop } from "../../core/protocol-loop.ts";
+import type { Service } from "../../core/service.ts";
+import { peersOf } from "../../membership/member-readings.ts";
 
 interface Dependencies extends Pick<HostContext, "home" | "agent" | "clock" | "network" | "eventLog"> {
   readonly keeper: LeaseWorker;

@@ -8,9 +8,9 @@ import { randomId } from "@berth/p2p/requests";
 import { AgentError } from "@berth/runtime/agent-error";
 import { Semaphore } from "@berth/runtime/process/semaphore";
 import type { HostContext, Membership } from "../../core/host-context.ts";
-import { retainMembers, type Service } from "../../core/service.ts";
 import { diagnosePort, type FleetPort, type PortDiagnosis } from "../../core/host-facts/port-diagnosis.ts";
 import { isAnswer, isLoopback, type PortOutcome, probePort } from "../../core/host-facts/port-probe.ts";
+import { retainMembers, type Service } from "../../core/service.ts";
 import type { MigrationService } from "../../migration/migration-service.ts";
 import type { LeaseChannelMonitor } from "./lease-channel-monitor.ts";
 

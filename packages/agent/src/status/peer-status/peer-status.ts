@@ -1,9 +1,9 @@
 import type { HostId } from "@berth/claims";
-import { fleetHosts } from "../../membership/fleet-hosts.ts";
 import type { HostContext, Membership } from "../../core/host-context.ts";
 import type { ProtocolLoop } from "../../core/protocol-loop.ts";
 import { ReplicatedValue } from "../../core/replicated-value.ts";
 import type { Service } from "../../core/service.ts";
+import { fleetHosts } from "../../membership/fleet-hosts.ts";
 import { ClockSkew } from "./clock-skew.ts";
 import { EventFeed } from "./event-feed.ts";
 import type { OwnStatus } from "./own-status.ts";

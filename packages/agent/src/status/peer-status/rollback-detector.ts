@@ -1,11 +1,11 @@
 import type { HostId } from "@berth/claims";
 import type { StorePosition } from "@berth/p2p/agent-notice";
-import { fleetPaths } from "../../membership/fleet-files.ts";
-import { clonedHosts } from "../health/host-problems.ts";
 import type { HostContext } from "../../core/host-context.ts";
 import { type NoticeHandlers, retainMembers, type Service } from "../../core/service.ts";
-import { condemnStore } from "../../store/rollback-guard.ts";
+import { fleetPaths } from "../../membership/fleet-files.ts";
 import type { RecordStore } from "../../store/record-store.ts";
+import { condemnStore } from "../../store/rollback-guard.ts";
+import { clonedHosts } from "../health/host-problems.ts";
 
 interface Dependencies extends Pick<HostContext, "home" | "network" | "eventLog" | "events"> {
   readonly store: Pick<RecordStore, "diskId" | "commit">;

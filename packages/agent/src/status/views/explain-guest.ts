@@ -5,12 +5,12 @@
 import type { GuestId, HostId } from "@berth/claims";
 import type { AgentSnapshot } from "../agent-snapshot.ts";
 import type { ExplainStep, ExplanationItem } from "../items/status-items.ts";
+import type { ExplainContext } from "./explain-context.ts";
 import { explainPlace } from "./explain-place.ts";
 import { explainPolicy } from "./explain-policy.ts";
 import { explainProtection } from "./explain-protection.ts";
 import { itemsOf, knownGuests } from "./fleet-guests.ts";
 import { type Reachability, reachabilityByHost, shortDuration } from "./reachability.ts";
-import type { ExplainContext } from "./explain-context.ts";
 import { obstaclesOf, runsNowhere } from "./runs-nowhere.ts";
 
 /** @returns the explanation, or undefined when this host has never heard of such a host */

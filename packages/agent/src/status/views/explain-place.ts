@@ -3,12 +3,12 @@
 import { unmetWishes } from "@berth/claims";
 import { guestHold, heldText, hostHold } from "../../membership/holds.ts";
 import { promisedPlaces } from "../../policy/promised-places.ts";
-import type { ExplainStep } from "../items/status-items.ts";
 import { listed } from "../findings/finding.ts";
+import type { ExplainStep } from "../items/status-items.ts";
+import type { ExplainContext } from "./explain-context.ts";
 import { failoverOf } from "./failover.ts";
 import { blockedText, isBlocked } from "./failover-text.ts";
 import { itemsOf } from "./fleet-guests.ts";
-import type { ExplainContext } from "./explain-context.ts";
 import { replicationItems, replicationText } from "./replication.ts";
 
 /** A step says "no" where it is why the guest does not run at all. */

@@ -3,19 +3,19 @@
 import type { GuestId, HostId } from "@berth/claims";
 import { type EnvironmentPromise, formatPosition } from "@berth/model";
 import { driftTag } from "@berth/p2p/agent-notice";
-import { startCommand, stoppedOf, stoppedText } from "../../membership/stops.ts";
 import type { PolicyInForce } from "../../core/policy-in-force.ts";
-import { promisedMemoryKib } from "../../policy/start-resources.ts";
+import { startCommand, stoppedOf, stoppedText } from "../../membership/stops.ts";
 import { placementKey } from "../../policy/placement-key.ts";
+import { promisedMemoryKib } from "../../policy/start-resources.ts";
 import type { AgentSnapshot } from "../agent-snapshot.ts";
 import type { ExplainStep } from "../items/status-items.ts";
 import { admissionOf } from "./admission.ts";
+import type { ExplainContext } from "./explain-context.ts";
 import { reportsReadiness, startObstacle } from "./failover.ts";
 import { itemsOf } from "./fleet-guests.ts";
 import { freeMemory } from "./free-memory.ts";
-import type { Reachability } from "./reachability.ts";
 import { matchingHosts } from "./host-things.ts";
-import type { ExplainContext } from "./explain-context.ts";
+import type { Reachability } from "./reachability.ts";
 
 /** The questions whether it may be there at all, in the order in which they decide. */
 export function explainPolicy(question: ExplainContext): ExplainStep[] {

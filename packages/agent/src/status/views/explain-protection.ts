@@ -1,11 +1,11 @@
 /** Claim, lease, fence, dead-man, and what the hypervisor shows: has this host the right to run the guest, and does it? */
 import { storageFindingCodes } from "../../policy/storage-findings.ts";
-import type { ExplainStep } from "../items/status-items.ts";
 import { leaseLeftText } from "../findings/lease-text.ts";
-import { itemsOf } from "./fleet-guests.ts";
-import { shortDuration } from "./reachability.ts";
-import { ownerState } from "./owner-state.ts";
+import type { ExplainStep } from "../items/status-items.ts";
 import type { ExplainContext } from "./explain-context.ts";
+import { itemsOf } from "./fleet-guests.ts";
+import { ownerState } from "./owner-state.ts";
+import { shortDuration } from "./reachability.ts";
 
 /** The questions about the right to run, in the order in which the protocol asks them. */
 export function explainProtection(question: ExplainContext): ExplainStep[] {

@@ -6,8 +6,8 @@ import { stoppedOf } from "../../membership/stops.ts";
 import { placementKey } from "../../policy/placement-key.ts";
 import type { AgentSnapshot } from "../agent-snapshot.ts";
 import type { Failover } from "../items/status-items.ts";
-import { reachabilityByHost } from "./reachability.ts";
 import { memoizePerSnapshot } from "./memoize.ts";
+import { reachabilityByHost } from "./reachability.ts";
 
 interface Subject {
   readonly guest: GuestId;

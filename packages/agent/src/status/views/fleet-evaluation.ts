@@ -1,4 +1,4 @@
-import type { PlacementSnapshot, HostId } from "@berth/claims";
+import type { HostId, PlacementSnapshot } from "@berth/claims";
 import { guestTypes } from "@berth/model";
 import { AgentError } from "@berth/runtime/agent-error";
 import type { BerthConfig } from "@berth/runtime/config/berth-config";

@@ -12,10 +12,10 @@ import { guestHold } from "../../membership/holds.ts";
 import { stoppedOf } from "../../membership/stops.ts";
 import type { AgentSnapshot } from "../agent-snapshot.ts";
 import type { GuestItem } from "../items/status-items.ts";
-import { heldUntil } from "./holds.ts";
 import { failoverOf } from "./failover.ts";
-import { type Reachability, reachabilityByHost, seconds, shortDuration } from "./reachability.ts";
+import { heldUntil } from "./holds.ts";
 import { memoizePerSnapshot } from "./memoize.ts";
+import { type Reachability, reachabilityByHost, seconds, shortDuration } from "./reachability.ts";
 
 /** A claim, and whose word it is. */
 export interface KnownClaim {
@@ -93,12 +93,14 @@ export const guestItems = memoizePerSnapshot((snapshot: AgentSnapshot): readonly
 );
 
 /** The same, by guest. */
-export const guestItemsByName = memoizePerSnapshot((snapshot: AgentSnapshot): ReadonlyMap<GuestId, readonly GuestItem[]> => {
-  const heard = reachabilityByHost(snapshot);
-  const items = new Map<GuestId, readonly GuestItem[]>();
-  for (const known of knownGuests(snapshot).values()) items.set(known.guest, itemsOf(known, snapshot, heard));
-  return items;
-});
+export const guestItemsByName = memoizePerSnapshot(
+  (snapshot: AgentSnapshot): ReadonlyMap<GuestId, readonly GuestItem[]> => {
+    const heard = reachabilityByHost(snapshot);
+    const items = new Map<GuestId, readonly GuestItem[]>();
+    for (const known of knownGuests(snapshot).values()) items.set(known.guest, itemsOf(known, snapshot, heard));
+    return items;
+  },
+);
 
 /** `running on h2`, or `unknown (h3 unreachable 42s)`; `at ec2:eu-central-1, managed by h2` for one that runs on no host. */
 export function copyText({ host, state, state_reason, place, condition }: GuestItem): string {
@@ -213,7 +215,11 @@ function stranger(host: HostId, ageMs: number): Pick<Reachability, "heard" | "si
 }
 
 /** A quorum claim of a later epoch was given to a host that is heard: the silent one was fenced before that, and paused. */
-function isFencedOff(advert: GuestAdvert, claim: KnownClaim | undefined, heard: ReadonlyMap<HostId, Reachability>): boolean {
+function isFencedOff(
+  advert: GuestAdvert,
+  claim: KnownClaim | undefined,
+  heard: ReadonlyMap<HostId, Reachability>,
+): boolean {
   if (advert.mode !== "quorum" || claim === undefined || claim.claim.epoch <= advert.epoch) return false;
   const { owner } = claim.claim;
   return owner !== null && heard.get(owner)?.heard === true;

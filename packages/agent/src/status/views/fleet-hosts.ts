@@ -6,12 +6,12 @@ import type { HostId } from "@berth/claims";
 import { hostHold } from "../../membership/holds.ts";
 import type { AgentSnapshot } from "../agent-snapshot.ts";
 import type { ClaimItem, HostItem, PeerItem } from "../items/status-items.ts";
-import { heldUntil } from "./holds.ts";
 import { admissionOf } from "./admission.ts";
 import { knownGuests } from "./fleet-guests.ts";
 import { freeMemory } from "./free-memory.ts";
-import { type Reachability, reachabilityByHost, seconds } from "./reachability.ts";
+import { heldUntil } from "./holds.ts";
 import { ownerState } from "./owner-state.ts";
+import { type Reachability, reachabilityByHost, seconds } from "./reachability.ts";
 
 /** The items of `berth get hosts`. */
 export function hostItems(snapshot: AgentSnapshot): HostItem[] {
@@ -98,7 +98,10 @@ function leased({ self, heard, member, advert }: Reachability, { claims }: Agent
   return heard ? (advert?.leased ?? null) : null;
 }
 
-function hypervisorUp({ self, heard, member, advert }: Reachability, { hypervisorProblem }: AgentSnapshot): boolean | null {
+function hypervisorUp(
+  { self, heard, member, advert }: Reachability,
+  { hypervisorProblem }: AgentSnapshot,
+): boolean | null {
   if (member?.hypervisor === false) return null;
   if (self) return hypervisorProblem === undefined;
   return heard ? (advert?.hypervisor ?? null) : null;

@@ -2,7 +2,7 @@
  * Where guests would go: those that run nowhere now, and those of hosts that are lost. It is the plan that hosts make themselves, from the books of
  * one of them. The command works it out, so that no agent spends its time on every host's loss.
  */
-import { type PlacementSnapshot, type GuestId, type HostId, majority, type Plan, plan, planLoss } from "@berth/claims";
+import { type GuestId, type HostId, majority, type PlacementSnapshot, type Plan, plan, planLoss } from "@berth/claims";
 import { guestHold, heldText, hostHold } from "../../membership/holds.ts";
 import { stoppedText } from "../../membership/stops.ts";
 import type { AgentSnapshot } from "../agent-snapshot.ts";
@@ -37,7 +37,11 @@ export interface FleetPlan {
 /**
  * @param without hosts that are lost together. Without any: each guest is shown with who takes it when its own host is lost
  */
-export function fleetPlan(snapshot: AgentSnapshot, books: PlacementSnapshot, without: readonly HostId[] = []): FleetPlan {
+export function fleetPlan(
+  snapshot: AgentSnapshot,
+  books: PlacementSnapshot,
+  without: readonly HostId[] = [],
+): FleetPlan {
   const places = without.length > 0 ? withHomeless(books, without) : eachLoss(books);
   const unknown = { host: null, why: `the policy of ${snapshot.self} does not say where it may run` };
   const guests = [...guestItemsByName(snapshot)].flatMap(([guest, items]): PlannedGuest[] => {

@@ -1,8 +1,8 @@
 import type { HoldOrder } from "@berth/claims";
 import type { AgentSnapshot } from "../agent-snapshot.ts";
 import { envelope } from "../items/envelope.ts";
-import { reachabilityByHost, seconds, unheard } from "./reachability.ts";
 import type { HoldItem, HoldList } from "../items/hold-items.ts";
+import { reachabilityByHost, seconds, unheard } from "./reachability.ts";
 
 /** The holds in force. */
 export function holdItems(snapshot: AgentSnapshot): HoldItem[] {

@@ -2,8 +2,8 @@
 import type { EnvironmentPromise, ObservedNetwork } from "@berth/model";
 import { placementKey } from "../../policy/placement-key.ts";
 import type { AgentSnapshot } from "../agent-snapshot.ts";
-import type { NetworkItem } from "../items/status-items.ts";
 import type { Unreachable } from "../items/envelope.ts";
+import type { NetworkItem } from "../items/status-items.ts";
 import { reachabilityByHost, seconds } from "./reachability.ts";
 
 /** The items of `berth get networks`. */

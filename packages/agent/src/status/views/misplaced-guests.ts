@@ -4,8 +4,8 @@
  */
 import type { GuestId } from "@berth/claims";
 import type { GuestPromise } from "@berth/model";
-import { promisedMemoryKib } from "../../policy/start-resources.ts";
 import { placementKey } from "../../policy/placement-key.ts";
+import { promisedMemoryKib } from "../../policy/start-resources.ts";
 import type { AgentSnapshot } from "../agent-snapshot.ts";
 import type { StatusItem } from "../items/status-items.ts";
 import { knownGuests } from "./fleet-guests.ts";

@@ -1,5 +1,5 @@
 /** What a policy would do to the guests and networks that a fleet has now. Pure. */
-import type { PlacementSnapshot, HostId } from "@berth/claims";
+import type { HostId, PlacementSnapshot } from "@berth/claims";
 import { type EnvironmentPromise, isManagedType } from "@berth/model";
 import { placementKey } from "../../policy/placement-key.ts";
 import type { GuestItem } from "../items/status-items.ts";

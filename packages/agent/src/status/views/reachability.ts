@@ -8,7 +8,7 @@
 import type { GossipEntry, HostAdvert, HostId } from "@berth/claims";
 import type { FleetMember } from "@berth/p2p/member-document";
 import type { MemberStatus } from "@berth/p2p/peer-network";
-import type { AgentSnapshot, Aged } from "../agent-snapshot.ts";
+import type { Aged, AgentSnapshot } from "../agent-snapshot.ts";
 import type { Unreachable } from "../items/envelope.ts";
 import { memoizePerSnapshot } from "./memoize.ts";
 

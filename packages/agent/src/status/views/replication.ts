@@ -1,8 +1,8 @@
 /** The state of each mirrored resource, from what its hosts report about their own replicas. */
 import type { AgentSnapshot } from "../agent-snapshot.ts";
 import type { ReplicationItem } from "../items/status-items.ts";
-import { reachabilityByHost } from "./reachability.ts";
 import { memoizePerSnapshot } from "./memoize.ts";
+import { reachabilityByHost } from "./reachability.ts";
 
 export const replicationItems = memoizePerSnapshot((snapshot: AgentSnapshot): readonly ReplicationItem[] => {
   const reports = [...(snapshot.replication ?? [])]

@@ -5,20 +5,20 @@
 
 import { grantMs } from "@berth/claims";
 import { formatPosition } from "@berth/model";
-import type { AgentEvent } from "../../core/events/event-file.ts";
-import { stoppedOf, stopsInForce } from "../../membership/stops.ts";
-import type { PolicyInForce } from "../../core/policy-in-force.ts";
 import { failedPromises } from "../../converge/pass-report.ts";
+import type { AgentEvent } from "../../core/events/event-file.ts";
+import type { PolicyInForce } from "../../core/policy-in-force.ts";
+import { stoppedOf, stopsInForce } from "../../membership/stops.ts";
 import type { AgentSnapshot } from "../agent-snapshot.ts";
-import type { PolicyItem, StatusItem } from "../items/status-items.ts";
 import { findingsOf } from "../findings/findings.ts";
-import { holdItems } from "./holds.ts";
+import type { PolicyItem, StatusItem } from "../items/status-items.ts";
 import { copyText, guestItems, guestItemsByName } from "./fleet-guests.ts";
 import { hostItems } from "./fleet-hosts.ts";
-import { reachabilityByHost, seconds, unheard } from "./reachability.ts";
+import { holdItems } from "./holds.ts";
 import { passAgeSeconds } from "./host-things.ts";
 import { misplacedGuests } from "./misplaced-guests.ts";
 import { peerNetworkItem } from "./network-status.ts";
+import { reachabilityByHost, seconds, unheard } from "./reachability.ts";
 import { replicationItems } from "./replication.ts";
 import { explainedMax, isNotRunning, obstaclesOf, obstacleText, runsNowhere } from "./runs-nowhere.ts";
 import { driftedDisks } from "./waiting-changes.ts";

@@ -5,10 +5,10 @@
 import { type GuestId, versionHost } from "@berth/claims";
 import { reasonOf } from "@berth/runtime/agent-error";
 import { diskHost, inspectDisks } from "@berth/storage";
-import { AppliedDefinitions } from "../../guests/definitions/applied-definitions.ts";
 import type { HostContext } from "../../core/host-context.ts";
 import type { ProtocolLoop } from "../../core/protocol-loop.ts";
 import type { Service } from "../../core/service.ts";
+import { AppliedDefinitions } from "../../guests/definitions/applied-definitions.ts";
 import { disksOf } from "./start-check.ts";
 import type { StateRecordStore, StoredRecord } from "./state-record-store.ts";
 

@@ -6,8 +6,8 @@ import { type Connection, connect, type Domain, type MigrationFlags, type Migrat
 import type {
   DirectEndpoint,
   GuestCheckpoints,
-  MigrationDriver,
   IncomingMigration,
+  MigrationDriver,
   MigrationOffer,
   MigrationOptions,
   MigrationProgress,

@@ -23,7 +23,10 @@ export async function migrationSockets({ host }: Connection, guest: string): Pro
 export function migrationSocketPaths(guest: string): MigrationSockets {
   // A socket's path has 107 bytes at most, and stands in a URI.
   const name = /^[\w.-]{1,64}$/.test(guest) ? guest : hash("sha1", guest);
-  return { memory: join(directory, `m.tunnelmigrate.dest.${name}`), disks: join(directory, `d.tunnelmigrate.dest.${name}`) };
+  return {
+    memory: join(directory, `m.tunnelmigrate.dest.${name}`),
+    disks: join(directory, `d.tunnelmigrate.dest.${name}`),
+  };
 }
 
 /** libvirt refuses to look into a pool while it makes a volume there. */
