@@ -6,20 +6,23 @@ const name = "(?:pass(?:wd|word|phrase)|secret(?:_?access_?key)?|token|api[_-]?k
 /** Escaped too: XML and JSON also occur inside JSON and policy strings. */
 const quote = String.raw`\\{0,7}["']|&quot;|&apos;`;
 const bareValue = String.raw`[^\s&"'\`\\<]+`;
+const absolutePath = String.raw`(?:^|[\s"'=(>])/[^\s"'?&,;:]{0,1024}`;
 
 /** Each keeps its first group and hides the rest of its match. A value that is cut off is hidden to the end of the text. */
 const rule = (source: string): RegExp => new RegExp(source, "gis");
+/** A join token is a JSON array in base64url, so it begins with `WyI` or `WyJ`. Its first 80 characters hold no secret. */
+const joinToken = rule(String.raw`(\bberth1-)Wy[IJ][\w-]{80,}`);
 const rules = [
   rule(String.raw`(<cookie\b[^<>]*(?<!/)>)[^<]+`),
   rule(`(<initenv name=[^<>]{0,64}${name}[^<>]{0,64}(?<!/)>)[^<]+`),
   rule(String.raw`(${name}(?:${quote})\s+value=(${quote})).*?(?=\2|$)`),
   rule(String.raw`(${name}\s*=\s*(${quote})).*?(?=\2|$)`),
   rule(String.raw`(${name}(?:${quote})\s*:\s*(${quote}))(?:\\.|[^\\])*?(?=\2|$)`),
-  rule(`(${name}=)${bareValue}`),
+  rule(`(${name}=)(?<!${absolutePath})${bareValue}`),
   rule(String.raw`(--(?:passw(?:or)?d|secret) +)(?:"[^"\n]*"|'[^'\n]*'|${bareValue})`),
   rule(String.raw`(://[^/\s:@"]*:)[^/\s"]+(?=@)`),
-  rule(String.raw`(\bberth-(?:host|fleet)-key-\d+ )[\w+/=]+`),
-  rule(String.raw`(\bberth1-)[\w-]{20,}`),
+  rule(String.raw`(\bberth-(?:host|fleet)-key-\d+ )(?:[\w+/=]{43,}|[\w+/=]{16,}$)`),
+  joinToken,
   rule("(-----BEGIN [A-Z ]*PRIVATE KEY-----).*?(?=-----END|$)"),
 ];
 
@@ -30,8 +33,12 @@ const thoroughRules = [...rules, rule(String.raw`(${name}: *["']?)[^\s"'\\,]+`)]
 const suspect = new RegExp(String.raw`${name}|<cookie|PRIVATE KEY|berth1-|-key-\d|://[^/\s]*@`, "i");
 const secretKey = /^(?:pass(?:wd|word|phrase)|UserData|SecretAccessKey|SessionToken)$/i;
 
+/** Commands look guests up by the names and paths in API responses, so these must arrive unaltered. */
+const nameOrPath = /^[^\s"'<?&,;:]*$/;
+
 export function redact(text: string, { thorough = false } = {}): string {
   if (!suspect.test(text)) return text;
+  if (!thorough && nameOrPath.test(text)) return text.replace(joinToken, `$1${hiddenSecret}`);
   return (thorough ? thoroughRules : rules).reduce((rest, each) => rest.replace(each, `$1${hiddenSecret}`), text);
 }
 

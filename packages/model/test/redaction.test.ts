@@ -1,6 +1,7 @@
 import { expect, it } from "vitest";
 import { redact, redactJson } from "../src/index.ts";
 
+const token = `berth1-${Buffer.from(JSON.stringify(["shop", "0".repeat(64)])).toString("base64url")}hunter2`;
 const texts = [
   "<graphics type='vnc' passwd='hunter2' port='-1'/>",
   '<graphics passwd = "it\'s hunter2"/>',
@@ -12,12 +13,16 @@ const texts = [
   "<initenv name='API_TOKEN'>hunter2</initenv>",
   String.raw`{"UserData": "echo \"x\" hunter2"} and <graphics passwd='hunter2'/>`,
   '{"SecretAccessKey":"hunter2"}',
-  "aws_secret_access_key=hunter2",
+  "export aws_secret_access_key=hunter2",
+  "file=/dev/sdb,password=hunter2",
+  "/usr/sbin/fence password=hunter2",
   "esx://root:hun@hunter2@vcenter/dc",
   "https://host/disk?password=hunter2&x=1",
   "fence --password hunter2 --plug 3",
-  "berth-fleet-key-1 hunter2+/= 0123",
-  "berth fleet join berth1-hunter2hunter2hunter2",
+  `berth-fleet-key-1 ${"hunter2".repeat(6)}+/= 0123`,
+  "cut off: berth-host-key-1 hunter2hunter2hunter2",
+  `berth fleet join ${token}`,
+  token,
   "-----BEGIN RSA PRIVATE KEY-----\nhunter2\n-----END RSA PRIVATE KEY-----",
 ];
 
@@ -39,10 +44,17 @@ it.each([
   "qemu+ssh://root@host:22/system",
   "<secret type='ceph' uuid='1234'/>",
   "guest secret: started",
+  "berth1-prometheus-frontend-01",
+  "guest berth1-prometheus-frontend-01 runs on berth1-hypervisor-in-the-second-rack",
+  "berth-host-key-1 started",
+  "guest/token=7",
+  "<source file='/srv/berth1-images-of-the-second-rack/token=7/web.qcow2'/>",
+  "/srv/api-key=old/web.qcow2 is missing",
 ])("leaves %s alone", (text) => {
   expect(redact(text)).toBe(text);
 });
 
 it("also hides what only looks like a secret, if asked to be thorough", () => {
+  expect(redactJson('["fence","password=hunter2"]', { thorough: true })).toBe('["fence","password=***"]');
   expect(redact("password: hunter2, port: 1", { thorough: true })).toBe("password: ***, port: 1");
 });

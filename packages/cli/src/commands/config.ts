@@ -40,7 +40,9 @@ const settingView: ListView<Setting> = {
 };
 
 function valueText(value: unknown): string {
-  return typeof value === "string" && value !== "" ? redact(value) : redactJson(JSON.stringify(value));
+  if (typeof value === "string" && value !== "") return redact(value);
+  // A list can be the arguments of a command, where `password=...` is a secret and not a name.
+  return redactJson(JSON.stringify(value), { thorough: true });
 }
 
 interface Problem {
