@@ -26,6 +26,23 @@ export async function confirmAct(
   throw new CliError("REFUSED", "not confirmed: nothing was done");
 }
 
+const countdownSeconds = 20;
+
+/**
+ * Confirmation for a command that an earlier release ran without a question. A deployment job can have a terminal
+ * (`ssh -tt`), so the command proceeds after a countdown. A key stops the countdown and leaves the usual question.
+ */
+export async function confirmOrProceed(
+  sentences: readonly string[],
+  options: ConfirmOptions,
+  session: Session,
+): Promise<void> {
+  const { person } = session.terminal;
+  if (person === undefined) return;
+  for (const sentence of sentences) session.note(sentence);
+  if (options.yes !== true && (await person.countDown(countdownSeconds))) await confirmAct([], options, session);
+}
+
 /** `web1, web2 and 3 more`. */
 export function someOf(names: readonly string[], most = 8): string {
   return names.length <= most ? names.join(", ") : `${names.slice(0, most).join(", ")} and ${names.length - most} more`;

@@ -2,7 +2,7 @@ import type { PolicyContent } from "@berth/agent/policy/rollout/policy-bundle";
 import type { PushEffect } from "@berth/agent/status/views/push-effects";
 import { reasonOf } from "@berth/runtime/agent-error";
 import { connect } from "./agent-session.ts";
-import { type ConfirmOptions, confirmAct } from "./confirm.ts";
+import { type ConfirmOptions, confirmOrProceed } from "./confirm.ts";
 import { readDaemonConfig } from "./host-config.ts";
 import type { FleetOptions } from "./membership/fleet-options.ts";
 import type { ListView } from "./output/list-view.ts";
@@ -52,7 +52,7 @@ export async function confirmPush(candidate: Candidate, options: PreviewOptions,
     (error: unknown) => [`The effect on guests is unknown: ${reasonOf(error)}`],
   );
   if (candidate.entry === null) lines.push(ownFilesCaveat);
-  if (lines.length > 0 || candidate.isWithdrawn === true) await confirmAct(lines, options, session);
+  if (lines.length > 0 || candidate.isWithdrawn === true) await confirmOrProceed(lines, options, session);
 }
 
 async function preview(candidate: Candidate, options: PreviewOptions, session: Session) {

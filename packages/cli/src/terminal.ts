@@ -20,6 +20,8 @@ export interface Terminal {
 export interface Person {
   /** One line; undefined when the person gives up (Ctrl-C, Ctrl-D). `hidden`: what is typed is not shown. */
   ask(question: string, hidden?: boolean): Promise<string | undefined>;
+  /** Shows a countdown. Returns true if a key stopped it, and false if it ran out. Ctrl-C ends the process. */
+  countDown(seconds: number): Promise<boolean>;
 }
 
 export interface TextSink {
@@ -38,7 +40,7 @@ export function processTerminal(): Terminal {
     interruptSignal,
     // Not `process.stdin`: once that is touched, a plain read of a pipe fails instead of waiting.
     ...(process.stderr.isTTY && process.getBuiltinModule("node:tty").isatty(0) && !isAskedByScript()
-      ? { person: { ask: askOnTerminal } }
+      ? { person: { ask: askOnTerminal, countDown: countDownOnTerminal } }
       : {}),
   };
 }
@@ -88,6 +90,28 @@ async function askOnTerminal(question: string, hidden = false): Promise<string |
   lines.close();
   if (hidden || answer === undefined) process.stderr.write("\n");
   return answer;
+}
+
+async function countDownOnTerminal(seconds: number): Promise<boolean> {
+  const { stdin, stderr } = process;
+  const { promise, resolve } = Promise.withResolvers<string | undefined>();
+  // The terminal of a job whose input is closed delivers an end-of-file character, or NUL if that arrived before raw mode.
+  const onKey = (keys: Buffer) => {
+    if (keys.some((key) => key !== 0 && key !== 4)) resolve(keys.toString());
+  };
+  let left = seconds;
+  const show = () =>
+    stderr.write(`\rProceeding in ${String(left).padStart(2)} s. Press any key to stop the countdown.`);
+  const timer = setInterval(() => (--left > 0 ? show() : resolve(undefined)), 1_000);
+  stdin.setRawMode(true).on("data", onKey).resume();
+  show();
+  const keys = await promise;
+  clearInterval(timer);
+  stdin.off("data", onKey).setRawMode(false).pause();
+  stderr.write("\n");
+  // Raw mode turns Ctrl-C into a character.
+  if (keys?.includes("\x03")) process.kill(process.pid, "SIGINT");
+  return keys !== undefined;
 }
 
 function streamSink(stream: NodeJS.WriteStream): TextSink & { write(bytes: Uint8Array): void } {

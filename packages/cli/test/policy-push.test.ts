@@ -50,7 +50,7 @@ function policy(changes: Readonly<Record<string, string>> = {}, before = ""): st
   return `bundle agent main { ${before} guest_environments: any:: ${Object.values(promises).join("\nany:: ")} }\n`;
 }
 
-const berth = (line: string, answers?: readonly string[], host = "h1") =>
+const berth = (line: string, answers?: readonly string[] | "unattended", host = "h1") =>
   run(
     [
       "policy",
@@ -110,6 +110,19 @@ describe("the preview of a push", () => {
     expect(signed()).toEqual([]);
     expect(await berth(line, ["y"])).toMatchObject({ exitCode: 0 });
     expect(signed()).toEqual([1]);
+  });
+
+  it("proceeds after the countdown when a job has a terminal, and so does a rollback", async () => {
+    const down = policy({ web2: promise("web2", "down") });
+    await berth(`push ${write("site.cf", down)}`);
+    await berth(`push ${write("site.cf", policy())}`);
+    for (const line of ["rollback", `push ${write("site.cf", `${down}\n`)}`]) {
+      const { exitCode, stderr } = await berth(line, "unattended");
+      expect(exitCode).toBe(0);
+      expect(stderr).toContain("stop guest web2 on h2: promised down");
+      expect(stderr).not.toContain("Go on?");
+    }
+    expect(signed()).toEqual([4, 3, 2, 1]);
   });
 
   it("asks no script, and no operator with --yes or a harmless change", async () => {

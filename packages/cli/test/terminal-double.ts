@@ -14,7 +14,7 @@ export interface RunInit {
   /** What SIGINT aborts. */
   readonly signal?: AbortSignal;
   /** What a person answers, one question after the other, and gives up then. Without it there is none to be asked. */
-  readonly answers?: readonly string[];
+  readonly answers?: readonly string[] | "unattended";
   /** Called with each text that is written, on either stream. */
   readonly onOutput?: (text: string) => void;
 }
@@ -37,11 +37,15 @@ export async function run(argv: readonly string[], init: RunInit = {}): Promise<
     nowMs: () => 0,
     interruptSignal: () => init.signal ?? new AbortController().signal,
   };
-  const answers = [...(init.answers ?? [])];
+  const answers = typeof init.answers === "object" ? [...init.answers] : [];
   const ask = async (question: string) => {
     terminal.stderr.write(question);
     return answers.shift();
   };
-  const exitCode = await main(argv, init.answers === undefined ? terminal : { ...terminal, person: { ask } });
+  const countDown = async () => init.answers !== "unattended";
+  const exitCode = await main(
+    argv,
+    init.answers === undefined ? terminal : { ...terminal, person: { ask, countDown } },
+  );
   return { exitCode, ...texts };
 }
