@@ -1,4 +1,4 @@
-# Read by set-up.sh. An agent up to release 0.2.0 takes no long lease when it is stopped, so the upgrade holds its host meanwhile.
+# Read by set-up.sh. An agent up to release 0.2.0+500fbbe takes no long lease when it is stopped, so the upgrade holds its host meanwhile.
 
 hold_seconds=120
 
