@@ -99,23 +99,42 @@ install_its_parts() {
   install_units
 }
 
-# warn_of_downgrade VERSION: fails, after a warning, if that release would ignore the pushed policy that this host follows
+# warn_of_downgrade VERSION: warns of state that this release would ignore, and fails if there is any
 warn_of_downgrade() {
-  case $1 in 0.[01].*) ;; *) return 0 ;; esac
   state=$(cat "$root/etc/berth/config.yaml" "$root"/etc/berth/conf.d/*.yaml 2> /dev/null |
     sed -n "s|^state_dir: *[\"']\{0,1\}\(/[^\"'#[:space:]]*\).*|\1|p" | tail -n 1)
-  pushed=$(sed -n 's/.*"path": *"\([^"]*\)".*/\1/p' "$root${BERTH_STATE_DIR:-${state:-/var/lib/berth}}/pushed-policy/followed.json" 2> /dev/null || true)
+  state=$root${BERTH_STATE_DIR:-${state:-/var/lib/berth}}
+  is_safe=yes
+  case $1 in 0.[01].*) warn_of_pushed_policy "$1" ;; esac
+  # Of the two releases numbered 0.2.0, only e1c7737 knows stops and cordons.
+  case $1 in 0.2.0+*e1c7737*) ;; 0.[012].*) warn_of_stops "$1" ;; esac
+  [ $is_safe = yes ]
+}
+
+warn_of_pushed_policy() {
+  pushed=$(sed -n 's/.*"path": *"\([^"]*\)".*/\1/p' "$state/pushed-policy/followed.json" 2> /dev/null || true)
   [ -n "$pushed" ] || return 0
   say "warning: release $1 ignores the pushed policy that this host follows: the host's own old policy applies again, and may shut guests down." >&2
   say "  Copy the files in $(dirname "$pushed") to /etc/berth/policy first." >&2
-  return 1
+  is_safe=no
 }
 
-# Only a person is asked: scripts keep working.
+# Only a running agent can rule out stops and cordons. Without its answer, the warning is printed.
+warn_of_stops() {
+  [ -e "$state/fleet.json" ] || return 0
+  if live && status=$("$berth/packages/cli/bin/berth.js" status -o json 2> /dev/null < /dev/null); then
+    case $status in *'"GUEST_STOPPED"'* | *'"CORDONED"'*) ;; *) return 0 ;; esac
+  fi
+  say "warning: release $1 ignores stops and cordons: it may start stopped guests, and place guests on a cordoned host." >&2
+  say "  See berth status. Start the stopped guests or set them down in policy, and drain the cordoned hosts first." >&2
+  is_safe=no
+}
+
+# A job can have a terminal too (ssh -tt), so the rollback proceeds if nobody answers.
 confirm_downgrade() {
   [ -t 0 ] && [ -t 2 ] || return 0
-  printf 'Go back now? [y/N] ' >&2
-  read -r answer || answer=
+  printf 'Go back now? Without an answer, the rollback proceeds in 20 s. [y/N] ' >&2
+  answer=$(timeout --foreground 20 sh -c 'read -r line && echo "$line."') || { echo >&2; return 0; }
   case $answer in [yY]*) ;; *) fail "nothing was changed"; exit 1 ;; esac
 }
 

@@ -15,11 +15,11 @@ const release = (name: string) => join(root, "usr/lib/berth", name);
 
 beforeEach(() => {
   root = mkdtempSync(join(tmpdir(), "berth-downgrade-"));
-  for (const name of ["package", "0.1.0-00000000", "0.2.0-00000000"]) {
+  for (const name of ["package", "0.1.0-00000000", "0.3.0-00000000"]) {
     mkdirSync(release(name), { recursive: true });
     symlinkSync(deploy, join(release(name), "deploy"));
   }
-  symlinkSync("0.2.0-00000000", release("current"));
+  symlinkSync("0.3.0-00000000", release("current"));
   symlinkSync("0.1.0-00000000", release("previous"));
 });
 afterEach(() => rmSync(root, { recursive: true, force: true }));
@@ -47,7 +47,7 @@ it("set-up.sh back lets a person decline", () => {
     status: 1,
     stdout: expect.stringContaining("nothing was changed"),
   });
-  expect(readlinkSync(release("current"))).toBe("0.2.0-00000000");
+  expect(readlinkSync(release("current"))).toBe("0.3.0-00000000");
 });
 
 it("the package warns before dpkg unpacks an older one, wherever the state directory is", () => {
@@ -65,4 +65,17 @@ it("a host that reads its own policy is not warned", () => {
   expect(sh("sh debian/prerm upgrade 0.1.0")).toMatchObject({ status: 0, stdout: "" });
   push(null);
   expect(sh("sh debian/prerm upgrade 0.1.0")).toMatchObject({ status: 0, stdout: "" });
+});
+
+it.each([
+  ["0.1.0", true],
+  ["0.2.0+20261201000000.500fbbe46", true],
+  ["0.2.0+500fbbe463-00000000", true],
+  ["0.2.0", true],
+  ["0.2.0+20261224000000.e1c77372", false],
+  ["0.3.0+20261226000000.0123456789", false],
+])("a fleet member that goes to %s is warned of stops and cordons: %s", (version, isWarned) => {
+  mkdirSync(join(root, "var/lib/berth"), { recursive: true });
+  writeFileSync(join(root, "var/lib/berth/fleet.json"), "{}");
+  expect(sh(`sh debian/prerm upgrade ${version}`).stdout.includes("ignores stops and cordons")).toBe(isWarned);
 });

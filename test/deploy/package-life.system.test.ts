@@ -2,13 +2,14 @@
  * The life of the Debian package on a host with systemd, libvirt and running guests: install, upgrade, a broken upgrade, back, downgrade,
  * removal and purge. Each case goes on where the one before has left the host.
  */
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { copyFileSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { buildDebianPackage, otherRelease } from "../support/debian-package.ts";
 import { uuidOf } from "../support/fleet/fleet-policy.ts";
 import { tickingRom } from "../support/fleet/ticking-guest.ts";
+import { releasedPackage } from "../support/released-checkout.ts";
 import { SystemdHost } from "../support/systemd-host.ts";
 
 const patient = { timeout: 120_000, interval: 250 };
@@ -26,6 +27,7 @@ beforeAll(async () => {
   otherRelease(first, at("broken"), { version: "0.3.0+3", code: `if (${isAgent}) process.exit(1);` });
   const takesOver = `${isAgent} && process.env.NOTIFY_SOCKET`;
   otherRelease(first, at("faulty"), { version: "0.3.0+4", code: `if (${takesOver}) process.exit(1);` });
+  copyFileSync(releasedPackage, at("released"));
   writeFileSync(join(host.share, "ticking.rom"), tickingRom("qemu"));
   writeFileSync(join(host.share, "promises.cf"), policy);
   writeFileSync(join(host.share, "stray.xml"), guestXml("stray"));
@@ -168,6 +170,25 @@ describe("the Debian package on a host with systemd and running guests", () => {
     await undisturbed(() => host.must("dpkg -i --force-downgrade /share/first.deb"));
     expect(release()).not.toBe(second);
   }, 300_000);
+
+  it("returns to release 0.2.0+500fbbe after a failed upgrade and on request, and warns of a cordon", async () => {
+    const [released, back] = [/^0\.2\.0\+500fbbe/, "/usr/lib/berth/current/deploy/set-up.sh back"];
+    await undisturbed(() => {
+      expect(host.must("dpkg -i --force-downgrade /share/released.deb")).not.toContain("ignores stops");
+      expect(host.run("dpkg -i /share/faulty.deb").output).toContain("was rolled back");
+    });
+    expect(release()).toMatch(released);
+    expect(host.must("systemctl is-active berth-agent berth-dead-man")).toBe("active\nactive\n");
+
+    await undisturbed(() => host.must("dpkg -i /share/second.deb"));
+    await expect.poll(() => host.run("berth cordon --anyway --wait").status, patient).toBe(0);
+    await undisturbed(() => expect(host.must(back)).toMatch(/ignores stops and cordons[\s\S]*is now active/));
+    expect(release()).toMatch(released);
+    expect(host.must("berth get guests")).toMatch(/web1 +running/);
+
+    await undisturbed(() => host.must(back));
+    await expect.poll(() => host.run("berth uncordon").status, patient).toBe(0);
+  }, 600_000);
 
   it("is not removed while it owns guests; the last host leaves its fleet, and the guests run on without Berth", async () => {
     const refused = host.run("dpkg -r berth");

@@ -11,7 +11,13 @@ import { agentGuestFiles, buildAgentGuest } from "../support/linux-guest/agent-g
 import { buildCloudImage, cloudImage } from "../support/linux-guest/cloud-image.ts";
 import { buildLinuxGuestImage, linuxGuestImage } from "../support/linux-guest/guest.ts";
 import { installMoto, motoProblem, motoServer } from "../support/moto.ts";
-import { installReleasedCheckout, releasedCheckout, releasedCommitProblem } from "../support/released-checkout.ts";
+import {
+  buildReleasedPackage,
+  installReleasedCheckout,
+  releasedCheckout,
+  releasedCommitProblem,
+  releasedPackage,
+} from "../support/released-checkout.ts";
 import { systemdHostProblem } from "../support/systemd-host.ts";
 
 /** Debian packages, each with a file that shows that it is installed. */
@@ -96,6 +102,10 @@ const table = {
   "first-release": {
     obstacle: releasedCommitProblem,
     download: { path: () => releasedCheckout, fetch: () => void installReleasedCheckout() },
+  },
+  "released-package": {
+    obstacle: releasedCommitProblem,
+    download: { path: () => releasedPackage, fetch: buildReleasedPackage },
   },
   fuse: {
     obstacle: () => (existsSync("/dev/fuse") ? undefined : "there is no /dev/fuse"),

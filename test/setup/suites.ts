@@ -95,7 +95,7 @@ export const extendedSuites: Readonly<Record<string, Suite>> = {
   package: {
     description: "installation, upgrade, rollback and removal of the Debian package under systemd",
     files: ["test/deploy/package-life.system.test.ts", "test/deploy/shutdown-order.system.test.ts"],
-    needs: ["libvirt", "systemd-host"],
+    needs: ["libvirt", "systemd-host", "released-package"],
   },
   placement: {
     description: "holds, crashes and memory shortage on real hosts",

@@ -23,18 +23,31 @@ export function releasedCommitProblem(): string | undefined {
   return status === 0 ? undefined : `needs git and the history back to ${first.slice(0, 7)} (git fetch --unshallow)`;
 }
 
-/** Installs it unless it is there. @returns its directory */
+/** Installs a release unless it is there. @returns its directory */
 export function installReleasedCheckout(commit: string = releases.first): string {
   const directory = directoryOf(commit);
-  if (existsSync(directory)) return directory;
+  if (!existsSync(directory)) withCheckout(commit, ["--omit=dev"], (draft) => renameSync(draft, directory));
+  return directory;
+}
+
+/** The Debian package of release 0.2.0+500fbbe, once `npm run test:setup -- package` has built it. */
+export const releasedPackage = `${directoryOf(releases.latest)}.deb`;
+
+export function buildReleasedPackage(): void {
+  withCheckout(releases.latest, [], (cwd) => {
+    const env = { ...process.env, DEB_COMPRESS: "-Znone" };
+    renameSync(execFileSync("deploy/deb.sh", [cwd], { cwd, env, encoding: "utf8" }).trim(), releasedPackage);
+  });
+}
+
+function withCheckout(commit: string, npmOptions: readonly string[], use: (directory: string) => void): void {
   const draft = mkdtempSync(join(tmpdir(), "berth-released-"));
   try {
     const archive = execFileSync("git", ["-C", checkout, "archive", commit], { maxBuffer: 1 << 28 });
     execFileSync("tar", ["-x", "-C", draft], { input: archive });
-    execFileSync("npm", ["ci", "--omit=dev", "--prefer-offline", "--no-audit", "--no-fund"], { cwd: draft });
-    renameSync(draft, directory);
+    execFileSync("npm", ["ci", ...npmOptions, "--prefer-offline", "--no-audit", "--no-fund"], { cwd: draft });
+    use(draft);
   } finally {
     rmSync(draft, { recursive: true, force: true });
   }
-  return directory;
 }
