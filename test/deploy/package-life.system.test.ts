@@ -181,7 +181,7 @@ describe("the Debian package on a host with systemd and running guests", () => {
     expect(host.must("systemctl is-active berth-agent berth-dead-man")).toBe("active\nactive\n");
 
     await undisturbed(() => host.must("dpkg -i /share/second.deb"));
-    await expect.poll(() => host.run("berth cordon --anyway --wait").status, patient).toBe(0);
+    await expect.poll(() => host.run("berth cordon --anyway").status, patient).toBe(0);
     await undisturbed(() => expect(host.must(back)).toMatch(/ignores stops and cordons[\s\S]*is now active/));
     expect(release()).toMatch(released);
     expect(host.must("berth get guests")).toMatch(/web1 +running/);
