@@ -13,7 +13,7 @@ export function define(command: Command, session: Session): void {
     .option("--since <period>", "only entries within this period, such as 7d")
     .addHelpText("after", help)
     .action(async (options: Options) => {
-      const { readActs: readAudit } = await import("@berth/agent/membership/audit-trail");
+      const { readAudit } = await import("@berth/agent/membership/audit-trail");
       const acts = readAudit(await stateDirOf(options, session));
       const { since } = options;
       const fromMs = since === undefined ? 0 : session.terminal.nowMs() - parsePeriod("--since", since) * 1_000;

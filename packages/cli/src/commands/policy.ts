@@ -176,7 +176,7 @@ export async function sign(typed: Typed, wanted: Push, session: Session): Promis
   const { options, act } = typed;
   if (options.dryRun === true) return showPush(wanted, options, session);
   const stateDir = await stateDirOf(options, session);
-  const [{ pushPolicy }, { newestDocument }, { recordAct: appendAudit }] = await Promise.all([
+  const [{ pushPolicy }, { newestDocument }, { appendAudit }] = await Promise.all([
     import("@berth/agent/policy/rollout/policy-push"),
     import("@berth/agent/policy/rollout/policy-history"),
     import("@berth/agent/membership/audit-trail"),

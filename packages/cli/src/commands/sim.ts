@@ -55,7 +55,7 @@ function defineUp(command: Command, session: Session): void {
 }
 
 async function up(options: UpOptions, session: Session): Promise<void> {
-  const { simulationFolder: simulationDirectory } = await import("../simulation/simulation-folder.ts");
+  const { simulationDirectory } = await import("../simulation/simulation-folder.ts");
   const { detachSimulation, runSimulation } = await import("../simulation/run-simulation.ts");
   const { profileOf } = await import("../simulation/host-files.ts");
   const { guestsPolicy, hostNames } = await import("../simulation/simulation-plan.ts");
@@ -121,7 +121,7 @@ function defineFaults(command: Command, session: Session): void {
     tell({ kind: "thaw", host }, options, session),
   );
   fault("down", "stop the simulation and clean up").action(async (options: DirectoryOption) => {
-    const { simulationFolder: simulationDirectory } = await import("../simulation/simulation-folder.ts");
+    const { simulationDirectory } = await import("../simulation/simulation-folder.ts");
     const { waitForEnd } = await import("../simulation/run-simulation.ts");
     await tell({ kind: "down" }, options, session);
     await waitForEnd(simulationDirectory(options.dir));
@@ -135,7 +135,7 @@ function defineViews(command: Command, session: Session): void {
     .addOption(choiceOption("-o, --output <format>", "output format", ["table", "json"]).default("table"))
     .option("--lines <count>", "number of recent events to show", (text) => countOf("--lines", text, 2_000), 15)
     .action(async (options: DirectoryOption & { readonly output: "table" | "json"; readonly lines: number }) => {
-      const { simulationFolder: simulationDirectory } = await import("../simulation/simulation-folder.ts");
+      const { simulationDirectory } = await import("../simulation/simulation-folder.ts");
       const { statusOf } = await import("../simulation/run-simulation.ts");
       const { renderSimulation } = await import("../simulation/simulation-view.ts");
       const { simulationJson } = await import("../simulation/simulation-json.ts");
@@ -155,7 +155,7 @@ function defineViews(command: Command, session: Session): void {
 }
 
 async function watch(options: DirectoryOption, session: Session): Promise<void> {
-  const { simulationFolder: simulationDirectory } = await import("../simulation/simulation-folder.ts");
+  const { simulationDirectory } = await import("../simulation/simulation-folder.ts");
   const { statusOf } = await import("../simulation/run-simulation.ts");
   const { openScreen, renewMs } = await import("../simulation/simulation-screen.ts");
   const directory = simulationDirectory(options.dir);
@@ -180,9 +180,7 @@ async function watch(options: DirectoryOption, session: Session): Promise<void> 
 
 async function tell(request: ControlRequest, { dir }: DirectoryOption, session: Session): Promise<void> {
   const { askSimulation } = await import("../simulation/control.ts");
-  const { runningSimulation, simulationFolder: simulationDirectory } = await import(
-    "../simulation/simulation-folder.ts"
-  );
+  const { runningSimulation, simulationDirectory } = await import("../simulation/simulation-folder.ts");
   const answer = await askSimulation(runningSimulation(simulationDirectory(dir)).controlSocket, request);
   if (answer.kind === "done") {
     session.data(`${answer.did}\n`);

@@ -102,7 +102,7 @@ export async function recordDone(
   options: FleetOptions,
   session: Session,
 ): Promise<void> {
-  const { recordAct: appendAudit } = await import("@berth/agent/membership/audit-trail");
+  const { appendAudit } = await import("@berth/agent/membership/audit-trail");
   const at = new Date(session.terminal.nowMs()).toISOString();
   appendAudit(await stateDirOf(options, session), {
     at,
