@@ -1,9 +1,9 @@
 import { availableParallelism } from "node:os";
 import { defineConfig, type TestProjectInlineConfiguration } from "vitest/config";
-import { LongestFirst } from "./test/setup/longest-first.ts";
-import { taggedPrerequisites, unmet } from "./test/setup/prerequisites.ts";
-import { excludedFrom, suites } from "./test/setup/suites.ts";
-import { SummaryReporter } from "./test/setup/summary-reporter.ts";
+import { LongestFirst } from "./test/repo/setup/longest-first.ts";
+import { taggedPrerequisites, unmet } from "./test/repo/setup/prerequisites.ts";
+import { excludedFrom, suites } from "./test/repo/setup/suites.ts";
+import { SummaryReporter } from "./test/repo/setup/summary-reporter.ts";
 
 const unmetBySuite = new Map(Object.entries(suites).map(([name, { needs }]) => [name, unmet(needs)]));
 const unmetByTag = new Map(taggedPrerequisites.map((name) => [name, unmet([name])]));
@@ -20,7 +20,7 @@ function groupOrder(name: string, serial = false): number {
   return serial ? 3 : 2;
 }
 
-/** One project for each suite of test/setup/suites.ts. */
+/** One project for each suite of test/repo/setup/suites.ts. */
 const projects = Object.entries(suites).map(
   ([name, { files, serial }]): TestProjectInlineConfiguration => ({
     test: {
@@ -32,7 +32,7 @@ const projects = Object.entries(suites).map(
       expect: { poll: { timeout: 20_000 } },
       ...(name === "unit" ? unit : withDaemons),
       ...(serial && { maxWorkers: 1 }),
-      ...(unmetBySuite.get(name) !== undefined && { runner: "test/setup/skipping-runner.ts" }),
+      ...(unmetBySuite.get(name) !== undefined && { runner: "test/repo/setup/skipping-runner.ts" }),
     },
   }),
 );

@@ -3,8 +3,8 @@
  * other host. User-mode Linux is slow, so each storage is compared with a shared directory on the same kind of host.
  */
 import { renderTable } from "../../packages/cli/src/output/table.ts";
-import { unmet } from "../setup/prerequisites.ts";
-import { suites } from "../setup/suites.ts";
+import { unmet } from "../repo/setup/prerequisites.ts";
+import { suites } from "../repo/setup/suites.ts";
 import { drbd } from "../storage/scenarios/drbd-storage.ts";
 import { labDirectory, lvm, nfs3, nfs4, nfs4Fenced, nfsLeaseSeconds } from "../storage/scenarios/lab-storages.ts";
 import { ceph, nativeDirectory } from "../storage/scenarios/native-storages.ts";

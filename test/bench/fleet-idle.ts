@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { makeFleet } from "@berth/agent/membership/make-fleet";
 import { profiles } from "@berth/claims";
-import { fleetPolicy } from "../../packages/agent/test/fleet-policy.ts";
+import { fleetPolicy } from "../../packages/agent/test/dead-man/fleet-policy.ts";
 import type { Target } from "./figures.ts";
 import { middle } from "./fleet-figures.ts";
 import { IdleHost } from "./fleet-idle-host.ts";

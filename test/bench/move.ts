@@ -3,11 +3,11 @@
  * `--case move-speed` runs only the two comparisons in which both or neither encrypt.
  */
 import { loadavg } from "node:os";
-import { agentOf, moveOf, startMovingFleet, virshMigrate } from "../move/moving-fleet.ts";
-import { withBallast } from "../move/moving-guests.ts";
 import type { Fleet } from "../support/fleet/fleet.ts";
 import { addressOf, type FleetHost } from "../support/fleet/fleet-host.ts";
 import { fleetConfig, fleetGuestXml } from "../support/fleet/fleet-policy.ts";
+import { agentOf, moveOf, startMovingFleet, virshMigrate } from "../support/fleet/moving-fleet.ts";
+import { withBallast } from "../support/fleet/moving-guests.ts";
 import { nowMs } from "../support/fleet/recorder.ts";
 import { handOversOf, quantile } from "../support/fleet/run-record.ts";
 import { markdown } from "./markdown.ts";

@@ -1,6 +1,7 @@
 /** Live moves that go on while the faults of an episode come and go. */
-import { agentOf } from "../move/moving-fleet.ts";
+
 import type { Fleet } from "../support/fleet/fleet.ts";
+import { agentOf } from "../support/fleet/moving-fleet.ts";
 import { nowMs } from "../support/fleet/recorder.ts";
 import { executingOn } from "../support/fleet/run-record.ts";
 import type { EpisodeInit } from "./episode-plan.ts";

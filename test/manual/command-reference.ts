@@ -1,7 +1,8 @@
 /** Generates docs/commands.md from the command definitions. */
+
+import { Session } from "../../packages/cli/src/core/session.ts";
+import { processTerminal } from "../../packages/cli/src/core/terminal.ts";
 import { buildProgram } from "../../packages/cli/src/program.ts";
-import { Session } from "../../packages/cli/src/session.ts";
-import { processTerminal } from "../../packages/cli/src/terminal.ts";
 
 type Command = Awaited<ReturnType<typeof buildProgram>>;
 

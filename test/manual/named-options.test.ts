@@ -1,9 +1,9 @@
 import { globSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, it } from "vitest";
+import { Session } from "../../packages/cli/src/core/session.ts";
+import { outputTerminal } from "../../packages/cli/src/core/terminal.ts";
 import { buildProgram } from "../../packages/cli/src/program.ts";
-import { Session } from "../../packages/cli/src/session.ts";
-import { outputTerminal } from "../../packages/cli/src/terminal.ts";
 
 type Command = Awaited<ReturnType<typeof buildProgram>>;
 

@@ -1,8 +1,8 @@
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, it } from "vitest";
-import { agentOf, berth } from "../move/moving-fleet.ts";
 import { Fleet } from "../support/fleet/fleet.ts";
 import { addressOf, type FleetHost } from "../support/fleet/fleet-host.ts";
+import { agentOf, berth } from "../support/fleet/moving-fleet.ts";
 import { type CephCluster, cephDiskXml, cephUsers, startCeph } from "./ceph-cluster.ts";
 
 const within = { timeout: 120_000, interval: 1_000 };

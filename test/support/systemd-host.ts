@@ -1,6 +1,6 @@
 /**
  * A host with systemd, libvirt and nothing of Berth: this machine's own root or another, with all that is written to it kept in memory. It boots in
- * seconds, where a whole emulated machine (`test/vm`) takes minutes; the kernel, its clock and its AppArmor are this machine's.
+ * seconds, where a whole emulated machine (`test/platform/vm`) takes minutes; the kernel, its clock and its AppArmor are this machine's.
  */
 import { type ChildProcess, spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";

@@ -2,8 +2,8 @@
 import { expect, test } from "vitest";
 import { runName, unfencedAfter, unfencedOf, withUnfenced } from "../src/claimant/unfenced.ts";
 import { isRecordCurrent, nextStateVersion, stateVersionOf, withStateVersion } from "../src/index.ts";
-import { SmallFleet } from "./small-fleet.ts";
-import { promised } from "./small-machine.ts";
+import { SmallFleet } from "./support/small-fleet.ts";
+import { promised } from "./support/small-machine.ts";
 
 const version = { epoch: 3, serial: 7, host: "h1.example.org" };
 const unfenced = [{ host: "h2", inc: 4 }];

@@ -1,8 +1,8 @@
 /** What operators do beside Berth, and guests that do not stay up: who starts or resumes them again, and when. */
 import { expect, test } from "vitest";
 import type { GuestObservation } from "../src/index.ts";
-import { SmallFleet } from "./small-fleet.ts";
-import { promised } from "./small-machine.ts";
+import { SmallFleet } from "./support/small-fleet.ts";
+import { promised } from "./support/small-machine.ts";
 
 const hosts = ["h1", "h2", "h3"];
 

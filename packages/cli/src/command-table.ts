@@ -1,5 +1,5 @@
 import type { Command } from "commander";
-import type { Session } from "./session.ts";
+import type { Session } from "./core/session.ts";
 
 export interface CommandModule {
   /** Adds arguments, options, help and the action to `command`, which has its name and summary already. */

@@ -1,3 +1,3 @@
-export { type ExitCode, exitCodes } from "./exit-code.ts";
+export { type ExitCode, exitCodes } from "./core/exit-code.ts";
+export type { Terminal, TextSink } from "./core/terminal.ts";
 export { main } from "./main.ts";
-export type { Terminal, TextSink } from "./terminal.ts";

@@ -1,10 +1,10 @@
 import { type Command, CommanderError } from "commander";
-import { CliError, type UnknownWord } from "./cli-error.ts";
-import { type ExitCode, exitCodes } from "./exit-code.ts";
-import { subCommand } from "./options.ts";
+import { CliError, type UnknownWord } from "./core/cli-error.ts";
+import { type ExitCode, exitCodes } from "./core/exit-code.ts";
+import { subCommand } from "./core/options.ts";
+import { Session } from "./core/session.ts";
+import { outputTerminal, processTerminal, type Terminal } from "./core/terminal.ts";
 import { buildProgram } from "./program.ts";
-import { Session } from "./session.ts";
-import { outputTerminal, processTerminal, type Terminal } from "./terminal.ts";
 
 /**
  * Runs one `berth` command line and returns how the process shall end. Never rejects for a mistake of the user or for

@@ -1,9 +1,9 @@
 import { Command } from "commander";
 import { type CommandEntry, commandGroups, commandTable } from "./command-table.ts";
-import { resolveGuestArguments } from "./guest-arguments.ts";
-import { choiceOption } from "./options.ts";
+import { resolveGuestArguments } from "./core/guest-arguments.ts";
+import { choiceOption } from "./core/options.ts";
+import type { Session } from "./core/session.ts";
 import { colourModes } from "./output/colour.ts";
-import type { Session } from "./session.ts";
 import { version } from "./version.ts";
 
 /**

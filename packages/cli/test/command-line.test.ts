@@ -1,6 +1,6 @@
 import { describe, expect, it } from "vitest";
 import { commandTable } from "../src/command-table.ts";
-import { run } from "./terminal-double.ts";
+import { run } from "./support/terminal-double.ts";
 
 describe("the command line", () => {
   it("without a command shows what there is and counts as a mistake", async () => {

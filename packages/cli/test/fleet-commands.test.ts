@@ -7,7 +7,7 @@ import { fileURLToPath } from "node:url";
 import { beforeEach, describe, expect, it } from "vitest";
 import { fleetSnapshot, witnessSnapshot } from "./support/fleet-fixture.ts";
 import { type ShownAgent, showFleet } from "./support/shown-agent.ts";
-import { type Run, type RunInit, run } from "./terminal-double.ts";
+import { type Run, type RunInit, run } from "./support/terminal-double.ts";
 
 let directory = "";
 let agent: ShownAgent;

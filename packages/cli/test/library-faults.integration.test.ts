@@ -8,7 +8,7 @@ import { fileURLToPath } from "node:url";
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from "vitest";
 import { ownLoopback } from "../../../test/support/loopback.ts";
 import { buildBundle } from "../build/bundle.ts";
-import { run } from "./terminal-double.ts";
+import { run } from "./support/terminal-double.ts";
 
 const pathOf = (file: string) => fileURLToPath(new URL(file, import.meta.url));
 const directory = mkdtempSync(join(tmpdir(), "berth-faults-"));

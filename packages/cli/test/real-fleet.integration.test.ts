@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import type { GuestItem, StatusItem } from "@berth/agent/status/items/status-items";
 import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFailed, vi } from "vitest";
-import { type Run, run } from "./terminal-double.ts";
+import { type Run, run } from "./support/terminal-double.ts";
 
 const launcher = fileURLToPath(new URL("../bin/berth.js", import.meta.url));
 const directory = mkdtempSync(join(tmpdir(), "berth-real-"));

@@ -51,7 +51,7 @@ export interface LifecycleEvent {
     | "crashed";
 }
 
-/** One hypervisor connection. Every driver passes the contract suite in `packages/agent/test/hypervisor-contract.ts`. */
+/** One hypervisor connection. Every driver passes the contract suite in `packages/agent/test/drivers/hypervisor-contract.ts`. */
 export interface Hypervisor {
   /** The URI that was opened, for messages. */
   readonly uri: string;

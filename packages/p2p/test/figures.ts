@@ -2,9 +2,9 @@
 import { createHostKey } from "../src/identity/host-key.ts";
 import { Libp2pNetwork } from "../src/libp2p-network.ts";
 import type { Member } from "../src/peer-network.ts";
-import { type BlackHole, startBlackHole } from "./black-hole.ts";
-import { type PeerChild, startPeerChild } from "./peer-child.ts";
-import { renewal } from "./peer-messages.ts";
+import { type BlackHole, startBlackHole } from "./support/black-hole.ts";
+import { type PeerChild, startPeerChild } from "./support/peer-child.ts";
+import { renewal } from "./support/peer-messages.ts";
 
 const rounds = Number(process.argv[2] ?? 10);
 

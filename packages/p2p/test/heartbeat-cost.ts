@@ -4,7 +4,7 @@
  */
 import { setTimeout as delay } from "node:timers/promises";
 import { Fleet } from "../../../test/support/peer-fleet.ts";
-import { upOf } from "./peer-counts.ts";
+import { upOf } from "./support/peer-counts.ts";
 
 const [hosts = 24, beatPeersMax = 30, seconds = 10] = process.argv.slice(2).map(Number);
 await using fleet = new Fleet({ fenceMs: 4_000, internals: () => ({ beatPeersMax }) });

@@ -8,7 +8,7 @@ import { createHostKey } from "../src/identity/host-key.ts";
 import { createNetworkKey } from "../src/identity/network-key.ts";
 import type { PeerCounter } from "../src/peer-network.ts";
 import { encodeFrame } from "../src/schemas/wire-codec.ts";
-import { push, renewal } from "./peer-messages.ts";
+import { push, renewal } from "./support/peer-messages.ts";
 
 const soon = { timeout: 30_000, interval: 10 };
 const messages = "/berth/test/messages/1";

@@ -3,7 +3,7 @@ import { describe, expect, it } from "vitest";
 import { type FleetHost, startFleet } from "../../../test/support/peer-fleet.ts";
 import { type AgentNotice, maxNoticeLength } from "../src/agent-notice.ts";
 import { encodeFrame } from "../src/schemas/wire-codec.ts";
-import { push, renewal } from "./peer-messages.ts";
+import { push, renewal } from "./support/peer-messages.ts";
 
 const soon = { timeout: 30_000, interval: 10 };
 const number = (value: number): AgentNotice => ({ kind: "members-number", number: value });

@@ -2,7 +2,7 @@ import { describe, expect, it } from "vitest";
 import { Fleet, gossipHeard, startFleet } from "../../../test/support/peer-fleet.ts";
 import { createHostKey } from "../src/identity/host-key.ts";
 import type { Member } from "../src/peer-network.ts";
-import { push, renewal } from "./peer-messages.ts";
+import { push, renewal } from "./support/peer-messages.ts";
 
 const soon = { timeout: 30_000, interval: 5 };
 

@@ -2,7 +2,7 @@
 import type { GuestAdvert, HostAdvert } from "@berth/claims";
 import type { ObservedDomain } from "@berth/model";
 import type { AgentSnapshot } from "../../src/status/agent-snapshot.ts";
-import { guestPromise } from "../guest-promise.ts";
+import { guestPromise } from "../drivers/guest-promise.ts";
 import { oneHost } from "./fake-agent.ts";
 
 type Gossip = AgentSnapshot["gossip"][number];

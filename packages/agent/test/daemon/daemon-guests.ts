@@ -1,4 +1,4 @@
-import type { GuestLine } from "../fleet-policy.ts";
+import type { GuestLine } from "../dead-man/fleet-policy.ts";
 
 /** A guest that every host can build from its promise. */
 export function builtGuest(name: string, extra: Partial<GuestLine> = {}): GuestLine {

@@ -1,7 +1,7 @@
 import { writeFileSync } from "node:fs";
 import { profiles } from "@berth/claims";
 import { describe, expect, test } from "vitest";
-import { fleetPolicy } from "../fleet-policy.ts";
+import { fleetPolicy } from "../dead-man/fleet-policy.ts";
 import { DaemonFleet } from "./daemon-fleet.ts";
 import { builtGuest, standingGuest } from "./daemon-guests.ts";
 

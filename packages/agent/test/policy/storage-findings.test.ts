@@ -6,7 +6,7 @@ import { fakeHost } from "../../../../test/support/fake-disk-host.ts";
 import { fencedDisks } from "../../src/policy/fenced-disks.ts";
 import { storageFindings } from "../../src/policy/storage-findings.ts";
 import { describeProtection } from "../../src/policy/write-protection.ts";
-import { guestPromise } from "../guest-promise.ts";
+import { guestPromise } from "../drivers/guest-promise.ts";
 
 const host = {
   ...fakeHost(["/ /nfs4 rw - nfs4 nas:/vm rw", "/ /nfs3 rw - nfs nas:/vm rw", "/ /gfs rw - gfs2 /dev/mapper/san rw"]),

@@ -3,8 +3,8 @@ import type { GuestPromise } from "@berth/model";
 import { expect, it } from "vitest";
 import { guestRequirements, type StartBasis } from "../../src/readiness/guest-requirements.ts";
 import { obstacleOf } from "../../src/readiness/verdict.ts";
-import { guestPromise } from "../guest-promise.ts";
-import { disk, record } from "../records/records.ts";
+import { guestPromise } from "../drivers/guest-promise.ts";
+import { disk, record } from "../storage/records/records.ts";
 
 const xml = (image: string, iso?: string) =>
   `<domain><devices><disk type='file'><source file='${image}'/><target dev='vda'/></disk>` +

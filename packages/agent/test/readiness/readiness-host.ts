@@ -7,7 +7,7 @@ import { Readiness } from "../../src/readiness/readiness.ts";
 import { ReadinessCheck } from "../../src/readiness/readiness-check.ts";
 import { StartCheck } from "../../src/storage/records/start-check.ts";
 import type { StateRecordStore, StoredRecord } from "../../src/storage/records/state-record-store.ts";
-import { hostContext, peer } from "../daemon/host-context.ts";
+import { hostContext, peer } from "../core/host-context.ts";
 
 const promised = (guest: string) => ({ guest, classMatch: true, wanted: "running" }) as PromisedGuest;
 

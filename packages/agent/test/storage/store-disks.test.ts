@@ -4,8 +4,8 @@ import { runTool } from "@berth/storage";
 import { expect, it } from "vitest";
 import { fakeHost } from "../../../../test/support/fake-disk-host.ts";
 import { type FencedHost, type StoreBasis, type StoredDisk, storedDisks } from "../../src/storage/store-disks.ts";
-import { guestPromise } from "../guest-promise.ts";
-import { disk, record } from "../records/records.ts";
+import { guestPromise } from "../drivers/guest-promise.ts";
+import { disk, record } from "./records/records.ts";
 
 const xml = (type: string, source: string) =>
   `<domain><devices><disk type='${type}'><source ${source}/><target dev='vda'/></disk></devices></domain>`;

@@ -1,10 +1,10 @@
 import type { AuditEntry } from "@berth/agent/membership/audit-trail";
 import type { Command } from "commander";
+import { addOutputOptions, outputChoice } from "../core/options.ts";
+import { parsePeriod } from "../core/period.ts";
+import type { OutputChoice, Session } from "../core/session.ts";
 import { addFleetOptions, type FleetOptions, stateDirOf } from "../membership/fleet-options.ts";
-import { addOutputOptions, outputChoice } from "../options.ts";
 import type { ListView } from "../output/list-view.ts";
-import { parsePeriod } from "../period.ts";
-import type { OutputChoice, Session } from "../session.ts";
 
 type Options = FleetOptions & OutputChoice & { readonly since?: string };
 

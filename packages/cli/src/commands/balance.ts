@@ -2,12 +2,14 @@ import type { AgentClient } from "@berth/agent/api/client";
 import type { MovePlan } from "@berth/agent/migration/calls";
 import { balance } from "@berth/agent/status/views/fleet-plan";
 import type { Command } from "commander";
-import { type AgentOptions, addAgentOptions, connect } from "../agent-session.ts";
-import { addConfirmOption, type ConfirmOptions, confirmAct, someOf } from "../confirm.ts";
-import { followMoves } from "../move/follow-moves.ts";
-import { addMoveOptions, type MoveOptions, tuningOf } from "../move/move-options.ts";
-import { planMoves, showPlans, startMoves } from "../move/plan-moves.ts";
-import { addOperatorOption, prepare, requesterName } from "../operation.ts";
+import { type AgentOptions, addAgentOptions, connect } from "../core/agent-session.ts";
+import { addConfirmOption, type ConfirmOptions, confirmAct, someOf } from "../core/confirm.ts";
+import { addOperatorOption, prepare, requesterName } from "../core/operation.ts";
+import { parsePeriod } from "../core/period.ts";
+import type { Session } from "../core/session.ts";
+import { followMoves } from "../migration/follow-moves.ts";
+import { addMoveOptions, type MoveOptions, tuningOf } from "../migration/move-options.ts";
+import { planMoves, showPlans, startMoves } from "../migration/plan-moves.ts";
 import {
   addOutcomeOption,
   type CommandOutcome,
@@ -15,8 +17,6 @@ import {
   printOutcomes,
   wantsData,
 } from "../output/outcomes.ts";
-import { parsePeriod } from "../period.ts";
-import type { Session } from "../session.ts";
 
 interface Options extends AgentOptions, OutcomeOptions, ConfirmOptions, MoveOptions {
   readonly boot?: true;

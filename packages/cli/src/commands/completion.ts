@@ -1,10 +1,10 @@
 import type { Command } from "commander";
-import { connect } from "../agent-session.ts";
 import { anyFile, completionScripts, type Shell, shells } from "../completion/completion-script.ts";
 import { type NamedKind, nextWord, type Offer } from "../completion/next-word.ts";
-import { choiceArgument } from "../options.ts";
+import { connect } from "../core/agent-session.ts";
+import { choiceArgument } from "../core/options.ts";
+import type { Session } from "../core/session.ts";
 import { printable } from "../output/printable.ts";
-import type { Session } from "../session.ts";
 
 /** `berth completion SHELL`: the script that makes a shell complete commands, options, and names of guests and hosts. */
 export function define(command: Command, session: Session): void {

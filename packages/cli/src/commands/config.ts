@@ -3,12 +3,12 @@ import { AgentError } from "@berth/runtime/agent-error";
 import { readConfigLayers } from "@berth/runtime/config/config-reader";
 import { effectiveSettings, type Setting } from "@berth/runtime/config/effective-settings";
 import type { Command } from "commander";
-import { exitCodes } from "../exit-code.ts";
-import { daemonConfigInit } from "../host-config.ts";
-import { addHostOptions, addOutputOptions, type HostOptions, outputChoice } from "../options.ts";
+import { exitCodes } from "../core/exit-code.ts";
+import { daemonConfigInit } from "../core/host-config.ts";
+import { addHostOptions, addOutputOptions, type HostOptions, outputChoice } from "../core/options.ts";
+import type { OutputChoice, Session } from "../core/session.ts";
 import type { ListView } from "../output/list-view.ts";
 import { wantsData } from "../output/outcomes.ts";
-import type { OutputChoice, Session } from "../session.ts";
 
 type Options = HostOptions & OutputChoice;
 

@@ -1,9 +1,9 @@
 import type { Command } from "commander";
-import { type AgentOptions, addAgentOptions, connect } from "../agent-session.ts";
-import { addConfirmOption, type ConfirmOptions, confirmAct, requireFenced, someOf } from "../confirm.ts";
-import { operatorName, prepare } from "../operation.ts";
+import { type AgentOptions, addAgentOptions, connect } from "../core/agent-session.ts";
+import { addConfirmOption, type ConfirmOptions, confirmAct, requireFenced, someOf } from "../core/confirm.ts";
+import { operatorName, prepare } from "../core/operation.ts";
+import type { Session } from "../core/session.ts";
 import { addOutcomeOption, type OutcomeOptions, printOutcomes } from "../output/outcomes.ts";
-import type { Session } from "../session.ts";
 
 interface Options extends AgentOptions, OutcomeOptions, ConfirmOptions {
   readonly iHaveFenced?: string;

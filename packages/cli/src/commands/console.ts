@@ -1,11 +1,11 @@
 import { AgentError } from "@berth/runtime/agent-error";
 import type { Command } from "commander";
-import { type AgentOptions, addAgentOptions, connect } from "../agent-session.ts";
-import { CliError } from "../cli-error.ts";
-import { addOperatorOption, oldAgentError, requesterName } from "../operation.ts";
-import { parsePeriod } from "../period.ts";
-import { parseGuest } from "../resource-name.ts";
-import type { Session } from "../session.ts";
+import { type AgentOptions, addAgentOptions, connect } from "../core/agent-session.ts";
+import { CliError } from "../core/cli-error.ts";
+import { addOperatorOption, oldAgentError, requesterName } from "../core/operation.ts";
+import { parsePeriod } from "../core/period.ts";
+import { parseGuest } from "../core/resource-name.ts";
+import type { Session } from "../core/session.ts";
 
 interface Options extends AgentOptions {
   readonly force?: true;

@@ -1,7 +1,7 @@
 import type { Command } from "commander";
-import { addOutputOptions, addPassOptions, type PassOptions, repeated } from "../options.ts";
-import { runPass } from "../pass-command.ts";
-import type { OutputChoice, Session } from "../session.ts";
+import { runPass } from "../converge/pass-command.ts";
+import { addOutputOptions, addPassOptions, type PassOptions, repeated } from "../core/options.ts";
+import type { OutputChoice, Session } from "../core/session.ts";
 import { passColumns, planColumns } from "../views/pass-view.ts";
 
 interface Options extends PassOptions, OutputChoice {

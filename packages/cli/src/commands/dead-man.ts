@@ -1,7 +1,7 @@
 import type { Command } from "commander";
-import { readDaemonConfig } from "../host-config.ts";
-import { addHostOptions, type HostOptions } from "../options.ts";
-import type { Session } from "../session.ts";
+import { readDaemonConfig } from "../core/host-config.ts";
+import { addHostOptions, type HostOptions } from "../core/options.ts";
+import type { Session } from "../core/session.ts";
 
 interface Options extends HostOptions {
   readonly runDir?: string;

@@ -2,11 +2,11 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join, relative } from "node:path";
 import type { Command } from "commander";
-import { CliError } from "../cli-error.ts";
+import { CliError } from "../core/cli-error.ts";
+import { exitCodes } from "../core/exit-code.ts";
+import type { Session } from "../core/session.ts";
 import { examplePolicy } from "../example-policy.ts";
-import { exitCodes } from "../exit-code.ts";
 import { ownName } from "../own-name.ts";
-import type { Session } from "../session.ts";
 
 interface DemoOptions {
   readonly stateDir?: string;

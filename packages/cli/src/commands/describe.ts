@@ -1,12 +1,12 @@
 import type { Command } from "commander";
-import { type AgentOptions, addAgentOptions, connect } from "../agent-session.ts";
-import { withKnownNames } from "../known-names.ts";
-import { addOutputOptions, outputChoice } from "../options.ts";
+import { type AgentOptions, addAgentOptions, connect } from "../core/agent-session.ts";
+import { withKnownNames } from "../core/known-names.ts";
+import { addOutputOptions, outputChoice } from "../core/options.ts";
+import { parseResource } from "../core/resource-name.ts";
+import type { OutputChoice, Session } from "../core/session.ts";
+import { addWatchOption, show, type WatchOptions } from "../core/watch.ts";
 import type { ListView } from "../output/list-view.ts";
-import { parseResource } from "../resource-name.ts";
-import type { OutputChoice, Session } from "../session.ts";
 import { descriptionScreen } from "../views/description-screen.ts";
-import { addWatchOption, show, type WatchOptions } from "../watch.ts";
 
 type Item = Readonly<Record<string, unknown>>;
 

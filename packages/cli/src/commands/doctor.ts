@@ -1,12 +1,12 @@
 import type { Finding } from "@berth/agent/doctor/examine";
 import type { Command } from "commander";
-import { addSocketOption, namedSocket } from "../agent-session.ts";
-import { exitCodes } from "../exit-code.ts";
-import { fleetSign } from "../fleet-sign.ts";
-import { readDaemonConfig } from "../host-config.ts";
-import { addHostOptions, addOutputOptions, type HostOptions, outputChoice } from "../options.ts";
+import { addSocketOption, namedSocket } from "../core/agent-session.ts";
+import { exitCodes } from "../core/exit-code.ts";
+import { fleetSign } from "../core/fleet-sign.ts";
+import { readDaemonConfig } from "../core/host-config.ts";
+import { addHostOptions, addOutputOptions, type HostOptions, outputChoice } from "../core/options.ts";
+import type { OutputChoice, Session } from "../core/session.ts";
 import type { ListView } from "../output/list-view.ts";
-import type { OutputChoice, Session } from "../session.ts";
 
 type DoctorOptions = HostOptions & OutputChoice & { readonly socket?: string };
 

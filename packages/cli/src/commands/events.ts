@@ -1,14 +1,14 @@
 import type { EventFilter } from "@berth/agent/api/client";
 import type { EventItem } from "@berth/agent/status/items/status-items";
 import type { Command } from "commander";
-import { type AgentOptions, addAgentOptions, connect } from "../agent-session.ts";
-import { CliError } from "../cli-error.ts";
-import { addOutputOptions, outputChoice } from "../options.ts";
+import { type AgentOptions, addAgentOptions, connect } from "../core/agent-session.ts";
+import { CliError } from "../core/cli-error.ts";
+import { addOutputOptions, outputChoice } from "../core/options.ts";
+import { parseMoment } from "../core/period.ts";
+import { parseGuest } from "../core/resource-name.ts";
+import type { OutputChoice, Session } from "../core/session.ts";
 import type { ListView } from "../output/list-view.ts";
 import { printable } from "../output/printable.ts";
-import { parseMoment } from "../period.ts";
-import { parseGuest } from "../resource-name.ts";
-import type { OutputChoice, Session } from "../session.ts";
 
 interface Options extends AgentOptions, OutputChoice {
   readonly follow?: true;

@@ -1,17 +1,17 @@
 import type { AgentClient } from "@berth/agent/api/client";
 import type { ExplainStep, ExplanationItem } from "@berth/agent/status/items/status-items";
 import type { Command } from "commander";
-import { type AgentOptions, addAgentOptions, connect } from "../agent-session.ts";
-import { CliError } from "../cli-error.ts";
-import { knownNames, withKnownNames } from "../known-names.ts";
-import { addOutputOptions, outputChoice } from "../options.ts";
+import { type AgentOptions, addAgentOptions, connect } from "../core/agent-session.ts";
+import { CliError } from "../core/cli-error.ts";
+import { knownNames, withKnownNames } from "../core/known-names.ts";
+import { addOutputOptions, outputChoice } from "../core/options.ts";
+import { parseGuest } from "../core/resource-name.ts";
+import type { OutputChoice, Session } from "../core/session.ts";
+import { addWatchOption, show, type WatchOptions } from "../core/watch.ts";
 import type { Painter } from "../output/colour.ts";
 import type { ListView } from "../output/list-view.ts";
 import { printable } from "../output/printable.ts";
 import { type Column, renderTable } from "../output/table.ts";
-import { parseGuest } from "../resource-name.ts";
-import type { OutputChoice, Session } from "../session.ts";
-import { addWatchOption, show, type WatchOptions } from "../watch.ts";
 
 type Options = AgentOptions & OutputChoice & WatchOptions & { readonly on?: string };
 

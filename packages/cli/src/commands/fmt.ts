@@ -3,13 +3,13 @@ import { join } from "node:path";
 import { decodeText } from "@berth/runtime/process/decoded-text";
 import { readBytes, readFailure } from "@berth/runtime/state/read-file";
 import type { Command } from "commander";
-import { CliError } from "../cli-error.ts";
-import { exitCodes } from "../exit-code.ts";
-import { renderFindings } from "../findings.ts";
+import { CliError } from "../core/cli-error.ts";
+import { exitCodes } from "../core/exit-code.ts";
+import type { Session } from "../core/session.ts";
 import type { ListView } from "../output/list-view.ts";
 import { addOutcomeOption, type OutcomeOptions, wantsData } from "../output/outcomes.ts";
 import { formatCount } from "../output/units.ts";
-import type { Session } from "../session.ts";
+import { renderFindings } from "../policy/findings.ts";
 
 interface Options extends OutcomeOptions {
   readonly check?: true;

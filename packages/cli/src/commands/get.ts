@@ -1,11 +1,11 @@
 import type { Command } from "commander";
-import { type AgentOptions, addSocketOption, connect, isInFleet } from "../agent-session.ts";
-import { CliError } from "../cli-error.ts";
-import { lookAtFleet } from "../fleet-lists.ts";
-import { type HostListOptions, hostKinds, listHost } from "../host-lists.ts";
-import { addHostOptions, addOutputOptions, choiceArgument, repeated } from "../options.ts";
-import type { Session } from "../session.ts";
-import { addWatchOption, show, type WatchOptions } from "../watch.ts";
+import { type AgentOptions, addSocketOption, connect, isInFleet } from "../core/agent-session.ts";
+import { CliError } from "../core/cli-error.ts";
+import { addHostOptions, addOutputOptions, choiceArgument, repeated } from "../core/options.ts";
+import type { Session } from "../core/session.ts";
+import { addWatchOption, show, type WatchOptions } from "../core/watch.ts";
+import { lookAtFleet } from "../lists/fleet-lists.ts";
+import { type HostListOptions, hostKinds, listHost } from "../lists/host-lists.ts";
 
 const kinds = ["guests", "hosts", "networks", "claims", "promises", "holds", "moves"] as const;
 type Kind = (typeof kinds)[number];

@@ -1,16 +1,16 @@
 import type { HoldItem } from "@berth/agent/status/items/hold-items";
 import { type Command, Option } from "commander";
-import { type AgentOptions, addAgentOptions, connect } from "../agent-session.ts";
-import { CliError } from "../cli-error.ts";
-import { addConfirmOption, type ConfirmOptions } from "../confirm.ts";
+import { type AgentOptions, addAgentOptions, connect } from "../core/agent-session.ts";
+import { CliError } from "../core/cli-error.ts";
+import { addConfirmOption, type ConfirmOptions } from "../core/confirm.ts";
+import { addOperatorOption, requesterName } from "../core/operation.ts";
+import { parseEnd, parsePeriod } from "../core/period.ts";
+import { parseResource } from "../core/resource-name.ts";
+import type { Session } from "../core/session.ts";
 import { beginHold, endHold, switchOff } from "../hold/hold-acts.ts";
 import { holdView } from "../hold/hold-view.ts";
 import { collect } from "../membership/fleet-options.ts";
-import { addOperatorOption, requesterName } from "../operation.ts";
 import { addOutcomeOption, type OutcomeOptions, printOutcomes, wantsData } from "../output/outcomes.ts";
-import { parseEnd, parsePeriod } from "../period.ts";
-import { parseResource } from "../resource-name.ts";
-import type { Session } from "../session.ts";
 
 interface Options extends AgentOptions, OutcomeOptions, ConfirmOptions {
   readonly for?: string;

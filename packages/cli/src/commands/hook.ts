@@ -1,7 +1,7 @@
 import { Argument, type Command } from "commander";
-import { exitCodes } from "../exit-code.ts";
-import { readDaemonConfig } from "../host-config.ts";
-import type { Session } from "../session.ts";
+import { exitCodes } from "../core/exit-code.ts";
+import { readDaemonConfig } from "../core/host-config.ts";
+import type { Session } from "../core/session.ts";
 
 interface Options {
   readonly config?: string;

@@ -3,13 +3,13 @@ import type { HostObservation } from "@berth/agent/converge/converge";
 import type { Existing } from "@berth/agent/converge/imported-policy";
 import { isActive, isCloudType, type ObservedDomain } from "@berth/model";
 import type { Command } from "commander";
-import { CliError } from "../cli-error.ts";
-import { readHostConfig } from "../host-config.ts";
-import { refuseMissing } from "../host-lists.ts";
-import { addHostOptions, addOutputOptions, type HostOptions, outputChoice } from "../options.ts";
+import { unreachableText } from "../converge/pass-notes.ts";
+import { CliError } from "../core/cli-error.ts";
+import { readHostConfig } from "../core/host-config.ts";
+import { addHostOptions, addOutputOptions, type HostOptions, outputChoice } from "../core/options.ts";
+import type { OutputChoice, Session } from "../core/session.ts";
+import { refuseMissing } from "../lists/host-lists.ts";
 import type { ListView } from "../output/list-view.ts";
-import { unreachableText } from "../pass-notes.ts";
-import type { OutputChoice, Session } from "../session.ts";
 
 type ImportOptions = HostOptions &
   OutputChoice & { readonly all?: true; readonly host?: string; readonly bundle?: string };

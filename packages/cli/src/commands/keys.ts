@@ -1,15 +1,15 @@
 import type { Command } from "commander";
-import { addConfirmOption, type ConfirmOptions } from "../confirm.ts";
+import { addConfirmOption, type ConfirmOptions } from "../core/confirm.ts";
+import { addOutputOptions, outputChoice } from "../core/options.ts";
+import { parsePeriod } from "../core/period.ts";
+import type { OutputChoice, Session } from "../core/session.ts";
 import { addFleetOptions, type FleetOptions, stateDirOf } from "../membership/fleet-options.ts";
 import { givenToken } from "../membership/given-token.ts";
 import { defineKeyCopies } from "../membership/key-commands.ts";
 import { removeMember } from "../membership/member-commands.ts";
 import { type ForceOptions, recordDone } from "../membership/preconditions.ts";
-import { addOutputOptions, outputChoice } from "../options.ts";
 import type { ListView } from "../output/list-view.ts";
 import { addOutcomeOption, type OutcomeOptions, printOutcomes } from "../output/outcomes.ts";
-import { parsePeriod } from "../period.ts";
-import type { OutputChoice, Session } from "../session.ts";
 import { version } from "../version.ts";
 
 interface RotateOptions extends FleetOptions, OutcomeOptions {

@@ -1,7 +1,7 @@
 import type { Command } from "commander";
-import { readHostConfig } from "../host-config.ts";
-import { addClassOptions, type ClassOptions } from "../options.ts";
-import type { Session } from "../session.ts";
+import { readHostConfig } from "../core/host-config.ts";
+import { addClassOptions, type ClassOptions } from "../core/options.ts";
+import type { Session } from "../core/session.ts";
 
 export function define(command: Command, session: Session): void {
   addClassOptions(command)

@@ -1,5 +1,5 @@
 import type { Command } from "commander";
-import type { Session } from "../session.ts";
+import type { Session } from "../core/session.ts";
 import { version } from "../version.ts";
 
 /** Prints berth(1) in roff. It has no date, so that the Debian package stays reproducible. */

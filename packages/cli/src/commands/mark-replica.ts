@@ -5,7 +5,7 @@ import { agentClient } from "@berth/agent/api/client";
 import { AgentError } from "@berth/runtime/agent-error";
 import { readAgentPaths } from "@berth/runtime/config/config-reader";
 import type { Command } from "commander";
-import type { Session } from "../session.ts";
+import type { Session } from "../core/session.ts";
 
 const retryMs = 100;
 

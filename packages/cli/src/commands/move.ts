@@ -1,18 +1,18 @@
 import type { AgentClient } from "@berth/agent/api/client";
 import type { MovePlan } from "@berth/agent/migration/calls";
 import type { Command } from "commander";
-import { type AgentOptions, addAgentOptions, connect } from "../agent-session.ts";
-import { CliError } from "../cli-error.ts";
-import { addConfirmOption, type ConfirmOptions, confirmAct } from "../confirm.ts";
-import { followMoves } from "../move/follow-moves.ts";
-import { addMoveOptions, type MoveOptions, tuningOf } from "../move/move-options.ts";
-import { moveView } from "../move/move-views.ts";
-import { listMoves, planMoves, showPlans, startMoves, unlessOlder } from "../move/plan-moves.ts";
-import { addOperatorOption, prepare, requesterName } from "../operation.ts";
+import { type AgentOptions, addAgentOptions, connect } from "../core/agent-session.ts";
+import { CliError } from "../core/cli-error.ts";
+import { addConfirmOption, type ConfirmOptions, confirmAct } from "../core/confirm.ts";
+import { addOperatorOption, prepare, requesterName } from "../core/operation.ts";
+import { parsePeriod } from "../core/period.ts";
+import { parseGuest } from "../core/resource-name.ts";
+import type { Session } from "../core/session.ts";
+import { followMoves } from "../migration/follow-moves.ts";
+import { addMoveOptions, type MoveOptions, tuningOf } from "../migration/move-options.ts";
+import { moveView } from "../migration/move-views.ts";
+import { listMoves, planMoves, showPlans, startMoves, unlessOlder } from "../migration/plan-moves.ts";
 import { addOutcomeOption, type OutcomeOptions, printOutcomes } from "../output/outcomes.ts";
-import { parsePeriod } from "../period.ts";
-import { parseGuest } from "../resource-name.ts";
-import type { Session } from "../session.ts";
 
 interface Options extends AgentOptions, OutcomeOptions, ConfirmOptions, MoveOptions {
   readonly to?: string;

@@ -5,11 +5,11 @@ import { isSharedPath } from "@berth/agent/policy/shared-path";
 import { defaultCloudUser } from "@berth/policy";
 import type { BerthConfig } from "@berth/runtime/config/berth-config";
 import type { Command } from "commander";
-import { CliError } from "../cli-error.ts";
-import { readDaemonConfig } from "../host-config.ts";
-import { type GuestOptions, readNewGuest } from "../new-guest/guest-options.ts";
+import { CliError } from "../core/cli-error.ts";
+import { readDaemonConfig } from "../core/host-config.ts";
+import type { Session } from "../core/session.ts";
+import { type GuestOptions, readNewGuest } from "../guests/guest-options.ts";
 import { wantsData } from "../output/outcomes.ts";
-import type { Session } from "../session.ts";
 import { addSignOptions, type SignOptions } from "./policy.ts";
 
 type NewOptions = GuestOptions & SignOptions & { readonly push?: true };
@@ -33,7 +33,7 @@ async function create(name: string, options: NewOptions, session: Session): Prom
   const guest = readNewGuest(name, options);
   const { config } = await readDaemonConfig(options, session);
   const announce = () => checkStorage(guest, config, session);
-  const { pushGuest, refuseConflicts } = await import("../new-guest/push-guest.ts");
+  const { pushGuest, refuseConflicts } = await import("../guests/push-guest.ts");
   const { loadPolicy } = await import("@berth/agent/policy/policy-load");
   if (options.push === true) return pushGuest(guest, { config, options, announce }, session);
   if (wantsData(options)) throw new CliError("USAGE", "--output needs --push: without it, the output is policy");

@@ -1,9 +1,9 @@
 import type { Command } from "commander";
-import { type AgentOptions, addAgentOptions, connect } from "../agent-session.ts";
-import { lookAtFleet } from "../fleet-lists.ts";
-import { addOutputOptions } from "../options.ts";
-import type { OutputChoice, Session } from "../session.ts";
-import { addWatchOption, show, type WatchOptions } from "../watch.ts";
+import { type AgentOptions, addAgentOptions, connect } from "../core/agent-session.ts";
+import { addOutputOptions } from "../core/options.ts";
+import type { OutputChoice, Session } from "../core/session.ts";
+import { addWatchOption, show, type WatchOptions } from "../core/watch.ts";
+import { lookAtFleet } from "../lists/fleet-lists.ts";
 
 export function define(command: Command, session: Session): void {
   command.argument("[name...]", "only these hosts");

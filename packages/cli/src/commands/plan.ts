@@ -1,12 +1,12 @@
 import type { PromiseReport } from "@berth/agent/converge/pass-report";
 import type { GuestItem } from "@berth/agent/status/items/status-items";
 import type { Command } from "commander";
-import { type AgentOptions, addSocketOption, connect, isInFleet } from "../agent-session.ts";
-import { CliError } from "../cli-error.ts";
+import { runPass } from "../converge/pass-command.ts";
+import { type AgentOptions, addSocketOption, connect, isInFleet } from "../core/agent-session.ts";
+import { CliError } from "../core/cli-error.ts";
+import { addOutputOptions, addPassOptions, outputChoice, type PassOptions } from "../core/options.ts";
+import type { OutputChoice, Session } from "../core/session.ts";
 import { collect } from "../membership/fleet-options.ts";
-import { addOutputOptions, addPassOptions, outputChoice, type PassOptions } from "../options.ts";
-import { runPass } from "../pass-command.ts";
-import type { OutputChoice, Session } from "../session.ts";
 import { fleetPlanNotes, fleetPlanView } from "../views/fleet-plan-view.ts";
 import { planColumns } from "../views/pass-view.ts";
 

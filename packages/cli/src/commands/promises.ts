@@ -1,7 +1,7 @@
 import type { Command } from "commander";
-import { addClassOptions, addOutputOptions, type ClassOptions, outputChoice } from "../options.ts";
-import { readPolicy } from "../policy-source.ts";
-import type { OutputChoice, Session } from "../session.ts";
+import { addClassOptions, addOutputOptions, type ClassOptions, outputChoice } from "../core/options.ts";
+import type { OutputChoice, Session } from "../core/session.ts";
+import { readPolicy } from "../policy/policy-source.ts";
 import { promiseView } from "../views/promise-view.ts";
 
 /** `berth promises FILE...`: the guests and networks that policy promises here, each with its place in the text. */

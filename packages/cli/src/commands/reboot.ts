@@ -1,13 +1,13 @@
 import type { GuestItem } from "@berth/agent/status/items/status-items";
 import type { Command } from "commander";
-import { connect } from "../agent-session.ts";
-import { addConfirmOption, type ConfirmOptions, confirmAct } from "../confirm.ts";
-import { addPowerOptions, awaitGuest, type PowerOptions } from "../guest-power.ts";
-import { prepare, requesterName } from "../operation.ts";
+import { connect } from "../core/agent-session.ts";
+import { addConfirmOption, type ConfirmOptions, confirmAct } from "../core/confirm.ts";
+import { prepare, requesterName } from "../core/operation.ts";
+import { parsePeriod } from "../core/period.ts";
+import { parseGuest } from "../core/resource-name.ts";
+import type { Session } from "../core/session.ts";
+import { addPowerOptions, awaitGuest, type PowerOptions } from "../guests/guest-power.ts";
 import { printOutcomes } from "../output/outcomes.ts";
-import { parsePeriod } from "../period.ts";
-import { parseGuest } from "../resource-name.ts";
-import type { Session } from "../session.ts";
 
 interface Options extends PowerOptions, ConfirmOptions {
   readonly force?: true;

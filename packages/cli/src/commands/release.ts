@@ -1,13 +1,13 @@
 import type { AgentClient } from "@berth/agent/api/client";
 import type { Command } from "commander";
-import { type AgentOptions, addAgentOptions, connect } from "../agent-session.ts";
-import { addConfirmOption, type ConfirmOptions, confirmAct } from "../confirm.ts";
-import { addOperatorOption, prepare, requesterName } from "../operation.ts";
+import { type AgentOptions, addAgentOptions, connect } from "../core/agent-session.ts";
+import { addConfirmOption, type ConfirmOptions, confirmAct } from "../core/confirm.ts";
+import { addOperatorOption, prepare, requesterName } from "../core/operation.ts";
+import { parsePeriod } from "../core/period.ts";
+import { parseGuest } from "../core/resource-name.ts";
+import type { Session } from "../core/session.ts";
+import { type Progress, waitUntil } from "../core/wait-until.ts";
 import { addOutcomeOption, type OutcomeOptions, printOutcomes } from "../output/outcomes.ts";
-import { parsePeriod } from "../period.ts";
-import { parseGuest } from "../resource-name.ts";
-import type { Session } from "../session.ts";
-import { type Progress, waitUntil } from "../wait-until.ts";
 
 interface Options extends AgentOptions, OutcomeOptions, ConfirmOptions {
   readonly to?: string;

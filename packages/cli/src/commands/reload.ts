@@ -1,12 +1,12 @@
 import type { PolicyItem } from "@berth/agent/status/items/status-items";
 import type { Command } from "commander";
-import { type AgentOptions, addAgentOptions, connect } from "../agent-session.ts";
-import { exitCodes } from "../exit-code.ts";
-import { requesterName } from "../operation.ts";
-import { addOutputOptions, outputChoice } from "../options.ts";
+import { type AgentOptions, addAgentOptions, connect } from "../core/agent-session.ts";
+import { exitCodes } from "../core/exit-code.ts";
+import { requesterName } from "../core/operation.ts";
+import { addOutputOptions, outputChoice } from "../core/options.ts";
+import type { OutputChoice, Session } from "../core/session.ts";
 import type { ListView } from "../output/list-view.ts";
 import { formatCount } from "../output/units.ts";
-import type { OutputChoice, Session } from "../session.ts";
 
 export function define(command: Command, session: Session): void {
   addAgentOptions(addOutputOptions(command))

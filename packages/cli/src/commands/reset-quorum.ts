@@ -1,11 +1,11 @@
 import type { Command } from "commander";
-import { type AgentOptions, addAgentOptions, connect } from "../agent-session.ts";
-import { CliError } from "../cli-error.ts";
-import { requireFenced } from "../confirm.ts";
-import { operatorName, prepare } from "../operation.ts";
-import { repeated } from "../options.ts";
+import { type AgentOptions, addAgentOptions, connect } from "../core/agent-session.ts";
+import { CliError } from "../core/cli-error.ts";
+import { requireFenced } from "../core/confirm.ts";
+import { operatorName, prepare } from "../core/operation.ts";
+import { repeated } from "../core/options.ts";
+import type { Session } from "../core/session.ts";
 import { addOutcomeOption, type OutcomeOptions, printOutcomes } from "../output/outcomes.ts";
-import type { Session } from "../session.ts";
 
 interface Options extends AgentOptions, OutcomeOptions {
   readonly dead?: readonly string[];

@@ -1,9 +1,9 @@
 import { setTimeout as delay } from "node:timers/promises";
 import { readFailure, readUtf8 } from "@berth/runtime/state/read-file";
 import { type Command, Option } from "commander";
-import { CliError } from "../cli-error.ts";
-import { choiceOption } from "../options.ts";
-import type { Session } from "../session.ts";
+import { CliError } from "../core/cli-error.ts";
+import { choiceOption } from "../core/options.ts";
+import type { Session } from "../core/session.ts";
 import type { ControlRequest } from "../simulation/control.ts";
 
 export function define(command: Command, session: Session): void {

@@ -1,12 +1,12 @@
 import type { GuestItem } from "@berth/agent/status/items/status-items";
 import type { Command } from "commander";
-import { connect } from "../agent-session.ts";
-import { addPowerOptions, awaitGuest, copiesOf, type PowerOptions } from "../guest-power.ts";
-import { prepare, requesterName } from "../operation.ts";
+import { connect } from "../core/agent-session.ts";
+import { prepare, requesterName } from "../core/operation.ts";
+import { parsePeriod } from "../core/period.ts";
+import { parseGuest } from "../core/resource-name.ts";
+import type { Session } from "../core/session.ts";
+import { addPowerOptions, awaitGuest, copiesOf, type PowerOptions } from "../guests/guest-power.ts";
 import { type CommandOutcome, printOutcomes } from "../output/outcomes.ts";
-import { parsePeriod } from "../period.ts";
-import { parseGuest } from "../resource-name.ts";
-import type { Session } from "../session.ts";
 
 export function define(command: Command, session: Session): void {
   addPowerOptions(command).action((text: string, options: PowerOptions) => start(parseGuest(text), options, session));

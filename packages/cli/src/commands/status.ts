@@ -1,12 +1,12 @@
 import type { FindingItem, StatusItem } from "@berth/agent/status/items/status-items";
 import type { Command } from "commander";
-import { type AgentOptions, addAgentOptions, connect } from "../agent-session.ts";
-import { exitCodes } from "../exit-code.ts";
-import { addOutputOptions, outputChoice } from "../options.ts";
+import { type AgentOptions, addAgentOptions, connect } from "../core/agent-session.ts";
+import { exitCodes } from "../core/exit-code.ts";
+import { addOutputOptions, outputChoice } from "../core/options.ts";
+import type { OutputChoice, Session } from "../core/session.ts";
+import { addWatchOption, type Screen, show, type WatchOptions } from "../core/watch.ts";
 import type { ListView } from "../output/list-view.ts";
-import type { OutputChoice, Session } from "../session.ts";
 import { statusScreen } from "../views/status-screen.ts";
-import { addWatchOption, type Screen, show, type WatchOptions } from "../watch.ts";
 
 type Options = AgentOptions & OutputChoice & WatchOptions & { readonly detailedExitcode?: true };
 

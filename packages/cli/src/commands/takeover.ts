@@ -1,10 +1,10 @@
 import type { Command } from "commander";
-import { type AgentOptions, addAgentOptions, connect } from "../agent-session.ts";
-import { addConfirmOption, type ConfirmOptions, confirmAct, requireFenced, someOf } from "../confirm.ts";
-import { operatorName, prepare } from "../operation.ts";
+import { type AgentOptions, addAgentOptions, connect } from "../core/agent-session.ts";
+import { addConfirmOption, type ConfirmOptions, confirmAct, requireFenced, someOf } from "../core/confirm.ts";
+import { operatorName, prepare } from "../core/operation.ts";
+import { parseGuest } from "../core/resource-name.ts";
+import type { Session } from "../core/session.ts";
 import { addOutcomeOption, type OutcomeOptions, printOutcomes } from "../output/outcomes.ts";
-import { parseGuest } from "../resource-name.ts";
-import type { Session } from "../session.ts";
 
 interface Options extends AgentOptions, OutcomeOptions, ConfirmOptions {
   readonly from: string;

@@ -1,15 +1,15 @@
 import type { TokenRecord, TokenState } from "@berth/agent/membership/token-store";
 import type { Command } from "commander";
-import { CliError } from "../cli-error.ts";
+import { CliError } from "../core/cli-error.ts";
+import { addOutputOptions, choiceOption, outputChoice } from "../core/options.ts";
+import { parsePeriod } from "../core/period.ts";
+import type { OutputChoice, Session } from "../core/session.ts";
 import { addFleetOptions, type FleetOptions, stateDirOf } from "../membership/fleet-options.ts";
 import { recordDone } from "../membership/preconditions.ts";
 import { noteTokens, tokenDetails } from "../membership/token-text.ts";
-import { addOutputOptions, choiceOption, outputChoice } from "../options.ts";
 import type { ListView } from "../output/list-view.ts";
 import { addOutcomeOption, type CommandOutcome, type OutcomeOptions, printOutcomes } from "../output/outcomes.ts";
 import { formatDuration } from "../output/units.ts";
-import { parsePeriod } from "../period.ts";
-import type { OutputChoice, Session } from "../session.ts";
 
 interface CreateOptions extends FleetOptions, OutcomeOptions {
   readonly ttl: string;

@@ -1,9 +1,9 @@
 import type { Command } from "commander";
-import { addAgentOptions } from "../agent-session.ts";
-import { addOperatorOption } from "../operation.ts";
+import { addAgentOptions } from "../core/agent-session.ts";
+import { addOperatorOption } from "../core/operation.ts";
+import type { Session } from "../core/session.ts";
+import { type CordonOptions, setCordon } from "../migration/set-cordon.ts";
 import { addOutcomeOption } from "../output/outcomes.ts";
-import type { Session } from "../session.ts";
-import { type CordonOptions, setCordon } from "../set-cordon.ts";
 
 export function define(command: Command, session: Session): void {
   command.argument("[host]", "default: this host");

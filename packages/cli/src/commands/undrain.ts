@@ -1,8 +1,8 @@
 import type { Command } from "commander";
-import { type AgentOptions, addAgentOptions, connect } from "../agent-session.ts";
-import { addOperatorOption, prepare, requesterName } from "../operation.ts";
+import { type AgentOptions, addAgentOptions, connect } from "../core/agent-session.ts";
+import { addOperatorOption, prepare, requesterName } from "../core/operation.ts";
+import type { Session } from "../core/session.ts";
 import { addOutcomeOption, type OutcomeOptions, printOutcomes } from "../output/outcomes.ts";
-import type { Session } from "../session.ts";
 
 interface Options extends AgentOptions, OutcomeOptions {
   readonly operator?: string;

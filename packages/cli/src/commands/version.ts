@@ -1,10 +1,10 @@
 import { AgentError } from "@berth/runtime/agent-error";
 import type { Command } from "commander";
-import { type AgentOptions, addAgentOptions, connect } from "../agent-session.ts";
-import { CliError } from "../cli-error.ts";
-import { addOutputOptions, outputChoice } from "../options.ts";
+import { type AgentOptions, addAgentOptions, connect } from "../core/agent-session.ts";
+import { CliError } from "../core/cli-error.ts";
+import { addOutputOptions, outputChoice } from "../core/options.ts";
+import type { OutputChoice, Session } from "../core/session.ts";
 import type { ListView } from "../output/list-view.ts";
-import type { OutputChoice, Session } from "../session.ts";
 import { version } from "../version.ts";
 
 interface Row {

@@ -1,13 +1,13 @@
 import { existsSync } from "node:fs";
 import type { Command } from "commander";
-import { CliError } from "../cli-error.ts";
-import { exitCodes } from "../exit-code.ts";
-import { fleetSign } from "../fleet-sign.ts";
-import { readDaemonConfig } from "../host-config.ts";
+import { CliError } from "../core/cli-error.ts";
+import { exitCodes } from "../core/exit-code.ts";
+import { fleetSign } from "../core/fleet-sign.ts";
+import { readDaemonConfig } from "../core/host-config.ts";
+import type { Session } from "../core/session.ts";
 import { hasAgentUnit, startAgentUnit } from "../membership/agent-unit.ts";
 import { addAddressOptions, enterFleet, type JoinOptions } from "../membership/entry-commands.ts";
 import { tokenSources } from "../membership/given-token.ts";
-import type { Session } from "../session.ts";
 
 export function define(command: Command, session: Session): void {
   addAddressOptions(command.argument("[token]", tokenSources))

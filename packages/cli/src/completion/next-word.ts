@@ -1,6 +1,6 @@
 /** What may be typed next, taken from the commands themselves: no option is offered that a command lacks, and none is missed. */
 import type { Command, Option } from "commander";
-import { subCommand } from "../options.ts";
+import { subCommand } from "../core/options.ts";
 
 export interface Offer {
   readonly word: string;

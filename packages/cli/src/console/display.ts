@@ -6,7 +6,7 @@ import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { shellWord } from "@berth/model";
 import { reasonOf } from "@berth/runtime/agent-error";
-import { CliError } from "../cli-error.ts";
+import { CliError } from "../core/cli-error.ts";
 import { relay } from "./attachment.ts";
 import { InputQueue } from "./input-queue.ts";
 import { type ConsoleRun, explain } from "./serial.ts";

@@ -3,8 +3,8 @@ import { setTimeout as delay } from "node:timers/promises";
 import type { AgentClient } from "@berth/agent/api/client";
 import type { Attachment, ConsoleRequest } from "@berth/agent/guests/console/console-calls";
 import { AgentError } from "@berth/runtime/agent-error";
-import { CliError } from "../cli-error.ts";
-import type { Session } from "../session.ts";
+import { CliError } from "../core/cli-error.ts";
+import type { Session } from "../core/session.ts";
 import { type Outcome, relay } from "./attachment.ts";
 import { InputQueue } from "./input-queue.ts";
 

@@ -1,6 +1,6 @@
 import { Transform } from "node:stream";
 import { fileLimits, formatSize } from "@berth/runtime/state/read-file";
-import { CliError } from "../cli-error.ts";
+import { CliError } from "../core/cli-error.ts";
 
 /** Room for the largest policy file with JSON's escapes. */
 export const maxMessageBytes = 4 * fileLimits.policy.bytes;

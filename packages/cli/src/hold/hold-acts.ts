@@ -3,12 +3,12 @@
 import type { AgentClient } from "@berth/agent/api/client";
 import { endCommand, subjectText, timeOfDay } from "@berth/agent/membership/holds";
 import type { HoldRequest, HoldTaken } from "@berth/agent/status/items/hold-items";
-import { CliError } from "../cli-error.ts";
-import { type ConfirmOptions, confirmAct, someOf } from "../confirm.ts";
-import { prepare } from "../operation.ts";
+import { CliError } from "../core/cli-error.ts";
+import { type ConfirmOptions, confirmAct, someOf } from "../core/confirm.ts";
+import { prepare } from "../core/operation.ts";
+import type { Session } from "../core/session.ts";
+import { type Progress, waitUntil } from "../core/wait-until.ts";
 import type { CommandOutcome } from "../output/outcomes.ts";
-import type { Session } from "../session.ts";
-import { type Progress, waitUntil } from "../wait-until.ts";
 
 export interface HoldScene {
   readonly client: AgentClient;

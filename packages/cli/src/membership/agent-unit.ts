@@ -1,6 +1,6 @@
 import { spawnSync } from "node:child_process";
 import { shellWord } from "@berth/model";
-import type { Session } from "../session.ts";
+import type { Session } from "../core/session.ts";
 
 /** As deploy/set-up.sh installs it; it works on this folder only. */
 const unit = "berth-agent.service";

@@ -1,7 +1,7 @@
 import { isAbsolute, join } from "node:path";
 import type { Command } from "commander";
+import type { Session } from "../core/session.ts";
 import { addOutcomeOption, type OutcomeOptions, printOutcomes } from "../output/outcomes.ts";
-import type { Session } from "../session.ts";
 import { startAgentUnit } from "./agent-unit.ts";
 import { addFleetOptions, type FleetOptions, stateDirOf } from "./fleet-options.ts";
 import { addPassphraseOptions, newPassphrase, oldPassphrase, type PassphraseOptions } from "./passphrase.ts";

@@ -1,10 +1,10 @@
 import type { Command } from "commander";
 import { Option } from "commander";
-import { CliError } from "../cli-error.ts";
-import { choiceOption } from "../options.ts";
+import { CliError } from "../core/cli-error.ts";
+import { choiceOption } from "../core/options.ts";
+import { parsePeriod } from "../core/period.ts";
+import type { Session } from "../core/session.ts";
 import { addOutcomeOption, type OutcomeOptions, printOutcomes } from "../output/outcomes.ts";
-import { parsePeriod } from "../period.ts";
-import type { Session } from "../session.ts";
 import { version } from "../version.ts";
 import { startAgentUnit } from "./agent-unit.ts";
 import { addFleetOptions, collect, type FleetOptions, stateDirOf } from "./fleet-options.ts";

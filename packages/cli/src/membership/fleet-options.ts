@@ -1,7 +1,7 @@
 import type { Command } from "commander";
-import { type AgentOptions, addAgentOptions } from "../agent-session.ts";
-import { readHostConfig } from "../host-config.ts";
-import type { Session } from "../session.ts";
+import { type AgentOptions, addAgentOptions } from "../core/agent-session.ts";
+import { readHostConfig } from "../core/host-config.ts";
+import type { Session } from "../core/session.ts";
 
 export interface FleetOptions extends AgentOptions {
   readonly stateDir?: string;

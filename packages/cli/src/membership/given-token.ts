@@ -1,7 +1,7 @@
 import { decodeSecret } from "@berth/runtime/process/decoded-text";
 import { readBytes } from "@berth/runtime/state/read-file";
-import { CliError } from "../cli-error.ts";
-import type { Session } from "../session.ts";
+import { CliError } from "../core/cli-error.ts";
+import type { Session } from "../core/session.ts";
 
 export const tokenSources =
   "`-` reads it from stdin; if omitted, it is read from BERTH_TOKEN or a prompt. All three keep it out of process lists";

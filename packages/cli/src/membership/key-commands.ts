@@ -1,8 +1,8 @@
 /** `berth fleet key export|import`: copies of the fleet key, so that the fleet outlives the disk that it was founded on. */
 import { isAbsolute, join } from "node:path";
 import type { Command } from "commander";
+import type { Session } from "../core/session.ts";
 import { addOutcomeOption, type OutcomeOptions, printOutcomes } from "../output/outcomes.ts";
-import type { Session } from "../session.ts";
 import { addFleetOptions, type FleetOptions, stateDirOf } from "./fleet-options.ts";
 import { addPassphraseOptions, newPassphrase, oldPassphrase, type PassphraseOptions } from "./passphrase.ts";
 import { recordDone } from "./preconditions.ts";

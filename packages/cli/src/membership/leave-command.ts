@@ -1,14 +1,14 @@
 import { readdirSync } from "node:fs";
 import { join } from "node:path";
 import type { Command } from "commander";
-import { connect } from "../agent-session.ts";
-import { CliError } from "../cli-error.ts";
-import { addConfirmOption, type ConfirmOptions, confirmAct, someOf } from "../confirm.ts";
-import { fleetSign } from "../fleet-sign.ts";
-import { operatorName } from "../operation.ts";
+import { connect } from "../core/agent-session.ts";
+import { CliError } from "../core/cli-error.ts";
+import { addConfirmOption, type ConfirmOptions, confirmAct, someOf } from "../core/confirm.ts";
+import { fleetSign } from "../core/fleet-sign.ts";
+import { operatorName } from "../core/operation.ts";
+import type { Session } from "../core/session.ts";
+import { waitUntil } from "../core/wait-until.ts";
 import { addOutcomeOption, type OutcomeOptions, printOutcomes } from "../output/outcomes.ts";
-import type { Session } from "../session.ts";
-import { waitUntil } from "../wait-until.ts";
 import { addFleetOptions, type FleetOptions, stateDirOf } from "./fleet-options.ts";
 import { type ForceOptions, recordDone, recordInsistence } from "./preconditions.ts";
 

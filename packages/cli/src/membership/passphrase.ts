@@ -3,8 +3,8 @@
 import { decodeSecret } from "@berth/runtime/process/decoded-text";
 import { readBytes, readFailure } from "@berth/runtime/state/read-file";
 import type { Command } from "commander";
-import { CliError } from "../cli-error.ts";
-import type { Session } from "../session.ts";
+import { CliError } from "../core/cli-error.ts";
+import type { Session } from "../core/session.ts";
 
 export interface PassphraseOptions {
   readonly passphrase?: true;

@@ -4,10 +4,10 @@
  */
 
 import type { DiskView } from "@berth/agent/membership/leave-fleet";
-import { connect } from "../agent-session.ts";
-import { CliError } from "../cli-error.ts";
-import { operatorName, prepare, requesterName } from "../operation.ts";
-import type { Session } from "../session.ts";
+import { connect } from "../core/agent-session.ts";
+import { CliError } from "../core/cli-error.ts";
+import { operatorName, prepare, requesterName } from "../core/operation.ts";
+import type { Session } from "../core/session.ts";
 import { type FleetOptions, stateDirOf } from "./fleet-options.ts";
 
 export interface VotersKnown {

@@ -1,14 +1,14 @@
 import type { AgentClient } from "@berth/agent/api/client";
 import type { Command } from "commander";
-import { type AgentOptions, addAgentOptions, connect } from "../agent-session.ts";
-import { CliError } from "../cli-error.ts";
-import { addOperatorOption, prepare, requesterName } from "../operation.ts";
-import { addOutputOptions, choiceArgument, outputChoice } from "../options.ts";
+import { type AgentOptions, addAgentOptions, connect } from "../core/agent-session.ts";
+import { CliError } from "../core/cli-error.ts";
+import { addOperatorOption, prepare, requesterName } from "../core/operation.ts";
+import { addOutputOptions, choiceArgument, outputChoice } from "../core/options.ts";
+import { parsePeriod } from "../core/period.ts";
+import type { OutputChoice, Session } from "../core/session.ts";
+import { type Progress, waitUntil } from "../core/wait-until.ts";
 import type { ListView } from "../output/list-view.ts";
 import { printOutcomes } from "../output/outcomes.ts";
-import { parsePeriod } from "../period.ts";
-import type { OutputChoice, Session } from "../session.ts";
-import { type Progress, waitUntil } from "../wait-until.ts";
 
 export const profileNames = ["fast", "lan", "lan-watchdog", "standard", "wan"] as const;
 type ProfileName = (typeof profileNames)[number];

@@ -3,8 +3,8 @@
  * stdout, in the frame of every other answer.
  */
 import type { Command } from "commander";
-import { choiceOption } from "../options.ts";
-import type { Session } from "../session.ts";
+import { choiceOption } from "../core/options.ts";
+import type { Session } from "../core/session.ts";
 import { type ListView, type OutputFormat, outputFormats } from "./list-view.ts";
 
 export interface OutcomeOptions {

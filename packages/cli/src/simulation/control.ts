@@ -5,8 +5,8 @@
 import { once } from "node:events";
 import { connect, createServer, type Server, type Socket } from "node:net";
 import { createInterface } from "node:readline";
-import { CliError } from "../cli-error.ts";
-import { exitCodes } from "../exit-code.ts";
+import { CliError } from "../core/cli-error.ts";
+import { exitCodes } from "../core/exit-code.ts";
 import type { SimulationStatus } from "./simulation-status.ts";
 
 export type ControlRequest =

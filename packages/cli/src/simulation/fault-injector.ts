@@ -1,5 +1,5 @@
 /** What can be done to a simulated fleet: cuts of its network, losses of hosts and processes, and their ends. */
-import { CliError } from "../cli-error.ts";
+import { CliError } from "../core/cli-error.ts";
 import type { AgentWatch } from "./agent-watch.ts";
 import type { ControlAnswer, ControlRequest } from "./control.ts";
 import type { Role, SimulatedHost } from "./simulated-host.ts";

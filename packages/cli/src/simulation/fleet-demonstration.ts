@@ -1,7 +1,7 @@
 /** The main job, shown: a fleet loses a host, is partitioned twice, and has each guest run once all the time. */
 import { setTimeout as delay } from "node:timers/promises";
-import { CliError } from "../cli-error.ts";
-import type { Session } from "../session.ts";
+import { CliError } from "../core/cli-error.ts";
+import type { Session } from "../core/session.ts";
 import type { ControlRequest } from "./control.ts";
 import { renderIncidents } from "./incident-report.ts";
 import { isUp } from "./run-simulation.ts";

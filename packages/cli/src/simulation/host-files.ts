@@ -3,7 +3,7 @@ import { mkdirSync, writeFileSync } from "node:fs";
 import { makeFleet } from "@berth/agent/membership/make-fleet";
 import { profiles } from "@berth/claims";
 import { addDefaultNetwork, embeddedOptionsPath, StateStore } from "@berth/drivers/embedded/index";
-import { CliError } from "../cli-error.ts";
+import { CliError } from "../core/cli-error.ts";
 import type { SimulatedNetwork } from "./simulated-network.ts";
 import { placesOf, type SimulationPlan } from "./simulation-plan.ts";
 

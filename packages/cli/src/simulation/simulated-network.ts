@@ -2,7 +2,7 @@
 import { randomInt } from "node:crypto";
 import { once } from "node:events";
 import { createServer } from "node:net";
-import { CliError } from "../cli-error.ts";
+import { CliError } from "../core/cli-error.ts";
 import { SimulatedLink } from "./simulated-link.ts";
 
 export interface Way {

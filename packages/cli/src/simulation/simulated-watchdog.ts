@@ -5,7 +5,7 @@
 import { spawnSync } from "node:child_process";
 import { constants, openSync } from "node:fs";
 import { Socket } from "node:net";
-import { CliError } from "../cli-error.ts";
+import { CliError } from "../core/cli-error.ts";
 
 export interface WatchdogInit {
   readonly path: string;

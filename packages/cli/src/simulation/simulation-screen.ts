@@ -1,5 +1,5 @@
 /** How a simulation is followed: a view that renews itself on a terminal, one line per happening anywhere else. */
-import type { Session } from "../session.ts";
+import type { Session } from "../core/session.ts";
 import type { SimulationStatus, StoryLine } from "./simulation-status.ts";
 import { overlapText, renderSimulation, storyText } from "./simulation-view.ts";
 

@@ -1,7 +1,7 @@
 /** A fleet of real agents on this machine: founds it, starts it, does to it what it is told, and shows what comes of it. */
 import { setTimeout as delay } from "node:timers/promises";
 import { reasonOf } from "@berth/runtime/agent-error";
-import { CliError } from "../cli-error.ts";
+import { CliError } from "../core/cli-error.ts";
 import { type ControlAnswer, type ControlRequest, ControlServer } from "./control.ts";
 import { type ActDependencies, FaultInjector } from "./fault-injector.ts";
 import { Guardian } from "./guardian.ts";

@@ -1,4 +1,4 @@
-import type { HostRow } from "../host-view.ts";
+import type { HostRow } from "../lists/host-view.ts";
 import type { Column } from "../output/table.ts";
 import { formatDuration } from "../output/units.ts";
 

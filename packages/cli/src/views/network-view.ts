@@ -1,5 +1,5 @@
 import type { ObservedNetwork } from "@berth/model";
-import type { NetworkRow } from "../host-view.ts";
+import type { NetworkRow } from "../lists/host-view.ts";
 import type { ListView } from "../output/list-view.ts";
 import { ageColumn, commonJson, promisedCell, stateOf, uriColumn, yesNo } from "./host-columns.ts";
 

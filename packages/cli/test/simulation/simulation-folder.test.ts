@@ -11,7 +11,7 @@ import {
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from "vitest";
-import type { Session } from "../../src/session.ts";
+import type { Session } from "../../src/core/session.ts";
 import { detachSimulation } from "../../src/simulation/run-simulation.ts";
 import { readMark, takeDirectory } from "../../src/simulation/simulation-folder.ts";
 

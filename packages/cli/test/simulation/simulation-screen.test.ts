@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { Session } from "../../src/session.ts";
+import { Session } from "../../src/core/session.ts";
 import { openScreen } from "../../src/simulation/simulation-screen.ts";
 import type { SimulationStatus, StoryLine } from "../../src/simulation/simulation-status.ts";
 

@@ -1,0 +1,91 @@
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import type { HostView } from "@berth/claims";
+import { EmbeddedHypervisor } from "@berth/drivers/embedded/embedded-hypervisor";
+import { StateStore } from "@berth/drivers/embedded/index";
+import type { XmlResults, XmlView } from "@berth/drivers/hypervisor";
+import { HypervisorConnections } from "@berth/drivers/hypervisor-connections";
+import type { Observation } from "@berth/model";
+import { defaultConfig } from "@berth/runtime/config/berth-config";
+import { type StepInit, stepOf } from "../../../../test/support/drivers/contract-host.ts";
+import { FleetPass } from "../../src/converge/fleet-pass.ts";
+import type { PromiseReport } from "../../src/converge/pass-report.ts";
+import { PolicyState } from "../../src/core/current-policy.ts";
+import { DomainState } from "../../src/core/observed-domains.ts";
+import { loadPolicy } from "../../src/policy/policy-load.ts";
+import { fleetPolicy, type GuestLine } from "../dead-man/fleet-policy.ts";
+
+/** The embedded hypervisor counts no interfaces on its networks, as libvirt does; so the test says how many there are. */
+class CountingHypervisor extends EmbeddedHypervisor {
+  interfaces = 0;
+
+  override async networkXml(names: readonly string[], view: XmlView): Promise<XmlResults> {
+    const answers = await super.networkXml(names, view);
+    if (view !== "active" || this.interfaces === 0) return answers;
+    const counted = (xml: string) => xml.replace("<network", `<network connections='${this.interfaces}'`);
+    return { ...answers, texts: new Map([...answers.texts].map(([name, xml]) => [name, counted(xml)])) };
+  }
+}
+
+/** The pass of one host of a fleet, with what the protocol says of its guests in the test's hand. */
+export class PassGround {
+  readonly #directory = mkdtempSync(join(tmpdir(), "berth-pass-"));
+  readonly #config = {
+    ...defaultConfig,
+    embedded: true,
+    stateDir: this.#directory,
+    policyPath: join(this.#directory, "p.cf"),
+  };
+  readonly hypervisor = new CountingHypervisor({ store: new StateStore(join(this.#directory, "embedded.json")) });
+  readonly #pass: FleetPass;
+  readonly #policy = new PolicyState();
+  /** Whether the protocol holds claims for the guests here. */
+  owned = false;
+
+  constructor() {
+    const view = () => ({ leaseRemainingMs: 1_000, guests: [] }) as unknown as HostView;
+    this.#pass = new FleetPass({
+      config: this.#config,
+      hypervisors: {
+        connections: new HypervisorConnections({ config: this.#config, open: async () => this.hypervisor }),
+      },
+      policy: this.#policy,
+      domains: new DomainState(),
+      ownership: { view, owns: () => this.owned, guest: () => undefined },
+      startCheck: { recordOf: () => undefined, waiver: () => undefined, awaitsRestore: () => false },
+      managed: { run: async () => new Map() },
+    });
+  }
+
+  /** One pass with a policy that promises these lines. */
+  async run(...lines: readonly GuestLine[]): Promise<readonly PromiseReport[]> {
+    await this.#promise(lines);
+    return (await this.#pass.run()).promises;
+  }
+
+  /** Makes ready what the start of a guest needs, as the protocol asks for it. */
+  async prepare(guest: string, ...lines: readonly GuestLine[]): Promise<void> {
+    await this.#promise(lines);
+    await this.#pass.prepare(guest);
+  }
+
+  /** What the protocol orders, or a person. */
+  async perform(step: StepInit): Promise<void> {
+    await this.hypervisor.perform(stepOf(step));
+  }
+
+  async look(): Promise<Observation> {
+    return this.hypervisor.observe();
+  }
+
+  close(): void {
+    rmSync(this.#directory, { recursive: true, force: true });
+  }
+
+  async #promise(lines: readonly GuestLine[]): Promise<void> {
+    writeFileSync(this.#config.policyPath, fleetPolicy(lines));
+    const { promises } = await loadPolicy({ files: [], config: this.#config });
+    this.#policy.inForce = { ...this.#policy.inForce, promises };
+  }
+}

@@ -1,0 +1,139 @@
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { EmbeddedHypervisor } from "@berth/drivers/embedded/embedded-hypervisor";
+import { StateStore } from "@berth/drivers/embedded/index";
+import type { PromisePlan, Step } from "@berth/planner";
+import { afterEach, beforeEach, expect, test } from "vitest";
+import { stepOf } from "../../../../test/support/drivers/contract-host.ts";
+import { performPlan } from "../../src/converge/plan-execution.ts";
+import { guestPromise } from "../drivers/guest-promise.ts";
+
+let directory: string;
+let hypervisor: EmbeddedHypervisor;
+beforeEach(() => {
+  directory = mkdtempSync(join(tmpdir(), "berth-execution-"));
+  hypervisor = new EmbeddedHypervisor({ store: new StateStore(join(directory, "embedded.json")) });
+});
+afterEach(async () => {
+  await hypervisor.close();
+  rmSync(directory, { recursive: true, force: true });
+});
+
+const xml = (name: string, deaf = false) =>
+  `<domain type='kvm'><name>${name}</name><memory>32768</memory><os><type>hvm</type></os>${
+    deaf ? "<metadata><berth:embedded xmlns:berth='urn:berth:embedded' on-shutdown='ignore'/></metadata>" : ""
+  }</domain>`;
+const define = (domain: string, deaf = false) => stepOf({ kind: "define-domain", domain, xml: xml(domain, deaf) });
+const start = (domain: string) => stepOf({ kind: "start-domain", domain, paused: false, discardSave: false });
+const shutdown = (domain: string, timeoutMs: number) => stepOf({ kind: "shutdown-domain", domain, timeoutMs });
+
+function item(name: string, stage: PromisePlan["stage"], steps: readonly Step[]): PromisePlan {
+  return {
+    promise: guestPromise(name),
+    stage,
+    goal: "running",
+    here: "running",
+    from: "absent",
+    steps,
+    pending: [],
+    outcomeWithoutSteps: "kept",
+    warnings: [],
+  };
+}
+
+/** Performs and returns what happened as `begin|end name kind` lines. */
+async function perform(items: readonly PromisePlan[], signal?: AbortSignal, onLine: (line: string) => void = () => {}) {
+  const log: string[] = [];
+  const results = await performPlan({ items }, hypervisor, {
+    ...(signal !== undefined && { signal }),
+    onStep: (name, step, report) => {
+      log.push(`${report === undefined ? "begin" : "end"} ${name} ${step.kind}`);
+      onLine(log.at(-1) ?? "");
+    },
+  });
+  return { log, results };
+}
+
+test("the steps of an item go in order, and a stage begins when the one before it has ended", async () => {
+  const { log } = await perform([
+    item("late", 2, [define("late"), start("late")]),
+    item("early", 1, [define("early")]),
+  ]);
+  expect(log).toEqual([
+    "begin early define-domain",
+    "end early define-domain",
+    "begin late define-domain",
+    "end late define-domain",
+    "begin late start-domain",
+    "end late start-domain",
+  ]);
+});
+
+test("items of one stage go side by side: a guest that takes long to stop keeps no other waiting", async () => {
+  await perform([item("slow", 1, [define("slow", true), start("slow")])]);
+  const quickEnds = new AbortController();
+  const items = [
+    item("slow", 1, [shutdown("slow", 3_600_000)]),
+    item("quick", 1, [define("quick"), start("quick"), shutdown("quick", 3_600_000)]),
+  ];
+  const { log } = await perform(items, quickEnds.signal, (line) => {
+    if (line === "end quick shutdown-domain") quickEnds.abort();
+  });
+  expect(log.slice(-2)).toEqual(["end quick shutdown-domain", "end slow shutdown-domain"]);
+});
+
+test("a step that fails ends its item and no other, and says the hypervisor's reason", async () => {
+  const bad = item("bad", 2, [define("bad"), stepOf({ kind: "resume-domain", domain: "bad" }), start("bad")]);
+  const good = item("good", 2, [define("good"), start("good")]);
+  const { results } = await perform([bad, good]);
+  expect(results.get(bad)?.steps.map(({ result }) => result)).toEqual(["done", "failed", "not-run"]);
+  expect(results.get(bad)?.failure).toEqual({
+    code: "OPERATION_INVALID",
+    message: "Requested operation is not valid: domain is not running",
+  });
+  expect(results.get(good)?.steps.map(({ result }) => result)).toEqual(["done", "done"]);
+});
+
+test("after a signal the running step ends, and no further one begins", async () => {
+  const aborting = new AbortController();
+  const items = ["a", "b"].map((name) => item(name, 2, [define(name), start(name)]));
+  const log: string[] = [];
+  const results = await performPlan({ items }, hypervisor, {
+    signal: aborting.signal,
+    onStep: (name, step, report) => {
+      log.push(`${report === undefined ? "begin" : "end"} ${name} ${step.kind}`);
+      aborting.abort();
+    },
+  });
+  expect(log).toEqual(["begin a define-domain", "end a define-domain"]);
+  expect(items.map((one) => results.get(one)?.steps.map(({ result }) => result))).toEqual([
+    ["done", "not-run"],
+    ["not-run", "not-run"],
+  ]);
+  expect(items.map((one) => results.get(one)?.interrupted)).toEqual([true, true]);
+});
+
+test("no more steps run at one moment than the hypervisor is good for, and stops do not take the place of starts", async () => {
+  await perform(
+    Array.from({ length: 6 }, (_, index) => item(`s${index}`, 1, [define(`s${index}`, true), start(`s${index}`)])),
+  );
+  const narrow = Object.assign(Object.create(hypervisor) as EmbeddedHypervisor, {
+    concurrency: { changes: 2, stops: 3 },
+    perform: (step: Step) => hypervisor.perform(step),
+  });
+  let now = { starts: 0, stops: 0 };
+  const most = { starts: 0, stops: 0 };
+  const items = [
+    ...Array.from({ length: 6 }, (_, index) => item(`s${index}`, 1, [shutdown(`s${index}`, 30)])),
+    ...Array.from({ length: 6 }, (_, index) => item(`d${index}`, 1, [define(`d${index}`)])),
+  ];
+  await performPlan({ items }, narrow, {
+    onStep: (_, step, report) => {
+      const kind = step.kind === "shutdown-domain" ? "stops" : "starts";
+      now = { ...now, [kind]: now[kind] + (report === undefined ? 1 : -1) };
+      most[kind] = Math.max(most[kind], now[kind]);
+    },
+  });
+  expect(most).toEqual({ starts: 2, stops: 3 });
+});

@@ -1,0 +1,117 @@
+import { profiles } from "@berth/claims";
+import { type HypervisorOpener, openHypervisor } from "@berth/drivers/driver-table";
+import { CloudHypervisor } from "@berth/drivers/ec2/cloud-hypervisor";
+import { openCloudClient } from "@berth/drivers/ec2/open-cloud";
+import { tokenDirectoryOf } from "@berth/drivers/ec2/recent-launches";
+import type { BerthConfig } from "@berth/runtime/config/berth-config";
+import { afterEach, beforeAll, beforeEach, expect, test } from "vitest";
+import { copyText, guestItems } from "../../../src/status/views/fleet-guests.ts";
+import { DaemonFleet, type DaemonFleetInit } from "../../daemon/daemon-fleet.ts";
+import { fleetPolicy, type GuestLine } from "../../dead-man/fleet-policy.ts";
+import { type CloudStandin, startCloud } from "./cloud-standin.ts";
+
+const resources = { env_baseline: "ami-01234560", env_cpus: "2", env_memory: "1048576" };
+const web1 = (state: string): GuestLine => ({ name: "web1", type: "ec2", state, resources });
+/** A fleet on a busy machine may need long until it has its first lease. */
+const patienceMs = 60_000;
+
+let cloud: CloudStandin;
+// All hosts of the fleet are in this process, which stands still while it loads.
+beforeAll(async () => {
+  await import("@aws-sdk/client-ec2");
+});
+beforeEach(async () => {
+  cloud = await startCloud({ lateMs: 400 });
+});
+afterEach(() => cloud.close());
+
+/** On a slow machine the manager may change before the first launch, which must then not wait five minutes. */
+const openWithShortLag: HypervisorOpener = async (uri, config) => {
+  if (uri !== cloud.endpoint) return openHypervisor(uri, config);
+  const settings = config.clouds.ec2 ?? {};
+  return new CloudHypervisor(
+    { client: await openCloudClient("ec2", uri, settings) },
+    { uri, seed: config.identitySeed, settings, lagMs: 2_000, tokenDirectory: tokenDirectoryOf(config) },
+  );
+};
+
+/** Two hosts that manage, and a witness. */
+const startFleet = (
+  clouds: (host: string) => BerthConfig["clouds"] = () => ({}),
+  init: Partial<DaemonFleetInit> = {},
+) =>
+  DaemonFleet.start({
+    witnesses: ["h3"],
+    profile: profiles.lan,
+    guests: [web1("create")],
+    config: (host) => ({ uris: { ec2: cloud.endpoint }, clouds: clouds(host) }),
+    agent: () => ({ passPeriodSeconds: 2 }),
+    start: () => ({ openHypervisor: openWithShortLag }),
+    ...init,
+  });
+/** Calls that changed something, by name. */
+const changes = () =>
+  cloud.calls.flatMap(({ action, done }) => (done && !action.startsWith("Describe") ? [action] : []));
+const managersIn = (fleet: DaemonFleet) =>
+  fleet.hosts.flatMap(({ host, agent }) => {
+    const view = agent?.snapshot().claims.guests.find(({ guest }) => guest === "web1");
+    return view?.owned === true && view.phase === "running" ? [host] : [];
+  });
+const states = () => cloud.account.named("web1").map(({ state }) => state);
+const otherThan = (host: string) => (host === "h1" ? "h2" : "h1");
+
+test("one host of a fleet makes the instance, others take over its management and touch nothing, and the last one does what policy says then", async () => {
+  await using fleet = await startFleet();
+  const managers = () => managersIn(fleet);
+  await fleet.until(states, ["running"], patienceMs);
+  expect(changes()).toEqual(["RunInstances"]);
+  const [first = ""] = managers();
+  const second = otherThan(first);
+
+  const looks = cloud.calls.length;
+  await fleet.cutPower(first);
+  await fleet.until(managers, [second], patienceMs);
+  await fleet.until(() => cloud.calls.length > looks, true);
+  expect(states()).toEqual(["running"]);
+  await fleet.until(() => guestItems(fleet.snapshot("h3")).map(copyText), [`at ec2:test-1, managed by ${second}`]);
+
+  fleet.host(first).deadMan.start();
+  await fleet.startAgent(first);
+  await fleet.until(() => fleet.snapshot(first).claims.leaseRemainingMs > 0, true);
+  await fleet.agent(second).operate({ command: { kind: "drain" } });
+  await fleet.until(managers, [first], patienceMs);
+  expect(changes()).toEqual(["RunInstances"]);
+
+  fleet.writePolicy(fleetPolicy([web1("down")]));
+  await fleet.until(states, ["stopped"]);
+  expect(changes()).toEqual(["RunInstances", "StopInstances"]);
+});
+
+test("a host that would look for the instance in another region makes no second one, and says why", async () => {
+  await using fleet = await startFleet((host) => ({ ec2: { region: `region-of-${host}` } }));
+  await fleet.until(states, ["running"], patienceMs);
+  const [first = ""] = managersIn(fleet);
+  const second = otherThan(first);
+  const reported = () =>
+    fleet
+      .snapshot(second)
+      .gossip.flatMap(({ what: { origin, body } }) => (origin === first && body?.kind === "guest" ? body.state : []));
+  await fleet.until(reported, ["running"]);
+  await fleet.cutPower(first);
+  const reason = () => fleet.snapshot(second).lastPass?.promises.find(({ outcome }) => outcome === "failed")?.reason;
+  await fleet.until(() => reason()?.startsWith(`${first} expects it in a different cloud or region`), true, patienceMs);
+  expect(changes()).toEqual(["RunInstances"]);
+});
+
+test("a host that has just taken over launches nothing, since an instance in another zone may be unlisted", async () => {
+  await using fleet = await startFleet(undefined, { guests: [web1("delete")], start: () => ({}) });
+  await fleet.until(() => managersIn(fleet).length, 1, patienceMs);
+  const [first = ""] = managersIn(fleet);
+  const second = otherThan(first);
+  await fleet.agent(first).operate({ command: { kind: "drain" } });
+  await fleet.until(() => managersIn(fleet), [second], patienceMs);
+  fleet.writePolicy(fleetPolicy([web1("create")]));
+  const reason = () => fleet.snapshot(second).lastPass?.promises.find(({ outcome }) => outcome === "failed")?.reason;
+  await fleet.until(() => reason()?.includes("previous manager") === true || states().length > 0, true, patienceMs);
+  expect(changes()).toEqual([]);
+});

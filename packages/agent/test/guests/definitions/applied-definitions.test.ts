@@ -1,0 +1,31 @@
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { expect, it, onTestFinished } from "vitest";
+import { AppliedDefinitions } from "../../../src/guests/definitions/applied-definitions.ts";
+
+const record = { stated: "policy", applied: "libvirt", inSync: true } as const;
+
+function twoProcesses(): [AppliedDefinitions, AppliedDefinitions] {
+  const stateDir = mkdtempSync(join(tmpdir(), "berth-applied-"));
+  onTestFinished(() => rmSync(stateDir, { recursive: true }));
+  return [new AppliedDefinitions({ stateDir }), new AppliedDefinitions({ stateDir })];
+}
+
+it("a record that was read ahead is quiet only for exactly its texts", () => {
+  const [writer, reader] = twoProcesses();
+  writer.put("u", record);
+  expect(reader.readAhead("u", "policy")).toBe(true);
+  expect(reader.quiet("u", "policy", "edited by hand")).toBeUndefined();
+  expect(reader.quiet("u", "policy", "libvirt")).toEqual(record);
+  expect(reader.readAhead("u", "policy")).toBe(false);
+  expect(reader.quiet("u", "policy", "edited by hand")).toBeUndefined();
+  expect(reader.quiet("u", "new policy", "libvirt")).toBeUndefined();
+});
+
+it("a record is not quiet while a change waits for the next start", () => {
+  const [writer, reader] = twoProcesses();
+  writer.put("u", { ...record, running: { run: 1, definition: "earlier", tried: {} } });
+  expect(reader.quiet("u", "policy", "libvirt")).toBeUndefined();
+  expect(reader.isInForce("u", "policy", "libvirt")).toBe(true);
+});

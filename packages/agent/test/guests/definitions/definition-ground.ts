@@ -1,0 +1,29 @@
+/** A real libvirtd with Berth on it, and a folder for policies. */
+import { chmodSync, mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { defaultConfig } from "@berth/runtime/config/berth-config";
+import { type PrivateLibvirtd, startLibvirtd } from "../../../../../test/support/libvirtd.ts";
+import { BerthHost } from "../../../src/converge/converge.ts";
+
+export interface DefinitionGround {
+  readonly libvirtd: PrivateLibvirtd;
+  readonly berth: BerthHost;
+  readonly folder: string;
+  close(): Promise<void>;
+}
+
+export async function openGround(start: () => Promise<PrivateLibvirtd> = startLibvirtd): Promise<DefinitionGround> {
+  const libvirtd = await start();
+  const directory = mkdtempSync(join(tmpdir(), "berth-definitions-"));
+  // QEMU is not root, and reads images there.
+  chmodSync(directory, 0o755);
+  const config = { ...defaultConfig, uris: { kvm: libvirtd.qemuUri() }, stateDir: join(directory, "state") };
+  const berth = new BerthHost({ config: { ...config, shutdownTimeoutMs: 200 } });
+  const close = async () => {
+    await berth.close();
+    await libvirtd.stop();
+    rmSync(directory, { recursive: true, force: true });
+  };
+  return { libvirtd, berth, folder: directory, close };
+}

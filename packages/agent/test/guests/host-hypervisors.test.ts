@@ -1,0 +1,76 @@
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import type { Hypervisor, LifecycleEvent } from "@berth/drivers/hypervisor";
+import { AgentError } from "@berth/runtime/agent-error";
+import { defaultConfig } from "@berth/runtime/config/berth-config";
+import { afterEach, beforeEach, expect, test } from "vitest";
+import { HostHypervisors } from "../../src/guests/host-hypervisors.ts";
+import { knownTypesPath, mendKnownTypes } from "../../src/guests/known-types.ts";
+import { hostContext } from "../core/host-context.ts";
+
+let stateDir = "";
+beforeEach(() => {
+  stateDir = mkdtempSync(join(tmpdir(), "berth-hypervisors-"));
+});
+afterEach(() => rmSync(stateDir, { recursive: true }));
+
+const open = (differences = {}) =>
+  new HostHypervisors({ ...hostContext(), config: { ...defaultConfig, stateDir, ...differences } });
+
+test("a hypervisor that was ever used is looked at from the start of the next life on", () => {
+  const first = open();
+  expect(first.uris).toEqual(["qemu:///system"]);
+  first.use(["kvm", "xen"]);
+  expect(readFileSync(knownTypesPath(stateDir), "utf8")).toBe("kvm\nxen\n");
+  expect(open().uris).toEqual(["qemu:///system", "xen:///system"]);
+});
+
+test.each([
+  ["kvm\nxe", ["qemu:///system", "xen:///system"], "kvm\nxen\n", /truncated after "xe".* kvm, xen$/],
+  ["k", ["qemu:///system"], "kvm\n", /truncated after "k"/],
+  ["", ["qemu:///system"], "", /is empty/],
+  ["kvm\r\nxen", ["qemu:///system", "xen:///system"], "kvm\r\nxen", undefined],
+])("a list of hypervisors that was cut off, %j, still says what it said", (text, uris, mended, told) => {
+  writeFileSync(knownTypesPath(stateDir), text);
+  expect(open().uris).toEqual(uris);
+  const said = mendKnownTypes(stateDir);
+  if (told === undefined) expect(said).toBeUndefined();
+  else expect(said).toMatch(told);
+  expect(open().uris).toEqual(uris);
+  expect(readFileSync(knownTypesPath(stateDir), "utf8")).toBe(mended);
+});
+
+test("a list of hypervisors with a line that can mean none of them is refused: its guests would count as off", () => {
+  writeFileSync(knownTypesPath(stateDir), "kvm\nqemu\n");
+  expect(() => open()).toThrow("unknown guest type");
+});
+
+test("hypervisors that the dead-man does not watch are named", () => {
+  const both = open();
+  both.use(["kvm", "xen"]);
+  expect(both.unwatched).toEqual(["xen:///system"]);
+  expect(open({ embedded: true }).unwatched).toEqual([]);
+});
+
+test("events that could not be subscribed to are subscribed to at the next occasion", async () => {
+  let asked = 0;
+  const listeners: ((event: LifecycleEvent) => void)[] = [];
+  const hypervisor = {
+    alive: true,
+    onLifecycle: async (listener: (event: LifecycleEvent) => void) => {
+      asked += 1;
+      if (asked === 1) throw new AgentError("HYPERVISOR_LOST", "the deadline passed");
+      listeners.push(listener);
+    },
+  } as unknown as Hypervisor;
+  const heard: string[] = [];
+  const context = { ...hostContext(), config: { ...defaultConfig, stateDir } };
+  context.events.on("domain-event", ({ domain }) => heard.push(domain));
+  const hypervisors = new HostHypervisors({ ...context, openHypervisor: async () => hypervisor });
+  await expect(hypervisors.calm("qemu:///system")).rejects.toThrow("the deadline passed");
+  await hypervisors.calm("qemu:///system");
+  await hypervisors.calm("qemu:///system");
+  for (const listener of listeners) listener({ domain: "web1", uuid: "", change: "started" });
+  expect(heard).toEqual(["web1"]);
+});

@@ -1,0 +1,58 @@
+import { expect, it } from "vitest";
+import { checkRequest } from "../../src/operations/check-request.ts";
+import type { Command } from "../../src/operations/command-table.ts";
+import type { AgentSnapshot } from "../../src/status/agent-snapshot.ts";
+import { buildSnapshot } from "../api/snapshot-builder.ts";
+
+const operator = "ann";
+const fleet = (silent = {}) => buildSnapshot({ hosts: ["h1", "h2", "h3"], guests: { web1: "h1", web3: "h3" }, silent });
+const stop = (guest: string): Command => ({ kind: "stop", guest, operator });
+const reboot: Command = { kind: "reboot", guest: "web1" };
+
+function withClaims(claims: Partial<AgentSnapshot["claims"]>, snapshot = fleet()): AgentSnapshot {
+  return { ...snapshot, claims: { ...snapshot.claims, ...claims } };
+}
+
+function withView(view: Partial<AgentSnapshot["claims"]["guests"][number]>): AgentSnapshot {
+  return withClaims({ guests: fleet().claims.guests.map((one) => ({ ...one, ...view })) });
+}
+
+function withOlder(host: string): AgentSnapshot {
+  const snapshot = fleet();
+  const peers = snapshot.peers.map((peer) => (peer.member.hostId === host ? { ...peer, features: ["holds"] } : peer));
+  return { ...snapshot, peers };
+}
+
+const held = () =>
+  withClaims({ holds: { orders: [{ subject: "guest/web1", serial: 1, remainingMs: 60_000 }], isSettled: true } });
+const isolated = () => withClaims({ leaseRemainingMs: 0, votersHeard: 1 }, fleet({ h2: 60, h3: 60 }));
+
+it.each<[string, Command, () => AgentSnapshot, string]>([
+  ["the release on h2 does not support stops", stop("web1"), () => withOlder("h2"), "REFUSED"],
+  ["h1 has no quorum", stop("web1"), isolated, "REFUSED"],
+  ["is in gossip mode", stop("web1"), () => withView({ isInGossipMode: true }), "REFUSED"],
+  ["guest web1 is held", stop("web1"), held, "REFUSED"],
+  ["web3 cannot be shut down on its owner", stop("web3"), () => fleet({ h3: 60 }), "AGENT_UNREACHABLE"],
+  ["guest web1 is held", reboot, held, "REFUSED"],
+  ["web1 is migrating", reboot, () => withView({ phase: "moving" }), "REFUSED"],
+  ["cannot be rebooted now", reboot, () => withView({ phase: "stopping" }), "REFUSED"],
+])("refuses because %s: %j", (why, command, snapshot, code) => {
+  expect(() => checkRequest({ command, strict: true }, snapshot())).toThrow(
+    expect.objectContaining({ code, message: expect.stringContaining(why) }),
+  );
+});
+
+it.each(["web3", "removed"])("lifts the stop of %s without its owner or a promise", (guest) => {
+  const snapshot = withClaims({ stops: [{ guest, serial: 1, by: "bob", isConfirmed: true }] }, fleet({ h3: 60 }));
+  const { steps } = checkRequest({ command: { kind: "start", guest, operator } }, snapshot);
+  expect(steps).toMatchObject([{ kind: "stop", guest, forMs: 0 }]);
+});
+
+it("refuses only a further stop at the limit", () => {
+  const guests = ["web3", ...Array.from({ length: 232 }, (_, at) => `idle${1_000 + at}`)];
+  const full = withClaims({ stops: guests.map((guest) => ({ guest, serial: 1, by: "bob", isConfirmed: true })) });
+  const check = (command: Command) => checkRequest({ command, strict: true }, full).steps;
+  const message = "233 guests are stopped, which is the limit";
+  expect(() => check(stop("web1"))).toThrow(expect.objectContaining({ code: "REFUSED", message }));
+  expect(check({ kind: "start", guest: "web3", operator })).toMatchObject([{ forMs: 0 }]);
+});

@@ -1,0 +1,79 @@
+import type { ObservedDomain } from "@berth/model";
+import { describe, expect, test } from "vitest";
+import { fakeHost } from "../../../../test/support/fake-disk-host.ts";
+import { type MeansContext, startResources } from "../../src/policy/start-resources.ts";
+import { guestPromise } from "../drivers/guest-promise.ts";
+
+const domain = (name: string, persistent: boolean): ObservedDomain => ({
+  ...{ name, uuid: "6ba7b810-9dad-41d1-80b4-00c04fd430c8", state: "shutoff", persistent, autostart: false },
+  ...{ managedSave: false, vcpus: { current: 1, maximum: 1 }, memoryKib: { current: 1024, maximum: 2048 } },
+});
+const context = (differences: Partial<MeansContext> = {}): MeansContext => ({
+  ...{ hypervisorUp: true, looked: true, domains: new Map(), travelled: () => undefined, identitySeed: "" },
+  managedUuid: () => "",
+  disks: fakeHost(),
+  ...differences,
+});
+const standing = () => guestPromise("db1", { state: "running" });
+
+describe("what a host has for a guest", () => {
+  test("whose definition policy leaves open: nothing, until one is there or has travelled here", () => {
+    expect(startResources(standing(), context()).definable).toBe(false);
+    expect(startResources(standing(), context({ domains: new Map([["db1", domain("db1", true)]]) }))).toEqual({
+      ...{ reachable: true, definable: true, uuid: "6ba7b810-9dad-41d1-80b4-00c04fd430c8", memoryKib: 2048, disks: [] },
+    });
+    const xml = "<domain><memory unit='MiB'>4</memory></domain>";
+    expect(startResources(standing(), context({ travelled: () => ({ disks: [], uuid: "u", xml }) }))).toEqual({
+      ...{ reachable: true, definable: true, uuid: "u", memoryKib: 4096, disks: [] },
+    });
+  });
+
+  test("while its hypervisor is away, is enough where it runs, and not where it is off", () => {
+    const away = (state: ObservedDomain["state"]) =>
+      context({ hypervisorUp: false, domains: new Map([["db1", { ...domain("db1", true), state }]]) });
+    expect(startResources(standing(), away("running")).reachable).toBe(true);
+    expect(startResources(standing(), away("paused")).reachable).toBe(true);
+    expect(startResources(standing(), away("shutoff")).reachable).toBe(false);
+    expect(startResources(standing(), context({ hypervisorUp: false, looked: false })).reachable).toBe(true);
+  });
+
+  test("is not held against it before the hypervisors were looked at: an owner must not begin to leave", () => {
+    expect(startResources(standing(), context({ looked: false })).definable).toBe(true);
+  });
+
+  test("that is there for a moment only is no definition", () => {
+    const transient = new Map([["db1", domain("db1", false)]]);
+    expect(startResources(standing(), context({ domains: transient })).definable).toBe(false);
+  });
+
+  test("that can be built is always to be had, under the same UUID everywhere", () => {
+    const built = () => guestPromise("web1", { resources: { memoryKib: 512 } });
+    const means = startResources(built(), context());
+    expect(means).toMatchObject({ definable: true, memoryKib: 512 });
+    expect(startResources(built(), context({ looked: false })).uuid).toBe(means.uuid);
+  });
+});
+
+test("a guest's own disks have the same names wherever they come from, and what others may write on has none", () => {
+  const xml = `<domain><devices>
+    <disk type='network'><source protocol='rbd' name='vm/db1'/></disk>
+    <disk type='network'><source protocol='rbd' name='vm/common'/><shareable/></disk></devices></domain>`;
+  const spec = { xml, position: { file: "p.cf", line: 1, column: 1 } };
+  const stated = startResources(guestPromise("db1", { resources: { spec } }), context()).disks;
+  expect(stated).toHaveLength(1);
+  expect(startResources(standing(), context({ travelled: () => ({ disks: [], uuid: "u", xml }) })).disks).toEqual(
+    stated,
+  );
+});
+
+test("a pool volume gets its identity as soon as its pool is known", () => {
+  const promiseWith = (disk: string) => {
+    const spec = { xml: `<domain><devices><disk ${disk}</disk></devices></domain>`, position: standing().position };
+    return guestPromise("db1", { resources: { spec } });
+  };
+  const byVolume = promiseWith("type='volume'><source pool='tank' volume='a'/>");
+  const byPath = startResources(promiseWith("type='file'><source file='/srv/a'/>"), context()).disks;
+  expect([startResources(byVolume, context()).disks, byPath]).toEqual([[], [expect.any(String)]]);
+  const disks = { ...fakeHost(), resolveVolume: () => ({ type: "file", place: "/srv/a", servers: [] }) };
+  expect(startResources(byVolume, context({ disks })).disks).toEqual(byPath);
+});

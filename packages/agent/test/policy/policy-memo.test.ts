@@ -1,0 +1,95 @@
+import { mkdtempSync, rmSync, utimesSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { defaultConfig } from "@berth/runtime/config/berth-config";
+import { afterEach, beforeEach, expect, test } from "vitest";
+import { loadPolicy } from "../../src/policy/policy-load.ts";
+import { PolicyMemo } from "../../src/policy/policy-memo.ts";
+import { VersionDaemon } from "../drivers/version-daemon.ts";
+
+let directory: string;
+let memo: PolicyMemo;
+beforeEach(() => {
+  directory = mkdtempSync(join(tmpdir(), "berth-memo-"));
+  memo = new PolicyMemo();
+});
+afterEach(() => rmSync(directory, { recursive: true, force: true }));
+
+const policy = (body: string) => `body common control { bundlesequence => { "x" }; }
+bundle agent x
+{
+${body}
+}
+`;
+const write = (name: string, text: string) => {
+  writeFileSync(join(directory, name), text);
+  return join(directory, name);
+};
+const load = (file: string, classes: string[] = [], config = defaultConfig) =>
+  loadPolicy({ files: [file], config, classes }, memo);
+
+test("an unchanged policy is given back as it was", async () => {
+  const file = write("p.cf", policy('reports: "hello";'));
+  expect(await load(file)).toBe(await load(file));
+});
+
+test.each([
+  ["kvm_host", 'reports: kvm_host:: "here";'],
+  ["hypervisor_kvm", 'reports: hypervisor_kvm:: "here";'],
+  ["a pattern", 'reports: "here" if => classmatch("hypervisor.*");'],
+])("hypervisors are asked where a class of theirs is named: %s", async (_title, body) => {
+  const config = { ...defaultConfig, embedded: true };
+  expect((await load(write("p.cf", policy(body)), [], config)).reports).toEqual(["here"]);
+});
+
+test("another text, even one of the same size and time, is read anew", async () => {
+  const file = write("p.cf", policy('reports: "one";'));
+  const when = new Date(1_700_000_000_000);
+  utimesSync(file, when, when);
+  expect((await load(file)).reports).toEqual(["one"]);
+  write("p.cf", policy('reports: "two";'));
+  utimesSync(file, when, when);
+  expect((await load(file)).reports).toEqual(["two"]);
+});
+
+test("a file that the policy reads, or looked for in vain, counts as part of it", async () => {
+  const data = join(directory, "data");
+  const file = write(
+    "p.cf",
+    policy(`vars: "v" string => readfile("${data}", 100); classes: "there" expression => fileexists("${data}");
+reports: there:: "$(v)"; !there:: "none";`),
+  );
+  expect((await load(file)).reports).toEqual(["none"]);
+  write("data", "first");
+  expect((await load(file)).reports).toEqual(["first"]);
+  write("data", "second");
+  expect((await load(file)).reports).toEqual(["second"]);
+});
+
+test("other classes or settings are another request", async () => {
+  const file = write("p.cf", policy('reports: red:: "red"; blue:: "blue";'));
+  expect((await load(file, ["red"])).reports).toEqual(["red"]);
+  expect((await load(file, ["blue"])).reports).toEqual(["blue"]);
+  expect((await load(file, [], { ...defaultConfig, classes: ["red"] })).reports).toEqual(["red"]);
+});
+
+test("a policy that runs commands is evaluated every time", async () => {
+  const file = write(
+    "p.cf",
+    policy('vars: "v" string => execresult("/bin/cat /proc/sys/kernel/random/uuid", "noshell"); reports: "$(v)";'),
+  );
+  const config = { ...defaultConfig, allowExecresult: true };
+  expect((await load(file, [], config)).reports).not.toEqual((await load(file, [], config)).reports);
+});
+
+test("a hypervisor that is away for a moment is still this host's: no class falls because its daemon is restarted", async () => {
+  await using daemon = await VersionDaemon.start(join(directory, "sock"), 9_000_000);
+  const config = { ...defaultConfig, uris: { test: `test:///default?socket=${join(directory, "sock")}` } };
+  const file = write("p.cf", policy('reports: test_host.libvirt_9_0_0:: "there"; !test_host:: "not there";'));
+  for (let pass = 0; pass < 2; pass += 1) expect((await load(file, [], config)).reports).toEqual(["there"]);
+  await daemon.close();
+  expect((await load(file, [], config)).reports).toEqual(["there"]);
+  expect((await loadPolicy({ files: [file], config }, new PolicyMemo())).reports).toEqual(["not there"]);
+  const known = new PolicyMemo({ hypervisors: ["test"] });
+  expect((await loadPolicy({ files: [file], config }, known)).reports).toEqual([]);
+});

@@ -1,0 +1,101 @@
+/** What policy means for this host is told in full, also when the disk refuses a part of it for a while. */
+
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { defaultAgentConfig } from "@berth/runtime/config/agent-config";
+import { defaultConfig } from "@berth/runtime/config/berth-config";
+import { afterEach, beforeEach, expect, test, vi } from "vitest";
+import { PolicyService } from "../../src/converge/policy-service.ts";
+import { HostHypervisors } from "../../src/guests/host-hypervisors.ts";
+import { knownTypesPath } from "../../src/guests/known-types.ts";
+import { promisedGuestsPath, readPromisedGuests, writePromisedGuests } from "../../src/store/promised-guests-file.ts";
+import { hostContext } from "../core/host-context.ts";
+import { fleetPolicy } from "../dead-man/fleet-policy.ts";
+
+let directory = "";
+beforeEach(() => {
+  directory = mkdtempSync(join(tmpdir(), "berth-policy-"));
+  const lines = [{ name: "web1", type: "test", state: "running", resources: { env_memory: "512000" } }];
+  writeFileSync(join(directory, "promises.cf"), fleetPolicy(lines));
+});
+afterEach(() => rmSync(directory, { recursive: true }));
+
+function service() {
+  const told: string[][] = [];
+  const problems: string[] = [];
+  const changed = vi.fn();
+  const config = {
+    ...defaultConfig,
+    stateDir: directory,
+    policyPath: join(directory, "promises.cf"),
+    allowExecresult: true,
+  };
+  const context = { ...hostContext(), config };
+  context.events.on("policy-changed", changed);
+  const parts = new PolicyService({
+    ...context,
+    agent: defaultAgentConfig(directory),
+    eventLog: { write: ({ code }) => problems.push(code) },
+    protocol: { handle: (event) => event.kind === "policy" && told.push(event.guests.map(({ guest }) => guest)) },
+    hypervisors: new HostHypervisors(context),
+    managed: { prepare: async () => {} },
+    records: { get: () => undefined },
+  });
+  return { parts, told, problems, changed };
+}
+
+test("names that the disk refused are written at the next pass, although policy is still the same", async () => {
+  const { parts, told, problems } = service();
+  mkdirSync(`${promisedGuestsPath(directory)}.new`);
+  await parts.reload();
+  expect(problems).toContain("POLICY_PROBLEM");
+  expect(told).toEqual([["web1"]]);
+  expect(readPromisedGuests(directory)).toEqual({ kind: "absent" });
+  rmSync(`${promisedGuestsPath(directory)}.new`, { recursive: true, force: true });
+  await parts.reload();
+  expect(readPromisedGuests(directory)).toEqual({ kind: "known", guests: ["web1"] });
+  expect(told).toEqual([["web1"]]);
+});
+
+test("what is promised is told at the next pass where a hypervisor could not be written down before", async () => {
+  const { parts, told } = service();
+  mkdirSync(`${knownTypesPath(directory)}.new`);
+  await parts.reload();
+  expect(told).toEqual([]);
+  rmSync(`${knownTypesPath(directory)}.new`, { recursive: true, force: true });
+  await parts.reload();
+  expect(told).toEqual([["web1"]]);
+  expect(readFileSync(knownTypesPath(directory), "utf8")).toBe("test\n");
+});
+
+test("names that an earlier life left are replaced, also where nothing is promised any more", async () => {
+  writePromisedGuests(directory, ["old1"]);
+  writeFileSync(
+    join(directory, "promises.cf"),
+    'body common control { bundlesequence => { "x" }; } bundle agent x { }',
+  );
+  await service().parts.reload();
+  expect(readPromisedGuests(directory)).toEqual({ kind: "known", guests: [] });
+});
+
+test("a policy that runs commands is another one only where it comes to other promises", async () => {
+  const answer = join(directory, "answer");
+  writeFileSync(answer, "running");
+  const line = fleetPolicy([{ name: "web1", type: "test", state: "$(answer)" }]);
+  const command = `vars: "answer" string => execresult("/bin/cat ${answer}", "noshell");`;
+  writeFileSync(join(directory, "promises.cf"), line.replace("guest_environments:", `${command}\n$&`));
+  const { parts, changed } = service();
+  for (let pass = 0; pass < 3; pass += 1) expect(await parts.reload()).toMatchObject({ generation: 1, bad: false });
+  expect(changed).toHaveBeenCalledTimes(1);
+  writeFileSync(answer, "down");
+  expect(await parts.reload()).toMatchObject({ generation: 2, promises: [{ state: "down" }] });
+  expect(changed).toHaveBeenCalledTimes(2);
+});
+
+test("a policy that is asked for twice at a time comes into force once", async () => {
+  const { parts, problems, changed } = service();
+  await Promise.all([parts.reload(), parts.reload()]);
+  expect(problems.filter((code) => code === "POLICY_IN_FORCE")).toHaveLength(1);
+  expect(changed).toHaveBeenCalledOnce();
+});

@@ -1,0 +1,62 @@
+/** What happens on one host is known on the others, also when that host is gone. */
+
+import type { AgentNotice } from "@berth/p2p/agent-notice";
+import { noticeSchema } from "@berth/p2p/schemas/notice-schema";
+import { featureOfNotice } from "@berth/p2p/transport/notice-parts";
+import { describe, expect, it } from "vitest";
+import type { AgentEvent } from "../../src/core/events/event-file.ts";
+import { EventFeed } from "../../src/status/peer-status/event-feed.ts";
+import { deliver } from "../core/host-context.ts";
+
+const atMs = Date.UTC(2026, 4, 17, 12);
+const event = (id: number, change: Partial<AgentEvent> = {}): AgentEvent => ({
+  ...{ id, life: 1, at: new Date(atMs).toISOString(), level: "info", code: "CLAIMED", text: "", guest: "web1" },
+  ...change,
+});
+
+function exchange(clockMs = atMs) {
+  const told: AgentNotice[] = [];
+  const send = (notice: AgentNotice) => void told.push(notice);
+  const channel = {
+    broadcastNotice: send,
+    sendNotice: (_host: string, notice: AgentNotice) => {
+      send(notice);
+      return { kind: "queued" } as const;
+    },
+    onNotice: () => () => {},
+  };
+  return { told, journals: new EventFeed({ channel, wallMs: () => clockMs }) };
+}
+
+describe("journals", () => {
+  it("are told once a second as far as they are about guests or hosts, in words that fit the wire", () => {
+    const { told, journals } = exchange();
+    const { guest: _, ...general } = event(2, { code: "PASS_DONE" });
+    for (const one of [event(1, { text: "x".repeat(5_000) }), general]) journals.add(one);
+    journals.publish();
+    journals.publish();
+    expect(told.map((notice) => notice.kind === "journal" && notice.events.map(({ id }) => id))).toEqual([[1]]);
+    for (const notice of told) expect(noticeSchema.parse(notice)).toEqual(notice);
+    expect(told.map(featureOfNotice)).toEqual(["journals"]);
+  });
+
+  it("are heard once each, at the time of the hearing host's clock", () => {
+    const [teller, hearer] = [exchange(), exchange(atMs + 3_600_000)];
+    teller.journals.add(event(1));
+    teller.journals.publish();
+    teller.journals.onPeerUp("h2");
+    for (const notice of teller.told) deliver(hearer.journals, "h1", notice);
+    expect(hearer.journals.received.get("h1")).toEqual([expect.objectContaining({ id: 1, atMs: atMs + 3_600_000 })]);
+    hearer.journals.onMembersChanged(new Set(["h2"]));
+    expect(hearer.journals.received.size).toBe(0);
+  });
+
+  it("are told by their end where more happens than anybody reads", () => {
+    const { told, journals } = exchange();
+    for (let id = 1; id <= 10_000; id += 1) journals.add(event(id));
+    for (let second = 0; second < 20; second += 1) journals.publish();
+    const ids = told.flatMap((notice) => (notice.kind === "journal" ? notice.events.map(({ id }) => id) : []));
+    expect(ids.length).toBeLessThanOrEqual(600);
+    expect(ids.at(-1)).toBe(10_000);
+  });
+});

@@ -1,0 +1,164 @@
+/** What is worth a person's attention, judged once for all views. */
+import { driftTag } from "@berth/p2p/agent-notice";
+import { describe, expect, it } from "vitest";
+import { fleetKeyTrouble } from "../../src/membership/key-copies.ts";
+import { explainGuest } from "../../src/status/views/explain-guest.ts";
+import { guestItems } from "../../src/status/views/fleet-guests.ts";
+import { statusItem } from "../../src/status/views/status-item.ts";
+import { changesElsewhere } from "../../src/status/views/waiting-changes.ts";
+import { buildSnapshot, guestWord, type Moment } from "../api/snapshot-builder.ts";
+import { guestPromise } from "../drivers/guest-promise.ts";
+
+const three = { hosts: ["h1", "h2", "h3"], guests: { web1: "h1", web2: "h2", web3: "h3" } } as const;
+
+function findings(moment: Partial<Moment> = {}) {
+  return statusItem(buildSnapshot({ ...three, ...moment }), []).findings;
+}
+
+function told(moment: Partial<Moment> = {}): string[] {
+  return findings(moment).map(({ code, level }) => `${code} ${level}`);
+}
+
+describe("health", () => {
+  it("is silent about a fleet that is well, of three hosts and of one", () => {
+    expect(findings()).toEqual([]);
+    expect(findings({ hosts: ["h1"], guests: { web1: "h1" } })).toEqual([]);
+  });
+
+  it("asks a new fleet for a policy, and speaks of none before it", () => {
+    const policy = { ...buildSnapshot(three).policy, generation: 0, bad: true, promises: [] };
+    expect(told({ guests: {}, change: { policy } })).toEqual(["NO_POLICY today"]);
+  });
+
+  it("names a promised guest that runs nowhere, and what to type", () => {
+    const [first] = findings({ guests: { ...three.guests, db1: null } });
+    expect(first).toMatchObject({
+      ...{ code: "GUEST_NOWHERE", level: "now", guests: ["db1"], headline: "db1 runs on no host" },
+      command: "berth explain guest/db1",
+    });
+  });
+
+  it("shows a guest whose state its hypervisor cannot tell as unknown, with the reason, on this host or another", () => {
+    const unknownGuests = new Map([
+      ["h1", { guests: [{ guest: "web1", why: "no state" }] }],
+      ["h2", { guests: [{ guest: "web2", why: "no answer" }] }],
+    ]);
+    const snapshot = buildSnapshot({ ...three, change: { unknownGuests } });
+    expect(statusItem(snapshot, []).findings).toMatchObject([
+      { code: "GUEST_STATE_UNKNOWN", lines: ["web1 on h1: no state", "web2 on h2: no answer"] },
+    ]);
+    expect(guestItems(snapshot).map(({ state }) => state)).toEqual(["unknown", "unknown", "running"]);
+    expect(explainGuest(snapshot, "web2", "h2")).toMatchObject({
+      runs: "unknown",
+      conclusion: expect.stringContaining("no answer"),
+    });
+  });
+
+  it("leaves the guests of a host that has just fallen silent to the fleet, and asks for help once that has not worked", () => {
+    expect(told({ silent: { h3: 3 } })).toContain("GUEST_UNSEEN itself");
+    expect(told({ silent: { h3: 300 } })).toContain("GUEST_UNSEEN now");
+  });
+
+  it("says that one more failure would stop the fleet, while a majority is just there", () => {
+    const spare = findings({ silent: { h3: 300 } }).find(({ code }) => code === "NO_SPARE_VOTER");
+    expect(spare?.lines).toEqual(["h3 is unreachable: 2 of 3 voters are left, and 2 are needed"]);
+    const five = ["h1", "h2", "h3", "h4", "h5"];
+    expect(told({ hosts: five, voters: five, silent: { h5: 300 } })).not.toContain("NO_SPARE_VOTER today");
+  });
+
+  it("tells two hosts alone which of them the other needs, and still calls them well", () => {
+    const [only, ...rest] = findings({ hosts: ["h1", "h2"], voters: ["h1"], guests: { web1: "h1" } });
+    expect(rest).toEqual([]);
+    expect(only).toMatchObject({
+      needs_look: false,
+      level: "note",
+      headline: "If h1 fails, the guests of h2 pause too",
+    });
+  });
+
+  it("names a guest that runs where its class does not hold, as long as no other host could take it", () => {
+    const stray = guestWord("h2", "batch1", { classMatch: false });
+    const promises = [guestPromise("batch1", { hostClass: "batch_host", hostHolds: false })];
+    const { policy } = buildSnapshot(three);
+    const moment = { guests: {}, gossip: [stray], change: { policy: { ...policy, promises } } };
+    const [first] = findings(moment);
+    expect(first).toMatchObject({ code: "GUEST_MISPLACED", guests: ["batch1"] });
+    expect(told({ ...moment, advert: { h3: { matches: ["any", "batch_host"] } } })).toEqual([]);
+    expect(told({ ...moment, advert: { h3: { matches: ["batch_host"], draining: true } } })).toContain(
+      "GUEST_MISPLACED today",
+    );
+  });
+
+  it("says which guests a drain leaves on this host, and why", () => {
+    const { claims } = buildSnapshot(three);
+    const guests = claims.guests.map((guest) => ({ ...guest, drainWaits: "no other host can take it" }));
+    const found = findings({ change: { draining: true, claims: { ...claims, guests } } });
+    expect(found).toMatchObject([{ code: "DRAINING", level: "today", guests: ["web1"] }]);
+    expect(found[0]?.lines[0]).toBe("web1 stays here: no other host can take it");
+    expect(told({ change: { draining: true } })).toEqual(["DRAINING itself"]);
+  });
+
+  it("names a disk on another host that policy no longer describes, and not as a change that waits", () => {
+    const pending = [{ name: "web2", what: "vda is on /b, not on /a", why: "update env_spec", tag: driftTag }];
+    const snapshot = { ...buildSnapshot(three), troubles: new Map([["h2", { host: [], guests: [], pending }]]) };
+    expect(statusItem(snapshot, []).findings).toMatchObject([
+      { code: "POLICY_DRIFTED", guests: ["web2"], lines: ["web2 on h2: vda is on /b, not on /a; update env_spec"] },
+    ]);
+    expect(changesElsewhere(snapshot).size).toBe(0);
+  });
+
+  it("tells a guest that runs twice from two guests that have one UUID", () => {
+    const twice = findings({ gossip: [guestWord("h2", "web1", { epoch: 0 })] });
+    expect(twice[0]).toMatchObject({ code: "GUEST_TWICE", on: "h2", command: "virsh suspend web1" });
+    expect(twice[0]?.headline).toBe("web1 runs on more than one host: on h1 and h2");
+    const copied = findings({ gossip: [guestWord("h2", "web9", { uuid: "uuid-web1", promised: false })] });
+    expect(copied[0]).toMatchObject({ code: "UUID_TWICE", lines: ["uuid-web1: web1 on h1 and web9 on h2"] });
+  });
+
+  it("tells a cut link from a dead host", () => {
+    const cut = { silent: { h3: 40 }, heardBy: { h3: ["h2"] } };
+    expect(told(cut)).toContain("LINK_CUT today");
+    expect(told(cut)).not.toContain("HOST_SILENT today");
+    expect(told({ ...cut, silent: { h3: 5 } })).toContain("HOST_SILENT today");
+  });
+
+  it("says that guests are paused where there is no majority", () => {
+    const [first] = findings({ silent: { h2: 30, h3: 30 } });
+    expect(first).toMatchObject({ code: "NO_LEASE", level: "now", headline: "h1 has no lease; its guests are paused" });
+  });
+
+  it("leads to the recovery procedure without quorum, and promises no failover", () => {
+    const silent = { h2: 3, h3: 3 };
+    expect(findings({ silent })[0]?.what_to_do).toContain("docs/failures.md#quorum-is-lost");
+    expect(told({ silent })).toContain("GUEST_UNSEEN now");
+  });
+
+  it("asks for patience while this host's vote is in quarantine, as after a reset of the quorum", () => {
+    const alone = { voters: ["h1"], silent: { h2: 300, h3: 300 } };
+    const voter = { active: true, liveHosts: 0, quarantineMs: 6_200, sealed: false };
+    const claims = { ...buildSnapshot({ ...three, ...alone }).claims, leaseRemainingMs: 0, voter };
+    const [first] = findings({ ...alone, change: { claims } });
+    expect(first).toMatchObject({ code: "NO_LEASE", what_to_do: expect.stringMatching(/^Wait 7 s/) });
+  });
+
+  it("says that the fleet key is on one disk only, and on which", () => {
+    const isHere = {
+      members: { members: buildSnapshot(three).members.members, fleetKey: "k" },
+      isHere: true,
+      copies: [],
+    };
+    const troubles = new Map([["h2", { host: [fleetKeyTrouble(isHere) ?? ""], guests: [] }]]);
+    const [only, ...rest] = findings({ change: { troubles } });
+    expect(rest).toEqual([]);
+    expect(only).toMatchObject({
+      code: "FLEET_KEY_ALONE",
+      headline: "The fleet key is on the disk of h2 only",
+      on: "h2",
+    });
+  });
+
+  it("offers no command that could lose anything", () => {
+    const all = JSON.stringify(findings({ silent: { h2: 300, h3: 300 }, guests: { ...three.guests, db1: null } }));
+    expect(all).not.toMatch(/confirm-dead|reset-quorum|--force|takeover|destroy/);
+  });
+});

@@ -1,0 +1,126 @@
+import type { HostEvent } from "@berth/claims";
+import { type AgentNotice, maxNoticeLength } from "@berth/p2p/agent-notice";
+import { noticeSchema } from "@berth/p2p/schemas/notice-schema";
+import { featureOfNotice } from "@berth/p2p/transport/notice-parts";
+import { describe, expect, it } from "vitest";
+import { OwnStatus, type StatusSources } from "../../src/status/peer-status/own-status.ts";
+import { PeerStatus } from "../../src/status/peer-status/peer-status.ts";
+import { deliver, hostContext, peer } from "../core/host-context.ts";
+
+function host(fleetSize = 2) {
+  const context = hostContext("h0");
+  const members = Array.from({ length: fleetSize }, (_, index) => ({ hostId: `h${index}`, hypervisor: true }));
+  context.peers.push(peer("h1"));
+  context.policy.inForce = { ...context.policy.inForce, digest: "a" };
+  const sources = {
+    ...context,
+    ownership: { standing: () => ({ config: { number: 1, profile: { name: "lan" } } }) },
+    store: { diskId: "disk", commit: 7 },
+    membership: { members: { members } },
+    hypervisors: { types: ["kvm"], uris: [] },
+    reconciler: { lastReport: { promises: [] as object[] } },
+    deadMan: {},
+    health: { degraded: [] },
+    guestHealth: { latest: {}, refresh: () => {}, startFailures: new Map<string, string>() },
+    diskSpace: {},
+    rollbacks: { problems: [] as string[] },
+    scsiFence: { problems: [] },
+    diskAccess: { warnings: new Map() },
+  };
+  const typed = sources as unknown as StatusSources;
+  const handled: HostEvent[] = [];
+  const status = new PeerStatus(context, new OwnStatus(typed), typed.membership, { handle: (e) => handled.push(e) });
+  /** The seconds at which a kind of notice is broadcast. */
+  const run = (seconds: number, kind: AgentNotice["kind"], each = (_second: number) => {}) =>
+    Array.from({ length: seconds }, (_, second) => second).filter((second) => {
+      context.time.ms = second * 1000;
+      context.peers[0] = { ...peer("h1"), ...context.peers[0], heardAgeMs: second };
+      each(second);
+      context.sent.length = 0;
+      status.tick();
+      return context.sent.some(({ notice }) => notice.kind === kind);
+    });
+  return { ...sources, status, run, handled };
+}
+
+describe("a host's status", () => {
+  type Host = ReturnType<typeof host>;
+  it.each([
+    ["nothing but ages", () => {}, [0, 10, 20], [0, 90, 180]],
+    ["a lost peer", (h: Host) => h.peers.fill(peer("h1", { state: "down" })), [0, 3, 13], [0, 9, 99]],
+    ["another policy", (h: Host) => Object.assign(h.policy.inForce, { digest: "b" }), [0, 3, 13], [0, 3, 99]],
+  ])("is published at these seconds in fleets of 2 and 30, when second 3 brings %s", (_what, change, small, large) => {
+    const published = [host(2), host(30)].map((h) => h.run(200, "facts", (second) => second === 3 && change(h)));
+    expect(published.map((seconds) => seconds.slice(0, 3))).toEqual([small, large]);
+  });
+
+  it("carries a problem when it begins and ends, and a new commit index at most every ten seconds", () => {
+    const h = host();
+    const published = h.run(60, "troubles", (second) => {
+      h.rollbacks.problems = second >= 2 && second < 5 ? ["a problem"] : [];
+      if (second < 20) h.store.commit += 1;
+    });
+    expect(published).toEqual([0, 2, 5, 15, 25]);
+  });
+
+  it("names guests of unknown state while there are any, in a notice that older releases are not sent", () => {
+    const h = host();
+    const failure = { code: "STATE_UNKNOWN", message: "its host is disconnected" };
+    const published = h.run(4, "unknown-guests", (second) => {
+      h.reconciler.lastReport.promises = second === 1 ? [{ name: "vm1", type: "esx", failure, pending: [] }] : [];
+      if (second !== 1) return;
+      const notice = noticeSchema.parse(h.status.unknownGuests.values().get("h0"));
+      expect(notice).toMatchObject({ guests: [{ guest: "vm1", why: failure.message }] });
+      expect(featureOfNotice(notice)).toBe("unknown-guests");
+    });
+    expect(published).toEqual([1, 2]);
+  });
+
+  it("fits the wire however many and long the problems are, and uses a feature that older releases lack for failed promises", () => {
+    const h = host();
+    const long = "x".repeat(3_000);
+    const names = Array.from({ length: 2_000 }, (_, index) => `web${index}`);
+    h.rollbacks.problems = Array(100).fill(long);
+    h.guestHealth.startFailures = new Map(names.map((name) => [name, long]));
+    const report = {
+      kind: "guest",
+      outcome: "failed",
+      reason: long,
+      pending: [{ what: long, why: long, tag: "live" }],
+    };
+    h.reconciler.lastReport.promises = names.map((name) => ({ ...report, name }));
+    h.status.tick();
+    expect(h.sent.map(({ notice }) => featureOfNotice(notice))).toEqual(["notices", "troubles", "failed-promises"]);
+    for (const { notice } of h.sent) {
+      expect(noticeSchema.parse(notice)).toEqual(notice);
+      expect(JSON.stringify(notice).length).toBeLessThan(maxNoticeLength);
+    }
+  });
+
+  it("is forgotten when its host reconnects or leaves, and a host that reconnects gets ours", () => {
+    const { status, sent } = host();
+    for (const from of ["h1", "h2"]) deliver(status.failedPromises, from, { kind: "failed-promises", promises: [] });
+    status.failedPromises.onPeerUp("h1");
+    expect(sent.map(({ to }) => to)).toEqual(["h1"]);
+    expect([...status.failedPromises.values().keys()]).toEqual(["h0", "h2"]);
+    status.failedPromises.onMembersChanged(new Set(["h0", "h1"]));
+    expect([...status.failedPromises.values().keys()]).toEqual(["h0"]);
+  });
+
+  it("counts a policy as in force everywhere only while each host is reachable and has recently reported it", () => {
+    const { status, handled, time, peers } = host();
+    const everywhere = () => {
+      status.tick();
+      return handled.at(-1);
+    };
+    const no = { kind: "same-policy", everywhere: false };
+    expect(everywhere()).toEqual(no);
+    deliver(status.facts, "h1", status.facts.values().get("h0") ?? expect.fail());
+    expect(everywhere()).toEqual({ ...no, everywhere: true });
+    peers[0] = peer("h1", { state: "down" });
+    expect(everywhere()).toEqual(no);
+    peers[0] = peer("h1");
+    time.ms = 30_000;
+    expect(everywhere()).toEqual(no);
+  });
+});

@@ -1,0 +1,78 @@
+import type { ReplicaReport } from "@berth/p2p/agent-notice";
+import type { ClassifiedDisk } from "@berth/storage";
+import { expect, it } from "vitest";
+import { createAgentMetrics } from "../../src/api/agent-metrics.ts";
+import { statusPage } from "../../src/api/page/status-page.ts";
+import { sharedReplicas } from "../../src/doctor/storage-advice.ts";
+import { describeResource } from "../../src/status/views/describe.ts";
+import { explainGuest } from "../../src/status/views/explain-guest.ts";
+import { statusItem } from "../../src/status/views/status-item.ts";
+import { fakeAgent } from "../api/fake-agent.ts";
+import { buildSnapshot } from "../api/snapshot-builder.ts";
+
+/** db runs on h2 and is mirrored to h3, as seen from h1. */
+function fleet(reports: Readonly<Record<string, Partial<ReplicaReport>>>) {
+  const replication = new Map(
+    Object.entries(reports).map(([host, report]) => {
+      const role = host === "h2" ? "primary" : "secondary";
+      return [
+        host,
+        { replicas: [{ guest: "db", resource: "r0", role, isInSync: true, summary: "ok", ...report } as const] },
+      ];
+    }),
+  );
+  return buildSnapshot({ hosts: ["h1", "h2", "h3"], guests: { db: "h2" }, change: { replication } });
+}
+
+const findingsOf = (...given: Parameters<typeof fleet>) =>
+  statusItem(fleet(...given), []).findings.filter(({ code }) => code.includes("REPLICA"));
+
+it("adds nothing to a fleet without mirrored disks", () => {
+  expect(statusItem(fleet({}), [])).not.toHaveProperty("replication");
+});
+
+it("has no finding while both replicas are current", () => {
+  expect(statusItem(fleet({ h2: {}, h3: {} }), []).replication).toMatchObject([{ guest: "db", state: "in-sync" }]);
+  expect(findingsOf({ h2: {}, h3: {} })).toEqual([]);
+});
+
+it("believes the host that has noticed a failure", () => {
+  expect(findingsOf({ h2: { isInSync: false, summary: "Connecting" }, h3: {} })).toMatchObject([
+    { code: "ONE_REPLICA", lines: ["db: r0 is degraded (h2 primary: Connecting; h3 secondary: ok)"] },
+  ]);
+});
+
+it("shows the progress of a resync on a third host", async () => {
+  const snapshot = fleet({ h2: { isInSync: false, resyncPercent: 40 }, h3: { isInSync: false } });
+  expect(describeResource("guest", "db", snapshot, [])).toMatchObject({ replication: [{ resync_percent: 40 }] });
+  const step = explainGuest(snapshot, "db")?.steps.find(({ check }) => check === "replication");
+  expect(step?.text).toContain("r0 is resyncing, 40%");
+  const metrics = await createAgentMetrics(fakeAgent(() => snapshot)).text();
+  expect(metrics).toContain('berth_replicas_in_sync{domain="db",resource="r0"} 0');
+  expect(metrics).toContain('berth_resync_progress_ratio{domain="db",resource="r0"} 0.4');
+  const input = { guests: [], peers: [], pending: [], entries: [], explain: () => undefined };
+  const page = statusPage({ ...input, status: statusItem(snapshot, []) }, { style: "", script: "" });
+  expect(page).toContain('<td>r0<td>resyncing, 40% <meter min="0" max="100" value="40">');
+});
+
+it("does not take an unreadable state or a silent host's last report for redundancy", () => {
+  const reports = { h2: { role: "unknown", isInSync: false, summary: "drbdsetup failed" }, gone: {} } as const;
+  expect(findingsOf(reports)).toMatchObject([
+    { lines: ["db: r0 is unknown (gone: unreachable; h2: drbdsetup failed)"] },
+  ]);
+});
+
+it("says why a resource is not driven", () => {
+  expect(findingsOf({ h2: {}, h3: { unmanaged: "it uses protocol A" } })).toMatchObject([
+    { code: "REPLICA_UNMANAGED", lines: ["db: on h3, it uses protocol A"] },
+  ]);
+});
+
+it("doctor names guests that share a resource, but not the disks of one guest", () => {
+  const use = (name: string, store: string) => {
+    const backend = { replication: () => {}, store: () => store };
+    return { name, disk: { backend, location: {} } as unknown as ClassifiedDisk };
+  };
+  const advice = sharedReplicas([use("db", "r0"), use("db", "r0"), use("web", "r1"), use("mail", "r1")]);
+  expect(advice).toEqual(["web", "mail"].map((name) => ({ name, text: expect.stringContaining("they share r1") })));
+});

@@ -1,0 +1,79 @@
+import type { InspectedDisk } from "@berth/storage";
+import { describe, expect, it } from "vitest";
+import { belowOverlay, dataObstacle, staleRecord } from "../../../src/storage/records/data-check.ts";
+import { disk, record, tpm } from "./records.ts";
+
+const present = (id: string, shared = false): InspectedDisk => ({
+  status: { is: "present", inode: "1", birthNs: 1n, mode: 0, bytes: 0, usedBytes: 0, modifiedNs: 0n, changedNs: 0n },
+  shared,
+  ids: [id],
+});
+const missing: InspectedDisk = { status: { is: "missing" }, shared: false, ids: [] };
+
+describe("a start", () => {
+  const written = disk("/vm/db");
+  const judge = (here: InspectedDisk, starting = [written], recorded = written) =>
+    dataObstacle({ record: record({ disks: [recorded] }), starting, disks: [here], firmware: [] });
+
+  it("is allowed on the disk that the guest last wrote, also where the agent may not look at it", () => {
+    expect(judge(present("a"))).toBeUndefined();
+    expect(judge({ status: { is: "denied" }, shared: true, ids: ["a"] })).toBeUndefined();
+  });
+
+  it("is refused on another file or none, with the name of the host that has the data", () => {
+    expect(judge(present("b"))).toBe("/vm/db is not the disk that it last wrote; the data is on h1");
+    expect(judge(missing)).toBe("its disk /vm/db is missing; the data is on h1");
+    expect(judge(missing, [written], disk("/vm/db", { shared: true }))).toMatch(/on storage that h1 has$/);
+    const why = "volume group vm has no volume db";
+    expect(judge({ ...missing, status: { is: "missing", why } })).toContain(`is missing (${why})`);
+  });
+
+  it("is refused on another host's file also if the owner could not inspect its local disk", () => {
+    expect(judge(present("b"), [written], disk("/vm/db", { ids: [] }))).toBe("its disk /vm/db is on h1");
+    expect(judge(present("b", true), [written], disk("/vm/db", { ids: [], shared: true }))).toBeUndefined();
+  });
+
+  it("is refused while the storage does not respond", () => {
+    expect(judge({ status: { is: "unknown", why: "/vm does not respond" }, shared: true, ids: ["a"] })).toMatch(
+      /cannot be checked/,
+    );
+  });
+
+  it("checks a disk under a newer overlay, but not one that the operator has detached", () => {
+    expect(judge(present("b"), [disk("/vm/top", { backing: ["/vm/db"] })])).toBeDefined();
+    expect(judge(missing, [])).toBeUndefined();
+  });
+
+  it("is refused on a backing image of the disk that the guest last wrote", () => {
+    const snapshotted = record({ disks: [disk("/vm/top", { backing: ["/vm/middle", "/vm/db"] })] });
+    expect(belowOverlay(snapshotted, [written])).toMatch(/last wrote to \/vm\/top on h1.* backing image \/vm\/db$/);
+    expect(belowOverlay(snapshotted, snapshotted.disks)).toBeUndefined();
+  });
+
+  it("needs the firmware state itself or a copy of it, and never gets a blank one", () => {
+    const of = (firmware: ReturnType<typeof tpm>, here: InspectedDisk) =>
+      dataObstacle({ record: record({ firmware: [firmware] }), starting: [], disks: [], firmware: [here] });
+    expect(of(tpm({ files: {} }), missing)).toBeUndefined();
+    expect(of(tpm(), present("t"))).toBeUndefined();
+    expect(of(tpm(), present("older"))).toBe("its TPM state (/tpm) can be found only on h1");
+    expect(of(tpm({ shared: true }), missing)).toMatch(/storage that h1 has mounted/);
+  });
+
+  it("needs the record that the voters name, or a newer one", () => {
+    const required = { epoch: 3, serial: 7, host: "h1" };
+    const held = [
+      undefined,
+      { ...required, serial: 6 },
+      { ...required, epoch: 2, serial: 9 },
+      required,
+      { ...required, serial: 8 },
+    ];
+    expect(held.map((version) => staleRecord(version, required) !== undefined)).toEqual([
+      true,
+      true,
+      true,
+      false,
+      false,
+    ]);
+  });
+});

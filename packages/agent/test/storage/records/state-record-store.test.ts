@@ -1,0 +1,75 @@
+import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { checksummedLine } from "@berth/runtime/state/checksummed-line";
+import { afterEach, beforeEach, describe, expect, test } from "vitest";
+import { StateRecordStore } from "../../../src/storage/records/state-record-store.ts";
+import { definitionsPath } from "../../../src/store/definitions-path.ts";
+import { record, tpm, uuid } from "./records.ts";
+
+let stateDir = "";
+beforeEach(() => {
+  stateDir = mkdtempSync(join(tmpdir(), "berth-records-"));
+});
+afterEach(() => rmSync(stateDir, { recursive: true }));
+const open = () => new StateRecordStore({ stateDir });
+const file = () => join(definitionsPath(stateDir), "db1.definition");
+
+describe("a state record", () => {
+  test("outlives the process, readable by its owner only", async () => {
+    await open().offer(record());
+    expect(open().get("db1")).toEqual(record());
+    expect(statSync(file()).mode & 0o077).toBe(0);
+  });
+
+  test("is replaced only by a newer one, or by the same one with its firmware state", async () => {
+    const store = open();
+    const offers = [
+      record({ epoch: 3, serial: 5, firmware: [tpm()] }),
+      record({ epoch: 2, serial: 9 }),
+      record({ epoch: 3, serial: 4 }),
+      record({ epoch: 3, serial: 5, firmware: [tpm({ files: {} })] }),
+      record({ epoch: 3, serial: 5, firmware: [tpm()] }),
+      record({ epoch: 4, serial: 1 }),
+    ];
+    expect(await Promise.all(offers.map((each) => store.offer(each)))).toEqual([true, false, false, true, false, true]);
+  });
+
+  test("is not marked as applied if a newer one came meanwhile", async () => {
+    const store = open();
+    const [first, second] = [record(), record({ serial: 2 })];
+    for (const each of [first, second]) await store.offer(each);
+    store.markApplied(first);
+    expect(store.get("db1")).toEqual(second);
+    store.markApplied(second);
+    expect(store.get("db1")?.applied).toBe(true);
+  });
+
+  test("that is damaged is named and not used", async () => {
+    await open().offer(record());
+    await open().offer(record({ guest: "db2" }));
+    writeFileSync(file(), readFileSync(file(), "utf8").replace("h1", "h7"));
+    expect(open().damaged).toMatchObject([{ file: file() }]);
+    expect([open().get("db1"), open().get("db2")?.host]).toEqual([undefined, "h1"]);
+  });
+
+  test("that cannot be written is reported, and still counts until the agent ends", async () => {
+    const store = open();
+    mkdirSync(`${file()}.new`);
+    await expect(store.offer(record())).rejects.toMatchObject({ code: "STATE_FILE_UNAVAILABLE" });
+    expect(store.get("db1")).toEqual(record());
+  });
+
+  test("of a guest whose name looks like a path stays in its directory", async () => {
+    await open().offer(record({ guest: "../../etc/passwd" }));
+    expect(readdirSync(stateDir)).toEqual(["definitions"]);
+    expect(open().get("../../etc/passwd")).toBeDefined();
+  });
+
+  test("is made of a definition that an earlier release has stored", () => {
+    const stored = { guest: "db1", uuid, epoch: 4, xml: "<domain/>", applied: true };
+    mkdirSync(definitionsPath(stateDir));
+    writeFileSync(file(), `${checksummedLine(JSON.stringify(stored))}\n`);
+    expect(open().get("db1")).toEqual({ ...stored, serial: 0, host: "", disks: [], firmware: [] });
+  });
+});

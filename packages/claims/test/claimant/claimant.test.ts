@@ -1,0 +1,70 @@
+import { expect, test } from "vitest";
+import { Claimant } from "../../src/claimant/claimant.ts";
+import { Holder } from "../../src/holder/holder.ts";
+import { Membership } from "../../src/membership.ts";
+import type { Fence, FenceReply, Prepare, PrepareReply } from "../../src/messages.ts";
+import { Outbox } from "../../src/outbox.ts";
+import { StartupBarrier } from "../../src/placement/startup-barrier.ts";
+import { Random } from "../../src/random.ts";
+import { productionRules as rules } from "../../src/rules.ts";
+import type { Now } from "../../src/time.ts";
+import { configuration } from "../support/small-machine.ts";
+
+const at = (ms: number): Now => ({ bootMs: ms, monoMs: ms });
+const head = { fleet: "f", cfg: 1, life: 3 };
+
+/** A claimant on h1, before voters on v1 to v3. */
+function newClaimant() {
+  const outbox = new Outbox({ rules });
+  const membership = new Membership({ outbox }, { fleet: "f", config: configuration(["v1", "v2", "v3"]) });
+  const identity = { inc: 1, nonce: "n", bootId: "b", life: 3 };
+  const holder = new Holder({ rules, outbox, membership }, { host: "h1", identity, validUntil: undefined });
+  const gathering = new StartupBarrier({ late: holder.late, membership }, { self: "h1", powerUpMs: 0 }, at(0));
+  const random = new Random(1);
+  const claimant = new Claimant({
+    rules,
+    outbox,
+    membership,
+    holder,
+    random,
+    gathering,
+    self: "h1",
+    marksOf: () => [],
+    fencesDisks: () => false,
+  });
+  return { claimant, sent: () => outbox.take(undefined).send };
+}
+
+test("an attempt whose last guest is abandoned is over: nothing is repeated, and no host is woken for it", () => {
+  const { claimant } = newClaimant();
+  claimant.propose("g", { kind: "refresh" });
+  claimant.flush(at(0));
+  claimant.abandon("g");
+  claimant.tick(at(3_000));
+  expect(claimant.nextResendMs).toBe(Number.POSITIVE_INFINITY);
+});
+
+test("a fence that came a moment too early for one voter is asked for again there at that moment, and nowhere else", () => {
+  const { claimant, sent } = newClaimant();
+  claimant.propose("g", { kind: "claim", evenIfReserved: false });
+  claimant.flush(at(0));
+  const { ballot } = sent().map(({ message }) => message as Prepare)[0] ?? { ballot: { n: 0, host: "", life: 0 } };
+  const value = { owner: "h9", inc: 4, epoch: 2, runId: "r" };
+  const promise: Omit<PrepareReply, "voter"> = {
+    ...{ kind: "prepare-reply", ...head, ballot, owners: [{ host: "h9", inc: 4, remainingMs: 0 }] },
+    results: [{ guest: "g", acceptedBallot: { n: 0, host: "h9", life: 1 }, value }],
+  };
+  for (const voter of ["disk-v1", "disk-v2"]) claimant.onPrepareReply({ ...promise, voter }, at(5));
+  expect(sent().map(({ to, message }) => `${message.kind} ${to}`)).toEqual(["fence v1", "fence v2", "fence v3"]);
+  const answer = (voter: string, verdict: FenceReply["verdict"]) =>
+    claimant.onFenceReply({ kind: "fence-reply", ...head, host: "h9", inc: 4, voter, verdict }, at(10));
+  answer("disk-v1", { kind: "ack" });
+  answer("disk-v2", { kind: "live", remainingMs: 1 });
+  expect(claimant.nextResendMs).toBe(15);
+  claimant.tick(at(14));
+  expect(sent()).toEqual([]);
+  claimant.tick(at(15));
+  expect(sent().map(({ to, message }) => `${(message as Fence).kind} ${to}`)).toEqual(["fence v2"]);
+  claimant.tick(at(20));
+  expect(sent()).toEqual([]);
+});

@@ -1,0 +1,113 @@
+/** A guest whose old host may still write: it starts elsewhere once that host is kept from its disks. */
+import { expect, test } from "vitest";
+import type { PromisedGuest } from "../../src/index.ts";
+import { SmallFleet } from "../support/small-fleet.ts";
+import { promised } from "../support/small-machine.ts";
+
+const hosts = ["h1", "h2", "h3", "h4", "h5"];
+
+/** One guest that has run for a while, and its owner. */
+function steady(diskFence: NonNullable<PromisedGuest["diskFence"]>) {
+  const fleet = new SmallFleet({ hosts, voters: hosts, guests: [{ ...promised("g"), diskFence }] });
+  fleet.passUntil(() => fleet.running("g").length === 1, 10_000);
+  fleet.pass(6_000);
+  return { fleet, owner: fleet.running("g")[0] ?? "" };
+}
+
+/** The host that owns the guest and has a lease. */
+const ownerOf = (fleet: SmallFleet) =>
+  hosts.find((host) => {
+    const view = fleet.view(host);
+    return (view?.leaseRemainingMs ?? 0) > 0 && view?.guests.some(({ guest, owned }) => guest === "g" && owned);
+  });
+
+const fences = (fleet: SmallFleet, host: string) => fleet.machine(host).acts.filter((act) => act.startsWith("fence"));
+const notes = (fleet: SmallFleet, code: string) =>
+  [...fleet.machines.values()].flatMap((machine) => machine.notes.filter((note) => note.code === code));
+
+test("the old host is kept from the disks before the start, and at the next takeover only the host of then", () => {
+  const { fleet, owner } = steady("command");
+  fleet.powerOff(owner);
+  fleet.passUntil(() => fleet.running("g").length === 1, 15_000);
+  const next = fleet.running("g")[0] ?? "";
+  const { acts } = fleet.machine(next);
+  expect(fences(fleet, next)).toEqual([`fence-disk g from ${owner}`]);
+  expect(acts.indexOf(`fence-disk g from ${owner}`)).toBeLessThan(acts.indexOf("start-paused g"));
+  fleet.pass(3_000);
+  fleet.powerOff(next);
+  fleet.passUntil(() => fleet.running("g").length === 1, 15_000);
+  expect(fences(fleet, fleet.running("g")[0] ?? "")).toEqual([`fence-disk g from ${next}`]);
+});
+
+test("a second takeover before the first start keeps both hosts from the disks, also after a restart of the agent", () => {
+  const { fleet, owner } = steady("command");
+  for (const host of hosts) fleet.machine(host).hanging.add("fence-disk");
+  fleet.powerOff(owner);
+  fleet.passUntil(() => ownerOf(fleet) !== undefined, 15_000);
+  const second = ownerOf(fleet) ?? "";
+  fleet.powerOff(second);
+  fleet.passUntil(() => ![undefined, owner, second].includes(ownerOf(fleet)), 15_000);
+  const third = ownerOf(fleet) ?? "";
+  fleet.stopAgent(third);
+  for (const host of hosts) fleet.machine(host).hanging.delete("fence-disk");
+  fleet.machine(third).acts = [];
+  fleet.startAgent(third);
+  fleet.passUntil(() => fleet.running("g").length === 1, 15_000);
+  expect(fences(fleet, third)).toEqual([`fence-disk g from ${owner}`, `fence-disk g from ${second}`]);
+});
+
+test("a host whose command fails keeps the guest off, says why, and leaves it to others with what is still to be fenced", () => {
+  const { fleet, owner } = steady("command");
+  for (const host of hosts) fleet.machine(host).failing.add("fence-disk");
+  fleet.powerOff(owner);
+  fleet.passUntil(() => notes(fleet, "DISK_FENCE_FAILED").length > 0, 15_000);
+  expect(notes(fleet, "DISK_FENCE_FAILED")[0]).toMatchObject({
+    level: "alarm",
+    text: `g stays off: ${owner} could not be fenced from its disks: no such image`,
+  });
+  const first = ownerOf(fleet) ?? "";
+  expect(fleet.machine(first).agent?.guest("g")?.reason).toContain("no such image");
+  const able = hosts.find((host) => host !== owner && host !== first) ?? "";
+  fleet.machine(able).failing.delete("fence-disk");
+  fleet.passUntil(() => fleet.running("g").join() === able, 120_000);
+  expect(fences(fleet, able)).toContain(`fence-disk g from ${owner}`);
+});
+
+test("where an operator's word is waited for, it lets the guest start, on whichever host he gives it", () => {
+  const { fleet, owner } = steady("confirmed");
+  fleet.powerOff(owner);
+  fleet.pass(20_000);
+  const next = ownerOf(fleet) ?? "";
+  expect(fleet.running("g")).toEqual([]);
+  expect(fleet.machine(next).agent?.guest("g")?.reason).toContain(`berth confirm-dead ${owner}`);
+  expect(notes(fleet, "DISK_FENCE_WAITS")).toHaveLength(1);
+  const other = hosts.find((host) => host !== owner && host !== next) ?? "";
+  fleet.give(other, { kind: "operator", command: { kind: "confirm-dead", host: owner, operator: "ada" } });
+  fleet.passUntil(() => fleet.running("g").join() === next, 3_000);
+});
+
+test("a host that is back with nothing of before needs no fence", () => {
+  const { fleet, owner } = steady("confirmed");
+  fleet.powerOff(owner);
+  fleet.pass(15_000);
+  expect(fleet.running("g")).toEqual([]);
+  fleet.powerOn(owner);
+  fleet.passUntil(() => fleet.running("g").length === 1, 15_000);
+});
+
+test("a guest that takes the place of another one on its disk starts when the old host is kept from it, and at once after an ordinary stop", () => {
+  const { fleet, owner } = steady("command");
+  const renamed = { ...promised("renamed", { uuid: "uuid-g" }), diskFence: "command" as const };
+  fleet.powerOff(owner);
+  fleet.setPolicy([renamed]);
+  fleet.passUntil(() => fleet.running("renamed").length === 1, 30_000);
+  const next = fleet.running("renamed")[0] ?? "";
+  expect(fences(fleet, next)).toEqual([`fence-disk renamed from ${owner}`]);
+  fleet.setPolicy([{ ...renamed, wanted: "down" }]);
+  fleet.passUntil(() => fleet.running("renamed").length === 0, 30_000);
+  fleet.pass(2_000);
+  for (const host of hosts) fleet.machine(host).acts = [];
+  fleet.setPolicy([{ ...promised("again", { uuid: "uuid-g" }), diskFence: "command" }]);
+  fleet.passUntil(() => fleet.running("again").length === 1, 30_000);
+  expect(hosts.flatMap((host) => fences(fleet, host))).toEqual([]);
+});

@@ -1,0 +1,251 @@
+import { expect, test } from "vitest";
+import type { CollectStep } from "../../src/collection/collect-messages.ts";
+import type { Message } from "../../src/index.ts";
+import { SmallFleet, type SmallFleetInit } from "../support/small-fleet.ts";
+import { configuration, promised } from "../support/small-machine.ts";
+
+const voters = ["h1", "h2", "h3"];
+const hosts = [...voters, "h4"];
+const ampleMs = 60_000;
+const stays = promised("stays", { disks: ["kept"] });
+const g = promised("g", { disks: ["d"] });
+const ofStays = ["disk/kept", "stays", "uuid/uuid-stays"];
+const all = ["disk/d", "disk/kept", "g", "stays", "uuid/uuid-g", "uuid/uuid-stays"];
+const collected = [...ofStays, "floor/"].sort();
+
+/** `g` ran on h4, was shut down and has left policy. No host has reported its remains yet. */
+function retired(init: Partial<SmallFleetInit> = {}): SmallFleet {
+  const fleet = new SmallFleet({ hosts, guests: [stays], retentionMs: 1_000, ...init });
+  fleet.setPolicy([stays, { ...g, eligible: false, classMatch: false }]);
+  fleet.setPolicy([stays, g], "h4");
+  fleet.passUntil(() => fleet.running("g").length === 1 && fleet.running("stays").length === 1, 20_000);
+  fleet.setPolicy([stays, { ...g, wanted: "down" }]);
+  fleet.pass(5_000);
+  fleet.setPolicy([stays]);
+  return fleet;
+}
+
+function reportRemains(fleet: SmallFleet, on: readonly string[] = hosts, guests: readonly string[] = []): void {
+  for (const host of on) fleet.give(host, { kind: "remains", guests });
+}
+
+function registers(fleet: SmallFleet, host: string): readonly string[] {
+  const records = [...fleet.machine(host).store.values()];
+  return records.flatMap((record) => (record.kind === "voter-register" ? [record.guest] : [])).sort();
+}
+
+function expectRegisters(fleet: SmallFleet, names: readonly string[]): void {
+  fleet.pass(ampleMs);
+  for (const host of voters) expect(registers(fleet, host), host).toEqual(names);
+}
+
+function epochOnReturn(fleet: SmallFleet): number | undefined {
+  fleet.setPolicy([stays, g]);
+  fleet.passUntil(() => fleet.running("g").length === 1, 30_000);
+  return fleet.machine(fleet.running("g")[0] ?? "").agent?.guest("g")?.claim?.epoch;
+}
+
+const isStep = (message: Message, step: CollectStep) =>
+  message.kind === "collect" && message.step === step && message.registers.some(({ guest }) => guest === "g");
+
+test("the registers of a former guest, its UUID and its disk are deleted, and it returns as a new guest", () => {
+  const fleet = retired();
+  reportRemains(fleet);
+  expectRegisters(fleet, collected);
+  expect(epochOnReturn(fleet)).toBe(1);
+});
+
+test("an observer is not asked", () => {
+  const members = [...hosts, "laptop"].map((host) => ({
+    ...{ host, classes: [] },
+    ...(host === "laptop" ? { hypervisor: false, observer: true } : { hypervisor: true }),
+  }));
+  const fleet = retired({ members });
+  reportRemains(fleet);
+  expectRegisters(fleet, collected);
+});
+
+test.each<[string, (fleet: SmallFleet) => void]>([
+  ["has a record or a domain of the guest", (fleet) => reportRemains(fleet, ["h4"], ["g"])],
+  ["still promises it", (fleet) => fleet.setPolicy([stays, { ...g, wanted: "down" }], "h4")],
+  ["has a paused copy", (fleet) => fleet.place("h4", "g", "paused")],
+  ["is off", (fleet) => fleet.powerOff("h4")],
+  ["has restarted and not yet listed its remains", (fleet) => fleet.startAgent("h4")],
+  [
+    "cannot read its policy",
+    (fleet) => {
+      fleet.machine("h4").policy = undefined;
+      fleet.startAgent("h4");
+      reportRemains(fleet);
+    },
+  ],
+  [
+    "cannot reach its hypervisor",
+    (fleet) => fleet.give("h4", { kind: "capacity", weight: 1, memoryFreeKib: 1, hypervisorUp: false }),
+  ],
+  [
+    "knows a member that the voters do not",
+    (fleet) => {
+      const listed = [...hosts, "h5"].map((host) => ({ host, hypervisor: true, classes: [] }));
+      fleet.give("h4", { kind: "members", hosts: listed });
+    },
+  ],
+  [
+    "is of a release without these messages",
+    (fleet) => {
+      fleet.drop = (_from, to, { kind }) => to === "h4" && kind === "collect";
+    },
+  ],
+])("no register is written or deleted while a member that is no voter %s", (_what, change) => {
+  const fleet = retired();
+  reportRemains(fleet);
+  change(fleet);
+  expectRegisters(fleet, all);
+  expect(fleet.messages.filter(({ message }) => isStep(message, "promise"))).toEqual([]);
+});
+
+test("remains that appear during a round stop it before the value is erased", () => {
+  const fleet = retired();
+  reportRemains(fleet);
+  fleet.drop = (_from, _to, message) => {
+    if (isStep(message, "promise")) fleet.at(1, () => reportRemains(fleet, ["h4"], ["g"]));
+    return false;
+  };
+  expectRegisters(fleet, all);
+  expect(epochOnReturn(fleet)).toBe(3);
+});
+
+test.each(["erase", "clear", "delete"] as const)("a guest that is claimed before a late %s keeps its claim", (step) => {
+  const fleet = retired();
+  reportRemains(fleet);
+  const late: { from: string; to: string; message: Message }[] = [];
+  fleet.drop = (from, to, message) => isStep(message, step) && late.push({ from, to, message }) > 0;
+  fleet.passUntil(() => late.length > 0, ampleMs);
+  const epoch = epochOnReturn(fleet);
+  const [owner] = fleet.running("g");
+  for (const { from, to, message } of late) fleet.give(to, { kind: "message", from, message });
+  for (const host of voters)
+    expect(fleet.machine(host).store.get("voter-register/g")).toMatchObject({ value: { value: { owner, epoch } } });
+});
+
+test("a delayed ACCEPT does not bring a deleted claim back, also after the voters have restarted", () => {
+  const fleet = retired();
+  const accepts = fleet.messages.filter(
+    ({ message }) => message.kind === "accept" && message.values.some(({ guest }) => guest === "g"),
+  );
+  expect(accepts.length).toBeGreaterThan(0);
+  reportRemains(fleet);
+  fleet.pass(ampleMs);
+  for (const host of voters) fleet.startAgent(host);
+  for (const { from, to, message } of accepts) fleet.give(to, { kind: "message", from, message });
+  for (const host of voters) expect(registers(fleet, host)).toEqual(collected);
+});
+
+test("a voter that missed the release loses its old claim too", () => {
+  const fleet = new SmallFleet({ hosts, guests: [stays, g], retentionMs: 1_000 });
+  fleet.passUntil(() => fleet.running("g").length === 1 && fleet.running("stays").length === 1, 20_000);
+  const laggard = voters.find((host) => host !== fleet.running("g")[0]) ?? "";
+  fleet.drop = (_from, to, { kind }) => to === laggard && kind === "accept";
+  fleet.setPolicy([stays, { ...g, wanted: "down" }]);
+  fleet.pass(5_000);
+  expect(fleet.machine(laggard).store.get("voter-register/g")).toMatchObject({ value: { value: { epoch: 1 } } });
+  fleet.setPolicy([stays]);
+  reportRemains(fleet);
+  expectRegisters(fleet, collected);
+});
+
+test("a claim that was never released is deleted once its incarnation has ended, and not before", () => {
+  const fleet = new SmallFleet({ hosts, guests: [], retentionMs: 1_000 });
+  fleet.setPolicy([g], "h4");
+  fleet.passUntil(() => fleet.running("g").length === 1, 20_000);
+  fleet.setPolicy([]);
+  // As if its agent had crashed between the choice of the claim and its own write.
+  fleet.machine("h4").domains.delete("g");
+  fleet.machine("h4").store.delete("owned/g");
+  fleet.machine("h4").feed = undefined;
+  fleet.startAgent("h4");
+  reportRemains(fleet);
+  expectRegisters(fleet, ["disk/d", "g", "uuid/uuid-g"]);
+  fleet.powerOff("h4");
+  fleet.powerOn("h4");
+  reportRemains(fleet);
+  expectRegisters(fleet, ["floor/"]);
+});
+
+test("nothing is deleted while a change of the voters is in progress, and the new set takes it up", () => {
+  const fleet = retired();
+  fleet.drop = (_from, _to, message) => message.kind === "propose-config" && message.phase === "accept";
+  fleet.give("h1", { kind: "operator", command: { kind: "change-voters", voters: fleet.config.voters } });
+  fleet.pass(1_000);
+  reportRemains(fleet);
+  fleet.pass(ampleMs);
+  expect(fleet.messages.filter(({ message }) => isStep(message, "promise"))).toEqual([]);
+  fleet.drop = () => false;
+  expectRegisters(fleet, collected);
+  expect(fleet.view("h4")?.config.number).toBe(2);
+});
+
+function changeVoters(fleet: SmallFleet, to: readonly string[]): void {
+  fleet.give("h1", { kind: "operator", command: { kind: "change-voters", voters: configuration(to).voters } });
+}
+
+test("a change that was abandoned after copying suspends deletion for ten minutes, and its proposal is then refused", () => {
+  const fleet = retired();
+  const proposals: Message[] = [];
+  fleet.drop = (_from, _to, message) => {
+    if (message.kind === "propose-config" && message.phase === "prepare") proposals.push(message);
+    if (message.kind === "install") fleet.at(0, () => fleet.view("h4") && fleet.stopAgent("h4"));
+    return false;
+  };
+  fleet.give("h4", { kind: "operator", command: { kind: "change-voters", voters: fleet.config.voters } });
+  fleet.passUntil(() => fleet.view("h4") === undefined, 1_000);
+  fleet.startAgent("h4");
+  reportRemains(fleet);
+  expectRegisters(fleet, all);
+  fleet.pass(600_000);
+  expectRegisters(fleet, collected);
+  const [proposal] = proposals;
+  if (proposal?.kind !== "propose-config") throw new Error("nothing was proposed");
+  const next = { ...fleet.config, number: 2 };
+  fleet.give("h1", { kind: "message", from: "h4", message: { ...proposal, phase: "accept", next } });
+  expect(fleet.messages.at(-1)?.message).toMatchObject({ kind: "propose-config-reply", rejectedBy: { host: "h4" } });
+});
+
+test("a voter that left the set and returns does not bring back what was deleted meanwhile", () => {
+  const fleet = retired();
+  changeVoters(fleet, ["h1"]);
+  fleet.pass(ampleMs);
+  reportRemains(fleet);
+  fleet.pass(ampleMs);
+  expect([registers(fleet, "h1"), registers(fleet, "h2")]).toEqual([collected, all]);
+  reportRemains(fleet, hosts, ["g"]);
+  changeVoters(fleet, voters);
+  expectRegisters(fleet, collected);
+  expect(fleet.view("h2")).toMatchObject({ config: { number: 3 }, voter: { active: true } });
+});
+
+test("what a quorum reset on a former voter brings back is deleted again", () => {
+  const fleet = new SmallFleet({ hosts, guests: [], retentionMs: 1_000 });
+  fleet.setPolicy([g], "h4");
+  fleet.passUntil(() => fleet.running("g").length === 1, 20_000);
+  changeVoters(fleet, ["h1"]);
+  fleet.pass(ampleMs);
+  fleet.setPolicy([{ ...g, wanted: "down" }], "h4");
+  fleet.pass(5_000);
+  fleet.setPolicy([]);
+  reportRemains(fleet);
+  fleet.pass(ampleMs);
+  expect(registers(fleet, "h1")).toEqual(["floor/"]);
+  expect(fleet.machine("h2").store.get("voter-register/g")).toMatchObject({ value: { value: { owner: "h4" } } });
+  fleet.powerOff("h1");
+  const reset = { voters: configuration(["h2"]).voters, deadHosts: ["h1"], operator: "ops", reason: "fire" };
+  fleet.give("h2", { kind: "operator", command: { kind: "reset-quorum", ...reset } });
+  fleet.pass(ampleMs);
+  expect(fleet.view("h2")).toMatchObject({ config: { number: 3 }, voter: { active: true } });
+  expect(registers(fleet, "h2")).toContain("g");
+  fleet.powerOn("h1");
+  reportRemains(fleet);
+  fleet.pass(ampleMs);
+  expect(registers(fleet, "h2")).toEqual(["floor/"]);
+  expect(fleet.running("g")).toEqual([]);
+});

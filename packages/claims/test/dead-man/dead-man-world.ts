@@ -1,0 +1,116 @@
+import type { DeadManObservation, FrozenGuest, FrozenState } from "../../src/dead-man/boundary.ts";
+import { createDeadMan, DeadManLoop, type DeadManPorts } from "../../src/index.ts";
+import type { DeadManFeed, FeedGuest } from "../../src/ready.ts";
+
+export const process = { pid: 7, startTicks: 99 };
+export const guest = (name: string, change: Partial<FeedGuest> = {}): FeedGuest => ({
+  guest: name,
+  uuid: name,
+  process,
+  resumeInFlight: false,
+  onIsolated: { kind: "pause" },
+  ...change,
+});
+export const feed = (deadlineMs: number, guests: readonly FeedGuest[], bootId = "b1"): DeadManFeed => ({
+  bootId,
+  deadline: { bootMs: deadlineMs, monoMs: deadlineMs },
+  killMs: 500,
+  stopMs: 1_000,
+  pollMs: 100,
+  guests,
+});
+
+/** A dead-man whose world is a table of guest states. Calls take no time, unless they hang. */
+export class World {
+  readonly loop: DeadManLoop;
+  file: DeadManFeed | undefined;
+  states = new Map<string, DeadManObservation["state"]>();
+  /** Calls of these kinds do nothing and do not return, until {@link release}. */
+  hanging = new Set<"suspend" | "let-go">();
+  /** This hypervisor has no way to let go of disks. */
+  locksFast = false;
+  kernelStorage = false;
+  /** What a process shows once it was signalled; undefined where the driver refuses to freeze. */
+  frozen: FrozenState | undefined = { kind: "frozen", storage: "waits", holdsLocks: true };
+  readonly machine = createDeadMan();
+  log: string[] = [];
+  notes: string[] = [];
+  #now = clock(0);
+  #fed = true;
+  #held: (() => void)[] = [];
+
+  constructor(
+    file: DeadManFeed | undefined,
+    atMs: number,
+    guests: readonly string[] = [],
+    bootId = "b1",
+    frozen: readonly FrozenGuest[] = [],
+  ) {
+    this.file = file;
+    for (const g of file?.guests ?? guests.map((name) => guest(name))) this.states.set(g.guest, "running");
+    this.loop = new DeadManLoop({ machine: this.machine, ports: this.#ports() });
+    this.#now = clock(atMs);
+    this.loop.start(bootId, guests, frozen);
+  }
+
+  /** @returns whether the watchdog was fed */
+  poll(atMs: number, monoMs = atMs): boolean {
+    this.#now = clock(atMs, monoMs);
+    this.loop.poll();
+    return this.#fed;
+  }
+
+  /** Polls as often as it asks for it. @returns whether the watchdog was fed all the time */
+  pass(fromMs: number, toMs: number): boolean {
+    let fed = true;
+    for (let at = fromMs; at <= toMs; at += 50) fed = this.poll(at) && fed;
+    return fed;
+  }
+
+  /** What hung goes on. */
+  release(): void {
+    this.hanging.clear();
+    for (const work of this.#held.splice(0)) work();
+  }
+
+  #ports(): DeadManPorts {
+    const say = (what: string) => this.log.push(`${this.#now.bootMs} ${what}`);
+    const call = (kind: "suspend" | "let-go", name: string, work: () => void) => {
+      say(`${kind} ${name}`);
+      if (this.hanging.has(kind)) this.#held.push(work);
+      else work();
+    };
+    return {
+      now: () => this.#now,
+      wakeAt: () => {},
+      readFeed: () => this.file,
+      look: (done) => {
+        const { kernelStorage } = this;
+        const living = [...this.states].filter(([, state]) => state !== "off");
+        done(living.map(([name, state]) => ({ guest: name, state, process, kernelStorage })));
+      },
+      suspend: (name, done) =>
+        call("suspend", name, () => {
+          if (this.states.get(name) === "running") this.states.set(name, "paused");
+          done("done");
+        }),
+      letGo: (name, done) => call("let-go", name, () => done(this.locksFast ? "failed" : "done")),
+      sever: (name) => say(`sever ${name}`),
+      kill: ({ guest: name }) => say(`kill ${name}`),
+      freezer: {
+        freeze: (name) => {
+          say(`freeze ${name}`);
+          return this.frozen && process;
+        },
+        inspect: () => this.frozen ?? { kind: "gone" },
+        thaw: (name) => say(`thaw ${name}`),
+      },
+      watchdog: (feeds) => {
+        this.#fed = feeds;
+      },
+      note: ({ code, text }) => this.notes.push(`${code} ${text}`),
+    };
+  }
+}
+
+export const clock = (bootMs: number, monoMs = bootMs) => ({ bootMs, monoMs });

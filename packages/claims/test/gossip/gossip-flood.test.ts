@@ -1,0 +1,120 @@
+/** A member that says more than there can be: what is kept of it is bounded, and honest hosts still come to agree. */
+import fc from "fast-check";
+import { expect, test } from "vitest";
+import { GossipStore, liveMax } from "../../src/gossip/store.ts";
+import type { GossipEntry } from "../../src/messages.ts";
+import { guestAdvert as advert, hostAdvert, Peer, start } from "./gossip-peers.ts";
+
+const word = (n: number, life = 1): GossipEntry => ({
+  ...{ origin: "mad", life, seq: n + 1, key: `guest/g${n}`, body: advert(`g${n}`, 1) },
+});
+const words = (from: number, to: number) => Array.from({ length: to - from }, (_, index) => word(from + index));
+
+function hear(peer: Peer, entries: readonly GossipEntry[], from = "mad"): void {
+  peer.gossip.onMessage(from, { kind: "gossip-push", fleet: "f", cfg: 1, entries }, start);
+}
+
+test("of guests that one member makes up no more are kept than a fleet can have, and it is told once", () => {
+  const peer = new Peer("h1");
+  hear(peer, [{ origin: "mad", life: 1, seq: 99_999, key: "host", body: hostAdvert }, ...words(0, 60_000)]);
+  expect(peer.gossip.heard(start)).toHaveLength(liveMax + 1);
+  const again = words(0, liveMax + 1).map((entry) => ({ ...entry, life: 2 }));
+  hear(peer, again);
+  hear(peer, [{ origin: "h2", life: 1, seq: 1, key: "guest/z", body: advert("z", 1) }], "h2");
+  expect(peer.gossip.heard(start)).toHaveLength(liveMax + 1);
+  expect(peer.gossip.store.guest("z").size).toBe(1);
+  expect(peer.outbox.take(undefined).notes).toEqual([
+    { level: "warning", code: "GOSSIP_FLOODED", host: "mad", text: expect.stringContaining("mad reports more than") },
+  ]);
+});
+
+test("a guest that is withdrawn makes room for another", () => {
+  const store = new GossipStore({ most: 2 });
+  for (const entry of words(0, 3)) store.apply(entry);
+  expect(store.guest("g2").size).toBe(0);
+  store.apply({ ...word(0), seq: 10, body: null });
+  expect(store.apply({ ...word(2), seq: 11 })).toBe(true);
+  expect(store.apply({ ...word(1), seq: 12 })).toBe(true);
+  expect([...store.guest("g1").keys(), ...store.guest("g2").keys()]).toEqual(["mad", "mad"]);
+});
+
+test("what a host says of itself is kept once, and not under every key that it makes up", () => {
+  const store = new GossipStore();
+  expect(store.apply({ origin: "mad", life: 1, seq: 1, key: "host", body: hostAdvert })).toBe(true);
+  expect(store.apply({ origin: "mad", life: 1, seq: 2, key: "guest/a", body: hostAdvert })).toBe(false);
+  expect(store.apply({ ...word(3), key: "guest/a" })).toBe(false);
+  expect(store.all()).toHaveLength(1);
+});
+
+const change = fc
+  .record({ key: fc.nat(7), seq: fc.integer({ min: 1, max: 20 }), isGone: fc.boolean() })
+  .map(({ key, seq, isGone }): GossipEntry => ({ ...word(key), seq, body: isGone ? null : advert(`g${key}`, seq) }));
+
+test("hosts that heard different parts of too much in any order keep the same once they have told each other what they have", () => {
+  const heard = fc.uniqueArray(change, { selector: ({ seq }) => seq, maxLength: 20 });
+  fc.assert(
+    fc.property(heard, heard, (first, second) => {
+      const [a, b] = [new GossipStore({ most: 3 }), new GossipStore({ most: 3 })];
+      // One origin says each number once.
+      const said = new Map([...first, ...second].map((entry) => [entry.seq, entry]));
+      for (const { seq } of first) a.apply(said.get(seq) ?? word(0));
+      for (const { seq } of second) b.apply(said.get(seq) ?? word(0));
+      for (let round = 0; round < 3; round += 1) {
+        for (const entry of a.all()) b.apply(entry);
+        for (const entry of b.all()) a.apply(entry);
+      }
+      expect(a.differing(b.digests)).toEqual([]);
+      expect(a.all().filter(({ body }) => body !== null).length).toBeLessThanOrEqual(3);
+    }),
+  );
+});
+
+test("two honest hosts that were told different things have nothing to tell each other after one exchange", () => {
+  const [a, b] = [new Peer("h1"), new Peer("h2")];
+  hear(a, words(0, 30_000));
+  hear(b, words(20_000, 50_000));
+  const exchange = () => {
+    a.gossip.onConnected("h2", start);
+    let messages = 0;
+    for (let round = 0; round < 4; round += 1) {
+      const [fromA, fromB] = [a.take(), b.take()];
+      for (const message of fromA) b.gossip.onMessage("h1", message, start);
+      for (const message of fromB) a.gossip.onMessage("h2", message, start);
+      messages += fromA.length + fromB.length;
+    }
+    return messages;
+  };
+  expect(exchange()).toBeGreaterThan(100);
+  expect(a.gossip.store.digests).toEqual(b.gossip.store.digests);
+  expect(exchange()).toBe(1);
+});
+
+test("what is refused is not asked for either, however often its origin offers it", () => {
+  const peer = new Peer("h1");
+  hear(peer, words(0, 60_000));
+  peer.take();
+  const kept = new Set(peer.gossip.heard(start).map(({ entry }) => entry.key));
+  const refused = words(0, 60_000).filter(({ key }) => !kept.has(key));
+  const offer = (have: readonly GossipEntry[]) => {
+    const versions = have.map(({ origin, key, life, seq }) => ({ origin, key, life, seq }));
+    peer.gossip.onMessage("mad", { kind: "gossip-summary", fleet: "f", cfg: 1, buckets: [0], have: versions }, start);
+    return peer.take().flatMap((message) => (message.kind === "gossip-want" ? message.want : []));
+  };
+  expect(refused).toHaveLength(40_000);
+  expect(offer(refused)).toEqual([]);
+  expect(offer([{ ...word(0), seq: 99_999 }])).toEqual([{ origin: "mad", key: "guest/g0" }]);
+});
+
+test("a large store is compared once a minute while news keeps coming, and soon after it has ended", () => {
+  const peer = new Peer("h1");
+  hear(peer, words(0, 200));
+  const digestsAt: number[] = [];
+  for (let second = 2; second <= 76; second += 2) {
+    const now = { bootMs: second * 1_000, monoMs: second * 1_000 };
+    const entries = second <= 70 ? [word(200 + second)] : [];
+    peer.gossip.onMessage("mad", { kind: "gossip-push", fleet: "f", cfg: 1, entries }, now);
+    peer.gossip.tick(now);
+    if (peer.take().some(({ kind }) => kind === "gossip-digest")) digestsAt.push(second);
+  }
+  expect(digestsAt).toEqual([2, 62, 74, 76]);
+});

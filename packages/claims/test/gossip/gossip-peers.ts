@@ -1,0 +1,42 @@
+/** Hosts that only gossip, for tests: what one says comes out of {@link Peer.take}. */
+import { Gossip } from "../../src/gossip/gossip.ts";
+import { Membership } from "../../src/membership.ts";
+import type { GossipMessage, GuestAdvert, HostAdvert } from "../../src/messages.ts";
+import { Outbox } from "../../src/outbox.ts";
+import { Random } from "../../src/random.ts";
+import { productionRules } from "../../src/rules.ts";
+import { configuration } from "../support/small-machine.ts";
+
+/** The moment at which every {@link Peer} begins. */
+export const start = { bootMs: 0, monoMs: 0 };
+
+/** What a host in good order says of itself. */
+export const hostAdvert: HostAdvert = {
+  ...{ kind: "host", inc: 1, weight: 1, memoryFreeKib: 0, load: 0, draining: false, hypervisor: true, matches: [] },
+  leased: true,
+};
+
+/** What h1 says of a guest that it owns and runs. */
+export function guestAdvert(guest: string, epoch: number): GuestAdvert {
+  return {
+    ...{ kind: "guest", guest, uuid: `u-${guest}`, promised: true, mode: "quorum", owner: "h1", inc: 1, epoch },
+    ...{ runId: "r", startedAtMs: 0, state: "running", classMatch: true },
+  };
+}
+
+/** One host's gossip, and what it has to send. */
+export class Peer {
+  readonly outbox = new Outbox({ rules: productionRules });
+  readonly gossip: Gossip;
+
+  constructor(name: string, life = 1) {
+    const membership = new Membership({ outbox: this.outbox }, { fleet: "f", config: configuration(["h1"]) });
+    const parts = { outbox: this.outbox, membership, random: new Random(1) };
+    this.gossip = new Gossip(parts, { self: name, life }, start);
+  }
+
+  take(): readonly GossipMessage[] {
+    const sent = this.outbox.take(undefined).send.map((s) => s.message);
+    return sent.filter((m): m is GossipMessage => m.kind.startsWith("gossip-"));
+  }
+}

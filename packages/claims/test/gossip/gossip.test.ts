@@ -1,0 +1,167 @@
+import fc from "fast-check";
+import { expect, test } from "vitest";
+import { GossipStore } from "../../src/gossip/store.ts";
+import type { GossipEntry } from "../../src/messages.ts";
+import { guestAdvert as advert, hostAdvert, Peer, start } from "./gossip-peers.ts";
+
+const entry: fc.Arbitrary<GossipEntry> = fc
+  .record({
+    origin: fc.constantFrom("h1", "h2"),
+    life: fc.integer({ min: 1, max: 2 }),
+    seq: fc.integer({ min: 1, max: 6 }),
+    key: fc.constantFrom("guest/a", "guest/b", "guest/c"),
+  })
+  .map((e) => ({ ...e, body: e.seq === 6 ? null : advert(e.key.slice(6), e.seq) }));
+
+test("stores that heard the same words in any order have the same digests", () => {
+  fc.assert(
+    fc.property(fc.array(entry, { maxLength: 30 }), fc.nat(), (entries, turn) => {
+      const first = new GossipStore();
+      const second = new GossipStore();
+      // One origin says each (life, seq) once.
+      const said = [...new Map(entries.map((e) => [`${e.origin} ${e.life} ${e.seq}`, e])).values()];
+      for (const e of said) first.apply(e);
+      for (let i = 0; i < said.length; i += 1) {
+        const e = said[(i * 7 + turn) % said.length] ?? said[0];
+        if (e !== undefined && said.length % 7 !== 0) second.apply(e);
+      }
+      for (const e of said) second.apply(e);
+      expect(second.digests).toEqual(first.digests);
+      expect(second.differing(first.digests)).toEqual([]);
+    }),
+  );
+});
+
+test("an older word never replaces a newer one", () => {
+  const store = new GossipStore();
+  const said = (seq: number): GossipEntry => ({ origin: "h1", life: 1, seq, key: "guest/a", body: advert("a", seq) });
+  expect(store.apply(said(2))).toBe(true);
+  expect(store.apply(said(1))).toBe(false);
+  expect(store.guest("a").get("h1")?.epoch).toBe(2);
+});
+
+test("a new life of a host withdraws what its earlier lives said", () => {
+  const store = new GossipStore();
+  store.apply({ origin: "h1", life: 1, seq: 9, key: "guest/a", body: advert("a", 1) });
+  store.apply({ origin: "h1", life: 2, seq: 1, key: "guest/b", body: advert("b", 1) });
+  expect(store.guest("a").size).toBe(0);
+  expect(store.apply({ origin: "h1", life: 1, seq: 10, key: "guest/a", body: advert("a", 2) })).toBe(false);
+});
+
+test("two hosts that missed each other's words have them all after one exchange of digests, in messages below 64 KiB", () => {
+  const a = new Peer("h1");
+  const b = new Peer("h2");
+  for (let i = 0; i < 3_000; i += 1) a.gossip.advertise(`guest/a${i}`, advert(`a${i}`, 1), start);
+  for (let i = 0; i < 500; i += 1) b.gossip.advertise(`guest/b${i}`, advert(`b${i}`, 1), start);
+  a.gossip.flush();
+  b.gossip.flush();
+  a.take();
+  b.take();
+  a.gossip.onConnected("h2", start);
+  let largest = 0;
+  for (let round = 0; round < 4; round += 1) {
+    for (const [from, name, to] of [
+      [a, "h1", b],
+      [b, "h2", a],
+    ] as const)
+      for (const message of from.take()) {
+        largest = Math.max(largest, JSON.stringify(message).length);
+        to.gossip.onMessage(name, message, start);
+      }
+  }
+  expect(a.gossip.store.digests).toEqual(b.gossip.store.digests);
+  expect(a.gossip.store.guest("b499").size).toBe(1);
+  expect(b.gossip.store.guest("a2999").size).toBe(1);
+  expect(largest).toBeLessThan(65_536);
+});
+
+test("a host whose wiped disk drew a lower life goes above the one that others remember, and is heard again", () => {
+  const before = new Peer("h1", 900);
+  const other = new Peer("h2");
+  before.gossip.advertise("guest/a", advert("a", 1), start);
+  before.gossip.flush();
+  for (const message of before.take()) other.gossip.onMessage("h1", message, start);
+  const wiped = new Peer("h1", 5);
+  wiped.gossip.advertise("guest/b", advert("b", 7), start);
+  wiped.gossip.flush();
+  wiped.take();
+  wiped.gossip.onConnected("h2", start);
+  other.gossip.onConnected("h1", start);
+  for (let round = 0; round < 4; round += 1) {
+    for (const message of wiped.take()) other.gossip.onMessage("h1", message, start);
+    for (const message of other.take()) wiped.gossip.onMessage("h2", message, start);
+    wiped.gossip.flush();
+  }
+  expect(other.gossip.store.guest("b").get("h1")?.epoch).toBe(7);
+  expect(other.gossip.store.guest("a").size).toBe(0);
+});
+
+const at = (ms: number) => ({ bootMs: ms, monoMs: ms });
+
+/** A host that has spoken of itself, and has heard another one do so over a link between them. */
+function acquainted() {
+  const peer = new Peer("h1");
+  peer.gossip.advertise("host", hostAdvert, start);
+  peer.gossip.flush();
+  peer.gossip.onConnected("h2", start);
+  const entries = [{ origin: "h2", life: 1, seq: 1, key: "host", body: hostAdvert }];
+  peer.gossip.onMessage("h2", { kind: "gossip-push", fleet: "f", cfg: 1, entries }, start);
+  return peer;
+}
+
+/** Lets it tick for some time, `each` with every second, and counts what it says of itself meanwhile. */
+function repeats(peer: Peer, fromMs: number, forMs: number, each: (ms: number) => void = () => {}): number {
+  peer.take();
+  for (let ms = fromMs; ms < fromMs + forMs; ms += 1_000) {
+    each(ms);
+    peer.gossip.tick(at(ms));
+    peer.gossip.flush();
+  }
+  return peer.take().filter(({ kind }) => kind === "gossip-push").length;
+}
+
+test("a host repeats its word about itself twice a minute while every link stands, and every two seconds where one does not", () => {
+  const linked = acquainted();
+  const stands = (ms: number) => linked.gossip.onHeard([{ host: "h2", ageMs: 0 }], at(ms));
+  expect(repeats(linked, 0, 10_000, stands)).toBe(1);
+  expect(repeats(linked, 10_000, 60_000, stands)).toBe(2);
+  expect(repeats(linked, 70_000, 20_000, (ms) => linked.gossip.onHeard([], at(ms)))).toBeGreaterThanOrEqual(9);
+});
+
+test("where a peer is gone for a minute, no host repeats anything for its sake any more", () => {
+  const left = acquainted();
+  expect(repeats(left, 0, 60_000)).toBeGreaterThan(25);
+  expect(repeats(left, 70_000, 60_000)).toBe(2);
+});
+
+test("a link that stands is as good as the peer's own word, from the moment at which it has spoken over it", () => {
+  const { gossip } = acquainted();
+  gossip.onHeard([{ host: "h2", ageMs: 400 }], at(9_000));
+  expect(gossip.heardMs("h2")).toBe(8_600);
+  gossip.onConnected("h2", at(10_000));
+  gossip.onHeard([{ host: "h2", ageMs: 0 }], at(12_000));
+  expect(gossip.heardMs("h2")).toBe(8_600);
+  const hearsay = { origin: "h2", life: 1, seq: 2, key: "host", body: hostAdvert };
+  gossip.onMessage("h3", { kind: "gossip-push", fleet: "f", cfg: 1, entries: [hearsay] }, at(13_000));
+  gossip.onHeard([{ host: "h2", ageMs: 0 }], at(15_000));
+  expect(gossip.heardMs("h2")).toBe(13_000);
+  const itself = { ...hearsay, life: 2, seq: 1 };
+  gossip.onMessage("h2", { kind: "gossip-push", fleet: "f", cfg: 1, entries: [itself] }, at(16_000));
+  gossip.onHeard([{ host: "h2", ageMs: 0 }], at(17_000));
+  expect(gossip.heardMs("h2")).toBe(17_000);
+});
+
+test("digests go out every two seconds while there is news, and every ten when there was none for a while", () => {
+  const digests = (peer: Peer, fromMs: number, forMs: number) => {
+    peer.take();
+    for (let ms = fromMs; ms < fromMs + forMs; ms += 500) peer.gossip.tick(at(ms));
+    return peer.take().filter(({ kind }) => kind === "gossip-digest").length;
+  };
+  const peer = acquainted();
+  expect(digests(peer, 0, 20_000)).toBeGreaterThanOrEqual(9);
+  digests(peer, 20_000, 10_000);
+  expect(digests(peer, 30_000, 60_000)).toBe(6);
+  peer.gossip.advertise("guest/a", advert("a", 1), at(90_000));
+  digests(peer, 90_000, 10_000);
+  expect(digests(peer, 100_000, 10_000)).toBeGreaterThanOrEqual(4);
+});

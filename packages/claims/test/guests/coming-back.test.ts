@@ -1,0 +1,50 @@
+/** Power is back everywhere, and one host is not what it was. */
+import { expect, test } from "vitest";
+import { SmallFleet } from "../support/small-fleet.ts";
+import { promised } from "../support/small-machine.ts";
+
+const hosts = ["h1", "h2", "h3"];
+
+function allOff(change: Parameters<typeof promised>[1] = {}) {
+  const fleet = new SmallFleet({ hosts, guests: [promised("g", change)] });
+  fleet.passUntil(() => fleet.running("g").length === 1, 10_000);
+  fleet.pass(2_000);
+  const owner = fleet.running("g")[0] ?? "";
+  for (const host of hosts) fleet.powerOff(host);
+  fleet.pass(5_000);
+  return { fleet, owner, others: hosts.filter((host) => host !== owner) };
+}
+
+test("a guest whose owner came back first, and has no sound policy, starts on another host", () => {
+  const { fleet, owner, others } = allOff();
+  fleet.machine(owner).policy = undefined;
+  fleet.powerOn(owner);
+  // The first host to ask hears of the old claim from a voter that is still in quarantine. By then no voter calls the owner late.
+  fleet.drop = (from, _to, { kind }) => kind === "prepare-reply" && from === owner && fleet.nowMs < startedMs + 8_000;
+  const startedMs = fleet.nowMs;
+  for (const host of others) {
+    fleet.powerOn(host);
+    fleet.pass(3_000);
+  }
+  fleet.passUntil(() => fleet.running("g").length === 1, 20_000);
+  expect(others).toContain(fleet.running("g")[0]);
+});
+
+test("a guest in gossip mode whose owner came back first, and has no sound policy, starts on another host", () => {
+  const { fleet, owner, others } = allOff({ mode: "gossip" });
+  fleet.machine(owner).policy = undefined;
+  for (const host of [owner, ...others]) fleet.powerOn(host);
+  fleet.passUntil(() => fleet.running("g").length === 1, 60_000);
+  expect(others).toContain(fleet.running("g")[0]);
+});
+
+test.each(["first", "last"])("a guest whose owner comes back %s with an empty disk runs again", (when) => {
+  const { fleet, owner, others } = allOff();
+  fleet.machine(owner).store.clear();
+  for (const host of when === "first" ? [owner, ...others] : [...others, owner]) {
+    fleet.powerOn(host);
+    fleet.pass(2_000);
+  }
+  fleet.passUntil(() => fleet.running("g").length === 1, 30_000);
+  fleet.pass(10_000, () => expect(fleet.running("g")).toHaveLength(1));
+});

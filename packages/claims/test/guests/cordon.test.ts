@@ -1,0 +1,96 @@
+import { expect, test } from "vitest";
+import type { OperatorCommand, PromisedGuest } from "../../src/index.ts";
+import { SmallFleet } from "../support/small-fleet.ts";
+import { promised } from "../support/small-machine.ts";
+
+/** Two hosts and a witness, with one guest. */
+function settled(change: Partial<PromisedGuest> = {}) {
+  const hosts = ["h1", "h2"];
+  const fleet = new SmallFleet({ hosts, witnesses: ["w"], voters: [...hosts, "w"], guests: [promised("g", change)] });
+  fleet.passUntil(() => fleet.running("g").length === 1, 20_000);
+  fleet.pass(6_000);
+  const [owner = ""] = fleet.running("g");
+  return {
+    ...{ fleet, owner, other: owner === "h1" ? "h2" : "h1" },
+    command(host: string, command: OperatorCommand) {
+      fleet.give(host, { kind: "operator", command });
+      fleet.pass(2_000);
+    },
+    reboot(host: string) {
+      fleet.powerOff(host);
+      fleet.powerOn(host);
+    },
+    after(ms: number, guest = "g") {
+      fleet.pass(ms);
+      return fleet.running(guest);
+    },
+  };
+}
+
+test("a cordoned host keeps its guest and restarts it after a crash and a reboot, but gets no new one", () => {
+  const { fleet, owner, other, command, reboot, after } = settled();
+  command(owner, { kind: "cordon" });
+  expect([after(10_000), fleet.machine(owner).acts.filter((act) => act.startsWith("shutdown"))]).toEqual([[owner], []]);
+  fleet.machine(owner).domains.delete("g");
+  expect(after(15_000)).toEqual([owner]);
+  reboot(owner);
+  expect(after(30_000)).toEqual([owner]);
+  const names = ["a", "b", "c", "d"];
+  fleet.setPolicy(["g", ...names].map((name) => promised(name)));
+  fleet.pass(15_000);
+  expect(names.flatMap((name) => fleet.running(name))).toEqual(names.map(() => other));
+});
+
+test.each(["quorum", "gossip"] as const)("no guest fails over to it until the cordon ends (%s)", (mode) => {
+  const { fleet, owner, other, command, reboot, after } = settled({ mode });
+  command(other, { kind: "cordon" });
+  reboot(other);
+  fleet.pass(15_000);
+  fleet.powerOff(owner);
+  expect(after(40_000)).toEqual([]);
+  command(other, { kind: "uncordon" });
+  expect(after(15_000)).toEqual([other]);
+  reboot(other);
+  expect(fleet.view(other)?.cordoned).toBeUndefined();
+});
+
+test("it is no destination for a drain", () => {
+  const { owner, other, command, after } = settled();
+  command(other, { kind: "cordon" });
+  command(owner, { kind: "drain-terms", terms: { live: [], down: [] } });
+  command(owner, { kind: "drain" });
+  expect(after(15_000)).toEqual([owner]);
+});
+
+test("a cordon outlasts a drain, and a guest that left counts as new", () => {
+  const { fleet, owner, other, command, reboot, after } = settled();
+  command(owner, { kind: "cordon" });
+  command(owner, { kind: "drain" });
+  expect(after(15_000)).toEqual([other]);
+  reboot(owner);
+  command(owner, { kind: "undrain" });
+  expect([after(15_000), fleet.view(owner)?.cordoned]).toEqual([[other], true]);
+  command(other, { kind: "drain-terms", terms: { live: [], down: "all" } });
+  command(other, { kind: "drain" });
+  expect(after(30_000)).toEqual([]);
+});
+
+test.each(["quorum", "gossip"] as const)("it restarts a guest that its shutdown left without a host (%s)", (mode) => {
+  const { owner, other, command, reboot, after } = settled({ mode });
+  for (const host of [owner, other]) command(host, { kind: "cordon" });
+  command(owner, { kind: "drain-terms", terms: { live: [], down: "all" } });
+  command(owner, { kind: "drain" });
+  expect(after(10_000)).toEqual([]);
+  reboot(owner);
+  command(owner, { kind: "undrain" });
+  expect(after(40_000)).toEqual([owner]);
+});
+
+test("an operator can still take a guest over on it", () => {
+  const { fleet, owner, other, command, after } = settled();
+  command(other, { kind: "cordon" });
+  fleet.powerOff(owner);
+  expect(after(30_000)).toEqual([]);
+  command(other, { kind: "claim", guest: "g" });
+  expect(after(10_000)).toEqual([other]);
+});

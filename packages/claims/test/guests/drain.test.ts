@@ -1,0 +1,246 @@
+import { expect, test } from "vitest";
+import type { OperatorCommand, PromisedGuest } from "../../src/index.ts";
+import type { DrainTerms } from "../../src/move/move-state.ts";
+import { SmallFleet } from "../support/small-fleet.ts";
+import { promised } from "../support/small-machine.ts";
+
+const live: DrainTerms = { live: ["g"], down: [] };
+const boot: DrainTerms = { live: [], down: [] };
+const anyway: DrainTerms = { live: [], down: "all" };
+
+/** Two hosts and a witness; migrations never finish. */
+function settled(change: Partial<PromisedGuest> = {}) {
+  const hosts = ["h1", "h2"];
+  const fleet = new SmallFleet({ hosts, witnesses: ["w"], voters: [...hosts, "w"], guests: [promised("g", change)] });
+  fleet.passUntil(() => fleet.running("g").length === 1, 10_000);
+  fleet.pass(6_000);
+  const [owner = ""] = fleet.running("g");
+  const machine = fleet.machine(owner);
+  machine.hanging.add("move").add("cancel-move");
+  const command = (command: OperatorCommand) => fleet.give(owner, { kind: "operator", command });
+  return {
+    ...{ fleet, owner, machine, command },
+    other: owner === "h1" ? "h2" : "h1",
+    drain(terms: DrainTerms) {
+      command({ kind: "drain-terms", terms });
+      command({ kind: "drain" });
+    },
+    failMove(boots: boolean) {
+      const act = fleet.lastAct(owner);
+      if (act?.kind !== "move") throw new Error("no migration is in progress");
+      fleet.give(owner, {
+        kind: "act-done",
+        act,
+        outcome: "failed",
+        reason: "the CPUs differ",
+        ...(boots && { boots }),
+      });
+    },
+    restartAgent() {
+      fleet.stopAgent(owner);
+      fleet.startAgent(owner);
+    },
+    stops: () => machine.acts.filter((act) => /^(shutdown|destroy)/.test(act)),
+    waits: () => fleet.view(owner)?.guests[0]?.drainWaits,
+  };
+}
+
+test.each([live, boot])("a guest stays, and says why, when its destination is gone (%j)", (terms) => {
+  const { fleet, owner, other, drain, stops, waits } = settled({ movable: true });
+  fleet.powerOff(other);
+  fleet.pass(10_000);
+  drain(terms);
+  fleet.pass(10_000);
+  expect([fleet.running("g"), stops(), waits()]).toEqual([[owner], [], "no other host can take it"]);
+});
+
+test("a guest that may be down is shut down then, also by a restarted agent", () => {
+  const { fleet, other, drain, failMove, restartAgent, stops } = settled({ movable: true });
+  drain(anyway);
+  fleet.powerOff(other);
+  failMove(false);
+  restartAgent();
+  fleet.pass(15_000);
+  expect([fleet.running("g"), stops()]).toEqual([[], ["shutdown g"]]);
+});
+
+test("a guest planned live is not restarted when it cannot migrate, also by a restarted agent", () => {
+  const { fleet, owner, drain, failMove, restartAgent, stops, waits } = settled({ movable: true });
+  drain(live);
+  restartAgent();
+  fleet.pass(3_000);
+  expect(fleet.lastAct(owner)).toMatchObject({ kind: "move", liveOnly: true });
+  failMove(true);
+  fleet.pass(1_500);
+  expect([fleet.running("g"), stops(), waits()]).toEqual([[owner], [], "its last migration failed: the CPUs differ"]);
+});
+
+test("a guest planned live that is no longer movable stays until a new drain allows more", () => {
+  const { fleet, other, drain, stops, waits } = settled();
+  drain(live);
+  fleet.pass(5_000);
+  expect([stops(), waits()]).toEqual([[], "it cannot migrate live, and the drain may not restart it"]);
+  drain(boot);
+  fleet.pass(5_000);
+  expect(fleet.running("g")).toEqual([other]);
+});
+
+test("when the time for a migration is up, the guest is shut down only once a host can start it", () => {
+  const { fleet, owner, other, command, drain, stops } = settled();
+  drain(live);
+  fleet.powerOff(other);
+  fleet.pass(10_000);
+  command({ kind: "release", guest: "g", to: other, byDrain: true });
+  fleet.pass(5_000);
+  expect([fleet.running("g"), stops()]).toEqual([[owner], []]);
+  fleet.powerOn(other);
+  fleet.passUntil(() => fleet.running("g")[0] === other, 30_000);
+});
+
+test("a guest whose destination dies during its shutdown starts here again", () => {
+  const { fleet, owner, other, machine, command, drain, stops } = settled();
+  machine.hanging.add("shutdown");
+  command({ kind: "move", guest: "g", to: other, boots: true });
+  drain(boot);
+  const act = fleet.lastAct(owner);
+  if (act !== undefined) fleet.give(owner, { kind: "act-done", act, outcome: "done" });
+  expect(stops()).toEqual(["shutdown g"]);
+  fleet.powerOff(other);
+  fleet.pass(4_000);
+  machine.domains.delete("g");
+  fleet.pass(10_000);
+  expect(fleet.running("g")).toEqual([owner]);
+});
+
+test("a guest that an outage paused is resumed and shut down, not destroyed", () => {
+  const { fleet, owner, other, machine, drain, stops } = settled();
+  machine.cut = true;
+  fleet.machine(other).cut = true;
+  fleet.passUntil(() => fleet.state(owner, "g") === "paused", 10_000);
+  drain(boot);
+  fleet.pass(3_000);
+  machine.cut = false;
+  fleet.pass(3_000);
+  fleet.machine(other).cut = false;
+  fleet.passUntil(() => fleet.running("g")[0] === other, 30_000);
+  expect(stops()).toEqual(["shutdown g"]);
+});
+
+test("a paused guest is resumed before its shutdown while the destination is ready", () => {
+  const { fleet, owner, other, machine, drain, stops } = settled();
+  machine.stoppedMs = fleet.nowMs;
+  fleet.pauseByDeadMan(owner, "g");
+  drain(boot);
+  fleet.passUntil(() => fleet.running("g")[0] === other, 10_000);
+  expect(stops()).toEqual(["shutdown g"]);
+});
+
+test("a drain stored by an older release leaves no guest down", () => {
+  const { fleet, owner, other, machine, restartAgent, stops } = settled();
+  fleet.powerOff(other);
+  machine.store.set("draining", { kind: "draining", value: true });
+  restartAgent();
+  fleet.pass(15_000);
+  expect([fleet.running("g"), stops()]).toEqual([[owner], []]);
+});
+
+test("terms whose drain never came do not apply to a later one", () => {
+  const { fleet, machine, command } = settled({ movable: true });
+  command({ kind: "drain-terms", terms: anyway });
+  fleet.pass(61_000);
+  command({ kind: "drain" });
+  expect(machine.store.get("draining")).toEqual({ kind: "draining", value: true, terms: boot });
+});
+
+function handedOver(terms: DrainTerms, change: Partial<PromisedGuest> = {}) {
+  const scene = settled(change);
+  scene.drain(terms);
+  scene.fleet.passUntil(() => scene.fleet.running("g")[0] === scene.other, 10_000);
+  return scene;
+}
+
+test.each(["quorum", "gossip"] as const)(
+  "a guest in %s mode whose destination dies after the handover returns, also to a restarted agent, and leaves again",
+  (mode) => {
+    const { fleet, owner, other, restartAgent } = handedOver(boot, { mode });
+    restartAgent();
+    fleet.pass(3_000);
+    fleet.powerOff(other);
+    fleet.passUntil(() => fleet.running("g")[0] === owner, 20_000);
+    fleet.pass(10_000);
+    fleet.powerOn(other);
+    fleet.passUntil(() => fleet.running("g").join() === other, 30_000);
+  },
+);
+
+test("a guest whose destination dies before it has claimed it returns", () => {
+  const { fleet, owner, other, drain } = settled();
+  fleet.drop = (from, _, { kind }) => from === other && kind === "prepare";
+  drain(boot);
+  fleet.passUntil(() => fleet.view(owner)?.guests[0]?.owned === false, 10_000);
+  fleet.powerOff(other);
+  fleet.passUntil(() => fleet.running("g")[0] === owner, 30_000);
+});
+
+test.each([
+  ["was allowed to be down", anyway, 0],
+  ["left minutes ago", boot, 130_000],
+])("a drained host does not take back a guest that %s", (_, terms, laterMs) => {
+  const { fleet, other } = handedOver(terms);
+  fleet.pass(laterMs);
+  fleet.powerOff(other);
+  fleet.pass(20_000);
+  expect(fleet.running("g")).toEqual([]);
+});
+
+test("a drained host takes nothing back that a third host can run", () => {
+  const hosts = ["h1", "h2", "h3"];
+  const fleet = new SmallFleet({ hosts, guests: [promised("g")] });
+  fleet.pass(12_000);
+  const [drained = ""] = fleet.running("g");
+  fleet.give(drained, { kind: "operator", command: { kind: "drain" } });
+  fleet.passUntil(() => fleet.running("g").some((host) => host !== drained), 10_000);
+  const [heir = ""] = fleet.running("g");
+  fleet.powerOff(heir);
+  fleet.passUntil(() => fleet.running("g").length === 1, 10_000);
+  expect(fleet.running("g")).toEqual(hosts.filter((host) => host !== drained && host !== heir));
+});
+
+test("the deadline of a drain outlasts the agent, but not the boot whose clock it is of", () => {
+  const { fleet, owner, drain, restartAgent } = settled({ movable: true });
+  drain({ ...live, bootAtMs: 300_000 });
+  restartAgent();
+  expect(fleet.view(owner)?.drainTerms).toEqual({ ...live, bootAtMs: 300_000 });
+  fleet.powerOff(owner);
+  fleet.powerOn(owner);
+  expect(fleet.view(owner)?.drainTerms).toEqual(live);
+});
+
+test.each([
+  ["during a migration that then fails is resumed", undefined, true],
+  ["just after a migration failed is resumed", 500, true],
+  ["long after a migration failed is left to that job", 10_000, false],
+])("a guest that libvirt shows as paused for a job %s", (_, afterMs, isResumed) => {
+  const { fleet, owner, other, machine, command, failMove } = settled({ movable: true });
+  command({ kind: "move", guest: "g", to: other, boots: false });
+  fleet.pass(1_000);
+  const pause = () => {
+    machine.domains.set("g", {
+      guest: "g",
+      uuid: "uuid-g",
+      ...machine.domains.get("g"),
+      state: "paused",
+      cause: "job",
+    });
+    fleet.look(owner);
+  };
+  if (afterMs === undefined) pause();
+  failMove(false);
+  if (afterMs !== undefined) {
+    fleet.pass(afterMs);
+    fleet.look(owner);
+    pause();
+  }
+  fleet.pass(3_000);
+  expect(fleet.running("g")).toEqual(isResumed ? [owner] : []);
+});

@@ -1,0 +1,122 @@
+import { expect, test } from "vitest";
+import { marksMax } from "../../src/gossip/store.ts";
+import { promisedNamesMax, rememberNames } from "../../src/guests/forgetting.ts";
+import { guestAdvert, hostAdvert, Peer, start } from "../gossip/gossip-peers.ts";
+import { SmallFleet } from "../support/small-fleet.ts";
+import { promised } from "../support/small-machine.ts";
+
+const three = ["h1", "h2", "h3"];
+const aWhileMs = 15 * 60_000;
+
+/** Three hosts; a guest came, ran on one of them, and was taken out of policy and shut down. */
+function cameAndWent() {
+  const fleet = new SmallFleet({ hosts: three, guests: [promised("g"), promised("stays")] });
+  fleet.passUntil(() => fleet.running("g").length === 1 && fleet.running("stays").length === 1, 10_000);
+  const owner = fleet.running("g")[0] ?? "";
+  fleet.setPolicy([promised("stays")]);
+  fleet.pass(1_000);
+  fleet.machine(owner).domains.delete("g");
+  fleet.look(owner);
+  fleet.pass(5_000);
+  return { fleet, owner };
+}
+
+const saidOf = (fleet: SmallFleet, host: string, guest: string) =>
+  (fleet.machine(host).agent?.gossipEntries(fleet.now()) ?? []).filter(({ entry }) => {
+    return entry.body?.kind === "guest" && entry.body.guest === guest;
+  });
+
+test("a guest that came and went is forgotten by every host after a while, and one that stays is not", () => {
+  const { fleet } = cameAndWent();
+  expect(saidOf(fleet, "h1", "g").length).toBeGreaterThan(0);
+  fleet.pass(aWhileMs);
+  for (const host of three) {
+    expect(fleet.machine(host).agent?.guest("g")).toBeUndefined();
+    expect(saidOf(fleet, host, "g")).toEqual([]);
+    expect(fleet.machine(host).agent?.guest("stays")).toBeDefined();
+  }
+});
+
+test("while the voters keep its register: promised again, it goes on with the next epoch", () => {
+  const { fleet } = cameAndWent();
+  fleet.pass(aWhileMs);
+  for (const host of three)
+    expect(fleet.machine(host).store.get("voter-register/g")).toMatchObject({ value: { value: { owner: null } } });
+  fleet.setPolicy([promised("g"), promised("stays")]);
+  fleet.passUntil(() => fleet.running("g").length === 1, 15_000);
+  const owner = fleet.running("g")[0] ?? "";
+  expect(fleet.machine(owner).agent?.guest("g")?.claim?.epoch).toBe(3);
+});
+
+test("a host that forgot a guest which another one runs leaves it there when it is promised here again", () => {
+  const fleet = new SmallFleet({ hosts: three, guests: [promised("g")] });
+  fleet.passUntil(() => fleet.running("g").length === 1, 10_000);
+  const owner = fleet.running("g")[0] ?? "";
+  const other = three.find((host) => host !== owner) ?? "";
+  fleet.setPolicy([], other);
+  fleet.pass(aWhileMs);
+  expect(fleet.machine(other).agent?.guest("g")).toBeUndefined();
+  fleet.setPolicy([promised("g")], other);
+  fleet.pass(30_000, () => expect(fleet.running("g")).toEqual([owner]));
+  expect(fleet.machine(other).acts).not.toContain("start-paused g");
+});
+
+test("a guest that is owned, runs, or is being given up is not forgotten, promised or not", () => {
+  const fleet = new SmallFleet({ hosts: three, guests: [promised("g")] });
+  fleet.passUntil(() => fleet.running("g").length === 1, 10_000);
+  const owner = fleet.running("g")[0] ?? "";
+  fleet.setPolicy([]);
+  fleet.pass(aWhileMs);
+  expect(fleet.machine(owner).agent?.guest("g")?.owned).toBe(true);
+  for (const host of three) if (host !== owner) fleet.powerOff(host);
+  fleet.pass(10_000);
+  fleet.machine(owner).domains.clear();
+  fleet.look(owner);
+  fleet.pass(aWhileMs);
+  expect(fleet.machine(owner).agent?.guest("g")?.owned).toBe(true);
+});
+
+test("the store of gossip does not grow with the names that came and went", () => {
+  const { gossip } = new Peer("h1");
+  gossip.advertise("host", hostAdvert, start);
+  for (let i = 0; i < marksMax + 5_000; i += 1) {
+    gossip.advertise(`guest/vm${i}`, guestAdvert(`vm${i}`, 1), start);
+    gossip.advertise(`guest/vm${i}`, null, start);
+  }
+  expect(gossip.heard(start)).toHaveLength(marksMax + 1);
+  expect(gossip.store.uuid("u-vm1")).toEqual([]);
+});
+
+test("hosts that remember different withdrawn words have nothing to tell each other", () => {
+  const [a, b] = [new Peer("h1"), new Peer("h2")];
+  const said = { origin: "h3", life: 1, key: "guest/a" };
+  a.gossip.store.apply({ ...said, seq: 1, body: guestAdvert("a", 1) });
+  a.gossip.store.apply({ ...said, seq: 2, body: null });
+  expect(a.gossip.store.differing(b.gossip.store.digests)).toEqual([]);
+});
+
+test("a word that comes back after its withdrawal was forgotten is withdrawn again by its origin", () => {
+  const [origin, laggard] = [new Peer("h1"), new Peer("h2")];
+  laggard.gossip.store.apply({ origin: "h1", life: 1, seq: 1, key: "guest/a", body: guestAdvert("a", 1) });
+  for (let i = 0; i < 5; i += 1) origin.gossip.advertise("host", { ...hostAdvert, load: i }, start);
+  laggard.gossip.onConnected("h1", start);
+  for (let round = 0; round < 4; round += 1) {
+    for (const message of laggard.take()) origin.gossip.onMessage("h2", message, start);
+    origin.gossip.flush();
+    for (const message of origin.take()) laggard.gossip.onMessage("h1", message, start);
+  }
+  expect(laggard.gossip.store.guest("a").size).toBe(0);
+});
+
+test("of names that were promised once the present ones and the last ten thousand others are remembered", () => {
+  const ever = new Set<string>();
+  expect(rememberNames(ever, new Set(["first", "stays"]))).toBe(true);
+  expect(rememberNames(ever, new Set(["first", "stays"]))).toBe(false);
+  for (let i = 0; i < promisedNamesMax; i += 1) rememberNames(ever, new Set(["stays", `vm${i}`]));
+  expect(ever.has("stays")).toBe(true);
+  expect(ever.has("first")).toBe(true);
+  rememberNames(ever, new Set(["stays", "one", "more"]));
+  rememberNames(ever, new Set(["stays"]));
+  expect(ever.has("first")).toBe(false);
+  expect(ever.size).toBe(promisedNamesMax + 1);
+});

@@ -1,0 +1,74 @@
+/** What a start learns of the hosts from which it may have to take the guest's disks. */
+import { expect, test } from "vitest";
+import type { PromisedGuest } from "../../src/index.ts";
+import { SmallFleet } from "../support/small-fleet.ts";
+import { promised } from "../support/small-machine.ts";
+
+const hosts = ["h1", "h2", "h3", "h4", "h5"];
+
+/** One guest that has run for a while. From now on starts hang, so that a test sees what they are given. */
+function steady(change: Partial<PromisedGuest> = {}) {
+  const fleet = new SmallFleet({
+    hosts,
+    voters: hosts,
+    guests: [{ ...promised("g"), acquiresDisks: true, ...change }],
+  });
+  fleet.passUntil(() => fleet.running("g").length === 1, 10_000);
+  fleet.pass(6_000);
+  const [owner = ""] = fleet.running("g");
+  const nextStart = (...lost: string[]) => {
+    const machines = hosts.map((host) => fleet.machine(host));
+    for (const machine of machines) machine.acts = [];
+    const starting = () => machines.find(({ name, acts }) => !lost.includes(name) && acts.includes("start-paused g"));
+    fleet.passUntil(() => starting() !== undefined, 20_000);
+    return { host: starting()?.name ?? "", formerOwners: starting()?.agent?.guest("g")?.formerOwners };
+  };
+  return { fleet, owner, nextStart };
+}
+
+test.each([{}, { diskFence: "command" }] as const)(
+  "a failover names the lost host, and the next one only its own: %o",
+  (change) => {
+    const { fleet, owner, nextStart } = steady(change);
+    fleet.powerOff(owner);
+    const second = nextStart();
+    expect(second.formerOwners).toEqual([owner]);
+    fleet.pass(6_000);
+    expect(fleet.running("g")).toEqual([second.host]);
+    expect(fleet.machine(second.host).agent?.guest("g")?.formerOwners).toBeUndefined();
+    fleet.powerOff(second.host);
+    expect(nextStart().formerOwners).toEqual([second.host]);
+  },
+);
+
+test("a host that is lost before its first start passes the name on", () => {
+  const { fleet, owner, nextStart } = steady();
+  for (const host of hosts) fleet.machine(host).hanging.add("start-paused");
+  fleet.powerOff(owner);
+  const second = nextStart();
+  fleet.powerOff(second.host);
+  expect(nextStart().formerOwners).toEqual([owner, second.host]);
+});
+
+test("a host that cannot start the guest passes the name on, and is not named itself", () => {
+  const { fleet, owner, nextStart } = steady();
+  for (const host of hosts) fleet.machine(host).failing.add("start-paused");
+  fleet.powerOff(owner);
+  expect(nextStart(nextStart().host).formerOwners).toEqual([owner]);
+});
+
+test("a host that has rejoined is no longer named: it may run other guests on that storage", () => {
+  const { fleet, owner, nextStart } = steady();
+  for (const host of hosts) fleet.machine(host).awaits = "disk";
+  fleet.machine(owner).cut = true;
+  expect(nextStart(owner).formerOwners).toEqual([owner]);
+  fleet.machine(owner).cut = false;
+  fleet.pass(20_000);
+  expect(nextStart().formerOwners).toBeUndefined();
+});
+
+test("an orderly handover names nobody", () => {
+  const { fleet, owner, nextStart } = steady();
+  fleet.give(owner, { kind: "operator", command: { kind: "release", guest: "g" } });
+  expect(nextStart(owner).formerOwners).toBeUndefined();
+});

@@ -1,0 +1,50 @@
+import { expect, test } from "vitest";
+import { SmallFleet } from "../support/small-fleet.ts";
+import { promised } from "../support/small-machine.ts";
+
+/** As `h3` sees a guest whose promise stands behind a class that holds on the others only. */
+const here = promised("g");
+const elsewhere = promised("g", { classMatch: false, eligible: false, guarded: true });
+
+function fleetOf(seen: (host: string) => typeof here): SmallFleet {
+  const fleet = new SmallFleet({ hosts: ["h1", "h2", "h3"] });
+  for (const host of ["h1", "h2", "h3"]) fleet.setPolicy([seen(host)], host);
+  return fleet;
+}
+
+test("a copy that starts where its guest is promised on other hosts only is suspended at once and then goes", () => {
+  const fleet = fleetOf((host) => (host === "h3" ? elsewhere : here));
+  fleet.passUntil(() => fleet.running("g").length === 1, 10_000);
+  const [owner] = fleet.running("g");
+  fleet.place("h3", "g", "running");
+  fleet.look("h3");
+  fleet.passUntil(() => fleet.state("h3", "g") === "off", 5_000);
+  expect(fleet.machine("h3").acts).toEqual(["suspend g", "destroy g"]);
+  expect(fleet.running("g")).toEqual([owner]);
+});
+
+test("an owner whose class guard falls keeps the guest, pauses it with its lease and resumes it after", () => {
+  const fleet = fleetOf(() => here);
+  fleet.passUntil(() => fleet.running("g").length === 1, 10_000);
+  const owner = fleet.running("g")[0] ?? "";
+  fleet.setPolicy([elsewhere]);
+  fleet.pass(20_000);
+  expect(fleet.running("g")).toEqual([owner]);
+  for (const host of ["h1", "h2", "h3"]) fleet.machine(host).cut = true;
+  fleet.passUntil(() => fleet.running("g").length === 0, 10_000);
+  for (const host of ["h1", "h2", "h3"]) fleet.machine(host).cut = false;
+  fleet.passUntil(() => fleet.running("g").length === 1, 20_000);
+  expect(fleet.running("g")).toEqual([owner]);
+});
+
+test("a guest that stops on an owner whose class guard fell starts where it is promised", () => {
+  const fleet = fleetOf(() => here);
+  fleet.passUntil(() => fleet.running("g").length === 1, 10_000);
+  const owner = fleet.running("g")[0] ?? "";
+  fleet.setPolicy([elsewhere], owner);
+  fleet.pass(2_000);
+  fleet.machine(owner).domains.delete("g");
+  fleet.look(owner);
+  fleet.passUntil(() => fleet.running("g").length === 1, 15_000);
+  expect(fleet.running("g")).not.toEqual([owner]);
+});

@@ -1,0 +1,137 @@
+import { describe, expect, test } from "vitest";
+import { LeaseExtender } from "../../src/lease-extender/lease-extender.ts";
+import {
+  type ExtendedLease,
+  type ExtenderCommand,
+  type ExtenderReport,
+  type Extension,
+  withExtension,
+} from "../../src/lease-extender/types.ts";
+import { profiles } from "../../src/profile.ts";
+import { productionRules } from "../../src/rules.ts";
+
+const at = (ms: number) => ({ bootMs: ms, monoMs: ms });
+const name = { cfg: 1, inc: 3, nonce: "n" };
+const request = (attempt: number, change = {}): Extension => ({ kind: "extend", ...name, life: 7, attempt, ...change });
+
+function keeperWith(order: ExtenderCommand, rules = productionRules) {
+  const host = {
+    nowMs: 0,
+    /** How long the thread is descheduled before a report is visible. */
+    reportTakesMs: 0,
+    wakeMs: 0,
+    orders: [order],
+    reports: [] as ExtenderReport[],
+    published: [] as ExtendedLease[],
+    sent: [] as Extension[],
+  };
+  const keeper = new LeaseExtender(
+    {
+      now: () => at(host.nowMs),
+      wakeAt: (bootMs) => {
+        host.wakeMs = bootMs;
+      },
+      takeOrders: () => host.orders.splice(0),
+      report: (report) => {
+        host.nowMs += host.reportTakesMs;
+        host.reports.push(report);
+      },
+      publish: (lease) => host.published.push(lease),
+      send: (_, message) => host.sent.push(message),
+    },
+    rules,
+  );
+  return Object.assign(host, { keeper });
+}
+
+describe("at a voter", () => {
+  const grant: ExtenderCommand = { kind: "grant", grant: { ...name, host: "h1", expires: at(5_000), grantMs: 5_000 } };
+
+  test("a running lease is extended from now, again and again, and the voter is told", () => {
+    const voter = keeperWith(grant);
+    for (const attempt of [1, 2]) {
+      voter.nowMs += 4_000;
+      expect(voter.keeper.receive("h1", request(attempt))).toEqual({ ...request(attempt), kind: "extended" });
+    }
+    expect(voter.reports).toMatchObject([{ expires: at(9_000) }, { expires: at(13_000) }]);
+  });
+
+  test.each([{ cfg: 2 }, { inc: 4 }, { nonce: "clone" }])("a request with %o is not", (change) => {
+    expect(keeperWith(grant).keeper.receive("h1", request(1, change))).toBeUndefined();
+  });
+
+  test("an expired lease is not, nor a revoked one, nor another host's", () => {
+    const [late, revoked] = [keeperWith(grant), keeperWith(grant)];
+    expect(late.keeper.receive("h2", request(1))).toBeUndefined();
+    late.nowMs = 5_000;
+    expect(late.keeper.receive("h1", request(1))).toBeUndefined();
+    revoked.orders.push({ kind: "revoke", host: "h1" });
+    expect(revoked.keeper.receive("h1", request(1))).toBeUndefined();
+    expect([...late.reports, ...revoked.reports]).toEqual([]);
+  });
+
+  test("no reply leaves if the lease expired before the voter could see the report; a weakened rule sends one", () => {
+    const replies = [productionRules, { ...productionRules, extendsGrant: () => true }].map((rules) => {
+      const voter = Object.assign(keeperWith(grant, rules), { nowMs: 4_990, reportTakesMs: 20 });
+      return voter.keeper.receive("h1", request(1))?.kind;
+    });
+    expect(replies).toEqual([undefined, "extended"]);
+  });
+
+  test("a copy of a request is answered but extends nothing, and an older one is ignored", () => {
+    const voter = keeperWith(grant);
+    voter.keeper.receive("h1", request(5));
+    voter.nowMs = 1_000;
+    expect(voter.keeper.receive("h1", request(5))).toBeDefined();
+    expect(voter.keeper.receive("h1", request(4))).toBeUndefined();
+    expect(voter.keeper.receive("h1", request(9, { life: 6 }))).toBeUndefined();
+    expect(voter.reports).toHaveLength(1);
+    expect(voter.keeper.receive("h1", request(1, { life: 8 }))).toBeDefined();
+  });
+});
+
+describe("at a holder", () => {
+  const voters = ["h1", "h2", "h3"].map((host) => ({ host, voter: `disk-${host}` }));
+  const lease = { ...name, life: 7, bootId: "b", voters, profile: profiles.lan, validUntil: at(4_000) };
+
+  function lateHolder(giveUpMs = 60_000) {
+    const holder = keeperWith({ kind: "own", lease, giveUpMs });
+    holder.keeper.wake();
+    expect([holder.sent, holder.wakeMs]).toEqual([[], 1_250]);
+    holder.nowMs = 1_250;
+    holder.keeper.wake();
+    const reply = (from: string, change = {}) =>
+      holder.keeper.receive(from, request(1, { kind: "extended", ...change }));
+    return Object.assign(holder, { reply });
+  }
+
+  test("a late lease is extended by a majority, from the moment of the request", () => {
+    const holder = lateHolder();
+    expect(holder.sent).toEqual([request(1), request(1), request(1)]);
+    holder.nowMs = 2_000;
+    for (const from of ["h1", "h1", "stranger"]) holder.reply(from);
+    for (const change of [{ life: 6 }, { cfg: 2 }, { inc: 2 }, { attempt: 2 }]) holder.reply("h2", change);
+    expect(holder.published).toEqual([]);
+    holder.reply("h2");
+    expect(holder.published).toEqual([{ bootId: "b", inc: 3, deadline: at(5_250) }]);
+    expect(holder.reports).toMatchObject(holder.published);
+  });
+
+  test("a lease that has lapsed is left to the protocol machine", () => {
+    const holder = lateHolder();
+    holder.nowMs = 4_000;
+    for (const from of ["h1", "h2"]) holder.reply(from);
+    expect(holder.published).toEqual([]);
+  });
+
+  test("nothing is requested for an agent that is stuck", () => {
+    expect(lateHolder(1_000).sent).toEqual([]);
+  });
+});
+
+test("the dead-man takes an extension only from the same boot and incarnation, and never an earlier deadline", () => {
+  const feed = { bootId: "b", inc: 3, deadline: at(100), killMs: 1, stopMs: 1, pollMs: 1, guests: [] };
+  const deadlineWith = (change: object) =>
+    withExtension(feed, { bootId: "b", inc: 3, deadline: at(200), ...change })?.deadline.bootMs;
+  expect([{}, { bootId: "a" }, { inc: 2 }, { deadline: at(50) }].map(deadlineWith)).toEqual([200, 100, 100, 100]);
+});

@@ -1,0 +1,119 @@
+import { expect, test } from "vitest";
+import type { ExtenderReport } from "../../src/lease-extender/types.ts";
+import { HostLoop, stuckMs } from "../../src/loop/host-loop.ts";
+import type { Ready } from "../../src/ready.ts";
+
+const feedUntil = (bootMs: number, ...guests: string[]) => ({ deadline: { bootMs, monoMs: bootMs }, guests });
+const grantTo = (host: string) => ({ kind: "grant", grant: { host } });
+
+/** A voter whose disk has not finished the write of a promise. */
+function busyVoter() {
+  const done: string[] = [];
+  const writes: (() => void)[] = [];
+  const calls: string[] = [];
+  const reports: ExtenderReport[] = [];
+  let ready = {};
+  const now = { bootMs: 0, monoMs: 0 };
+  const loop = new HostLoop({
+    machine: { step: ({ kind }) => void calls.push(kind), takeReady: () => ready as Ready },
+    ports: {
+      now: () => {
+        calls.push("clock");
+        return now;
+      },
+      takeReports: () => {
+        calls.push("reports");
+        return reports.splice(0);
+      },
+      persist: (_, written) => writes.push(written),
+      stored: () => {},
+      wakeAt: () => {},
+      feed: ({ deadline, guests }) => done.push(`feed ${deadline.bootMs} [${guests}]`),
+      act: () => {},
+      note: () => {},
+      order: (order) =>
+        done.push(`${order.kind} ${"grant" in order ? order.grant.host : "host" in order ? order.host : "all"}`),
+      failed: (error) => expect.unreachable(String(error)),
+      send: ({ message }) => done.push(message.kind),
+    },
+  });
+  const emit = (batch: object) => {
+    ready = { notes: [], act: [], persist: [], send: [], ...batch };
+    loop.handle({ kind: "wake" });
+  };
+  const answer = (kind: string, ...records: string[]) =>
+    emit({ persist: records.map((record) => ({ kind: record, host: "h2" })), send: [{ to: "h2", message: { kind } }] });
+  emit({ feed: feedUntil(100, "old") });
+  answer("prepare-reply", "voter-register");
+  done.length = 0;
+  return { now, done, writes, calls, reports, emit, answer };
+}
+
+test("renewals and their replies pass the writes of claims, once, and no other message does", () => {
+  const { done, writes, answer } = busyVoter();
+  answer("accept-reply");
+  answer("renew-reply");
+  answer("renew", "owned");
+  expect(done).toEqual(["renew-reply", "renew"]);
+  for (const written of writes) written();
+  expect(done).toEqual(["renew-reply", "renew", "prepare-reply", "accept-reply"]);
+});
+
+test("a new deadline passes them too, with the old list of guests, and no overtaken batch takes it back", () => {
+  const { done, writes, emit } = busyVoter();
+  emit({ persist: [{ kind: "owned" }], feed: feedUntil(100, "old", "new") });
+  emit({ persist: [{ kind: "owned" }], feed: feedUntil(200, "new") });
+  expect(done).toEqual(["feed 200 [old]"]);
+  for (const written of writes) written();
+  expect(done).toEqual(["feed 200 [old]", "prepare-reply", "feed 200 [old,new]", "feed 200 [new]"]);
+});
+
+test("the fence of one host delays no reply to another, and no renewal of this host", () => {
+  const { done, emit, answer } = busyVoter();
+  emit({ persist: [{ kind: "voter-host", host: "h3" }] });
+  answer("renew-reply");
+  answer("renew", "voter-host");
+  expect(done).toEqual(["revoke h3", "renew-reply", "revoke h2", "renew"]);
+});
+
+test("a host whose disk is stuck stops renewing after a minute", () => {
+  const { now, done, answer } = busyVoter();
+  now.bootMs = stuckMs;
+  answer("renew");
+  now.bootMs += 1;
+  answer("renew");
+  expect(done).toEqual(["renew"]);
+});
+
+test.each(["voter-host", "voter-active", "config", "identity"])(
+  "a reply waits for a write of %s, its own or an earlier one",
+  (record) => {
+    const { done, writes, answer } = busyVoter();
+    const replies = () => done.filter((each) => each === "renew-reply");
+    answer("renew-reply", record);
+    answer("renew-reply");
+    expect(replies()).toEqual([]);
+    for (const written of writes) written();
+    expect(replies()).toHaveLength(2);
+  },
+);
+
+test.each([
+  [{ kind: "voter-host", host: "h2" }, ["revoke h2", "prepare-reply", "grant h3"]],
+  [{ kind: "voter-sealed" }, ["revoke all", "prepare-reply"]],
+])("%o revokes the keeper's grants before it is durable, also those that still wait", (record, expected) => {
+  const { done, writes, emit } = busyVoter();
+  emit({ persist: [{ kind: "identity" }], keeper: [grantTo("h2"), grantTo("h3")] });
+  emit({ persist: [record] });
+  expect(done).toEqual(expected.slice(0, 1));
+  for (const written of writes) written();
+  expect(done).toEqual(expected);
+});
+
+test("the keeper's reports are read after the clock, and applied before the event", () => {
+  const { calls, reports, emit } = busyVoter();
+  calls.length = 0;
+  reports.push({ kind: "own", bootId: "b", inc: 1, deadline: { bootMs: 1, monoMs: 1 } });
+  emit({});
+  expect(calls).toEqual(["clock", "reports", "leases-extended", "wake"]);
+});

@@ -1,0 +1,127 @@
+import { expect, test } from "vitest";
+import { grantMs, type Profile, profiles } from "../../src/index.ts";
+import type { Rules } from "../../src/testing.ts";
+import { SmallFleet } from "../support/small-fleet.ts";
+import { promised } from "../support/small-machine.ts";
+
+const { fast, lan, wan } = profiles;
+const hosts = ["h1", "h2", "h3", "h4"];
+
+/** Voters on h1 to h3, and a guest that only h4 may run. */
+function running(profile: Profile, rules: Partial<Rules> = {}): SmallFleet {
+  const fleet = new SmallFleet({ hosts, profile, rules });
+  fleet.setPolicy([promised("g")], "h4");
+  fleet.passUntil(() => fleet.running("g").length === 1, 60_000);
+  fleet.pass(grantMs(profile));
+  return fleet;
+}
+
+const ask = (fleet: SmallFleet, profile: Profile) =>
+  fleet.give("h1", { kind: "operator", command: { kind: "change-profile", profile } });
+const profileOn = (fleet: SmallFleet, host: string) => fleet.view(host)?.config.profile.name;
+const quarantineMs = (fleet: SmallFleet) => fleet.view("h2")?.voter?.quarantineMs ?? Number.NaN;
+const suspends = (fleet: SmallFleet) => fleet.machine("h4").acts.filter((act) => act.includes("suspend"));
+
+function change(fleet: SmallFleet, profile: Profile): void {
+  ask(fleet, profile);
+  fleet.passUntil(() => fleet.view("h2")?.voter?.active === true && profileOn(fleet, "h2") === profile.name, 500);
+}
+
+function restart(fleet: SmallFleet, host: string): void {
+  fleet.stopAgent(host);
+  fleet.startAgent(host);
+}
+
+const pairs = [fast, lan, wan].flatMap((from) => [fast, lan, wan].flatMap((to) => (to === from ? [] : [{ from, to }])));
+
+test.each(pairs)("$from.name changes to $to.name without a pause, and voters wait the longer D_A", ({ from, to }) => {
+  const fleet = running(from);
+  change(fleet, to);
+  expect(quarantineMs(fleet)).toBeGreaterThan(Math.max(grantMs(from), grantMs(to)) - 50);
+  fleet.pass(from.fenceMs + to.fenceMs);
+  expect(hosts.map((host) => profileOn(fleet, host))).toEqual(hosts.map(() => to.name));
+  expect(suspends(fleet)).toEqual([]);
+  expect(fleet.machine("h4").feed).toMatchObject({ killMs: to.killMs, stopMs: to.stopMs });
+  expect(fleet.view("h4")?.leaseRemainingMs).toBeLessThanOrEqual(to.fenceMs);
+  expect(fleet.view("h4")?.leaseRemainingMs).toBeGreaterThan(to.fenceMs - to.renewMs - 50);
+});
+
+test("a host whose first renewal under a longer profile comes before the activation asks again within its old lease", () => {
+  const fleet = running(fast);
+  fleet.drop = (_from, _to, { kind }) => kind === "activate";
+  ask(fleet, wan);
+  fleet.pass(500);
+  expect(profileOn(fleet, "h4")).toBe("wan");
+  fleet.drop = () => false;
+  fleet.pass(5_000);
+  expect(suspends(fleet)).toEqual([]);
+});
+
+test.each([
+  ["the rules", {}, true],
+  ["a host that takes them at once", { deadManMs: (_before: number, ms: number) => ms }, false],
+])("the dead-man gets longer times only with a lease of the longer profile: %s", (_name, rules, holds) => {
+  const fleet = running(lan, rules);
+  fleet.drop = (_from, to, { kind }) => to === "h4" && kind === "renew-reply";
+  change(fleet, wan);
+  fleet.pass(100);
+  restart(fleet, "h4");
+  expect(profileOn(fleet, "h4")).toBe("wan");
+  expect(fleet.machine("h4").feed?.stopMs === lan.stopMs).toBe(holds);
+});
+
+test("an agent that restarts without a policy gives the dead-man the times of a shorter profile", () => {
+  const fleet = running(wan);
+  fleet.machine("h4").policy = undefined;
+  restart(fleet, "h4");
+  change(fleet, fast);
+  fleet.pass(100);
+  expect(fleet.machine("h4").feed).toMatchObject({ stopMs: fast.stopMs, guests: [{ guest: "g" }] });
+});
+
+test("a voter that restarts waits for the longer profile only until it has once done so in full", () => {
+  const fleet = running(wan);
+  change(fleet, fast);
+  fleet.pass(10_000);
+  restart(fleet, "h2");
+  expect(quarantineMs(fleet)).toBe(grantMs(wan));
+  fleet.pass(grantMs(wan) + 1_000);
+  restart(fleet, "h2");
+  expect(quarantineMs(fleet)).toBe(grantMs(fast));
+});
+
+test("after a change to a shorter profile, the way back is open at once, and other changes wait for the old leases", () => {
+  const fleet = running(wan);
+  change(fleet, fast);
+  change(fleet, wan);
+  change(fleet, fast);
+  ask(fleet, lan);
+  const tookMs = fleet.passUntil(() => profileOn(fleet, "h2") === "lan", grantMs(wan));
+  expect(tookMs + grantMs(lan)).toBeGreaterThan(grantMs(wan) - 50);
+  expect(suspends(fleet)).toEqual([]);
+});
+
+test("a quorum reset keeps the quarantine for the longer profile", () => {
+  const fleet = running(wan);
+  change(fleet, fast);
+  for (const host of ["h1", "h3"]) fleet.powerOff(host);
+  const reset = {
+    voters: [{ voter: "disk-h2", host: "h2" }],
+    deadHosts: ["h1", "h3"],
+    operator: "ops",
+    reason: "fire",
+  };
+  fleet.give("h2", { kind: "operator", command: { kind: "reset-quorum", ...reset } });
+  fleet.passUntil(() => fleet.view("h2")?.config.number === 3, 500);
+  expect(quarantineMs(fleet)).toBeGreaterThan(grantMs(wan) - 50);
+});
+
+test("a host that was off during the change returns to the new profile", () => {
+  const fleet = running(lan);
+  fleet.powerOff("h4");
+  change(fleet, fast);
+  fleet.powerOn("h4");
+  fleet.passUntil(() => fleet.running("g").length === 1, 30_000);
+  expect(profileOn(fleet, "h4")).toBe("fast");
+  expect(fleet.view("h4")?.leaseRemainingMs).toBeLessThanOrEqual(fast.fenceMs);
+});

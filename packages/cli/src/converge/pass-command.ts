@@ -1,0 +1,138 @@
+/** What `plan` and `converge` share: one pass on this host, then its table, its troubles and its exit code. */
+
+import type { PassReport, PromiseReport } from "@berth/agent/converge/pass-report";
+import type { BerthConfig } from "@berth/runtime/config/berth-config";
+import { CliError } from "../core/cli-error.ts";
+import { type ExitCode, exitCodes } from "../core/exit-code.ts";
+import { fleetSign } from "../core/fleet-sign.ts";
+import { readHostConfig } from "../core/host-config.ts";
+import { outputChoice, type PassOptions } from "../core/options.ts";
+import type { OutputChoice, Session } from "../core/session.ts";
+import type { Unreachable } from "../output/envelope.ts";
+import { printableLines } from "../output/printable.ts";
+import type { Column } from "../output/table.ts";
+import { refuseErrors } from "../policy/findings.ts";
+import { policyFiles } from "../policy/policy-source.ts";
+import { outcomeView, type PassRow, passJson, passRows } from "../views/pass-view.ts";
+import { type Loudness, passListener, tellTrouble } from "./pass-notes.ts";
+
+export interface PassRequest {
+  readonly files: readonly string[];
+  readonly options: PassOptions & OutputChoice;
+  readonly dryRun: boolean;
+  readonly ignoreLocks: boolean;
+  readonly loudness: Loudness;
+  readonly columns: readonly Column<PassRow>[];
+  /** Whether the policy's reports promises are printed, as cf-agent does. */
+  readonly printReports: boolean;
+  /** Guests that are stopped or that other hosts run, with their pending changes: this host would do nothing for them. */
+  readonly elsewhere?: ReadonlyMap<string, PromiseReport["pending"]>;
+}
+
+/** Runs one pass and shows it. @throws CliError POLICY_INVALID, NO_POLICY, USAGE, REFUSED */
+export async function runPass(request: PassRequest, session: Session): Promise<void> {
+  const { BerthHost } = await import("@berth/agent/converge/converge");
+  const config = await readHostConfig(request.options, session);
+  if (request.elsewhere === undefined || !request.dryRun) await mindTheFleet(config, request, session);
+  await using host = new BerthHost({ config });
+  const alone = await host.converge({
+    files: policyFiles(request.files, config),
+    ...policyOptions(request.options),
+    dryRun: request.dryRun,
+    ignoreLocks: request.ignoreLocks,
+    explain: request.loudness === "verbose",
+    signal: session.terminal.interruptSignal(),
+    onEvent: passListener(request.loudness, session),
+  });
+  const report = request.elsewhere === undefined ? alone : inFleet(alone, request.elsewhere);
+  await refuseErrors(report.diagnostics, undefined, session, request.loudness === "quiet" ? "warning" : "info");
+  tellTrouble(report, session);
+  await showPass(report, request, session);
+  session.exitCode = exitCodeOf(report, request.options.detailedExitcode === true);
+}
+
+function inFleet(report: PassReport, elsewhere: NonNullable<PassRequest["elsewhere"]>): PassReport {
+  const promises = report.promises.map((promise) => {
+    const pending = promise.kind === "guest" ? elsewhere.get(promise.name) : undefined;
+    return pending === undefined ? promise : { ...promise, steps: [], pending };
+  });
+  return { ...report, promises };
+}
+
+/**
+ * A pass takes this host for the only one. In a fleet that would start guests which another host runs, so it is only shown there.
+ *
+ * @throws CliError REFUSED
+ */
+async function mindTheFleet(config: BerthConfig, { options, dryRun }: PassRequest, session: Session): Promise<void> {
+  const stateDir = await fleetDirectory(config, options, session);
+  const sign = fleetSign(stateDir);
+  if (sign === "absent") return;
+  if (dryRun) {
+    const belongs = sign === "there" ? "belongs" : "may belong";
+    session.note(
+      `This host ${belongs} to a fleet: this shows what a standalone host would do, but its agent first needs a claim for each guest.`,
+    );
+    return;
+  }
+  const danger = "converging manually could start guests that another host runs";
+  if (sign === "hidden") {
+    throw new CliError("REFUSED", `${stateDir} cannot be read, so this host may belong to a fleet: ${danger}`, {
+      remedy: "Run it as a user who can read that directory.",
+    });
+  }
+  throw new CliError("REFUSED", `this host belongs to a fleet: ${danger}`, {
+    remedy: "Its agent applies the policy; `berth reload` makes it do so now, and `berth status` shows the result.",
+  });
+}
+
+/** `--state-dir` says where a pass keeps its locks; the host's real guests are the fleet's all the same. */
+async function fleetDirectory(config: BerthConfig, options: PassOptions, session: Session): Promise<string> {
+  if (config.embedded || options.stateDir === undefined) return config.stateDir;
+  return (await readHostConfig(options.config === undefined ? {} : { config: options.config }, session)).stateDir;
+}
+
+function policyOptions({ define, negate, bundlesequence }: PassOptions) {
+  return {
+    classes: define ?? [],
+    negatedClasses: negate ?? [],
+    ...(bundlesequence === undefined ? {} : { bundleSequence: bundlesequence }),
+  };
+}
+
+async function showPass(
+  report: PassReport,
+  { options, columns, printReports }: PassRequest,
+  session: Session,
+): Promise<void> {
+  const choice = outputChoice(options);
+  if (choice.output === "table" || choice.output === "wide") {
+    if (printReports) for (const text of report.reports) session.data(printableLines(`R: ${text}\n`));
+    session.table(columns, passRows(report.promises), choice);
+    return;
+  }
+  const rest = { unreachable: unreachableOf(report, session.host), extra: passJson(report) };
+  await session.list(outcomeView, report.promises, choice, rest);
+}
+
+function unreachableOf(report: PassReport, host: string): Unreachable[] {
+  return report.hypervisors
+    .filter(({ reachable }) => !reachable)
+    .map(({ type, uri, error }) => ({
+      host,
+      type,
+      ...(uri === undefined ? {} : { uri }),
+      reason: error?.message ?? "cannot be reached",
+    }));
+}
+
+/** Failures first, then refusals; changes that wait count only where the command line asks for them. */
+function exitCodeOf({ counts, promises, interrupted }: PassReport, detailed: boolean): ExitCode {
+  if (counts.failed > 0 || interrupted) return exitCodes.error;
+  if (counts.denied > 0) return exitCodes.refusedForSafety;
+  if (!detailed) return exitCodes.fine;
+  const waiting = promises.some(({ outcome, steps, pending }) => {
+    return pending.length > 0 || (outcome === "skipped" && steps.length > 0);
+  });
+  return waiting ? exitCodes.changes : exitCodes.fine;
+}

@@ -1,0 +1,112 @@
+import { Argument, type Command, InvalidArgumentError, Option } from "commander";
+import { outputFormats } from "../output/list-view.ts";
+import { CliError } from "./cli-error.ts";
+import type { OutputChoice } from "./session.ts";
+
+export interface ClassOptions {
+  readonly config?: string;
+  readonly define?: readonly string[];
+}
+
+export interface HostOptions extends ClassOptions {
+  /** `type=URI` as typed. */
+  readonly uri?: readonly string[];
+  readonly stateDir?: string;
+  readonly embedded?: true;
+}
+
+/** An option with a fixed set of values. A value outside of it is a CliError USAGE that knows what was probably meant. */
+export function choiceOption(flags: string, description: string, choices: readonly string[]): Option {
+  const option = new Option(flags, description).choices(choices);
+  return option.argParser((text: string) => knownChoice(option.long ?? flags, text, choices));
+}
+
+/** As {@link choiceOption}, for an argument: `name` is its placeholder, such as `<kind>`. */
+export function choiceArgument(name: string, description: string, choices: readonly string[]): Argument {
+  const argument = new Argument(name, description).choices(choices);
+  return argument.argParser((text: string) => knownChoice(name, text, choices));
+}
+
+function knownChoice(where: string, text: string, choices: readonly string[]): string {
+  if (choices.includes(text)) return text;
+  throw new CliError("USAGE", `${where} is one of ${choices.join(", ")}, not "${text}"`, {
+    unknown: { word: text, known: choices },
+  });
+}
+
+export function addOutputOptions(command: Command): Command {
+  return command
+    .addOption(choiceOption("-o, --output <format>", "output format", outputFormats).default("table"))
+    .option("--no-headers", "omit the column headers");
+}
+
+export function outputChoice({ output, headers }: OutputChoice): OutputChoice {
+  return { output, headers };
+}
+
+export function addClassOptions(command: Command): Command {
+  return command
+    .option("--config <file>", "configuration file (default: /etc/berth/config.yaml)")
+    .addOption(
+      new Option("-D, --define <class>", "define classes (comma-separated); may be repeated").argParser(collectClasses),
+    );
+}
+
+/** As {@link addClassOptions}, and which hypervisors: for commands that look at this host. */
+export function addHostOptions(command: Command): Command {
+  return addClassOptions(command)
+    .addOption(
+      new Option(
+        "--uri <type=URI>",
+        "connection URI for a guest type, such as kvm=qemu:///session; may be repeated",
+      ).argParser(repeated),
+    )
+    .option("--embedded", "use the built-in simulated hypervisor for every guest type, for testing")
+    .option("--state-dir <dir>", "directory for locks and the embedded hypervisor's state");
+}
+
+export interface PassOptions extends HostOptions {
+  readonly negate?: readonly string[];
+  readonly bundlesequence?: readonly string[];
+  readonly detailedExitcode?: true;
+}
+
+/** As {@link addHostOptions}, for commands that go through a whole pass; cf-agent's letters. */
+export function addPassOptions(command: Command): Command {
+  command
+    .addOption(
+      new Option("-N, --negate <class>", "undefine a class, whatever defines it; may be repeated").argParser(
+        collectClasses,
+      ),
+    )
+    .addOption(
+      new Option(
+        "-b, --bundlesequence <bundles>",
+        "evaluate these bundles instead of the policy's bundlesequence",
+      ).argParser((text: string) => text.split(",")),
+    )
+    .option("--detailed-exitcode", "exit 2 when changes are pending or promises are not kept");
+  return addHostOptions(command);
+}
+
+const className = /^[a-zA-Z0-9_]+$/;
+
+function collectClasses(text: string, before: readonly string[] = []): readonly string[] {
+  const names = text.split(",").map((name) => name.trim());
+  for (const name of names) {
+    if (!className.test(name)) {
+      throw new InvalidArgumentError(`"${name}" is not a class name: letters, digits and _ only.`);
+    }
+  }
+  return [...before, ...names];
+}
+
+/** Parser of an option that may be given several times. */
+export function repeated(text: string, before: readonly string[] = []): readonly string[] {
+  return [...before, text];
+}
+
+/** The sub-command with this name or alias. */
+export function subCommand(command: Command, word: string): Command | undefined {
+  return command.commands.find((one) => one.name() === word || one.aliases().includes(word));
+}

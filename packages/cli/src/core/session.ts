@@ -1,0 +1,93 @@
+import { hostname } from "node:os";
+import type { Command } from "commander";
+import { type Colour, type ColourMode, type Painter, painter, wantsColour } from "../output/colour.ts";
+import { type ListOptions, type ListView, type OutputFormat, renderList } from "../output/list-view.ts";
+import { printableLines } from "../output/printable.ts";
+import { type Column, renderTable } from "../output/table.ts";
+import { type ExitCode, exitCodes } from "./exit-code.ts";
+import type { Terminal, TextSink } from "./terminal.ts";
+
+export interface OutputChoice {
+  readonly output: OutputFormat;
+  readonly headers: boolean;
+}
+
+export type ListRest = Partial<Pick<ListOptions, "unreachable" | "extra" | "asSeenBy">>;
+
+export interface SessionDependencies {
+  readonly terminal: Terminal;
+  /** Runs another command line in this process, on the same terminal. */
+  readonly run: (argv: readonly string[]) => Promise<ExitCode>;
+  /** The program with all sub-commands loaded, for completion scripts. */
+  readonly wholeProgram: () => Promise<Command>;
+}
+
+export class Session {
+  readonly terminal: Terminal;
+  readonly run: SessionDependencies["run"];
+  readonly wholeProgram: SessionDependencies["wholeProgram"];
+  readonly host: string = hostname();
+  exitCode: ExitCode = exitCodes.fine;
+  private colourMode: ColourMode = "auto";
+
+  constructor(deps: SessionDependencies) {
+    this.terminal = deps.terminal;
+    this.run = deps.run;
+    this.wholeProgram = deps.wholeProgram;
+  }
+
+  useOptionsOf(command: Command): void {
+    const { color } = command.optsWithGlobals<{ color?: ColourMode }>();
+    this.colourMode = color ?? "auto";
+  }
+
+  get paint(): Painter {
+    return painter(this.wantsColourOn(this.terminal.stdout));
+  }
+
+  /** Columns that a table may take; undefined in a pipe. */
+  get room(): number | undefined {
+    const { isTerminal, columns } = this.terminal.stdout;
+    return isTerminal ? columns || 100 : undefined;
+  }
+
+  /** Writes what the user asked for. Texts that come from outside are made printable by their renderer. */
+  data(text: string): void {
+    if (text !== "") this.terminal.stdout.write(text);
+  }
+
+  /** Writes what is not data: notes, warnings, errors. The text is made printable, then painted. */
+  note(text: string, colour?: Colour): void {
+    this.terminal.stderr.write(`${painter(this.wantsColourOn(this.terminal.stderr))(colour, printableLines(text))}\n`);
+  }
+
+  async list<T>(view: ListView<T>, items: readonly T[], choice: OutputChoice, rest: ListRest = {}): Promise<void> {
+    this.data(await this.render(view, items, choice, rest));
+  }
+
+  async render<T>(view: ListView<T>, items: readonly T[], choice: OutputChoice, rest: ListRest = {}): Promise<string> {
+    const { output: format, headers } = choice;
+    return await renderList(view, items, {
+      format,
+      headers,
+      paint: this.paint,
+      room: this.room,
+      asSeenBy: this.host,
+      ...rest,
+    });
+  }
+
+  /** Writes rows that are a table and nothing else: what JSON says of them has another shape. */
+  table<T>(columns: readonly Column<T>[], rows: readonly T[], { output, headers }: OutputChoice): void {
+    this.data(renderTable(columns, rows, { wide: output === "wide", headers, paint: this.paint, room: this.room }));
+  }
+
+  private wantsColourOn(sink: TextSink): boolean {
+    return wantsColour({
+      mode: this.colourMode,
+      noColor: this.terminal.environment.NO_COLOR,
+      term: this.terminal.environment.TERM,
+      isTerminal: sink.isTerminal,
+    });
+  }
+}

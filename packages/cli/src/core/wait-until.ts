@@ -1,0 +1,37 @@
+import { formatDuration } from "../output/units.ts";
+import { CliError } from "./cli-error.ts";
+import type { Session } from "./session.ts";
+
+const periodMs = 500;
+
+export type Progress = { readonly done: true } | { readonly done: false; readonly left: string };
+
+export interface Wait {
+  readonly look: () => Promise<Progress>;
+  readonly timeoutSeconds: number;
+  /** Such as `the drain`; what goes on when this command stops waiting for it. */
+  readonly what: string;
+  /** `look` shows by itself how far it is. @default false */
+  readonly quiet?: boolean;
+}
+
+/** @throws CliError NOT_DONE_YET when the time is over, or on SIGINT; what was asked for goes on */
+export async function waitUntil({ look, timeoutSeconds, what, quiet }: Wait, session: Session): Promise<void> {
+  const signal = session.terminal.interruptSignal();
+  const endMs = performance.now() + timeoutSeconds * 1000;
+  let told = "";
+  for (;;) {
+    const progress = await look();
+    if (progress.done) return;
+    if (progress.left !== told && quiet !== true) session.note(progress.left);
+    told = progress.left;
+    if (signal.aborted) throw new CliError("NOT_DONE_YET", `stopped waiting; ${what} continues`);
+    if (performance.now() >= endMs) {
+      throw new CliError(
+        "NOT_DONE_YET",
+        `not done within ${formatDuration(timeoutSeconds)}: ${progress.left}; ${what} continues`,
+      );
+    }
+    await new Promise((resolve) => setTimeout(resolve, periodMs));
+  }
+}

@@ -1,0 +1,50 @@
+/** What `reboot`, `stop` and `start` share. */
+
+import type { AgentClient } from "@berth/agent/api/client";
+import type { GuestItem } from "@berth/agent/status/items/status-items";
+import type { Command } from "commander";
+import { type AgentOptions, addAgentOptions } from "../core/agent-session.ts";
+import { addOperatorOption } from "../core/operation.ts";
+import type { Session } from "../core/session.ts";
+import { type Progress, type Wait, waitUntil } from "../core/wait-until.ts";
+import { addOutcomeOption, type OutcomeOptions } from "../output/outcomes.ts";
+
+export interface PowerOptions extends AgentOptions, OutcomeOptions {
+  readonly wait: boolean;
+  readonly timeout: string;
+  readonly operator?: string;
+}
+
+export function addPowerOptions(command: Command): Command {
+  command
+    .argument("<guest>", "guest/NAME or NAME")
+    .option("--no-wait", "return once the command is accepted")
+    .option("--timeout <period>", "how long to wait", "5m");
+  return addAgentOptions(addOutcomeOption(addOperatorOption(command)));
+}
+
+export async function copiesOf(guest: string, client: AgentClient): Promise<readonly GuestItem[]> {
+  return (await client.list("guests")).items.filter(({ name }) => name === guest);
+}
+
+interface GuestWait extends Pick<Wait, "timeoutSeconds" | "what"> {
+  readonly guest: string;
+  readonly isDone: (copies: readonly GuestItem[]) => boolean;
+}
+
+/** @returns the guest's copies at the end. @throws CliError NOT_DONE_YET */
+export async function awaitGuest(
+  { guest, isDone, ...wait }: GuestWait,
+  client: AgentClient,
+  session: Session,
+): Promise<readonly GuestItem[]> {
+  let copies: readonly GuestItem[] = [];
+  const look = async (): Promise<Progress> => {
+    copies = await copiesOf(guest, client);
+    if (isDone(copies)) return { done: true };
+    const states = copies.map(({ state, host }) => (host === null ? state : `${state} on ${host}`));
+    return { done: false, left: `${guest} is ${states.join(", ") || "nowhere"}` };
+  };
+  await waitUntil({ ...wait, look }, session);
+  return copies;
+}

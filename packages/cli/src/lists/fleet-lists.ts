@@ -1,0 +1,101 @@
+import type { AgentClient, ListItems } from "@berth/agent/api/client";
+import { nameFinder } from "@berth/agent/api/typed-name";
+import { outputChoice } from "../core/options.ts";
+import type { OutputChoice, Session } from "../core/session.ts";
+import type { Screen } from "../core/watch.ts";
+import type { Unreachable } from "../output/envelope.ts";
+import type { ListView } from "../output/list-view.ts";
+import { formatDuration } from "../output/units.ts";
+import {
+  claimView,
+  fleetGuestView,
+  fleetHostView,
+  fleetNetworkView,
+  fleetPromiseView,
+  peerView,
+} from "../views/fleet-views.ts";
+import { refuseMissing } from "./host-lists.ts";
+
+type Kinds = keyof ListItems | "holds" | "moves";
+
+const views: { readonly [Kind in keyof ListItems]: ListView<ListItems[Kind]> } = {
+  guests: fleetGuestView,
+  hosts: fleetHostView,
+  networks: fleetNetworkView,
+  claims: claimView,
+  promises: fleetPromiseView,
+  peers: peerView,
+};
+
+export interface FleetListRequest {
+  readonly kind: Kinds;
+  /** Empty for all. */
+  readonly names: readonly string[];
+  readonly choice: OutputChoice;
+}
+
+/** One look at the fleet. @throws CliError NOT_FOUND for a name that no host speaks of */
+export async function lookAtFleet(request: FleetListRequest, client: AgentClient, session: Session): Promise<Screen> {
+  const { kind } = request;
+  // Loaded on demand, so that the common lists start no slower.
+  if (kind === "holds") {
+    const { holdView } = await import("../hold/hold-view.ts");
+    return screenOf(request, holdView, await client.holds(), session);
+  }
+  if (kind === "moves") {
+    const [{ moveView }, { listMoves }] = await Promise.all([
+      import("../migration/move-views.ts"),
+      import("../migration/plan-moves.ts"),
+    ]);
+    return screenOf(request, moveView, await listMoves(client), session);
+  }
+  const list = async <Kind extends keyof ListItems>(which: Kind) =>
+    screenOf<ListItems[Kind]>(request, views[which], await client.list(which), session);
+  return list(kind);
+}
+
+interface Listing<Item> {
+  readonly items: readonly Item[];
+  readonly asSeenBy: string;
+  readonly unreachable: readonly Unreachable[];
+}
+
+async function screenOf<Item extends object>(
+  { kind, names: typed, choice }: FleetListRequest,
+  view: ListView<Item>,
+  { items, asSeenBy, unreachable }: Listing<Item>,
+  session: Session,
+): Promise<Screen> {
+  const nameOf = (item: Item): string => view.name(item).replace(/^[a-z]+\//, "");
+  const names = typed.map(nameFinder(items.map(nameOf)));
+  const chosen = names.length === 0 ? items : items.filter((item) => names.includes(nameOf(item)));
+  const text = await session.render(view, chosen, outputChoice(choice), { asSeenBy, unreachable });
+  const noun = kind.replace(/s$/, "");
+  refuseMissing(noun, `in the fleet, as seen by ${asSeenBy}`, names, new Set(items.map(nameOf)));
+  const empty = items.length === 0 ? [`No ${noun}s, as seen by ${asSeenBy}.`] : [];
+  return { text, notes: [...empty, ...missingNotes(kind, asSeenBy, unreachable), ...duplicateNotes(kind, items)] };
+}
+
+/** What an answer lacks is said on stderr too: a table alone would look complete. */
+function missingNotes(
+  kind: Kinds,
+  asSeenBy: string,
+  unreachable: readonly { readonly host: string; readonly reason: string }[],
+): string[] {
+  if (unreachable.length === 0) return [];
+  const hosts = unreachable.map(({ host }) => host).join(", ");
+  if (kind === "networks")
+    return [`These are the networks of ${asSeenBy}. For those of ${hosts}, run the command there.`];
+  return [
+    `As seen by ${asSeenBy}, which cannot reach every host: ${unreachable.map(({ reason }) => reason).join("; ")}.`,
+  ];
+}
+
+function duplicateNotes(kind: Kinds, items: readonly object[]): string[] {
+  if (kind !== "guests") return [];
+  const twice = (items as readonly ListItems["guests"][]).filter(({ duplicate }) => duplicate);
+  return [...Map.groupBy(twice, ({ uuid }) => uuid).values()].map((copies) => {
+    const where = copies.map(({ host, age_seconds }) => `${host} (${formatDuration(age_seconds)} ago)`).join(" and ");
+    return `${copies[0]?.name} RUNS TWICE: on ${where}.`;
+  });
+}

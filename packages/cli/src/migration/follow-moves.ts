@@ -1,0 +1,52 @@
+import type { AgentClient } from "@berth/agent/api/client";
+import type { MoveItem, MovePlan } from "@berth/agent/migration/calls";
+import type { GuestItem } from "@berth/agent/status/items/status-items";
+import { CliError } from "../core/cli-error.ts";
+import { someOf } from "../core/confirm.ts";
+import type { Session } from "../core/session.ts";
+import { type Progress, waitUntil } from "../core/wait-until.ts";
+import type { MoveOptions } from "./move-options.ts";
+import { MoveProgress } from "./move-progress.ts";
+
+const remedy = "`berth get guests` shows where each guest runs.";
+
+/** Shows the moves until each guest runs at its destination. @throws CliError MOVE_FAILED once all have ended, NOT_DONE_YET */
+export async function followMoves(
+  client: AgentClient,
+  plans: readonly MovePlan[],
+  { progress: format, timeoutSeconds }: Pick<MoveOptions, "progress"> & { readonly timeoutSeconds: number },
+  session: Session,
+): Promise<readonly MoveItem[]> {
+  const progress = new MoveProgress(client, session, format);
+  let items: readonly MoveItem[] = [];
+  const look = async (): Promise<Progress> => {
+    items = await progress.look(plans);
+    const copies = (await client.list("guests")).items;
+    const open = plans.filter((plan) => {
+      const phase = items.find(({ guest }) => guest === plan.guest)?.phase;
+      if (phase === undefined && plan.how === "live")
+        throw new CliError("MOVE_FAILED", `the agent of ${plan.from} restarted while ${plan.guest} was migrating`, {
+          remedy,
+        });
+      if (phase !== undefined && phase !== "arrived" && phase !== "boot") return phase !== "failed";
+      return !copies.some((copy) => isThere(plan, copy));
+    });
+    return open.length === 0 ? { done: true } : { done: false, left: `still moving: ${names(open)}` };
+  };
+  await waitUntil({ look, timeoutSeconds, what: "the move", quiet: true }, session);
+  const failed = items.filter(({ phase }) => phase === "failed");
+  if (failed.length === 0) return items;
+  throw new CliError("MOVE_FAILED", `${names(failed)} did not move`, {
+    remedy,
+  });
+}
+
+/** One that moved live may have been paused before. */
+function isThere({ guest, from, how }: MovePlan, { name, host, owner, state, promised }: GuestItem): boolean {
+  const mayRest = how === "live" || promised === "suspended";
+  return name === guest && host !== from && host === owner && (state === "running" || (state === "paused" && mayRest));
+}
+
+function names(moves: readonly { readonly guest: string }[]): string {
+  return someOf(moves.map(({ guest }) => guest));
+}

@@ -1,0 +1,80 @@
+import type { AgentClient } from "@berth/agent/api/client";
+import type { MoveItem, MovePlan } from "@berth/agent/migration/calls";
+import { AgentError } from "@berth/runtime/agent-error";
+import type { Session } from "../core/session.ts";
+import { printable } from "../output/printable.ts";
+import type { MoveOptions } from "./move-options.ts";
+import { isFlowing, moveDetails } from "./move-views.ts";
+import { unlessOlder } from "./plan-moves.ts";
+
+/** A log gets a line for each moving guest this often. */
+const logMs = 5_000;
+
+/** Shows how moves stand: on a terminal in lines that are redrawn, in a log now and then, for a script at each change. */
+export class MoveProgress {
+  readonly #client: AgentClient;
+  readonly #session: Session;
+  readonly #format: MoveOptions["progress"];
+  readonly #told = new Map<string, string>();
+  #drawn = 0;
+  #loggedMs = performance.now();
+
+  constructor(client: AgentClient, session: Session, format: MoveOptions["progress"]) {
+    this.#client = client;
+    this.#session = session;
+    this.#format = format;
+  }
+
+  /** Asks the owners, and shows what is new. */
+  async look(plans: readonly MovePlan[]): Promise<readonly MoveItem[]> {
+    const owners = [...new Set(plans.map(({ from }) => from))];
+    const lists = await Promise.all(owners.map((from) => unlessOlder(this.#client.move(from, "list", {}))));
+    const planned = new Map(plans.map(({ guest, from }) => [guest, from]));
+    const items = lists.flatMap((list) => list?.items ?? []).filter(({ guest, from }) => planned.get(guest) === from);
+    if (this.#format === "text") this.#show(items);
+    else
+      for (const item of items)
+        if (this.#isNew(item, JSON.stringify(item))) this.#session.data(`${JSON.stringify(item)}\n`);
+    return items;
+  }
+
+  /** Looks, for a drain: that outlives an owner's silence, and a restart of its agent. */
+  async isSending(plans: readonly MovePlan[]): Promise<boolean> {
+    try {
+      return (await this.look(plans)).some((item) => isFlowing(item) || item.phase === "preparing");
+    } catch (error) {
+      if (error instanceof AgentError && error.code === "AGENT_UNREACHABLE") return false;
+      throw error;
+    }
+  }
+
+  #show(items: readonly MoveItem[]): void {
+    const { stderr } = this.#session.terminal;
+    if (this.#drawn > 0) stderr.write(`\x1b[${this.#drawn}F\x1b[J`);
+    for (const item of items) {
+      const text = endText(item);
+      if (text !== undefined && this.#isNew(item, text)) this.#session.note(text);
+    }
+    const lines = items.filter(isFlowing).map((item) => printable(`${item.guest} -> ${item.to}: ${moveDetails(item)}`));
+    if (stderr.isTerminal) {
+      for (const line of lines) this.#session.note(line.slice(0, (stderr.columns || 80) - 1));
+      this.#drawn = lines.length;
+    } else if (performance.now() - this.#loggedMs >= logMs) {
+      for (const line of lines) this.#session.note(line);
+      this.#loggedMs = performance.now();
+    }
+  }
+
+  #isNew({ guest }: MoveItem, text: string): boolean {
+    const before = this.#told.get(guest);
+    this.#told.set(guest, text);
+    return before !== text;
+  }
+}
+
+function endText(item: MoveItem): string | undefined {
+  const { guest, to, phase, reason } = item;
+  if (phase === "arrived") return `${guest} migrated live to ${to}. ${moveDetails(item)}`.trimEnd();
+  if (phase === "boot") return `${guest} was shut down, to restart on ${to ?? "another host"}.`;
+  return phase === "failed" ? `The move of ${guest} failed: ${reason}` : undefined;
+}

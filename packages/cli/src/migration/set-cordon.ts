@@ -1,0 +1,37 @@
+import { type AgentOptions, connect } from "../core/agent-session.ts";
+import { someOf } from "../core/confirm.ts";
+import { prepare, requesterName } from "../core/operation.ts";
+import type { Session } from "../core/session.ts";
+import { type OutcomeOptions, printOutcomes } from "../output/outcomes.ts";
+
+export interface CordonOptions extends AgentOptions, OutcomeOptions {
+  readonly anyway?: true;
+  readonly operator?: string;
+}
+
+/** Runs `berth cordon` or `berth uncordon`. */
+export async function setCordon(
+  kind: "cordon" | "uncordon",
+  named: string | undefined,
+  options: CordonOptions,
+  session: Session,
+): Promise<void> {
+  const client = await connect(options, session);
+  const { anyway, operator = requesterName(session) } = options;
+  const command = kind === "cordon" ? { kind, allow_stranded: anyway } : { kind };
+  const { plan, send } = await prepare(client, { command, host: named, operator });
+  const { host, asSeenBy, unchanged, guests = [] } = plan;
+  if (unchanged) session.note(`${host} is a witness: it runs no guests.`);
+  else {
+    await send();
+    session.note(
+      kind === "cordon"
+        ? `${host} is cordoned: it keeps its guests and accepts no new ones until \`berth uncordon ${host}\`.`
+        : `${host} is not cordoned. It accepts guests unless it is drained.`,
+    );
+    if (guests.length > 0) session.note(`warning: no failover host is left for ${someOf(guests)}.`, "yellow");
+  }
+  const details = { operator: unchanged || host === asSeenBy ? null : operator };
+  const outcome = unchanged ? "unchanged" : "done";
+  await printOutcomes([{ act: kind, target: `host/${host}`, outcome, details }], options, session, asSeenBy);
+}

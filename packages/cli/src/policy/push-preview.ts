@@ -1,0 +1,76 @@
+import type { PolicyContent } from "@berth/agent/policy/rollout/policy-bundle";
+import type { PushEffect } from "@berth/agent/status/views/push-effects";
+import { reasonOf } from "@berth/runtime/agent-error";
+import { connect } from "../core/agent-session.ts";
+import { type ConfirmOptions, confirmOrProceed } from "../core/confirm.ts";
+import { readDaemonConfig } from "../core/host-config.ts";
+import type { Session } from "../core/session.ts";
+import type { FleetOptions } from "../membership/fleet-options.ts";
+import type { ListView } from "../output/list-view.ts";
+import type { OutcomeOptions } from "../output/outcomes.ts";
+
+export interface PreviewOptions extends FleetOptions, OutcomeOptions, ConfirmOptions {}
+
+interface Candidate extends PolicyContent {
+  readonly first?: string | undefined;
+  readonly isWithdrawn?: boolean;
+}
+
+const effectView: ListView<PushEffect> = {
+  kind: "PolicyEffectList",
+  columns: [
+    { title: "NAME", cell: ({ kind, name }) => `${kind}/${name}` },
+    { title: "HOST", cell: ({ host }) => host ?? "any" },
+    { title: "EFFECT", cell: ({ effect }) => effect },
+    { title: "WHY", cell: ({ reason }) => reason },
+  ],
+  name: ({ kind, name }) => `${kind}/${name}`,
+  json: ({ kind, name, host, effect, reason }) => ({ name, kind, host, effect, reason }),
+};
+
+const ownFilesCaveat = "Other hosts' own files are not known here: they are assumed to equal this host's.";
+
+/** `--dry-run`. */
+export async function showPush(candidate: Candidate, options: PreviewOptions, session: Session): Promise<void> {
+  const { effects, self } = await preview(candidate, options, session);
+  if (effects.length > 0 || options.output !== "table") {
+    await session.list(effectView, effects, { output: options.output, headers: true }, { asSeenBy: self });
+  }
+  if (effects.length === 0) session.note("Nothing would stop, move or be deleted.");
+  if (candidate.entry === null) session.note(ownFilesCaveat);
+}
+
+/** Asks an operator where the policy has an effect, or its effect is unknown. @throws CliError REFUSED */
+export async function confirmPush(candidate: Candidate, options: PreviewOptions, session: Session): Promise<void> {
+  if (session.terminal.person === undefined) return;
+  // A push must stay possible while the agent is down: it may be the repair.
+  const lines = await preview(candidate, options, session).then(
+    ({ effects }) =>
+      effects.map(
+        ({ kind, name, host, effect, reason }) => `${effect} ${kind} ${name} on ${host ?? "any host"}: ${reason}`,
+      ),
+    (error: unknown) => [`The effect on guests is unknown: ${reasonOf(error)}`],
+  );
+  if (candidate.entry === null) lines.push(ownFilesCaveat);
+  if (lines.length > 0 || candidate.isWithdrawn === true) await confirmOrProceed(lines, options, session);
+}
+
+async function preview(candidate: Candidate, options: PreviewOptions, session: Session) {
+  const [{ evaluateForFleet }, { pushEffects }, { config }, client] = await Promise.all([
+    import("@berth/agent/status/views/fleet-evaluation"),
+    import("@berth/agent/status/views/push-effects"),
+    readDaemonConfig(options, session),
+    connect(options, session),
+  ]);
+  const [snapshot, books, { items: guests }] = await Promise.all([
+    client.snapshot(),
+    client.books(),
+    client.list("guests"),
+  ]);
+  const { self, policy } = snapshot;
+  const next = await evaluateForFleet(candidate, config, snapshot, books);
+  return {
+    self,
+    effects: pushEffects({ self, first: candidate.first, next, current: policy.promises, guests, books }),
+  };
+}

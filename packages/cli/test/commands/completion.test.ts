@@ -1,0 +1,52 @@
+import { execFileSync } from "node:child_process";
+import { fileURLToPath } from "node:url";
+import { expect, it } from "vitest";
+import { showFleet } from "../support/shown-agent.ts";
+import { run } from "../support/terminal-double.ts";
+
+async function offered(line: string, socket: string): Promise<string> {
+  const environment = { BERTH_SOCKET: socket };
+  const { stdout, stderr } = await run(["completion", "bash", "--", ...line.split(" ")], { environment });
+  return (stdout + stderr).replace(/(\t.*)?\n/g, " ").trim();
+}
+
+it.each([
+  ["ch", "check"],
+  ["mi", "migrate"],
+  ["migrate web1 --w", "--wait"],
+  ["drain --f", "--force"],
+  ["drain --no-w", "--no-wait"],
+  ["keys ex", "export"],
+  ["config ", "show check help"],
+  ["get ho", "hosts holds"],
+  ["cordon h", "h1 h2 h3"],
+  ["fleet key ex", "export"],
+  ["plan --de", "--detailed-exitcode --define"],
+  ["check --de", "--define"],
+  ["policy push --f", "--first"],
+  ["get guests -o j", "json"],
+  ["get ne", "networks"],
+  ["fleet role h2 ", "voter member observer"],
+  ["converge -f ", ":file"],
+  ["explain -o json we", "web1 web2 web3"],
+  ["explain guest/b", "guest/batch1"],
+  ["release web1 --to h", "h1 h2 h3"],
+  ["get hosts h1 w", "w"],
+  ["describe host/w", "host/w"],
+])("`berth %s` is completed by: %s", async (line, words) => {
+  const { agent } = await showFleet();
+  expect(await offered(line, agent.socketPath)).toBe(words);
+});
+
+it("no names are offered where no agent answers, and nothing is said", async () => {
+  const { folder } = await showFleet();
+  expect(await offered("explain we", `${folder}/gone.sock`)).toBe("");
+});
+
+it("bash shows what is offered, and files where a file is wanted", async () => {
+  const { stdout: script } = await run(["completion", "bash"]);
+  const berth = `berth() { "${fileURLToPath(new URL("../../bin/berth.js", import.meta.url))}" "$@"; }`;
+  const ask = (words: string) => `COMP_WORDS=(berth ${words}); COMP_CWORD=2; _berth; echo "\${COMPREPLY[@]}"`;
+  const lines = [script, berth, ask("policy ro"), ask("check /proc/upti")];
+  expect(execFileSync("bash", ["-c", lines.join("\n")], { encoding: "utf8" })).toBe("rollback\n/proc/uptime\n");
+});

@@ -1,0 +1,68 @@
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { fileSchema } from "@berth/runtime/config/config-file";
+import { expect, it, onTestFinished } from "vitest";
+import { run } from "../support/terminal-double.ts";
+
+function files(mainText: string, extraText = "") {
+  const directory = mkdtempSync(join(tmpdir(), "berth-config-"));
+  onTestFinished(() => rmSync(directory, { recursive: true }));
+  mkdirSync(join(directory, "conf.d"));
+  const [main, extra] = [join(directory, "config.yaml"), join(directory, "conf.d", "10-extra.yaml")];
+  writeFileSync(main, mainText);
+  writeFileSync(extra, extraText);
+  return { main, extra };
+}
+
+it("shows each value as a file would have it, with the source that won", async () => {
+  const { main, extra } = files(
+    "weight: 2\nlog_level: warn\nclasses: [a]\nshutdown_timeout: 5\nstate_dir: /a\nmoves: { port: 1, max_pause: 50 }\n",
+    "weight: 3\nclasses: [b]\nmoves: { port: 2 }\nguests: { webOne: { on_isolated: 'pause_then_down:60' } }\n",
+  );
+  const { stdout } = await run(["config", "show", "--config", main, "--state-dir", "/c", "-o", "json"], {
+    environment: { BERTH_LOG_LEVEL: "debug", BERTH_STATE_DIR: "/b" },
+  });
+  expect(JSON.parse(stdout).items.map(Object.values)).toEqual(
+    expect.arrayContaining([
+      ["weight", 3, "file", extra],
+      ["log_level", "debug", "environment", "BERTH_LOG_LEVEL"],
+      ["state_dir", "/c", "flag", null],
+      ["classes", ["a"], "file", main],
+      ["classes", ["b"], "file", extra],
+      ["shutdown_timeout", 5, "file", main],
+      ["moves.max_pause", 50, "file", main],
+      ["moves.port", 2, "file", extra],
+      ["moves.bandwidth", 0, "default", null],
+      ["guests.webOne", { on_isolated: "pause_then_down:60" }, "file", extra],
+    ]),
+  );
+});
+
+it("shows every key of the file, and no other", async () => {
+  const { stdout } = await run(["config", "show", "--config", files("").main, "-o", "name"]);
+  expect(new Set(stdout.match(/^\w+/gm))).toEqual(new Set(Object.keys(fileSchema.shape)));
+});
+
+it.each(["table", "json", "yaml"])("hides secrets (%s)", async (format) => {
+  const { main } = files("uris: { esx: 'esx://root:hunter2@esx.test/' }\n");
+  const { stdout } = await run(["config", "show", "--config", main, "-o", format]);
+  expect(stdout).toContain("esx://root:***@esx.test/");
+  expect(stdout).not.toContain("hunter2");
+});
+
+it("checks all files, and names the line of each error", async () => {
+  expect(await run(["config", "check", "--config", files("weight: 2\n").main])).toMatchObject({ exitCode: 0 });
+  const { main, extra } = files("weight: 2\nwieght: 3\n", "\n\nmdns: often\n");
+  const { exitCode, stdout, stderr } = await run(["config", "check", "--config", main, "-o", "json"]);
+  expect([exitCode, stderr]).toEqual([1, expect.stringContaining(`${main}:2:1: unknown key "wieght"`)]);
+  expect(JSON.parse(stdout).items).toMatchObject([
+    { file: main, line: 2 },
+    { file: extra, line: 3 },
+  ]);
+});
+
+it("checks variables too", async () => {
+  const checked = await run(["config", "check", "--config", files("").main], { environment: { BERTH_WEIGHT: "x" } });
+  expect(checked).toMatchObject({ exitCode: 1, stderr: expect.stringContaining("BERTH_WEIGHT") });
+});

@@ -1,0 +1,44 @@
+/** `berth fmt` on files: what changes, what is left alone, and what a script sees. */
+import { chmodSync, mkdirSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { afterEach, beforeEach, describe, expect, it } from "vitest";
+import { run } from "../support/terminal-double.ts";
+
+let directory = "";
+beforeEach(() => {
+  directory = mkdtempSync(join(tmpdir(), "berth-fmt-"));
+});
+afterEach(() => rmSync(directory, { recursive: true }));
+
+const untidy = 'bundle agent main\n{ vars: "a" string=>"b"; }\n';
+const tidy = 'bundle agent main\n{\nvars:\n  "a" string => "b";\n}\n';
+
+describe("berth fmt", () => {
+  it("formats the files of a folder, names those that it changed, and keeps their mode", async () => {
+    mkdirSync(join(directory, "lib"));
+    const [first, second] = [join(directory, "promises.cf"), join(directory, "lib", "more.cf")];
+    writeFileSync(first, tidy);
+    writeFileSync(second, untidy);
+    chmodSync(second, 0o640);
+    const checked = await run(["fmt", "--check", directory]);
+    expect(checked).toMatchObject({ exitCode: 1, stdout: `${second}\n`, stderr: "2 files: 1 would change\n" });
+    expect(readFileSync(second, "utf8")).toBe(untidy);
+    expect(await run(["fmt", directory])).toMatchObject({ exitCode: 0, stdout: `${second}\n` });
+    expect(readFileSync(second, "utf8")).toBe(tidy);
+    expect(statSync(second).mode & 0o777).toBe(0o640);
+    expect(await run(["fmt", "--check", directory])).toMatchObject({ exitCode: 0, stdout: "" });
+  });
+
+  it("leaves a file with errors alone, with the place, and one of another encoding", async () => {
+    const [broken, foreign] = [join(directory, "broken.cf"), join(directory, "foreign.cf")];
+    writeFileSync(broken, "bundle agent main {");
+    writeFileSync(foreign, Buffer.from(`# caf\u00e9\n${untidy}`, "latin1"));
+    const { exitCode, stderr } = await run(["fmt", broken, foreign]);
+    expect(exitCode).toBe(1);
+    expect(stderr).toContain(`${broken}:1:`);
+    expect(stderr).toContain("Windows-1252; save it as UTF-8");
+    expect(readFileSync(broken, "utf8")).toBe("bundle agent main {");
+    expect((await run(["fmt", join(directory, "none.cf")])).exitCode).toBe(4);
+  });
+});

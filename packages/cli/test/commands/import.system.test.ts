@@ -1,0 +1,105 @@
+/** Guests that people made by hand on a real libvirtd, written down as policy. */
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { afterAll, beforeAll, expect, it, vi } from "vitest";
+import { type PrivateLibvirtd, startLibvirtd } from "../../../../test/support/libvirtd.ts";
+import { tinyGuestXml } from "../../../../test/support/tiny-guest.ts";
+import { run } from "../support/terminal-double.ts";
+
+vi.setConfig({ testTimeout: 60_000 });
+
+const directory = mkdtempSync(join(tmpdir(), "berth-import-test-"));
+let host: PrivateLibvirtd;
+let there: string[];
+
+const network = `<network><name>shop</name><bridge name='shopbr'/>
+  <ip address='10.81.0.1' netmask='255.255.255.0'/></network>`;
+const display = "<graphics type='vnc' port='-1' autoport='yes' passwd='secret'/>";
+const card = "<interface type='network'><source network='shop'/><model type='virtio'/></interface>";
+
+async function virsh(xml: string, ...command: string[]): Promise<void> {
+  writeFileSync(host.outsidePath("/run/by-hand.xml"), xml);
+  await host.virsh(...command, "/run/by-hand.xml");
+}
+
+beforeAll(async () => {
+  host = await startLibvirtd();
+  there = ["--uri", `kvm=${host.qemuUri()}`, "--state-dir", join(directory, "state")];
+  await virsh(network, "net-define");
+  await host.virsh("net-start", "shop");
+  await host.virsh("net-autostart", "shop");
+  for (const name of ["web 1", "web.1", "spare"]) {
+    const title = `<title>costs $(5) a \\month, "all in"</title>`;
+    await virsh(tinyGuestXml({ name, devices: name === "spare" ? card : `${card}${display}`, extra: title }), "define");
+    if (name !== "spare") await host.virsh("start", name);
+  }
+  await host.virsh("suspend", "web.1");
+}, 180_000);
+
+afterAll(async () => {
+  await host?.stop();
+  rmSync(directory, { recursive: true });
+});
+
+it("writes policy after which a pass changes nothing, and the guests never notice", async () => {
+  const before = await host.virsh("list", "--all");
+  const written = await run(["import", "--all", ...there]);
+  expect(written).toMatchObject({ exitCode: 0 });
+  const notes = written.stderr.trim().split("\n");
+  expect(notes).toEqual([
+    "The policy contains passwords of web 1, web.1: make it readable by root only.",
+    "Skipped because they are off: spare. Berth will not manage them.",
+  ]);
+  const file = join(directory, "guests.cf");
+  writeFileSync(file, written.stdout);
+  const classes = ["-D", written.stdout.match(/environment_host +=> "(\w+)"/)?.[1] ?? ""];
+  expect(await run(["check", file])).toMatchObject({ exitCode: 0 });
+  expect(await run(["plan", file, ...classes, ...there, "--detailed-exitcode"])).toMatchObject({
+    exitCode: 0,
+    stdout: "",
+  });
+  const pass = await run(["converge", file, ...classes, ...there, "-o", "json"]);
+  expect(JSON.parse(pass.stdout).items.map(({ name, outcome }: Record<string, string>) => [name, outcome])).toEqual([
+    ["shop", "kept"],
+    ["web 1", "kept"],
+    ["web.1", "kept"],
+  ]);
+  expect(await host.virsh("list", "--all")).toBe(before);
+});
+
+it("writes a guest that is off as one that stays off, where it is named", async () => {
+  const { stdout, exitCode } = await run(["import", "spare", "--host", "rack_a", ...there]);
+  expect(exitCode).toBe(0);
+  expect(stdout).toMatch(/"spare"\n.*"kvm",\n.*"rack_a",\n.*"down",\n/);
+  const { items } = JSON.parse((await run(["import", "spare", "-o", "json", ...there])).stdout);
+  expect(items.map(({ name, state }: Record<string, string>) => `${name} ${state}`)).toEqual([
+    "shop create",
+    "spare down",
+  ]);
+});
+
+it("says what there is where no guest is named, or one that is not there", async () => {
+  expect(await run(["import", ...there])).toMatchObject({
+    exitCode: 64,
+    stdout: "",
+    stderr: expect.stringMatching(/no guest was specified[\s\S]*spare[\s\S]*--all/),
+  });
+  expect(await run(["import", "web2", ...there])).toMatchObject({ exitCode: 4, stdout: "" });
+});
+
+it("writes a named bundle that an earlier import can include, although both use one network", async () => {
+  const first = await run(["import", "web 1", "--host", "any", ...there]);
+  const second = await run(["import", "spare", "--host", "any", "--bundle", "later", ...there]);
+  expect(second.stderr).toContain('"later" to its `bundlesequence`');
+  const file = join(directory, "site.cf");
+  writeFileSync(join(directory, "later.cf"), second.stdout);
+  writeFileSync(
+    file,
+    `${first.stdout}body common control { bundlesequence => { "later" }; inputs => { "later.cf" }; }`,
+  );
+  const promises = await run(["promises", file]);
+  expect(promises, promises.stderr).toMatchObject({ exitCode: 0, stdout: expect.stringContaining("spare") });
+  expect(promises.stdout).toContain("web 1");
+  expect(await run(["import", "spare", "--bundle", "a b", ...there])).toMatchObject({ exitCode: 64 });
+});

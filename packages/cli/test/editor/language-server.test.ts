@@ -1,0 +1,123 @@
+/** The language server as an editor meets it: a process of its own, spoken to by the client library that VS Code uses. */
+import { type ChildProcess, spawn } from "node:child_process";
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { fileURLToPath, pathToFileURL } from "node:url";
+import { afterAll, beforeAll, expect, test, vi } from "vitest";
+import {
+  type CompletionItem,
+  createProtocolConnection,
+  type Diagnostic,
+  type Hover,
+  type Location,
+  type ProtocolConnection,
+  StreamMessageReader,
+  StreamMessageWriter,
+} from "vscode-languageserver/node";
+
+const launcher = fileURLToPath(new URL("../../bin/berth.js", import.meta.url));
+const patience = { timeout: 60_000 };
+
+const library = `body environment_resources small(kib) { env_memory => "$(kib)"; }\n`;
+const policy = `body common control { inputs => { "library.cf" }; bundlesequence => { "main" }; }
+bundle agent main
+{
+  vars:
+    "size" int => "262144";
+  guest_environments:
+    "web1" environment_host => "any",
+      environment_state => "runing",
+      environment_resources => small("$(size)");
+}
+`;
+
+let directory: string;
+let server: ChildProcess;
+let client: ProtocolConnection;
+const told = new Map<string, readonly Diagnostic[]>();
+const uriOf = (name: string) => pathToFileURL(join(directory, name)).href;
+
+beforeAll(async () => {
+  directory = mkdtempSync(join(tmpdir(), "berth-editor-"));
+  writeFileSync(join(directory, "library.cf"), library);
+  server = spawn(process.execPath, [launcher, "language-server", "--stdio"], {
+    env: { ...process.env, BERTH_CONFIG: "/dev/null" },
+    stdio: ["pipe", "pipe", "inherit"],
+  });
+  if (server.stdout === null || server.stdin === null) throw new Error("the server has no streams");
+  client = createProtocolConnection(new StreamMessageReader(server.stdout), new StreamMessageWriter(server.stdin));
+  client.onNotification("textDocument/publishDiagnostics", ({ uri, diagnostics }) => {
+    told.set(uri, diagnostics);
+  });
+  client.listen();
+  await client.sendRequest("initialize", { processId: process.pid, rootUri: null, capabilities: {} });
+  await client.sendNotification("initialized", {});
+  const textDocument = { uri: uriOf("site.cf"), languageId: "cfengine3", version: 1, text: policy };
+  await client.sendNotification("textDocument/didOpen", { textDocument });
+}, 60_000);
+
+afterAll(async () => {
+  const ended = new Promise((done) => server.once("exit", done));
+  await client.sendRequest("shutdown");
+  await client.sendNotification("exit");
+  await ended;
+  client.dispose();
+  rmSync(directory, { recursive: true, force: true });
+}, 60_000);
+
+/** The place of the mark `|` that is put into a line of the policy. */
+function at(marked: string) {
+  const offset = policy.indexOf(marked.replace("|", "")) + marked.indexOf("|");
+  const before = policy.slice(0, offset).split("\n");
+  const position = { line: before.length - 1, character: before.at(-1)?.length ?? 0 };
+  return { textDocument: { uri: uriOf("site.cf") }, position };
+}
+
+async function labelsAt(marked: string): Promise<readonly string[]> {
+  const items: CompletionItem[] = await client.sendRequest("textDocument/completion", at(marked));
+  return items.map(({ label }) => label);
+}
+
+test("a mistake is shown where it stands, and goes when it is mended, saved or not", async () => {
+  await vi.waitFor(() => expect(told.get(uriOf("site.cf"))).toHaveLength(1), patience);
+  expect(told.get(uriOf("site.cf"))).toMatchObject([
+    { severity: 1, code: "GUEST_UNKNOWN_OPTION", range: { start: { line: 7, character: 27 } } },
+  ]);
+  const change = async (version: number, text: string) => {
+    const textDocument = { uri: uriOf("site.cf"), version };
+    await client.sendNotification("textDocument/didChange", { textDocument, contentChanges: [{ text }] });
+  };
+  await change(2, policy.replace("runing", "running"));
+  await vi.waitFor(() => expect(told.get(uriOf("site.cf"))).toEqual([]), patience);
+  await change(3, policy);
+  await vi.waitFor(() => expect(told.get(uriOf("site.cf"))).toHaveLength(1), patience);
+});
+
+test("what may stand at a place is offered", async () => {
+  expect(await labelsAt('environment_state => "|runing"')).toEqual([
+    "create",
+    "delete",
+    "running",
+    "suspended",
+    "down",
+  ]);
+  expect(await labelsAt("environment_resources => |small")).toEqual(["small"]);
+  expect(await labelsAt('small("$(|size)")')).toEqual(expect.arrayContaining(["size", "sys.host"]));
+  expect(await labelsAt("  |vars:")).toEqual(expect.arrayContaining(["guest_environments", "methods"]));
+  const attributes = await labelsAt("      |environment_resources =>");
+  expect(attributes).toEqual(expect.arrayContaining(["environment_interface", "comment"]));
+  expect(attributes).not.toContain("environment_host");
+});
+
+test("a word is explained", async () => {
+  const hover: Hover = await client.sendRequest("textDocument/hover", at("environment_|host"));
+  expect(hover.contents).toMatchObject({ value: expect.stringContaining("the host that should run the guest") });
+  const value: Hover = await client.sendRequest("textDocument/hover", at("$(si|ze)"));
+  expect(value.contents).toMatchObject({ value: expect.stringContaining("262144") });
+});
+
+test("the way leads from a name to its body in another file", async () => {
+  const found: Location[] = await client.sendRequest("textDocument/definition", at("=> sm|all"));
+  expect(found).toMatchObject([{ uri: uriOf("library.cf"), range: { start: { line: 0, character: 27 } } }]);
+});

@@ -1,0 +1,60 @@
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { expect, it, onTestFinished } from "vitest";
+import { Session } from "../../src/core/session.ts";
+import { type AgentUnit, startAgentUnit } from "../../src/membership/agent-unit.ts";
+
+/** What is said, and what systemctl was asked, when it answers these words so. */
+function start(
+  stateDir: string,
+  answers: Readonly<Record<string, number>> | undefined,
+): { said: string; asked: string; unit: AgentUnit } {
+  const directory = mkdtempSync(join(tmpdir(), "berth-unit-"));
+  onTestFinished(() => rmSync(directory, { recursive: true }));
+  const cases = Object.entries(answers ?? {}).map(([word, status]) => `${word}) exit ${status};;`);
+  const script = `#!/bin/sh\necho "$*" >> ${directory}/asked\ncase $1 in ${cases.join(" ")} esac\nexit 9\n`;
+  if (answers !== undefined) writeFileSync(join(directory, "systemctl"), script, { mode: 0o755 });
+  writeFileSync(join(directory, "asked"), "");
+  let said = "";
+  const sink = { isTerminal: false, columns: 100, write: (text: string) => void said.concat(text) };
+  const stderr = {
+    ...sink,
+    write: (text: string) => {
+      said += text;
+    },
+  };
+  const session = new Session({
+    terminal: {
+      ...{ stdout: sink, stderr, nowMs: () => 0, interruptSignal: () => new AbortController().signal },
+      environment: { PATH: `${directory}:/bin` },
+    },
+    run: () => Promise.resolve(0),
+    wholeProgram: () => Promise.reject(new TypeError("not asked for here")),
+  });
+  const unit = startAgentUnit(stateDir, session);
+  return { said, unit, asked: readFileSync(join(directory, "asked"), "utf8") };
+}
+
+it.each<[string, string, Readonly<Record<string, number>> | undefined, RegExp, string, AgentUnit]>([
+  [
+    "is started where systemd has it",
+    "/var/lib/berth",
+    { cat: 0, start: 0 },
+    /The agent is running/,
+    "start",
+    "started",
+  ],
+  ["that does not start is named", "/var/lib/berth", { cat: 0, start: 1 }, /systemctl status/, "start", "failed"],
+  ["that is not installed is not started", "/var/lib/berth", { cat: 1 }, /Now start the agent/, "cat", "absent"],
+  ["is not started for another folder", "/srv/berth", { cat: 0, start: 0 }, /--state-dir \/srv\/berth/, "", "absent"],
+])("the agent's unit %s", (_title, stateDir, answers, said, lastAsked, outcome) => {
+  const { said: found, asked, unit } = start(stateDir, answers);
+  expect(found).toMatch(said);
+  expect(asked.trim().split("\n").at(-1)?.split(" ")[0]).toBe(lastAsked);
+  expect(unit).toBe(outcome);
+});
+
+it("without systemd the way to start an agent is said", () => {
+  expect(start("/var/lib/berth", { cat: 127 }).said).toMatch(/Now start the agent with/);
+});

@@ -1,0 +1,75 @@
+/** `berth fleet backup|restore`: a host whose disk was lost comes back as itself, and remembers nothing that was true only then. */
+import { chmodSync, existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { openFleetHome } from "@berth/agent/membership/fleet-home";
+import { loadFleetKey } from "@berth/agent/membership/fleet-key";
+import { openRecordStore } from "@berth/agent/store/open-record-store";
+import { loadHostKey } from "@berth/p2p/identity/host-key";
+import { describe, expect, it } from "vitest";
+import { useFleetFiles } from "../support/fleet-files.ts";
+import type { ShownAgent } from "../support/shown-agent.ts";
+import { type Run, type RunInit, run } from "../support/terminal-double.ts";
+
+let directory = "";
+let agent: ShownAgent;
+useFleetFiles((shown) => {
+  ({ folder: directory, agent } = shown);
+});
+
+function berth(line: string, host = "h1", init: RunInit = {}): Promise<Run> {
+  const argv = [...line.split(" "), "--state-dir", join(directory, host), "--socket", agent.socketPath];
+  return run(argv, { environment: { USER: "ada" }, ...init });
+}
+
+async function storeOf(host: string) {
+  const store = await openRecordStore(join(directory, host, "store"));
+  const found = { disk: store.diskId, records: store.load() };
+  await store.close();
+  return found;
+}
+
+describe("berth fleet backup and restore", () => {
+  it("bring a host back with its keys and an empty store, so that nothing it once promised counts again", async () => {
+    const copy = join(directory, "h1.backup");
+    const before = {
+      home: openFleetHome(join(directory, "h1")),
+      key: (await loadHostKey(join(directory, "h1"))).peerId,
+    };
+    const { disk } = await storeOf("h1");
+    expect((await berth(`fleet backup ${copy}`)).exitCode).toBe(0);
+    expect((await berth(`fleet restore ${copy}`)).stderr).toContain("already a member of fleet shop");
+    rmSync(join(directory, "h1"), { recursive: true });
+    expect(await berth(`fleet restore ${copy}`)).toMatchObject({ exitCode: 0 });
+    expect(openFleetHome(join(directory, "h1"))).toEqual(before.home);
+    expect((await loadHostKey(join(directory, "h1"))).peerId).toBe(before.key);
+    expect(loadFleetKey(join(directory, "h1"))?.publicKey).toBe(before.home.members.fleetKey);
+    const after = await storeOf("h1");
+    expect(after.disk).not.toBe(disk);
+    expect(after.records).toEqual([{ kind: "voter-disk", value: { voter: after.disk } }]);
+    expect((await berth("audit")).stdout).toContain("fleet restore");
+  });
+
+  it("open a sealed backup with its passphrase only", async () => {
+    const copy = join(directory, "sealed");
+    writeFileSync(join(directory, "word"), "correct horse\n");
+    await berth(`fleet backup ${copy} --passphrase-file ${join(directory, "word")}`, "h2");
+    const key = readFileSync(join(directory, "h2", "host.key")).toString("base64");
+    expect(readFileSync(copy, "utf8")).not.toContain(key);
+    rmSync(join(directory, "h2"), { recursive: true });
+    expect(await berth(`fleet restore ${copy}`, "h2", { answers: [] })).toMatchObject({ exitCode: 64 });
+    expect(existsSync(join(directory, "h2", "fleet.json"))).toBe(false);
+    expect(await berth(`fleet restore ${copy}`, "h2", { answers: ["correct horse"] })).toMatchObject({ exitCode: 0 });
+  }, 90_000);
+
+  it("refuse a store of its own, a file that others may read, and one that is no backup", async () => {
+    const copy = join(directory, "copy");
+    await berth(`fleet backup ${copy}`);
+    mkdirSync(join(directory, "h9", "store"), { recursive: true });
+    expect((await berth(`fleet restore ${copy}`, "h9")).stderr).toContain("move the state directory away");
+    chmodSync(copy, 0o644);
+    expect((await berth(`fleet restore ${copy}`, "h8")).stderr).toContain("is readable by other users");
+    writeFileSync(join(directory, "other"), "{}", { mode: 0o600 });
+    expect((await berth(`fleet restore ${join(directory, "other")}`, "h8")).exitCode).toBe(1);
+    expect((await berth(`fleet restore ${join(directory, "none")}`, "h8")).exitCode).toBe(4);
+  });
+});

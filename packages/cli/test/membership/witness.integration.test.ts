@@ -1,0 +1,53 @@
+/** `berth witness` where no systemd has its unit, as in a container. */
+import { spawn } from "node:child_process";
+import { once } from "node:events";
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { fileURLToPath } from "node:url";
+import { expect, it, onTestFailed, onTestFinished } from "vitest";
+import { ownLoopback } from "../../../../test/support/loopback.ts";
+import { run } from "../support/terminal-double.ts";
+
+const launcher = fileURLToPath(new URL("../../bin/berth.js", import.meta.url));
+
+it("one command joins and stays as the agent; typed again it needs no token, and a host of guests refuses it", async () => {
+  const directory = mkdtempSync(join(tmpdir(), "berth-witness-"));
+  onTestFinished(() => rmSync(directory, { recursive: true }));
+  const configOf = (host: string) => {
+    const config = {
+      state_dir: join(directory, host),
+      run_dir: join(directory, `${host}-run`),
+      policy: join(directory, "none.cf"),
+    };
+    writeFileSync(
+      join(directory, `${host}.yaml`),
+      JSON.stringify({ ...config, embedded: true, mdns: false, http_listen: "" }),
+    );
+    return ["--config", join(directory, `${host}.yaml`)];
+  };
+  const [h1, nas] = [configOf("h1"), configOf("nas")];
+  const place = (host: string) => ["--host", host, "--listen", `/ip4/${ownLoopback()}/tcp/7946`];
+  const start = (...argv: readonly string[]) => {
+    const child = spawn(launcher, argv);
+    const said = child.stderr.toArray();
+    onTestFailed(async () => console.error(`berth ${argv[0]}: ${(await said).join("")}`));
+    const ended = once(child, "exit");
+    const stop = async () => void (child.kill() && (await ended));
+    onTestFinished(stop);
+    return { child, stop };
+  };
+  const hosts = async () => (await run(["get", "hosts", ...nas])).stdout;
+  const heard = /^h1 +voter +up .*\nnas +voter, witness +up /m;
+
+  const founding = start("fleet", "init", "--tokens", "1", ...place("h1"), ...h1);
+  const token = (await founding.child.stdout.toArray()).join("");
+  start("agent", ...h1);
+  const first = start("witness", "-", ...place("nas"), ...nas);
+  first.child.stdin.end(token);
+  await expect.poll(hosts, { timeout: 60_000 }).toMatch(heard);
+  await first.stop();
+  start("witness", ...nas);
+  await expect.poll(hosts, { timeout: 60_000 }).toMatch(heard);
+  expect((await run(["witness", ...h1])).exitCode).toBe(6);
+});

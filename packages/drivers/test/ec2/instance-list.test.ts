@@ -1,0 +1,16 @@
+import { expect, onTestFinished, test, vi } from "vitest";
+import type { CloudClient } from "../../src/ec2/cloud-client.ts";
+import { guestTag, InstanceList } from "../../src/ec2/instance-list.ts";
+
+test("a terminated instance is remembered only for as long as the lists can lag", async () => {
+  vi.useFakeTimers({ toFake: ["performance"] });
+  onTestFinished(() => void vi.useRealTimers());
+  const listed = [{ InstanceId: "i-1", State: { Name: "running" }, Tags: [{ Key: guestTag, Value: "seed/web" }] }];
+  const client = { instances: async () => listed } as unknown as CloudClient;
+  const list = new InstanceList({ client }, { seed: "seed" });
+  list.terminated("i-1");
+  vi.advanceTimersByTime(299_000);
+  expect(await list.of("web")).toEqual([]);
+  vi.advanceTimersByTime(2_000);
+  expect(await list.of("web")).toEqual(listed);
+});

@@ -1,0 +1,43 @@
+import { type Connection, type Domain, LibvirtError } from "node-libvirt";
+import { expect, test } from "vitest";
+import { readDomainStates } from "../../src/libvirt/domain-states.ts";
+
+const domain = (name: string): Domain => ({ name, uuid: `uuid-${name}`, id: 1 });
+
+/** A driver without bulk statistics, whose lists are taken while guests change. */
+function listingDriver(lists: Readonly<Record<string, readonly string[]>>, own: Readonly<Record<string, string>>) {
+  const asked: string[] = [];
+  const domains = {
+    allStats: async () => {
+      asked.push("statistics");
+      throw new LibvirtError("VIR_ERR_NO_SUPPORT", "not supported");
+    },
+    list: async (filter: object = { all: true }) => (lists[Object.keys(filter)[0] ?? ""] ?? []).map(domain),
+    state: async ({ name }: Domain) => {
+      asked.push(name);
+      const state = own[name];
+      if (state === undefined) throw new LibvirtError("VIR_ERR_NO_DOMAIN", "gone");
+      return { state, reason: "unknown" };
+    },
+  };
+  return { connection: { domains } as unknown as Connection, asked };
+}
+
+test("without bulk statistics the lists tell the states, and a guest that changed meanwhile is asked for its own", async () => {
+  const lists = {
+    all: ["runs", "paused", "off", "started-between", "stopped-between", "vanished"],
+    running: ["runs", "stopped-between"],
+    paused: ["paused"],
+    shutoff: ["off", "stopped-between"],
+  };
+  const own = { "started-between": "running", "stopped-between": "shutoff" };
+  const { connection, asked } = listingDriver(lists, own);
+  const found = (await readDomainStates(connection)).map(({ domain: { name }, state }) => [name, state?.state]);
+  expect(Object.fromEntries(found)).toEqual({
+    ...{ runs: "running", paused: "paused", off: "shutoff" },
+    ...{ "started-between": "running", "stopped-between": "shutoff" },
+  });
+  expect(asked).toEqual(["statistics", "started-between", "stopped-between", "vanished"]);
+  await readDomainStates(connection);
+  expect(asked.filter((what) => what === "statistics")).toHaveLength(1);
+});

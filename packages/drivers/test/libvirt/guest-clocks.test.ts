@@ -1,0 +1,57 @@
+import type { Connection, Domain } from "node-libvirt";
+import { expect, test, vi } from "vitest";
+import { GuestClocks } from "../../src/libvirt/guest-clocks.ts";
+
+const guestXml = (state: string, offset = "utc") =>
+  `<domain><clock offset='${offset}'/><devices><channel><target name='org.qemu.guest_agent.0' state='${state}'/></channel></devices></domain>`;
+
+/** Guests that share one clock, whose agents answer once `gate` resolves. */
+function host(xml: string, offsetMs: number, gate = Promise.resolve()) {
+  const seen = { offsetMs, read: 0, asked: [] as string[], sets: 0, open: 0 };
+  const domains = {
+    lookupByName: async (name: string) => ({ name }),
+    xml: async () => {
+      seen.read += 1;
+      return xml;
+    },
+    time: async ({ name }: Domain) => {
+      seen.asked.push(name);
+      await gate;
+      return { seconds: (Date.now() + seen.offsetMs) / 1e3, nanoseconds: 0 };
+    },
+    setTime: async (_: Domain, { seconds, nanoseconds }: { seconds: number; nanoseconds: number }) => {
+      seen.sets += 1;
+      seen.offsetMs = seconds * 1e3 + nanoseconds / 1e6 - Date.now();
+    },
+  };
+  const connection = { domains, [Symbol.asyncDispose]: async () => void seen.open-- } as unknown as Connection;
+  const open = async () => {
+    seen.open += 1;
+    return connection;
+  };
+  return { seen, clocks: new GuestClocks({ reads: connection, open }) };
+}
+
+test.each([
+  ["is advanced if it is behind", guestXml("connected"), -40_000, 1],
+  ["is left alone if it is nearly right", guestXml("connected"), -200, 0],
+  ["is never set back", guestXml("connected"), 40_000, 0],
+  ["is left alone without a running agent", guestXml("disconnected"), -40_000, 0],
+  ["is left alone if the definition gives it a time of its own", guestXml("connected", "variable"), -40_000, 0],
+])("a guest's clock %s", async (_title, xml, offsetMs, sets) => {
+  const { seen, clocks } = host(xml, offsetMs);
+  clocks.correct("db1");
+  await new Promise(setImmediate);
+  expect(seen).toMatchObject({ read: 1, sets, open: 0 });
+  expect(Math.abs(seen.offsetMs - (sets > 0 ? 0 : offsetMs))).toBeLessThan(1_000);
+});
+
+test("agents that hang occupy four of libvirt's workers at most, and a guest that was resumed meanwhile is checked again", async () => {
+  const gate = Promise.withResolvers<void>();
+  const { seen, clocks } = host(guestXml("connected"), 0, gate.promise);
+  for (const name of "aabcdef") clocks.correct(name);
+  await new Promise(setImmediate);
+  expect(seen.asked).toEqual([..."abcd"]);
+  gate.resolve();
+  await vi.waitFor(() => expect(seen.asked.toSorted()).toEqual([..."aabcdef"]));
+});

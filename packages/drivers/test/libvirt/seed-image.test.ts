@@ -1,0 +1,42 @@
+import { mkdtempSync, readdirSync, rmSync, statSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { diskHost } from "@berth/storage";
+import type { Connection } from "node-libvirt";
+import { beforeEach, expect, it, onTestFinished, vi } from "vitest";
+import type { FitContext } from "../../src/host-fit.ts";
+import { findShortfalls, libvirtHostFit } from "../../src/libvirt/libvirt-host-fit.ts";
+import { writeSeedImage } from "../../src/libvirt/seed-image.ts";
+
+let directory = "";
+beforeEach(() => {
+  directory = mkdtempSync(join(tmpdir(), "berth-seed-"));
+  vi.stubEnv("PATH", directory);
+  onTestFinished(() => {
+    vi.unstubAllEnvs();
+    rmSync(directory, { recursive: true });
+  });
+});
+
+it("names the package if no tool is installed, and leaves no file", async () => {
+  await expect(writeSeedImage(join(directory, "a.iso"), { "user-data": "" })).rejects.toThrow("package xorriso");
+  expect(readdirSync(directory)).toEqual([]);
+});
+
+it("falls back to genisoimage, and gives whatever it writes a fixed size that QEMU may read", async () => {
+  writeFileSync(join(directory, "genisoimage"), '#!/bin/sh\numask 077; echo short > "$3"\n', { mode: 0o755 });
+  await writeSeedImage(join(directory, "a.iso"), { "user-data": "" });
+  expect(statSync(join(directory, "a.iso"))).toMatchObject({ size: 1024 ** 2, mode: 0o100644 });
+});
+
+it("reports the missing tool before a guest with a seed is claimed or migrated", async () => {
+  const disk = "<disk type='file'><source file='/run/libvirt/berth/seeds/a.iso'/><readonly/></disk>";
+  const needed = libvirtHostFit("")
+    .requirementsOf(`<domain><devices>${disk}</devices></domain>`)
+    .filter(({ kind }) => kind !== "machine");
+  const context: FitContext = { disks: diskHost(), promisedNetworks: new Set() };
+  const reasons = async () => [...(await findShortfalls({} as Connection, needed, context)).values()];
+  expect(await reasons()).toMatchObject([{ why: expect.stringContaining("xorriso") }]);
+  writeFileSync(join(directory, "genisoimage"), "");
+  expect(await reasons()).toEqual([]);
+});

@@ -1,0 +1,53 @@
+import { spawn } from "node:child_process";
+import { once } from "node:events";
+import { type AddressInfo, connect, createServer, type Socket } from "node:net";
+import { connectionsOf, destroyConnections, openFiles, probeConnectionDestroy, tcpConnections } from "@berth/storage";
+import { expect, test, vi } from "vitest";
+import { isAlive, processAt } from "../../src/libvirt/guest-process.ts";
+
+test.each(["127.0.0.1", "::1"])(
+  "a connection over %s is found by its process, and destroyed with what waits on it",
+  async (address) => {
+    const arrived: Socket[] = [];
+    const server = createServer((socket) => void arrived.push(socket.pause().on("error", () => {})));
+    await once(server.listen(0, address), "listening");
+    const { port } = server.address() as AddressInfo;
+    const socket = connect(port, address);
+    const ended = once(socket, "error");
+    await once(socket, "connect");
+
+    const ours = connectionsOf(openFiles(process.pid), tcpConnections()).filter(({ remote }) =>
+      remote.endsWith(`:${port}`),
+    );
+    expect(ours).toHaveLength(1);
+    if ((await probeConnectionDestroy()) === undefined) {
+      expect(await destroyConnections(ours)).toBe(1);
+      expect((await ended)[0]).toMatchObject({ code: "ECONNABORTED" });
+      expect(await destroyConnections(ours)).toBe(0);
+    }
+    for (const other of arrived) other.destroy();
+    socket.destroy();
+    server.close();
+  },
+);
+
+test("a process is alive while one of its threads is, though the first one has ended", async () => {
+  const program = `
+import ctypes, platform, threading, time, sys
+threading.Thread(target=time.sleep, args=(60,)).start()
+sys.stdin.readline()
+ctypes.CDLL(None).syscall(93 if platform.machine() == "aarch64" else 60, 0)`;
+  const child = spawn("python3", ["-c", program], { stdio: ["pipe", "ignore", "ignore"] });
+  const before = await vi.waitFor(() => {
+    const found = processAt(child.pid ?? 0);
+    if (found === undefined) throw new Error("it has not started");
+    return found;
+  });
+  child.stdin.end("\n");
+  // An ended first thread has no files any more.
+  await vi.waitFor(() => expect(openFiles(before.pid)).toEqual([]), { timeout: 10_000 });
+  expect(isAlive(before)).toBe(true);
+  child.kill("SIGKILL");
+  await once(child, "exit");
+  expect(isAlive(before)).toBe(false);
+});

@@ -1,0 +1,61 @@
+/** A machine with a copy of another one's key is noticed, and takes neither its place nor its messages. */
+import { describe, expect, it } from "vitest";
+import { Fleet, type FleetHost } from "../../../../test/support/peer-fleet.ts";
+import { createHostKey, type HostKey } from "../../src/identity/host-key.ts";
+
+const soon = { timeout: 15_000, interval: 20 };
+/** Where the observer listens; the host is at the second one, its copy at the first. */
+const both = ["/ip4/127.0.0.1/tcp/0", "/ip6/::1/tcp/0"];
+
+/** Two keys of which the first one's host dials the other. */
+async function keysInOrder(): Promise<readonly [HostKey, HostKey]> {
+  const [a, b] = await Promise.all([createHostKey(), createHostKey()]);
+  return a.peerId < b.peerId ? [a, b] : [b, a];
+}
+
+const only = (addresses: readonly string[], part: string) => addresses.filter((address) => address.includes(part));
+
+async function withCopy(observerFirst: boolean, tell: (hosts: readonly FleetHost[]) => Promise<void>): Promise<void> {
+  const [first, second] = await keysInOrder();
+  const fleet = new Fleet({
+    init: (index) => ({ listen: index === 0 ? both : both.slice(index % 2, (index % 2) + 1) }),
+  });
+  await using _ = fleet;
+  const observer = await fleet.add(observerFirst ? first : second);
+  const host = await fleet.add(observerFirst ? second : first);
+  const member = { role: "voter" } as const;
+  const of = ({ network, hostId }: FleetHost, addresses = network.addresses) => ({
+    ...{ ...member, hostId, peerId: network.peerId, addresses },
+  });
+  observer.network.replaceMembers([of(observer), of(host)]);
+  host.network.replaceMembers([of(observer, only(observer.network.addresses, "ip6")), of(host)]);
+  await expect.poll(() => host.network.members()[0]?.state, soon).toBe("up");
+
+  await using copies = new Fleet({ init: () => ({ self: "h1", listen: both.slice(0, 1) }) });
+  const copy = await copies.add(host.key);
+  // It is not where the list has it, so it dials every member.
+  copy.network.replaceMembers([of(observer, only(observer.network.addresses, "ip4")), of(host, [])]);
+  await tell([observer, host, copy]);
+}
+
+describe("a second machine with the key of a member", () => {
+  it.each([
+    ["the member dials", false],
+    ["the observer dials", true],
+  ])("is named and kept out while the first is heard, and let in when that one is gone (%s)", (_, observerFirst) =>
+    withCopy(observerFirst, async ([observer, host, copy]) => {
+      const seen = () => observer?.network.members()[0];
+      await expect.poll(() => seen()?.twins, soon).toEqual(["::1", "127.0.0.1"]);
+      await expect.poll(() => [seen()?.state, host?.network.members()[0]?.state], soon).toEqual(["up", "up"]);
+      await expect.poll(() => copy?.network.members()[0]?.state, soon).toBe("down");
+      const link = observer?.network.links?.get("h1");
+      const before = copy?.network.counters()["dial-failed"] ?? 0;
+      await expect.poll(() => copy?.network.counters()["dial-failed"], soon).toBeGreaterThan(before + 3);
+      expect(observer?.network.links?.get("h1")).toBe(link);
+      expect(link?.connection.remoteAddr.toString()).toContain("::1");
+
+      await host?.network.stop();
+      await expect.poll(() => copy?.network.members()[0]?.state, soon).toBe("up");
+    }),
+  );
+});

@@ -1,0 +1,132 @@
+/** What becomes of a connection whose peer says nothing: cut behind a broken path, kept where the other kernel answers. */
+import { createServer, connect as dial, type Socket } from "node:net";
+import type { Connection } from "@libp2p/interface";
+import { multiaddr } from "@multiformats/multiaddr";
+import { describe, expect, it } from "vitest";
+import { type Arrival, arrivalAt, parseKernelAcks, readKernelAcks } from "../../src/failure-detection/kernel-acks.ts";
+import { PeerRecord } from "../../src/failure-detection/peer-record.ts";
+import { SilentLinks } from "../../src/failure-detection/silent-links.ts";
+
+const table = `
+  sl  local_address rem_address   st tx_queue rx_queue tr tm->when retrnsmt   uid  timeout inode
+   0: 0100007F:1F0A 0200000A:C350 01 00000000:00000000 00:00000000 00000000     0        0 1 1 0 20 4 30 10 -1
+   1: 0100007F:1F0A 0300000A:C350 01 0000003A:00000000 01:00000014 00000003     0        0 2 1 0 20 4 30 10 -1
+   2: 0100007F:1F0A 0400000A:C350 06 00000000:00000000 03:00000014 00000000     0        0 0 3 0
+   3: 0100007F:1F0A 0600000A:C350 01 0000003A:00000000 01:00000014 00000000     0        0 2 1 0 20 4 30 10 -1
+   4: 0100007F:1F0B 0600000A:C350 01 00000000:00000000 00:00000000 00000000     0        0 2 1 0 20 4 30 10 -1
+   5: 0100007F:1F0A 0700000A:C350 01 00001A00:00000000 01:00000014 00000002     0        0 2 1 0 20 4 30 10 -1
+  sl  local_address                         remote_address                        st tx_queue rx_queue tr tm->when
+   0: 0000000000000000FFFF00000100007F:1F0A 0000000000000000FFFF00000500000A:C350 01 00000000:00000000 00:00000000
+   1: B80D0120000000000000000001000000:1F0A B80D0120000000000000000002000000:C350 01 00000000:00000000 00:00000000
+`;
+
+describe("the kernel's table", () => {
+  it.each([
+    ["/ip4/10.0.0.2/tcp/50000", "arrived"],
+    ["/ip4/10.0.0.3/tcp/50000", "repeated"],
+    ["/ip4/10.0.0.7/tcp/50000", "repeated-large"],
+    // Two connections, and on one of them something is not acknowledged yet.
+    ["/ip4/10.0.0.6/tcp/50000", "under-way"],
+    // Not established any more.
+    ["/ip4/10.0.0.4/tcp/50000", undefined],
+    // At a socket for both families.
+    ["/ip4/10.0.0.5/tcp/50000", "arrived"],
+    ["/ip6/2001:db8::2/tcp/50000", "arrived"],
+    ["/ip6/2001:0db8:0:0::2/tcp/50000", "arrived"],
+    ["/ip4/10.0.0.2/tcp/50001", undefined],
+    ["/dns4/host2/tcp/50000", undefined],
+  ])("says what became of what was sent to %s: %s", (remote, arrival) => {
+    expect(arrivalAt(parseKernelAcks(table), multiaddr(remote))).toBe(arrival);
+  });
+
+  it("has a connection whose other end reads nothing, and its bytes arrive all the same", async () => {
+    const held: Socket[] = [];
+    const server = createServer((socket) => held.push(socket.pause()));
+    await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
+    const address = server.address();
+    if (address === null || typeof address === "string") throw new RangeError("a port was asked for");
+    const client = dial(address.port, "127.0.0.1");
+    await new Promise((resolve) => client.write("heartbeat", resolve));
+    const remote = multiaddr(`/ip4/127.0.0.1/tcp/${address.port}`);
+    await expect.poll(async () => arrivalAt(await readKernelAcks(), remote)).toBe("arrived");
+    for (const socket of [client, ...held]) socket.destroy();
+    await new Promise((resolve) => server.close(resolve));
+  });
+});
+
+describe("the link of a silent peer", () => {
+  const remote = "10.0.0.2 50000";
+
+  function silentPeer(arrival: Arrival | undefined) {
+    const cutsMs: number[] = [];
+    let nowMs = 0;
+    let reads = 0;
+    const remoteAddr = multiaddr("/ip4/10.0.0.2/tcp/50000");
+    const connection = { remoteAddr, abort: () => cutsMs.push(nowMs) } as unknown as Connection;
+    const acks = { arrival };
+    const links = new SilentLinks({
+      timing: { suspectMs: 1_000, keptMs: 4_000 },
+      connections: () => (cutsMs.length > 0 ? [] : [connection]),
+      readAcks: async () => {
+        reads += 1;
+        return new Map(acks.arrival === undefined ? [] : [[remote, acks.arrival]]);
+      },
+    });
+    const record = new PeerRecord({ hostId: "h1", peerId: "p1", addresses: [], role: "voter" }, 0);
+    record.up(0, [], false);
+    record.down(0, "silent", 0);
+    const pass = async (ms: number) => {
+      for (const endMs = nowMs + ms; nowMs < endMs; nowMs += 100) {
+        links.look(record, nowMs);
+        await new Promise((resolve) => setImmediate(resolve));
+      }
+    };
+    const cutEarly = () => links.cutIfRetransmitting(record, connection, nowMs, 500);
+    return { cutEarly, acks, cutsMs, pass, record, reads: () => reads };
+  }
+
+  it.each<[string, Arrival | undefined]>([
+    ["nothing arrives, so that it can be dialled anew", "repeated"],
+    ["the kernel does not know", undefined],
+  ])("is cut at once where %s", async (_, arrival) => {
+    const { cutsMs, pass } = silentPeer(arrival);
+    await pass(500);
+    expect(cutsMs).toEqual([0]);
+  });
+
+  it("is kept as long as the other kernel answers, but not for ever", async () => {
+    const { cutsMs, pass, reads } = silentPeer("arrived");
+    await pass(4_000);
+    expect(cutsMs).toEqual([]);
+    expect(reads()).toBe(4);
+    await pass(1_000);
+    expect(cutsMs).toEqual([4_000]);
+  });
+
+  it("is looked at again at once while the kernel cannot know yet", async () => {
+    const { acks, cutsMs, pass } = silentPeer("under-way");
+    await pass(300);
+    expect(cutsMs).toEqual([]);
+    acks.arrival = "repeated";
+    await pass(200);
+    expect(cutsMs).toEqual([300]);
+  });
+
+  it.each<[Arrival | undefined, number]>([
+    ["repeated-large", 1],
+    ["arrived", 0],
+    [undefined, 0],
+  ])("is cut before the peer is down only if the kernel retransmits: %s", async (arrival, cuts) => {
+    const { cutsMs, cutEarly } = silentPeer(arrival);
+    await cutEarly();
+    expect(cutsMs).toHaveLength(cuts);
+  });
+
+  it("is cut when the path breaks while it is kept", async () => {
+    const { acks, cutsMs, pass } = silentPeer("arrived");
+    await pass(1_500);
+    acks.arrival = "repeated";
+    await pass(1_000);
+    expect(cutsMs).toEqual([2_000]);
+  });
+});

@@ -1,0 +1,63 @@
+/** Gossip that reaches all peers from its origin is not passed on; where a link is broken it comes through others. */
+import { expect, it } from "vitest";
+import { type FleetHost, gossipHeard, startFleet } from "../../../../test/support/peer-fleet.ts";
+import { push } from "../support/peer-messages.ts";
+import { startWiredFleet } from "../support/wired-fleet.ts";
+
+const fenceMs = 2_000;
+const soon = { timeout: 30_000, interval: 20 };
+
+interface Gossip {
+  readonly score: { duplicateMessage: () => void };
+  getTopics(): string[];
+  getMeshPeers(topic: string): string[];
+}
+
+function gossipOf({ network }: FleetHost): Gossip {
+  if (network.node === undefined) throw new RangeError("the host has not started");
+  return network.node.services.gossip as unknown as Gossip;
+}
+
+/** Peers that a host passes gossip on to. */
+function mesh(host: FleetHost): readonly string[] {
+  const gossip = gossipOf(host);
+  return gossip.getTopics().flatMap((topic) => gossip.getMeshPeers(topic));
+}
+
+it("in a whole fleet every host hears everything once, and none passes anything on", async () => {
+  await using fleet = await startFleet(5, { fenceMs });
+  let copies = 0;
+  for (const host of fleet.hosts) {
+    gossipOf(host).score.duplicateMessage = () => {
+      copies += 1;
+    };
+  }
+  for (let seq = 1; seq <= 5; seq += 1) {
+    for (const { network, hostId } of fleet.hosts) network.broadcast(push(hostId, seq));
+    const all = () => fleet.hosts.every((host) => gossipHeard(host).filter((heard) => heard === seq).length === 4);
+    await expect.poll(all, soon).toBe(true);
+  }
+  expect(copies).toBe(0);
+  expect(fleet.hosts.flatMap(mesh)).toEqual([]);
+});
+
+it("a host hears through others what another says that it has no link to, until the link is back", async () => {
+  await using wired = await startWiredFleet({ fenceMs });
+  const { fleet } = wired;
+  const [here, there] = [fleet.host(0), fleet.host(1)];
+  wired.cut();
+  const state = () => here.network.members().find(({ member }) => member.hostId === "h1")?.state;
+  await expect.poll(state, soon).toBe("down");
+  let seq = 0;
+  const isHeard = () => {
+    seq += 1;
+    there.network.broadcast(push("h1", seq));
+    return gossipHeard(here).length > 0;
+  };
+  await expect.poll(isHeard, soon).toBe(true);
+  // The wire's near end still acknowledges, so the silent link is kept for a while.
+  await expect.poll(() => mesh(here), soon).toEqual([fleet.host(2).network.peerId]);
+  wired.heal();
+  await fleet.connected();
+  await expect.poll(() => fleet.hosts.flatMap(mesh), soon).toEqual([]);
+});

@@ -1,0 +1,68 @@
+import type { MultiaddrConnection } from "@libp2p/interface";
+import { multiaddr } from "@multiformats/multiaddr";
+import { expect, test } from "vitest";
+import { createHostKey } from "../../src/identity/host-key.ts";
+import { MemberList } from "../../src/identity/member-list.ts";
+import { ownPlaces, pendingConnectionsMax } from "../../src/peer-limits.ts";
+import { HandshakeSlots } from "../../src/transport/handshake-slots.ts";
+
+/** As much of a TCP connection as a place needs. */
+class Caller extends EventTarget {
+  readonly remoteAddr: ReturnType<typeof multiaddr>;
+  readonly socket: { bytesRead: number };
+  isCut = false;
+
+  constructor(from: string, bytesRead = 1) {
+    super();
+    this.remoteAddr = multiaddr(`${from}/tcp/40000`);
+    this.socket = { bytesRead };
+  }
+
+  abort(): void {
+    this.isCut = true;
+    this.dispatchEvent(new Event("close"));
+  }
+}
+
+const stranger = "/ip4/203.0.113.9";
+const [key, other] = [await createHostKey(), await createHostKey()];
+const addresses = ["/ip4/192.0.2.7/tcp/7946", "/ip6/2001:db8::7/tcp/7946", "/dns/h2.example.org/tcp/7946"];
+const list = new MemberList({ host: "h1", peerId: key.peerId }, [
+  { hostId: "h2", peerId: other.peerId, addresses, role: "voter" },
+]);
+
+/** Places that are all taken by strangers, the second of which is silent unless told otherwise. */
+function crowded(bytesRead = 0) {
+  const places = new HandshakeSlots(() => list);
+  const enter = (caller: Caller) => places.enter(caller as unknown as MultiaddrConnection);
+  const callers = Array.from(
+    { length: pendingConnectionsMax },
+    (_, at) => new Caller(stranger, at === 1 ? bytesRead : 1),
+  );
+  expect(callers.map(enter)).not.toContain(false);
+  return { places, enter, callers };
+}
+
+test("a caller that has said nothing gives way to the next one, and one that has spoken does not", () => {
+  const { enter, callers } = crowded();
+  expect(enter(new Caller(stranger))).toBe(true);
+  expect(callers.flatMap(({ isCut }, at) => (isCut ? [at] : []))).toEqual([1]);
+  expect(enter(new Caller(stranger))).toBe(false);
+});
+
+test("a place is free again when its handshake is over or its connection gone", () => {
+  const { places, enter, callers } = crowded(1);
+  places.leave(callers[0] as unknown as MultiaddrConnection);
+  expect([enter(new Caller(stranger)), enter(new Caller(stranger))]).toEqual([true, false]);
+  callers[5]?.abort();
+  expect([enter(new Caller(stranger)), enter(new Caller(stranger))]).toEqual([true, false]);
+});
+
+test.each(["/ip4/192.0.2.7", "/ip6/2001:db8::7", "/ip6/::ffff:192.0.2.7"])(
+  "at %s, where a member is listed, a caller gets in although all places are taken, and not without end",
+  (from) => {
+    const { enter } = crowded(1);
+    for (let place = 0; place < ownPlaces; place += 1) expect(enter(new Caller(from))).toBe(true);
+    expect([enter(new Caller(from)), enter(new Caller(stranger))]).toEqual([false, false]);
+  },
+);

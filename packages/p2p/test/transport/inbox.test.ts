@@ -1,0 +1,52 @@
+import { setImmediate as nextTurn } from "node:timers/promises";
+import type { Message } from "@berth/claims";
+import { expect, test } from "vitest";
+import { Inbox } from "../../src/transport/inbox.ts";
+
+const head = { fleet: "f", cfg: 1, life: 1 };
+const renew: Message = { kind: "renew", ...head, inc: 1, nonce: "n", attempt: 1 };
+const push: Message = { kind: "gossip-push", ...head, entries: [] };
+
+function prepare(count: number, n = 1): Message {
+  const guests = Array.from({ length: count }, (_, index) => `web${index}`);
+  return { kind: "prepare", ...head, ballot: { n, host: "h1", life: 1 }, guests };
+}
+
+/** Its protocol takes longer for each message than a slice lasts. */
+function slowHost(isLagging = false) {
+  const heard: string[] = [];
+  const inbox = new Inbox({ checked: (_from, message) => message, onDropped() {}, isLagging: () => isLagging });
+  inbox.listeners.add((from) => {
+    for (const endMs = performance.now() + 6; performance.now() < endMs; );
+    heard.push(from);
+  });
+  return { inbox, heard };
+}
+
+test.each([
+  ["gossip", push],
+  ["large claims", prepare(8)],
+])("a renewal and a small claim pass %s of an earlier turn", async (_what, message) => {
+  const { inbox, heard } = slowHost();
+  for (const from of ["a", "b", "c"]) inbox.take(from, message);
+  await nextTurn();
+  inbox.take("renews", renew);
+  inbox.take("claims", prepare(7));
+  await expect.poll(() => heard).toEqual(["a", "renews", "claims", "b", "c"]);
+});
+
+test("a large claim that is repeated while it waits is answered once, and again when it is repeated later", async () => {
+  const { inbox, heard } = slowHost();
+  for (const message of [prepare(8), prepare(8), prepare(8, 2)]) inbox.take("a", message);
+  inbox.take("b", prepare(8));
+  await expect.poll(() => heard).toEqual(["a", "a", "b"]);
+  inbox.take("a", prepare(8));
+  await expect.poll(() => heard).toEqual(["a", "a", "b", "a"]);
+});
+
+test("on a host that is late with its work, claims do not wait as long as gossip", async () => {
+  const { inbox, heard } = slowHost(true);
+  inbox.take("gossips", push);
+  inbox.take("claims", prepare(8));
+  await expect.poll(() => heard).toEqual(["claims", "gossips"]);
+});

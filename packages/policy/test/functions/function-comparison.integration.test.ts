@@ -1,0 +1,50 @@
+import { mkdtemp, rm } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { expect, test } from "vitest";
+import { evaluatePolicy } from "../../src/index.ts";
+import { CfAgent } from "../differential/cf-agent.ts";
+import { comparedFunctions, policyOfCalls, randomCall } from "../differential/function-calls.ts";
+import { plainFacts, realWorld } from "../differential/plain-host.ts";
+import { Random } from "../differential/random.ts";
+
+/** Another seed tries other arguments: `BERTH_SEED=7 npx vitest run packages/policy/test/functions/function-comparison.integration.test.ts`. */
+const seed = Number(process.env.BERTH_SEED ?? 1);
+const callsOfEach = 3;
+const callsInPolicy = 50;
+
+function evaluate(text: string) {
+  return evaluatePolicy({ entryFile: "p.cf", text, facts: plainFacts, world: realWorld });
+}
+
+/** Of a report over several lines the first one says enough. */
+function ourReports(text: string): readonly string[] {
+  return evaluate(text).reports.map((report) => report.split("\n", 1)[0] ?? "");
+}
+
+test("functions give what cf-agent gives, whatever texts, lists and containers they get", {
+  tags: "cfengine",
+}, async () => {
+  const random = new Random(seed);
+  const calls = Array.from({ length: callsOfEach * comparedFunctions.length }, (_, index) =>
+    randomCall(random, comparedFunctions[index % comparedFunctions.length] ?? "", index),
+  )
+    // Each agent has classes of its own.
+    .filter(({ text }) => !text.startsWith('countclassesmatching(".*"'))
+    .filter((call) => evaluate(policyOfCalls([call])).diagnostics.every(({ severity }) => severity !== "error"));
+  expect(calls.length).toBeGreaterThan(comparedFunctions.length * 2);
+  const directory = await mkdtemp(join(tmpdir(), "berth-functions-"));
+  try {
+    const agent = await CfAgent.prepare(directory);
+    for (let from = 0; from < calls.length; from += callsInPolicy) {
+      const some = calls.slice(from, from + callsInPolicy);
+      const policy = policyOfCalls(some);
+      const told = some.map(({ text, report }) => `${/\d+/.exec(report)?.[0]}: ${text}`).join("\n");
+      // Half a letter is left out here, on purpose.
+      const theirs = (await agent.reportsOf(policy)).map((report) => report.replaceAll("\uFFFD", ""));
+      expect(ourReports(policy), `BERTH_SEED=${seed}\n${told}`).toEqual(theirs);
+    }
+  } finally {
+    await rm(directory, { recursive: true, force: true });
+  }
+});

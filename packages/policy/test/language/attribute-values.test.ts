@@ -1,0 +1,81 @@
+import { describe, expect, test } from "vitest";
+import {
+  bodyAttributesOf,
+  bodyTypes,
+  controlAttributesOf,
+  controlTypes,
+  promiseAttributesOf,
+  promiseTypes,
+} from "../../src/language/language-names.ts";
+import { errorCodes, evaluate } from "../evaluation-support.ts";
+
+/** What cf-promises 3.21.0 refuses, and beside it the nearest that it takes. */
+const values: readonly [wrong: string, right: string, code: string][] = [
+  ['body delete d { dirlinks => "all"; }', 'body delete d { dirlinks => "keep"; }', "POLICY_UNKNOWN_OPTION"],
+  ['body contain c { exec_timeout => "4000"; }', 'body contain c { exec_timeout => "3600"; }', "POLICY_OUT_OF_RANGE"],
+  ['body contain c { exec_timeout => "ten"; }', "body contain c { exec_timeout => 10; }", "POLICY_TYPE_MISMATCH"],
+  ['body contain c { chdir => "tmp"; }', 'body contain c { chdir => "$(tmp)"; }', "POLICY_OUT_OF_RANGE"],
+  ['body perms p { mode => "9999"; }', 'body perms p { mode => "u=rwx,g-w"; }', "POLICY_OUT_OF_RANGE"],
+  [
+    'body classes c { promise_kept => { "a b" }; }',
+    'body classes c { promise_kept => { "a_b" }; }',
+    "POLICY_OUT_OF_RANGE",
+  ],
+  [
+    'body classes c { kept_returncodes => { "one" }; }',
+    'body classes c { kept_returncodes => { "1" }; }',
+    "POLICY_OUT_OF_RANGE",
+  ],
+  [
+    'body process_count c { match_range => "1"; }',
+    'body process_count c { match_range => irange("1", "2"); }',
+    "POLICY_TYPE_MISMATCH",
+  ],
+  [
+    'body process_count c { match_range => "1,-2"; }',
+    'body process_count c { match_range => "1,2"; }',
+    "POLICY_OUT_OF_RANGE",
+  ],
+  [
+    'body monitor control { forgetrate => "2"; }',
+    'body monitor control { forgetrate => "0.2"; }',
+    "POLICY_OUT_OF_RANGE",
+  ],
+  ["body control common(a) {}", "body common control {}", "POLICY_UNKNOWN_BODY_TYPE"],
+  ["body common control(a) {}", "body common control {}", "POLICY_CONTROL_PARAMETERS"],
+  [
+    'bundle agent b { files: "/x" repository => "x"; }',
+    'bundle agent b { files: "/x" repository => "/x"; }',
+    "POLICY_OUT_OF_RANGE",
+  ],
+  [
+    'bundle agent b { reports: "1" handle => "h"; "2" handle => "h"; }',
+    'bundle agent b { reports: "1" handle => "h"; linux:: "2" handle => "h"; }',
+    "POLICY_DUPLICATE_HANDLE",
+  ],
+  [
+    'body common control { require_comments => "true"; }\nbundle agent b { reports: "1"; }',
+    'body common control { require_comments => "true"; }\nbundle agent b { reports: "1" comment => "c"; }',
+    "POLICY_COMMENT_MISSING",
+  ],
+  [`bundle agent ${"b".repeat(1024)} {}`, `bundle agent ${"b".repeat(1023)} {}`, "POLICY_NAME_TOO_LONG"],
+];
+
+describe("the value of an attribute", () => {
+  test.each(values)("%s is refused, and %s is not: %s", (wrong, right, code) => {
+    const codesOf = (text: string) => errorCodes(evaluate(`bundle agent main {}\n${text}`));
+    expect(codesOf(wrong)).toEqual([code]);
+    expect(codesOf(right)).toEqual([]);
+  });
+});
+
+test("every attribute of the language says in one sentence what it does", () => {
+  const tables = [
+    ...promiseTypes.map(promiseAttributesOf),
+    ...bodyTypes.map(bodyAttributesOf),
+    ...controlTypes.map(controlAttributesOf),
+  ];
+  const rows = tables.flatMap((table) => [...(table ?? [])]);
+  expect(rows.length).toBeGreaterThan(400);
+  expect(rows.filter(([, { doc }]) => !/^[A-Za-z].{3,}\.$/.test(doc)).map(([name]) => name)).toEqual([]);
+});

@@ -1,0 +1,71 @@
+import { execFileSync, spawn } from "node:child_process";
+import { once } from "node:events";
+import { mkdirSync, mkdtempSync, rmSync, symlinkSync, truncateSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { afterEach, beforeEach, expect, it } from "vitest";
+import { readConfig } from "../../src/config/config-reader.ts";
+import { type FileKind, fileLimits, readBytes, readBytesAsync, readUtf8 } from "../../src/state/read-file.ts";
+
+let directory: string;
+beforeEach(() => {
+  directory = mkdtempSync(join(tmpdir(), "berth-read-"));
+});
+afterEach(() => rmSync(directory, { recursive: true, force: true }));
+
+function sparse(bytes: number): string {
+  const path = join(directory, "large");
+  writeFileSync(path, "");
+  truncateSync(path, bytes);
+  return path;
+}
+
+function pipe(name = "pipe"): string {
+  execFileSync("mkfifo", [join(directory, name)]);
+  return join(directory, name);
+}
+
+it.each(Object.keys(fileLimits) as FileKind[])("refuses a file of the kind %s above its limit", async (kind) => {
+  const path = sparse(fileLimits[kind].bytes + 1);
+  const refusal = /large: at \d+\.1 MiB it is larger than the limit of \d+ MiB for .*; \w+/;
+  expect(() => readBytes(path, kind)).toThrow(refusal);
+  await expect(readBytesAsync(path, kind)).rejects.toThrow(refusal);
+});
+
+it("reads a file of exactly the limit, and one that reports no size", () => {
+  expect(readBytes(sparse(fileLimits.secret.bytes), "secret").length).toBe(fileLimits.secret.bytes);
+  expect(readUtf8("/proc/self/smaps", "state")).toMatch(/VmFlags:.*\n$/);
+});
+
+it("refuses directories, devices and pipes by their type", () => {
+  expect(() => readBytes(directory, "secret")).toThrow("it is a directory");
+  expect(() => readBytes("/dev/zero", "secret", { allowPipe: true })).toThrow("it is a device");
+  expect(() => readBytes(pipe(), "secret")).toThrow("it is a pipe");
+});
+
+it("reads an allowed pipe to its end or to the limit, and gives up on one without a writer", async () => {
+  const path = pipe();
+  const read = () => readUtf8(path, "secret", { allowPipe: true });
+  expect(read).toThrow("no program writes to");
+  const slow = spawn("sh", ["-c", 'echo; (printf one; sleep 0.1; printf two) > "$0"', path]);
+  await once(slow.stdout, "data");
+  expect(read()).toBe("onetwo");
+  const endless = spawn("sh", ["-c", 'echo; exec yes > "$0"', path]);
+  await once(endless.stdout, "data");
+  expect(read).toThrow("larger than the limit of 1 MiB");
+});
+
+it("lets /dev/null mask a configuration file, and names a pipe in conf.d", async () => {
+  const file = join(directory, "config.yaml");
+  symlinkSync("/dev/null", file);
+  await expect(readConfig({ file, env: {} })).resolves.toMatchObject({ classes: [] });
+  mkdirSync(join(directory, "conf.d"));
+  pipe("conf.d/a.yaml");
+  await expect(readConfig({ file, env: {} })).rejects.toThrow("a.yaml: cannot be read: it is a pipe");
+});
+
+it("refuses configuration that is nested without end", async () => {
+  const file = join(directory, "config.yaml");
+  writeFileSync(file, `classes: ${"[".repeat(20_000)}${"]".repeat(20_000)}`);
+  await expect(readConfig({ file, env: {} })).rejects.toMatchObject({ code: "CONFIG_INVALID" });
+});

@@ -1,0 +1,34 @@
+import { expect, test } from "vitest";
+import type { GeneratorOptions } from "../../src/seeds/generate-fleet.ts";
+import { describeFailure, runSeed, shorten } from "../../src/seeds/seed-run.ts";
+
+const blockSize = 100;
+const circumstances = {
+  lasting: "one host of each lost for good",
+  people: "with people at work beside them",
+  maintenance: "with live moves and holds under way",
+  data: "with snapshots, disk moves, stale copies and unlike hosts",
+  former: "with the registers of former guests deleted",
+  replicas: "with replicated disks",
+};
+
+/** One test per hundred seeds; a failure prints the seed, the shortest trace and the command that replays it. */
+export function testSeeds(first: number, count: number, draw: GeneratorOptions = {}): void {
+  const chosen = (["lasting", "people", "maintenance", "data", "former", "replicas"] as const).filter(
+    (name) => draw[name] === true,
+  );
+  const option = chosen.map((name) => ` --${name}`).join("");
+  const lost = chosen.map((name) => `, ${circumstances[name]}`).join("");
+  for (let block = first; block < first + count; block += blockSize) {
+    const end = Math.min(block + blockSize, first + count);
+    test(`the promise holds in the fleets of seeds ${block} to ${end - 1}${lost}`, {
+      timeout: 240_000,
+    }, () => {
+      for (let seed = block; seed < end; seed++) {
+        const failure = runSeed(seed, draw);
+        if (failure === undefined) continue;
+        expect.fail(describeFailure(shorten(failure), `npm run sim -- --seed ${seed}${option}`));
+      }
+    });
+  }
+}

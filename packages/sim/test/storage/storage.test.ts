@@ -1,0 +1,136 @@
+/** The guests' storage as QEMU and the kernel use it: locks, requests under way, and what becomes of them. */
+import { describe, expect, test } from "vitest";
+import type { GuestProcess } from "../../src/host/guest-process.ts";
+import { type Answer, Hypervisor, measuredTimes, type Operation } from "../../src/host/hypervisor.ts";
+import { type DiskSpec, GuestDisk, lockLeaseMs } from "../../src/storage/guest-disk.ts";
+import { HostStorage } from "../../src/storage/host-storage.ts";
+import { EventQueue } from "../../src/time/event-queue.ts";
+import { Prng } from "../../src/time/prng.ts";
+
+interface SmallHost {
+  readonly storage: HostStorage;
+  readonly hypervisor: Hypervisor;
+  /** Starts it and lets it execute; the answer of the last call. */
+  run(): Answer | undefined;
+  call(operation: Operation): Answer | undefined;
+  process(): GuestProcess | undefined;
+}
+
+/** Two hosts, one guest, and how often each host's writes reached its disk. */
+function twoHosts(spec: DiskSpec): { queue: EventQueue; a: SmallHost; b: SmallHost; landed: string[] } {
+  const queue = new EventQueue();
+  const disk = new GuestDisk("web1", spec);
+  const landed: string[] = [];
+  const host = (name: string): SmallHost => {
+    const storage = new HostStorage(queue, new Prng(3), () => disk, { landed: () => landed.push(name) });
+    const listener = { executionChanged: () => {}, ended: () => {} };
+    const hypervisor = new Hypervisor({ queue, random: new Prng(2), storage }, measuredTimes, listener);
+    const call = (operation: Operation): Answer | undefined => {
+      let answer: Answer | undefined;
+      hypervisor.call(operation, "web1", false, (got) => {
+        answer = got;
+      });
+      pass(queue, 2_000);
+      return answer;
+    };
+    const run = (): Answer | undefined => (call("start") === "done" ? call("resume") : "failed");
+    return { storage, hypervisor, call, run, process: () => hypervisor.processes.get("web1") };
+  };
+  return { queue, a: host("a"), b: host("b"), landed };
+}
+
+function pass(queue: EventQueue, forMs: number): void {
+  const untilMs = queue.nowMs + forMs;
+  while (queue.runNext(untilMs)) {
+    // Time passes.
+  }
+}
+
+const locks: DiskSpec = { kind: "locks", client: "process" };
+const noLocks: DiskSpec = { kind: "no locks", client: "process" };
+
+describe("a disk whose storage has locks", () => {
+  test("is kept by a paused copy until that lets go of it, and taken again by a resume", () => {
+    const { a, b } = twoHosts(locks);
+    expect(a.run()).toBe("done");
+    expect(a.call("suspend")).toBe("done");
+    expect(b.run()).toBe("failed");
+    expect(a.storage.letGo(a.process() as GuestProcess)).toBe(true);
+    expect(b.run()).toBe("done");
+    expect(a.call("resume")).toBe("failed");
+    expect(b.call("destroy")).toBe("done");
+    expect(a.call("resume")).toBe("done");
+  });
+
+  test("is taken from a host that has lost the storage, which then cannot write to it", () => {
+    const { queue, a, b, landed } = twoHosts(locks);
+    a.run();
+    a.storage.cut(1);
+    expect(b.run()).toBe("failed");
+    pass(queue, lockLeaseMs);
+    expect(b.run()).toBe("done");
+    a.storage.cut(-1);
+    expect(landed).toEqual(["a", "b"]);
+  });
+});
+
+describe("a disk without locks", () => {
+  test("gets the write of a killed process when the network is back, after those of the next run", () => {
+    const { queue, a, b, landed } = twoHosts(noLocks);
+    a.run();
+    a.storage.cut(1);
+    a.hypervisor.kill(a.process() as GuestProcess);
+    pass(queue, 1_000);
+    expect(a.process()).toBeUndefined();
+    b.run();
+    a.storage.cut(-1);
+    expect(landed).toEqual(["a", "b", "a"]);
+  });
+
+  test("gets nothing more once the connections of the killed process are destroyed, or its host has lost its power", () => {
+    const { queue, a, b, landed } = twoHosts(noLocks);
+    for (const host of [a, b]) {
+      host.run();
+      host.storage.cut(1);
+      host.hypervisor.kill(host.process() as GuestProcess);
+      pass(queue, 1_000);
+    }
+    a.storage.sever("web1");
+    b.hypervisor.powerOff();
+    a.storage.cut(-1);
+    b.storage.cut(-1);
+    b.hypervisor.powerOn();
+    expect(landed).toEqual(["a", "b"]);
+  });
+});
+
+describe("a suspend", () => {
+  test("returns when nothing is under way any more: when the storage is back, or the connections are destroyed", () => {
+    const { queue, a } = twoHosts(noLocks);
+    a.run();
+    a.storage.cut(1);
+    expect(a.call("suspend")).toBeUndefined();
+    expect(a.process()?.paused).toBe(true);
+    expect(a.storage.letGo(a.process() as GuestProcess)).toBe(false);
+    a.storage.sever("web1");
+    pass(queue, 100);
+    expect(a.storage.letGo(a.process() as GuestProcess)).toBe(true);
+    expect(a.call("resume")).toBe("failed");
+    a.storage.cut(-1);
+    expect(a.call("resume")).toBe("done");
+  });
+});
+
+test("a killed process whose requests are the kernel's is there until the storage is back", () => {
+  const { queue, a } = twoHosts({ kind: "no locks", client: "kernel" });
+  a.run();
+  a.storage.cut(1);
+  expect(a.call("destroy")).toBe("failed");
+  a.storage.sever("web1");
+  a.hypervisor.kill(a.process() as GuestProcess);
+  pass(queue, 10_000);
+  expect(a.process()?.isDying).toBe(true);
+  a.storage.cut(-1);
+  pass(queue, 100);
+  expect(a.process()).toBeUndefined();
+});

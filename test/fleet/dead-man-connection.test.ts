@@ -1,0 +1,15 @@
+import { expect, it, onTestFinished } from "vitest";
+import { openLibvirtPower } from "../../packages/drivers/src/libvirt/libvirt-power.ts";
+import { ScriptedServer } from "../../packages/node-libvirt/test/scripted-server.ts";
+
+const patience = { timeout: 20_000 };
+
+it("is up again after a late answer as soon as it has reconnected, without another look", async () => {
+  await using server = await ScriptedServer.start(() => {}, { answerPings: true });
+  const power = openLibvirtPower(server.uri);
+  onTestFinished(() => power.close());
+  await expect.poll(() => power.up, patience).toBe(true);
+  expect(await power.activeDomains()).toBeUndefined();
+  expect(power.up).toBe(false);
+  await expect.poll(() => power.up, patience).toBe(true);
+}, 60_000);

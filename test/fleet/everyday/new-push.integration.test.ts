@@ -1,0 +1,63 @@
+/** `berth new --push` on real agents with the embedded hypervisor. The tests build on each other. */
+import { spawnSync } from "node:child_process";
+import { copyFileSync, globSync, mkdirSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { fileURLToPath } from "node:url";
+import { afterAll, beforeAll, expect, it, vi } from "vitest";
+
+vi.setConfig({ testTimeout: 300_000, hookTimeout: 300_000 });
+
+const launcher = fileURLToPath(new URL("../../../packages/cli/bin/berth.js", import.meta.url));
+const root = mkdtempSync(join(tmpdir(), "berth-new-"));
+const run = (line: string) =>
+  spawnSync(process.execPath, [launcher, ...line.split(" ")], { cwd: root, encoding: "utf8" });
+const on = (host: string, line: string) => run(`${line} --config ${root}/fleet/${host}/config.yaml`);
+const create = (host: string, name: string) =>
+  on(host, `new ${name} --image base.raw --ssh-key key.pub --memory 128M --push`);
+const succeeded = ({ status, stderr }: ReturnType<typeof run>) => expect(status, stderr).toBe(0);
+const site = 'bundle agent main { guest_environments: "old" environment_host => "any", environment_state => "down"; }';
+
+beforeAll(() => {
+  writeFileSync(join(root, "base.raw"), Buffer.alloc(512));
+  writeFileSync(join(root, "key.pub"), `ssh-ed25519 AAAA${"C".repeat(64)}\n`);
+  mkdirSync(join(root, "site"));
+  writeFileSync(join(root, "site/promises.cf"), site);
+  writeFileSync(join(root, "site/script"), "#!/bin/sh\n", { mode: 0o755 });
+  succeeded(run("sim up -n 2 --guests 1 --profile lan --detach --dir fleet"));
+  const [key = ""] = globSync("fleet/h1/**/fleet.key", { cwd: root });
+  copyFileSync(join(root, key), join(root, key.replace("h1", "h2")));
+});
+
+afterAll(() => {
+  run("sim down --dir fleet");
+  rmSync(root, { recursive: true, force: true });
+});
+
+it("starts from the host's own files if nothing was ever pushed", async () => {
+  const created = create("h1", "first");
+  succeeded(created);
+  expect(created.stderr).not.toContain("warning");
+  await expect
+    .poll(() => on("h1", "get guests first").stdout, { timeout: 120_000, interval: 500 })
+    .toContain("running");
+  succeeded(on("h2", "policy pull own"));
+  const own = readFileSync(join(root, "fleet/h1/policy.cf"), "utf8");
+  expect(readFileSync(join(root, "own/policy.cf"), "utf8").startsWith(own)).toBe(true);
+});
+
+it("keeps the policy, its other files and each other's guests when two hosts add one", () => {
+  succeeded(on("h1", "policy push site --wait"));
+  succeeded(create("h2", "one"));
+  succeeded(create("h1", "two"));
+  succeeded(on("h2", "policy pull pulled"));
+  expect(run("promises pulled/promises.cf").stdout).toMatch(/old[\s\S]*one[\s\S]*two/);
+  expect(readFileSync(join(root, "pulled/promises.cf"), "utf8")).toContain('"default:main"');
+  expect(statSync(join(root, "pulled/script")).mode & 0o100).not.toBe(0);
+  expect(on("h1", "policy push pulled").stderr).toContain("already policy 4");
+});
+
+it("refuses a name that the other host added, and a directory that exists", () => {
+  expect(create("h1", "one")).toMatchObject({ status: 6, stderr: expect.stringContaining("already promised") });
+  expect(on("h1", "policy pull site")).toMatchObject({ status: 6 });
+});

@@ -1,0 +1,125 @@
+/** Linux containers in a fleet: each runs on exactly one host, and on another one when that host fails. */
+import { existsSync, readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { afterAll, beforeAll, describe, expect, it, vi } from "vitest";
+import { Fleet } from "../../support/fleet/fleet.ts";
+import type { FleetHost } from "../../support/fleet/fleet-host.ts";
+
+vi.setConfig({ testTimeout: 300_000, hookTimeout: 300_000 });
+const patient = { timeout: 180_000, interval: 100 };
+let fleet: Fleet;
+
+/** Writes down when it executes, each run under a name of its own. */
+const program = `trap 'exit 0' TERM
+run=$(cat /proc/sys/kernel/random/uuid)
+while :; do echo "$run $(date +%s%3N)" >> /mnt/runs; sleep 0.05; done
+`;
+
+const policy = (storage: string) => `body common control { bundlesequence => { "fleet" }; }
+bundle agent fleet
+{
+guest_environments:
+  "lan"
+    environment_host => "any",
+    environment_type => "zone_net",
+    environment_state => "running",
+    environment_resources => lan;
+  "web1"
+    environment_host => "any",
+    environment_type => "zone",
+    environment_state => "running",
+    environment_resources => container;
+}
+body environment_resources lan
+{
+  env_spec => "<network><name>lan</name><bridge name='zones'/></network>";
+}
+body environment_resources container
+{
+  env_spec => "<domain type='lxc'><name>web1</name><uuid>6ba7b810-9dad-41d1-80b4-00c04fd430c8</uuid>
+    <memory unit='MiB'>32</memory><vcpu>1</vcpu>
+    <os><type>exe</type><init>/bin/sh</init><initarg>/mnt/program</initarg></os>
+    <devices><filesystem type='mount'><source dir='/'/><target dir='/'/></filesystem>
+    <filesystem type='mount'><source dir='${storage}'/><target dir='/mnt'/></filesystem>
+    <interface type='network'><source network='lan'/></interface>
+    <console type='pty'/></devices></domain>";
+}
+`;
+
+/** Each run with the moments at which it executed first and last, in the order of their beginning. */
+function runs(): readonly { readonly firstMs: number; readonly lastMs: number }[] {
+  const path = join(fleet.storage, "runs");
+  const lines = existsSync(path) ? readFileSync(path, "utf8").trim().split("\n") : [];
+  const byRun = Map.groupBy(lines, (line) => line.split(" ")[0]);
+  const times = [...byRun.values()].map((own) => own.map((line) => Number(line.split(" ")[1])));
+  return times.map((own) => ({ firstMs: Math.min(...own), lastMs: Math.max(...own) }));
+}
+
+async function stateOn({ libvirtd }: FleetHost): Promise<string> {
+  const { stdout } = await libvirtd
+    .run("virsh", "-q", "-c", "lxc:///system", "domstate", "web1")
+    .catch(() => ({ stdout: "absent" }));
+  return stdout.trim();
+}
+
+/** The host on which the guest executes, in a fleet where all that are up hear each other. */
+async function owner(): Promise<FleetHost> {
+  await fleet.calm([]);
+  return vi.waitFor(async () => {
+    expect(runs()).not.toEqual([]);
+    const up = fleet.hosts.filter(({ isUp }) => isUp);
+    const states = await Promise.all(up.map(stateOn));
+    const running = up.filter((_, index) => states[index] === "running");
+    expect(running).toHaveLength(1);
+    return running[0] ?? expect.fail("no host");
+  }, patient);
+}
+
+/** The guest runs anew, and no two of its runs ever did at the same time. */
+async function expectTakeover(runsBefore: number): Promise<void> {
+  await vi.waitFor(() => expect(runs().length).toBeGreaterThan(runsBefore), patient);
+  const all = runs();
+  const overlaps = all.slice(1).filter(({ firstMs }, index) => firstMs <= (all[index]?.lastMs ?? 0));
+  expect(overlaps).toEqual([]);
+}
+
+describe("a container", () => {
+  beforeAll(async () => {
+    fleet = await Fleet.start({ guests: [], later: ["web1"], containers: true, berth: false });
+    writeFileSync(join(fleet.storage, "program"), program);
+    for (const host of fleet.hosts) host.writePolicy(policy(fleet.storage));
+    await fleet.startBerth();
+  });
+  afterAll(() => fleet?.stop());
+
+  it("is on its network, and libvirt's hook keeps another host from starting it by hand", async () => {
+    const first = await owner();
+    expect((await first.libvirtd.run("ip", "link", "show", "master", "zones")).stdout).toContain("vnet");
+    const file = join(fleet.storage, "web1.xml");
+    writeFileSync(
+      file,
+      (await first.libvirtd.run("virsh", "-c", "lxc:///system", "dumpxml", "--inactive", "web1")).stdout,
+    );
+    const other = fleet.hosts.find((host) => host !== first);
+    await expect(other?.libvirtd.run("virsh", "-c", "lxc:///system", "create", file)).rejects.toThrow("berth: web1 ");
+  });
+
+  it("runs on one host of the fleet, and on another one when that host loses power", async () => {
+    const first = await owner();
+    const before = runs().length;
+    await first.powerCut();
+    await expectTakeover(before);
+    expect((await owner()).name).not.toBe(first.name);
+    await first.boot();
+  });
+
+  it("is stopped by the dead-man of a host whose agent hangs, before another host has it", async () => {
+    const first = await owner();
+    const before = runs().length;
+    first.daemon("agent").signal("SIGSTOP");
+    await expectTakeover(before);
+    first.daemon("agent").signal("SIGCONT");
+    expect((await owner()).name).not.toBe(first.name);
+    expect(first.deadManLog()).toContain("DEADLINE_PASSED");
+  });
+});

@@ -1,0 +1,166 @@
+/**
+ * The agent of one host hangs for a minute: twice the time after which an owner that no host hears is asked for at the voters. The
+ * others go on without it, so whatever needs two hosts only happens within the same minute, to a guest that cannot be on the third.
+ */
+import { existsSync, mkdirSync, writeFileSync } from "node:fs";
+import { dirname } from "node:path";
+import { grantMs } from "@berth/claims";
+import { afterAll, beforeAll, expect, it, vi } from "vitest";
+import { Fleet } from "../../support/fleet/fleet.ts";
+import type { FleetHost } from "../../support/fleet/fleet-host.ts";
+import { guestsOn, Incident, takeoverBoundMs } from "../../support/fleet/incident.ts";
+import { nowMs } from "../../support/fleet/recorder.ts";
+import { executingOn, presentOn, type RunRecord } from "../../support/fleet/run-record.ts";
+
+// Two processors for all hosts: an incident takes seconds, and minutes where something is wrong or the machine is busy.
+vi.setConfig({ testTimeout: 300_000, hookTimeout: 300_000 });
+
+const hangsForMs = 60_000;
+/** Whichever host has `pair` has one that no other may run, too: that one waits for its owner all the time. */
+const guests = [
+  { name: "pair", host: "h1|h2", disk: "locked" },
+  { name: "lone", host: "h1", disk: "locked" },
+  { name: "sole", host: "h2", disk: "unlocked" },
+] as const;
+const image = "/var/lib/libvirt/images/wired.img";
+const cable = "<interface type='network'><source network='lan'/></interface>";
+const disk = `<disk type='file'><driver type='raw'/><source file='${image}'/><target dev='vda'/></disk>`;
+/** Each host has its own image of it. */
+const wired = { name: "wired", host: "store", devices: `${cable}${disk}`, meta: ["data=disposable"] };
+
+let fleet: Fleet;
+let hung: FleetHost;
+let there: readonly string[];
+let minute: Incident;
+
+beforeAll(async () => {
+  const prepare = (hosts: readonly FleetHost[]) => {
+    for (const host of hosts) {
+      host.setClass("store", true);
+      mkdirSync(dirname(host.disk(image)), { recursive: true });
+      writeFileSync(host.disk(image), Buffer.alloc(65_536));
+    }
+  };
+  // A pass every 2 s: what follows the end of a guest, such as that it is undefined, comes with the next one.
+  fleet = await Fleet.start({ guests, later: ["wired"], config: ["pass_period: 2"], prepare });
+  hung = await fleet.ownerOf("pair");
+  there = await guestsOn(fleet, hung.name);
+  minute = await Incident.begin(fleet, `agent of ${hung.name} SIGSTOP for a minute`);
+  hung.daemon("agent").signal("SIGSTOP");
+  minute.fault();
+});
+
+afterAll(async () => {
+  await fleet?.stop();
+});
+
+function othersThan(host: FleetHost): readonly string[] {
+  return fleet.hosts.map(({ name }) => name).filter((name) => name !== host.name);
+}
+
+/** Networks of the host's libvirt that are active. */
+async function networksOf(host: FleetHost): Promise<readonly string[]> {
+  return (await host.libvirtd.virsh("net-list", "--name")).split("\n");
+}
+
+it("a guest is taken over from a host whose agent is stopped", async () => {
+  const isElsewhere = (record: RunRecord) => othersThan(hung).includes(executingOn(record, "pair").join());
+  await fleet.until("pair elsewhere", isElsewhere, { withinMs: takeoverBoundMs(fleet) });
+});
+
+it("a guest has the network that it is on, which the same policy promises, on the host where it runs", async () => {
+  fleet.setPolicy([...guests, wired], [{ name: "lan" }]);
+  const owner = await fleet.ownerOf("wired");
+  expect(await owner.libvirtd.virsh("domiflist", "wired")).toMatch(/network +lan/);
+  expect(await networksOf(owner)).toContain("lan");
+});
+
+it("a guest moves when its host loses the class that it asks for", async () => {
+  const owner = await fleet.ownerOf("wired");
+  const incident = await Incident.begin(fleet, `class store removed from ${owner.name}`, ["wired"]);
+  owner.setClass("store", false);
+  incident.fault();
+  fleet.reload();
+  await incident.finish({ guests: ["wired"], on: othersThan(owner), ended: [`wired on ${owner.name}`] });
+  owner.setClass("store", true);
+  fleet.reload();
+});
+
+it("a guest goes down and comes up when policy says so, on exactly one host, and no other is disturbed", async () => {
+  const owner = await fleet.ownerOf("wired");
+  const incident = await Incident.begin(fleet, "policy: wired down, then running", ["wired"]);
+  fleet.setPolicy([...guests, { ...wired, state: "down" }], [{ name: "lan" }]);
+  incident.fault();
+  await fleet.until("wired is down", (record) => presentOn(record, "wired").length === 0, { withinMs: 30_000 });
+  fleet.setPolicy([...guests, wired], [{ name: "lan" }]);
+  const ended = [`wired on ${owner.name}`];
+  await incident.finish({ guests: ["wired"], undisturbed: ["pair"], ended, withinMs: 40_000 });
+});
+
+it("a guest runs on without a pause while its libvirtd is away and when it is back", async () => {
+  const owner = await fleet.ownerOf("wired");
+  const incident = await Incident.begin(fleet, `libvirtd of ${owner.name} stopped and started`, ["wired"]);
+  incident.fault();
+  await owner.libvirtd.stopDaemon();
+  await fleet.pass(grantMs(fleet.profile) + 1_000);
+  await owner.libvirtd.startDaemon();
+  await incident.finish({ guests: ["wired"], undisturbed: ["wired"] });
+});
+
+it("a guest stays on exactly one host when its dead-man is stopped, which the status says", async () => {
+  const owner = await fleet.ownerOf("wired");
+  const incident = await Incident.begin(fleet, `dead-man of ${owner.name} SIGSTOP`, ["wired"]);
+  owner.daemon("dead-man").signal("SIGSTOP");
+  incident.fault();
+  const isSaid = async () => /dead-man.*(silent|no sign|not responding)/.test((await owner.snapshot()).degraded.join());
+  await fleet.until("the status says so", isSaid, { withinMs: 20_000 });
+  await fleet.pass(grantMs(fleet.profile) + 2_000);
+  owner.daemon("dead-man").signal("SIGCONT");
+  await incident.finish({ guests: ["wired"], withinMs: 40_000 });
+});
+
+it("a guest whose QEMU is frozen for a while goes on where it was", async () => {
+  const owner = await fleet.ownerOf("wired");
+  const incident = await Incident.begin(fleet, `QEMU of wired frozen on ${owner.name}`, ["wired"]);
+  await owner.signalGuest("wired", "STOP");
+  incident.fault();
+  await fleet.pass(grantMs(fleet.profile) + 2_000);
+  await owner.signalGuest("wired", "CONT");
+  await incident.finish({ guests: ["wired"], withinMs: 40_000 });
+});
+
+it("a network that is promised to be deleted stays while a guest is on it", async () => {
+  const owner = await fleet.ownerOf("wired");
+  fleet.setPolicy([...guests, wired], [{ name: "lan", state: "delete" }]);
+  const isSeen = async () => {
+    const { lastPass } = await owner.snapshot();
+    return lastPass?.promises.some(({ name, promised }) => name === "lan" && promised === "delete") === true;
+  };
+  await fleet.until("a pass knows that the network is to go", isSeen, { withinMs: 20_000 });
+  expect(await networksOf(owner)).toContain("lan");
+});
+
+it("a guest that is promised to be deleted is stopped, then undefined; its disk stays, and the network goes after it", async () => {
+  const owner = await fleet.ownerOf("wired");
+  const sinceMs = nowMs();
+  fleet.setPolicy([...guests, { ...wired, state: "delete" }], [{ name: "lan", state: "delete" }]);
+  const isGone = async () => !(await networksOf(owner)).includes("lan");
+  await fleet.until("the network is gone", isGone, { withinMs: 30_000 });
+  expect(await owner.libvirtd.virsh("list", "--all", "--name")).not.toContain("wired");
+  const lastEvents = async () => {
+    const { events } = await fleet.recorder.look(sinceMs);
+    const own = events.filter(({ guest, host }) => guest === "wired" && host === owner.name);
+    return own.map(({ event }) => event).slice(-2);
+  };
+  await expect.poll(lastEvents).toEqual(["stopped", "undefined"]);
+  expect(existsSync(owner.disk(image))).toBe(true);
+  fleet.setPolicy(guests);
+});
+
+it("each guest is on exactly one host when the agent goes on after a minute", async () => {
+  await fleet.pass(minute.sinceMs + hangsForMs - nowMs());
+  hung.daemon("agent").signal("SIGCONT");
+  minute.fault();
+  const mayEnd = othersThan(hung).map((name) => `wired on ${name}`);
+  await minute.finish({ guests: guests.map(({ name }) => name), ended: there, mayEnd, withinMs: 40_000 });
+});

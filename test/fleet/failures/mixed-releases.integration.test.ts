@@ -1,0 +1,162 @@
+/**
+ * A fleet is upgraded host by host, and stays mixed for days. Here each host is a real agent and dead-man over libp2p with the embedded
+ * hypervisor; the fleet is founded by the released version.
+ */
+import { type ChildProcess, spawn, spawnSync } from "node:child_process";
+import { mkdirSync, mkdtempSync, openSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { fileURLToPath } from "node:url";
+import { agentClient } from "@berth/agent/api/client";
+import { executionIntervals, executionOverlaps, monotonicMs, readExecutions } from "@berth/drivers/embedded/index";
+import { afterAll, expect, it } from "vitest";
+import { fleetPolicy } from "../../../packages/agent/test/dead-man/fleet-policy.ts";
+import { ownLoopback } from "../../support/loopback.ts";
+import { releasedCheckout as old } from "../../support/released-checkout.ts";
+
+const thisCheckout = fileURLToPath(new URL("../../..", import.meta.url));
+const hosts = ["h1", "h2", "h3"] as const;
+const guests = ["web1", "web2", "web3"];
+const patient = { timeout: 180_000, interval: 500 };
+const directory = mkdtempSync(join(tmpdir(), "berth-mixed-"));
+const running = new Map<string, ChildProcess[]>();
+/** By host: the checkout whose release it runs. */
+const releases = new Map<string, string>();
+
+afterAll(async () => {
+  for (const host of hosts) await stop(host);
+  rmSync(directory, { recursive: true, force: true, maxRetries: 10, retryDelay: 50 });
+}, 60_000);
+
+const stateDir = (host: string) => join(directory, host);
+const configFile = (host: string) => join(directory, `${host}.yaml`);
+
+/** Runs `berth` of the release that the host has. @returns its standard output */
+function berth(host: string, ...words: readonly string[]): string {
+  const command = join(releases.get(host) ?? "", "packages/cli/bin/berth.js");
+  const { status, stdout, stderr } = spawnSync(command, [...words, "--config", configFile(host)], { encoding: "utf8" });
+  if (status !== 0) throw new Error(`${host}: berth ${words.join(" ")}: ended with ${status}\n${stderr}`);
+  return stdout;
+}
+
+function start(host: string, checkout: string): void {
+  releases.set(host, checkout);
+  const log = openSync(join(directory, `${host}.log`), "a");
+  const roles = ["dead-man", "agent"].map((role) => {
+    const words = [join(checkout, "packages/cli/bin/berth.js"), role, "--config", configFile(host)];
+    return spawn("setpriv", ["--pdeathsig", "KILL", "--", ...words], { stdio: ["ignore", log, log] });
+  });
+  running.set(host, roles);
+}
+
+/** As an upgrade does: the agent first. */
+async function stop(host: string): Promise<void> {
+  for (const child of (running.get(host) ?? []).toReversed()) {
+    if (child.exitCode !== null || child.signalCode !== null) continue;
+    const gone = new Promise((resolve) => child.once("exit", resolve));
+    child.kill("SIGTERM");
+    await gone;
+  }
+  running.delete(host);
+}
+
+/** Where each guest runs, as a host sees it; empty while its agent does not answer. */
+function places(seenBy: string): ReadonlyMap<string, string> {
+  try {
+    const { items } = JSON.parse(berth(seenBy, "get", "guests", "-o", "json")) as {
+      items: { name: string; state: string; host: string | null }[];
+    };
+    return new Map(items.filter(({ state }) => state === "running").map(({ name, host }) => [name, host ?? ""]));
+  } catch {
+    return new Map();
+  }
+}
+
+const allRun = async () => {
+  for (const host of hosts) await expect.poll(() => [...places(host).keys()].sort(), patient).toEqual(guests);
+};
+
+/** The longest time for which a guest ran on two hosts at once, ms. */
+function overlapMs(): number {
+  const intervals = hosts.flatMap((host) =>
+    executionIntervals(host, readExecutions(join(stateDir(host), "embedded.json")).entries),
+  );
+  expect(intervals.length).toBeGreaterThanOrEqual(guests.length);
+  return Math.max(0, ...executionOverlaps(intervals, monotonicMs()).map(({ durationMs }) => durationMs));
+}
+
+/** With one host upgraded no majority knows holds; with two the third has to be named, and is sent nothing of it. */
+async function holdBesideReleased(host: string): Promise<void> {
+  const hold = (...words: string[]) => berth(host, "hold", ...words);
+  if (host === "h1")
+    return expect(() => hold("--for", "1h")).toThrow(/ended with 6\n.*no quorum.*h2 does not support holds/);
+  if (host === "h2")
+    expect(() => hold("--for", "1h")).toThrow(/ended with 6\n.*the release on h3 does not support holds/);
+  hold("--for", "1h", ...(host === "h2" ? ["--without", "h3"] : []));
+  hold("--end");
+  const { counters } = await agentClient({ socketPath: join(stateDir("h3"), "run/agent.sock") }).snapshot();
+  expect(counters.malformed).toBe(0);
+}
+
+/** h1 is upgraded, and web1 runs on h2, which is not. */
+function guestCommandsBesideReleased(): void {
+  expect(() => berth("h1", "stop", "web1")).toThrow(/ended with 6\n.*the release on h2.* does not support stops/);
+  for (const line of ["reboot web1", "console web1", "cordon h2 --anyway"])
+    expect(() => berth("h1", ...line.split(" "))).toThrow(/ended with 1\n.* h2 is too old/);
+}
+
+it("goes from the released version to this one host by host: guests move both ways, and none runs twice", async () => {
+  const addresses = hosts.map((host) => [host, `/ip4/${ownLoopback()}/tcp/7946`] as const);
+  for (const [host] of addresses) {
+    releases.set(host, old);
+    mkdirSync(stateDir(host));
+    writeFileSync(join(stateDir(host), "embedded-options.json"), JSON.stringify({ journal: true }));
+    const policy = join(directory, "promises.cf");
+    const resources = { env_cpus: "1", env_memory: "65536" };
+    writeFileSync(policy, fleetPolicy(guests.map((name) => ({ name, type: "kvm", state: "create", resources }))));
+    const runDir = join(stateDir(host), "run");
+    const config = { embedded: true, state_dir: stateDir(host), run_dir: runDir, policy, http_listen: "" };
+    writeFileSync(configFile(host), JSON.stringify({ ...config, pass_period: 5, shutdown_timeout: 2 }));
+  }
+  const [first, ...others] = addresses;
+  const place = ([host, address]: readonly [string, string]) => ["--host", host, "--listen", address];
+  const founding = ["fleet", "init", "--profile", "standard", "--tokens", "2", ...place(first ?? ["", ""])];
+  const tokens = berth("h1", ...founding)
+    .trim()
+    .split("\n");
+  start("h1", old);
+  for (const [index, other] of others.entries()) {
+    berth(other[0], "fleet", "join", tokens[index] ?? "", ...place(other));
+    start(other[0], old);
+  }
+  await allRun();
+  // Until then h1 is the only voter, and nobody could claim a guest just after its restart.
+  for (const host of hosts) {
+    const events = () => readFileSync(join(stateDir(host), "events.jsonl"), "utf8");
+    await expect.poll(events, patient).toMatch(/with 3 voters[\s\S]*VOTER_ACTIVATED/);
+  }
+
+  for (const host of hosts) {
+    await stop(host);
+    start(host, thisCheckout);
+    await allRun();
+    // One guest leaves the new release for the next one in line, and one comes to it.
+    const next = hosts[(hosts.indexOf(host) + 1) % hosts.length] ?? "h1";
+    for (const [guest, to] of [
+      ["web1", next],
+      ["web1", host],
+    ] as const) {
+      if (to === "h1" && host === "h1") guestCommandsBesideReleased();
+      if (places(host).get(guest) === to) continue;
+      const isLive = [places(host).get(guest) ?? "", to].every((end) => releases.get(end) === thisCheckout);
+      const move = (...more: string[]) => berth(host, "move", guest, "--to", to, ...more);
+      await expect.poll(() => move("--dry-run"), patient).toMatch(isLive ? / live +64MiB/ : / boot .* upgrade Berth/);
+      move("--boot", "--timeout", "2m");
+      await expect.poll(() => places(host).get(guest), patient).toBe(to);
+    }
+    await holdBesideReleased(host);
+    const versions = berth(host, "get", "hosts", "-o", "json").match(/"release": "[^"]*"/g) ?? [];
+    expect(versions.length).toBe(hosts.length);
+  }
+  expect(overlapMs()).toBe(0);
+}, 900_000);

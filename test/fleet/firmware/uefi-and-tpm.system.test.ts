@@ -1,0 +1,188 @@
+/**
+ * A real Linux guest whose UEFI variables and TPM state are in libvirt's default places, on its host's own disk. The agents come from the
+ * Debian package, and so run in their systemd sandbox.
+ */
+import { randomBytes } from "node:crypto";
+import { copyFileSync, readFileSync } from "node:fs";
+import { join } from "node:path";
+import { constants, gunzipSync } from "node:zlib";
+import { afterAll, beforeAll, beforeEach, expect, it, vi } from "vitest";
+import { consoleLogOf, linuxGuestImage, virtInstallCommand } from "../../support/linux-guest/guest.ts";
+import { inspectDisk, lostRecords, parseConsole } from "../../support/linux-guest/records.ts";
+import { MachineRoom } from "../../support/transcript/machine-room.ts";
+import { GuestFirmware, labelBytes } from "./guest-firmware.ts";
+
+vi.setConfig({ testTimeout: 900_000 });
+
+const hosts = ["h1", "h2"] as const;
+const members = [...hosts, "nas"];
+const [base, overlay] = ["/srv/guests/db1.qcow2", "/srv/guests/db1.backup"];
+/** An emulated UEFI boot on a busy machine. */
+const patience = { timeout: 400_000, interval: 1_000 };
+/** Every label begins with it, so that a search finds firmware state of any age. */
+const secret = randomBytes(8).toString("hex");
+
+const room = new MachineRoom();
+/** The boots that are expected to have written to the disk, in order. */
+const boots: (string | undefined)[] = [];
+let newestLabel = "";
+let obstacle: string | undefined;
+
+const on = (host: string, command: string) => room.host(host).must(command);
+const outside = (path: string) => join(room.host("nas").share, path.replace("/srv/", ""));
+const consoleOn = (host: string) => parseConsole(room.host(host).run(`cat ${consoleLogOf("db1")}`).output);
+const firmwareOn = (host: string) => new GuestFirmware(room.host(host), "db1");
+
+/** Waits until db1 has synced ten more records on this host. @returns the boot that wrote the last one */
+async function writesOn(host: string): Promise<string | undefined> {
+  const wanted = consoleOn(host).synced.length + 10;
+  await expect.poll(() => consoleOn(host).synced.length, patience).toBeGreaterThanOrEqual(wanted);
+  return consoleOn(host).synced.at(-1)?.boot;
+}
+
+function changeFirmwareOn(host: string, version: string): void {
+  newestLabel = `${secret} ${version}`.padEnd(labelBytes, ".");
+  firmwareOn(host).write(newestLabel);
+}
+
+function expectNewestFirmwareOn(host: string): void {
+  expect(firmwareOn(host).read()).toEqual({ bootEntry: newestLabel, tpm: newestLabel });
+}
+
+async function expectBootFromNewestStateOn(host: string): Promise<void> {
+  await vi.waitFor(async () => expect(boots).not.toContain(await writesOn(host)), patience);
+  boots.push(consoleOn(host).synced.at(-1)?.boot);
+  expectNewestFirmwareOn(host);
+  expect(firmwareOn(host).hasBootedFromEntry()).toBe(true);
+  expect(on(host, "virsh domblklist db1")).toContain(overlay);
+}
+
+/** Which kinds of firmware state with this label a command prints: as they are, or compressed and in Base64, as in a state record. */
+function firmwareIn(host: string, command: string, label: string): readonly string[] {
+  on(host, `{ ${command}; } > /srv/guests/searched`);
+  const bytes = readFileSync(outside("/srv/guests/searched"));
+  const decoded = [...bytes.toString("latin1").matchAll(/H4sI[\w+/]{40,}/g)].map(([text]) =>
+    gunzipSync(Buffer.from(text, "base64"), { finishFlush: constants.Z_SYNC_FLUSH }),
+  );
+  const has = (encoding: BufferEncoding) => [bytes, ...decoded].some((each) => each.includes(label, 0, encoding));
+  return [...(has("utf16le") ? ["nvram"] : []), ...(has("latin1") ? ["tpm"] : [])];
+}
+
+const stateDirectory = "find /var/lib/berth -ignore_readdir_race -type f ! -name '*.new' -exec cat {} +";
+
+/** A change is replicated after the guest has made it. A power cut before that loses it. */
+async function replicatedTo(host: string): Promise<void> {
+  await expect.poll(() => firmwareIn(host, stateDirectory, newestLabel), patience).toEqual(["nvram", "tpm"]);
+}
+
+beforeAll(async () => {
+  await room.open(members);
+  on("nas", "systemctl mask --now libvirtd.service libvirtd.socket libvirtd-ro.socket libvirtd-admin.socket");
+  // The shared directory stands for NFS, where libvirt cannot count a disk's users in extended attributes.
+  for (const host of hosts) on(host, "echo 'remember_owner = 0' >> /etc/libvirt/qemu.conf; systemctl restart libvirtd");
+  copyFileSync(linuxGuestImage(), outside(base));
+  const options = ["--tpm emulator,model=tpm-crb,backend.version=2.0"];
+  on("h1", `chmod 600 ${base} && ${virtInstallCommand({ name: "db1", disk: base, firmware: "uefi", options })}`);
+  for (const host of members) on(host, "dpkg -i /root/berth_*.deb");
+}, 900_000);
+
+beforeEach(({ skip }) => {
+  if (obstacle !== undefined) skip(obstacle);
+});
+
+/** A test that leaves the hosts as the next one needs them: nothing runs after one that failed. */
+function step(title: string, run: () => Promise<void>): void {
+  it(title, async ({ onTestFailed }) => {
+    onTestFailed(() => {
+      obstacle = `"${title}" failed`;
+      const report = `berth explain guest/db1; journalctl -u 'berth-*' -n 40; tail ${consoleLogOf("db1")}`;
+      for (const host of hosts) console.log(room.host(host).run(report).output);
+    });
+    await run();
+  });
+}
+
+afterAll(() => room.close());
+
+step("replicates the firmware state of a running guest that is handed to the fleet", async () => {
+  boots.push(await writesOn("h1"));
+  changeFirmwareOn("h1", "before Berth");
+  expectNewestFirmwareOn("h1");
+  expect(firmwareOn("h1").hasBootedFromEntry()).toBe(false);
+
+  on("h1", "berth import --all --host any > /root/site.cf");
+  on("h1", "berth fleet init --fleet shop --tokens 2 2> /dev/null > /srv/guests/tokens");
+  on("h2", "BERTH_TOKEN=$(sed -n 1p /srv/guests/tokens) berth fleet join");
+  on("nas", "BERTH_TOKEN=$(sed -n 2p /srv/guests/tokens) berth witness");
+  await expect.poll(() => on("h1", "berth fleet members").match(/^\S+ +voter +yes/gm), patience).toHaveLength(3);
+  on("h1", "berth policy push /root/site.cf --wait");
+  await replicatedTo("h2");
+  expect(await writesOn("h1")).toBe(boots[0]);
+});
+
+step("fails over after a snapshot and a power cut, to a host that has never run a guest", async () => {
+  on("h1", "virsh snapshot-create-as db1 backup --disk-only --atomic --no-metadata");
+  changeFirmwareOn("h1", "after snapshot");
+  await writesOn("h1");
+  await replicatedTo("h2");
+  expect(on("h2", "find /var/lib/libvirt/qemu/nvram /var/lib/libvirt/swtpm -mindepth 1")).toBe("");
+  await room.powerCut("h1");
+  await expectBootFromNewestStateOn("h2");
+});
+
+step("keeps newer firmware state when the old host returns with its older copies", async () => {
+  changeFirmwareOn("h2", "on h2");
+  await room.powerOn("h1");
+  const copies = "cat /var/lib/libvirt/qemu/nvram/db1_VARS.fd /var/lib/libvirt/swtpm/*/tpm2/*.permall";
+  expect(firmwareIn("h1", copies, `${secret} after snapshot`)).toEqual(["nvram", "tpm"]);
+  await replicatedTo("h1");
+  expect(await writesOn("h2")).toBe(boots.at(-1));
+  expectNewestFirmwareOn("h2");
+});
+
+step("migrates live back to the old host", async () => {
+  await vi.waitFor(() => expect(on("h1", "berth move db1 --to h1 --dry-run")).toMatch(/\blive\b/), patience);
+  expect(on("h1", "berth move db1 --to h1")).toContain("live to h1");
+  expect(await writesOn("h1")).toBe(boots.at(-1));
+  expectNewestFirmwareOn("h1");
+});
+
+step("restarts there from the newest state", async () => {
+  on("h1", "virsh shutdown db1");
+  await expectBootFromNewestStateOn("h1");
+});
+
+step("fails over to a host that has older copies", async () => {
+  changeFirmwareOn("h1", "back on h1");
+  await replicatedTo("h2");
+  await room.powerCut("h1");
+  await expectBootFromNewestStateOn("h2");
+});
+
+step("shuts down cleanly under a hold", async () => {
+  await room.powerOn("h1");
+  await vi.waitFor(() => on("h2", "berth hold guest/db1 --for 1h"), patience);
+  on("h2", "virsh shutdown db1");
+  await expect.poll(() => on("h2", "virsh domstate db1 --reason"), patience).toContain("shut off (shutdown)");
+});
+
+it("has every synced write on a clean file system", () => {
+  on("nas", `qemu-img check ${overlay} && qemu-img convert -O qcow2 ${overlay} /srv/guests/flat.qcow2`);
+  const { faults, records } = inspectDisk(outside("/srv/guests/flat.qcow2"));
+  const consoles = hosts.map(consoleOn);
+  const synced = consoles.flatMap((each) => each.synced);
+  expect([...faults, ...consoles.flatMap(({ failures }) => failures)]).toEqual([]);
+  expect(lostRecords(synced, records)).toEqual([]);
+  expect([...new Set(records.map(({ boot }) => boot))]).toEqual(boots);
+});
+
+it("gives the witness the guest's record without its firmware state", () => {
+  expect(on("nas", `grep -rlF ${overlay} /var/lib/berth`)).not.toBe("");
+  expect(firmwareIn("nas", stateDirectory, secret)).toEqual([]);
+});
+
+it.each(members)("has no firmware state in the events, the journal and the debug bundle of %s", (host) => {
+  on(host, "berth debug bundle /root/bundle.tar.gz");
+  for (const command of ["berth events -o json", "journalctl --all -u 'berth-*'", "tar -xzOf /root/bundle.tar.gz"])
+    expect(firmwareIn(host, command, secret), command).toEqual([]);
+});

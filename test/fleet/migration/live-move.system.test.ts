@@ -1,0 +1,101 @@
+/** Guests that write numbered blocks and answer over the network move between real libvirtds. What can go wrong is in `long/`. */
+import { afterAll, beforeAll, describe, expect, it, vi } from "vitest";
+import { readDisk } from "../../support/fleet/disk-record.ts";
+import type { Fleet } from "../../support/fleet/fleet.ts";
+import { Incident } from "../../support/fleet/incident.ts";
+import {
+  answersAt,
+  berth,
+  localFiles,
+  moveOf,
+  route,
+  startMovingFleet,
+  virshMigrate,
+} from "../../support/fleet/moving-fleet.ts";
+import { localFolder, withAnswers, withBallast, withLocalDisk } from "../../support/fleet/moving-guests.ts";
+
+vi.setConfig({ testTimeout: 180_000, hookTimeout: 180_000 });
+
+let fleet: Fleet;
+const oneBoot = { boots: [expect.objectContaining({ host: "h1", first: 1 })], faults: [] };
+
+beforeAll(async () => {
+  fleet = await startMovingFleet({
+    guests: [
+      { name: "shared", disk: "locked", edit: (xml) => withAnswers(withBallast(xml), 1) },
+      { name: "local", disk: "locked", edit: (xml) => withAnswers(withLocalDisk(xml), 2) },
+    ],
+  });
+});
+
+afterAll(() => fleet?.stop());
+
+async function goesOnAnswering(answers: readonly number[]): Promise<void> {
+  const last = answers.at(-1) ?? 0;
+  await expect.poll(() => answers.at(-1) ?? 0).toBeGreaterThan(last + 2);
+  expect(answers).toEqual(answers.toSorted((a, b) => a - b));
+}
+
+describe("a guest that moves live", () => {
+  it("goes on writing on its shared disk and answering, when a third host asks for the move", async () => {
+    const [from, to, third] = await route(fleet, "shared");
+    const answers = await answersAt(third, 1);
+    await goesOnAnswering(answers);
+    const incident = await Incident.begin(fleet, "live move, shared disk");
+    const { code, stdout, stderr } = await berth(third, `move shared --to ${to.name} --bandwidth 4 --progress json`);
+    expect([code, stderr]).toEqual([0, expect.stringMatching(/shared +h1 +h2 +live +16MiB of memory/)]);
+    const lines = stdout
+      .trim()
+      .split("\n")
+      .map((line) => JSON.parse(line));
+    expect(lines.some(({ phase, left_seconds }) => phase === "memory" && left_seconds > 0)).toBe(true);
+    await incident.finish({ guests: ["shared"], on: [to.name], ended: [`shared on ${from.name}`] });
+    await goesOnAnswering(answers);
+    expect(fleet.diskOf("shared")).toEqual(oneBoot);
+    await expect.poll(async () => (await to.libvirtd.run("ss", "-ltn")).stdout).not.toContain(":7949");
+  });
+
+  it("runs on, and leaves nothing at the destination, when the move of its disk is called off", async () => {
+    const [from, to] = await route(fleet, "local");
+    // Holes are copied at once, whatever the bandwidth. This data, far behind the guest's, takes 16 s.
+    await from.libvirtd.run(
+      "sh",
+      "-c",
+      `dd if=/dev/urandom of=${localFolder}/local.img bs=1M seek=48 count=16 conv=notrunc`,
+    );
+    const moving = berth(to, `move local --to ${to.name} --bandwidth 1`);
+    await expect.poll(() => moveOf(from, "local")).toMatchObject({ phase: "disks" });
+    expect(localFiles(to)).toEqual(["local.img", "local.img.berth-unfinished"]);
+    expect(await berth(to, "move local --cancel")).toMatchObject({ code: 0 });
+    expect(await moving).toMatchObject({ code: 1, stderr: expect.stringContaining("no longer needed") });
+    await expect.poll(() => localFiles(to)).toEqual([]);
+    expect(await fleet.ownerOf("local")).toBe(from);
+  });
+
+  it("takes its local disk along, and the old one is kept under another name", async () => {
+    const [from, to, third] = await route(fleet, "local");
+    const answers = await answersAt(third, 2);
+    await goesOnAnswering(answers);
+    const incident = await Incident.begin(fleet, "live move, local disk");
+    const said = await berth(from, `move local --to ${to.name}`);
+    expect(said).toMatchObject({ code: 0, stderr: expect.stringContaining(`rm ${localFolder}/${localFiles(from)}`) });
+    await incident.finish({ guests: ["local"], on: [to.name], ended: [`local on ${from.name}`] });
+    await goesOnAnswering(answers);
+    expect(localFiles(from)).toEqual([expect.stringMatching(/^local\.img\.stale-/)]);
+    await expect.poll(() => localFiles(to)).toEqual(["local.img"]);
+    const told = answers.at(-1) ?? 0;
+    const disk = readDisk(to.disk(`${localFolder}/local.img`));
+    expect(disk).toEqual(oneBoot);
+    expect(disk.boots[0]?.last).toBeGreaterThanOrEqual(told - 1);
+  });
+
+  it("is followed by its claim after `virsh migrate`", async () => {
+    const [from, to] = await route(fleet, "shared");
+    const incident = await Incident.begin(fleet, "virsh migrate");
+    await virshMigrate(from, to, "shared");
+    const claim = async () => (await to.snapshot()).claims.guests.find(({ guest }) => guest === "shared");
+    await expect.poll(claim).toMatchObject({ owned: true, phase: "running" });
+    await incident.finish({ guests: ["shared"], on: [to.name], ended: [`shared on ${from.name}`] });
+    expect(fleet.diskOf("shared")).toEqual(oneBoot);
+  });
+});

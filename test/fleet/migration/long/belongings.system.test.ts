@@ -1,0 +1,188 @@
+/** What travels with a guest, and what the check beforehand finds, on real libvirtds. `npm run moves` */
+import { readFileSync, rmSync, writeFileSync } from "node:fs";
+import { openLibvirtMover } from "@berth/drivers/libvirt/migration/libvirt-mover";
+import { afterAll, beforeAll, expect, it, vi } from "vitest";
+import type { Fleet } from "../../../support/fleet/fleet.ts";
+import type { FleetHost } from "../../../support/fleet/fleet-host.ts";
+import { type GuestPromise, uuidOf } from "../../../support/fleet/fleet-policy.ts";
+import { agentOf, berth, startMovingFleet } from "../../../support/fleet/moving-fleet.ts";
+import { localFolder } from "../../../support/fleet/moving-guests.ts";
+import { tinyGuestType } from "../../../support/tiny-guest.ts";
+
+vi.setConfig({ testTimeout: 300_000, hookTimeout: 300_000 });
+
+let fleet: Fleet;
+let [h1, h2] = [] as unknown as [FleetHost, FleetHost];
+const patient = { timeout: 120_000, interval: 500 };
+
+beforeAll(async () => {
+  fleet = await startMovingFleet({
+    hosts: 2,
+    guests: [],
+    later: ["thin", "tied", "wired", "own-cpu", "saved-shared", "saved-local", "drifted"],
+  });
+  [h1, h2] = [fleet.host("h1"), fleet.host("h2")];
+});
+
+afterAll(() => fleet?.stop());
+
+/** Runs on h1, and may run anywhere. */
+async function promise(guest: GuestPromise): Promise<void> {
+  const before = fleet.promises;
+  fleet.setPolicy([...before, { ...guest, host: "h1" }]);
+  await expect.poll(() => h1.libvirtd.virsh("domstate", guest.name), patient).toBe("running");
+  fleet.setPolicy([...before, guest]);
+}
+
+const planOf = (guest: string) => expect.poll(() => agentOf(h1).move("h1", "plan", { guest }), { interval: 500 });
+const because = (how: string, reason: RegExp) => ({ how, reason: expect.stringMatching(reason) });
+
+async function movesLive(guest: string): Promise<void> {
+  await planOf(guest).toMatchObject({ how: "live", reason: null });
+  expect(await berth(h1, `move ${guest}`)).toMatchObject({
+    code: 0,
+    stderr: expect.stringContaining("migrated live"),
+  });
+  await expect.poll(() => h2.libvirtd.virsh("domstate", guest)).toBe("running");
+}
+
+it("an overlay arrives with all that lay below it, stays thin, and never replaces a file", async () => {
+  const [base, top] = [`${localFolder}/base.qcow2`, `${localFolder}/thin.qcow2`];
+  const make = `qemu-img create -f qcow2 ${base} 1G; qemu-io -c 'write -P 7 0 2M' ${base}
+    qemu-img create -f qcow2 -F qcow2 -b ${base} ${top}; qemu-io -c 'write -P 9 1M 1M' ${top}`;
+  await h1.libvirtd.run("sh", "-ec", make);
+  await promise({
+    name: "thin",
+    devices: `<disk type='file'><driver type='qcow2'/><source file='${top}'/><target dev='vda'/></disk>`,
+  });
+  writeFileSync(h2.disk(top), "another guest's");
+  await planOf("thin").toMatchObject(because("stay", /on h2: .*thin.qcow2 is not the guest's disk/));
+  expect(await berth(h1, "move thin")).toMatchObject({ code: 6 });
+  rmSync(h2.disk(top));
+  await movesLive("thin");
+  await h2.libvirtd.run("qemu-io", "-Ur", "-c", "read -P 7 0 1M", "-c", "read -P 9 1M 1M", top);
+  expect(Number.parseInt((await h2.libvirtd.run("du", "-m", top)).stdout, 10)).toBeLessThan(20);
+});
+
+it.each(["shared", "local"])("backup checkpoints follow a guest with a %s disk there and back", async (kind) => {
+  const name = `saved-${kind}`;
+  const path = `${kind === "local" ? localFolder : fleet.storage}/${name}.qcow2`;
+  await h1.libvirtd.run("qemu-img", "create", "-f", "qcow2", path, "8M");
+  await promise({
+    name,
+    devices: `<disk type='file'><driver type='qcow2' cache='none'/><source file='${path}'/><target dev='vda'/></disk>`,
+  });
+  const checkpointsOn = async ({ libvirtd }: FleetHost) =>
+    (await libvirtd.virsh("checkpoint-list", name, "--name", "--topological")).split("\n").filter(Boolean);
+  const backsUpSince = async ({ libvirtd }: FleetHost, checkpoint: string) => {
+    const disks = `<disks><disk name='vda' type='file'><target file='${path}.${checkpoint}'/></disk></disks>`;
+    const request = `${fleet.storage}/backup.xml`;
+    writeFileSync(request, `<domainbackup><incremental>${checkpoint}</incremental>${disks}</domainbackup>`);
+    await libvirtd.virsh("backup-begin", name, request);
+    await expect
+      .poll(() => libvirtd.virsh("domjobinfo", name, "--completed"))
+      .toMatch(/Completed\s+Operation: +Backup/);
+  };
+  // Not in alphabetical order, so that only the order of parents restores them.
+  for (const checkpoint of ["wed", "thu", "fri"]) await h1.libvirtd.virsh("checkpoint-create-as", name, checkpoint);
+  const stale = `${fleet.storage}/stale.xml`;
+  writeFileSync(stale, await h1.libvirtd.virsh("checkpoint-dumpxml", name, "wed"));
+  await movesLive(name);
+  expect([await checkpointsOn(h1), await checkpointsOn(h2)]).toEqual([[], ["wed", "thu", "fri"]]);
+  await backsUpSince(h2, "wed");
+
+  await h2.libvirtd.virsh("checkpoint-delete", name, "wed");
+  await h1.libvirtd.virsh("checkpoint-create", name, stale, "--redefine");
+  await expect.poll(() => agentOf(h2).move("h2", "plan", { guest: name }), patient).toMatchObject({ how: "live" });
+  expect(await berth(h2, `move ${name}`)).toMatchObject({ code: 0 });
+  expect(await checkpointsOn(h1)).toEqual(["thu", "fri"]);
+  await expect.poll(() => h1.libvirtd.virsh("domstate", name)).toBe("running");
+  await backsUpSince(h1, "thu");
+  for (const host of [h1, h2])
+    expect((await agentOf(host).events()).items.map(({ code }) => code)).not.toContain("CHECKPOINTS_LOST");
+});
+
+it("a checkpoint without a bitmap is reported, and the guest moves all the same", async () => {
+  const [name, file] = ["saved-local", `${fleet.storage}/broken.xml`];
+  const newest = await h1.libvirtd.virsh("checkpoint-dumpxml", name, "fri");
+  await h1.libvirtd.virsh("checkpoint-delete", name, "fri");
+  writeFileSync(file, newest);
+  await h1.libvirtd.virsh("checkpoint-create", name, file, "--redefine");
+  await movesLive(name);
+  const lost = (await agentOf(h1).events()).items.filter(({ code }) => code === "CHECKPOINTS_LOST");
+  expect(lost).toMatchObject([{ text: expect.stringContaining("1 of 2 backup checkpoints") }]);
+});
+
+it("a moved disk is reported on every host, and stays moved through a migration, until policy names it", async () => {
+  const [old, copy] = [`${fleet.storage}/slow.qcow2`, `${fleet.storage}/fast.qcow2`];
+  const on = (path: string) => ({
+    name: "drifted",
+    devices: `<disk type='file'><driver type='qcow2' cache='none'/><source file='${path}'/><target dev='vda'/></disk>`,
+  });
+  const status = (host: FleetHost) => expect.poll(async () => (await berth(host, "status")).stdout, patient);
+  await h1.libvirtd.run("qemu-img", "create", "-f", "qcow2", old, "8M");
+  await promise(on(old));
+  await h1.libvirtd.virsh("blockcopy", "drifted", "vda", copy, "--wait", "--pivot", "--transient-job");
+  await agentOf(h1).reload();
+  for (const host of [h1, h2]) await status(host).toContain(`drifted on h1: vda is on ${copy}`);
+  await movesLive("drifted");
+  await status(h1).toContain(`drifted on h2: vda is on ${copy}`);
+  expect(await h2.libvirtd.virsh("domblklist", "drifted", "--inactive")).toContain(copy);
+  fleet.setPolicy([...fleet.promises.filter(({ name }) => name !== "drifted"), on(copy)]);
+  for (const host of [h1, h2]) await status(host).not.toContain("vda is on");
+});
+
+it("a device that cannot move is named", async () => {
+  await promise({
+    name: "tied",
+    devices: "<shmem name='berth-move-test'><model type='ivshmem-plain'/><size unit='M'>1</size></shmem>",
+  });
+  rmSync("/dev/shm/berth-move-test", { force: true });
+  await planOf("tied").toMatchObject(because("boot", /shmem/));
+});
+
+it("a network that the destination lacks is named, and with it the guest moves", async () => {
+  const addNetwork = ({ libvirtd }: FleetHost) =>
+    libvirtd.run("sh", "-c", "echo '<network><name>shop</name></network>' > /run/n.xml; virsh net-create /run/n.xml");
+  await addNetwork(h1);
+  await promise({
+    name: "wired",
+    devices: "<interface type='network'><source network='shop'/><model type='virtio'/><rom enabled='no'/></interface>",
+  });
+  await planOf("wired").toMatchObject(because("stay", /on h2: network shop is not active/));
+  await addNetwork(h2);
+  await movesLive("wired");
+});
+
+it("the host's own processor moves to an equal host; one that the host cannot offer is named", async (context) => {
+  if (tinyGuestType() !== "kvm") context.skip("an emulated processor is the same everywhere");
+  await promise({ name: "own-cpu", edit: (xml) => xml.replace("<os>", "<cpu mode='host-passthrough'/><os>") });
+  await movesLive("own-cpu");
+  const mover = await openLibvirtMover(h2.libvirtd.qemuUri(), "own-cpu");
+  const xml = (await mover.describe()).xml.replace("</cpu>", "<feature policy='require' name='avx512er'/></cpu>");
+  expect(await mover.destinationObstacle(xml)).toMatchObject({ remedy: expect.stringContaining("CPU model") });
+  await mover.close();
+});
+
+it("UEFI variables and the state of the TPM travel along", async () => {
+  const template = "/usr/share/OVMF/OVMF_VARS_4M.fd";
+  const firmware = `<loader readonly='yes' type='pflash'>/usr/share/OVMF/OVMF_CODE_4M.fd</loader><nvram template='${template}'/></os><features><acpi/></features>`;
+  const edit = (xml: string) =>
+    xml
+      .replace(/<loader.*<\/os>/, firmware)
+      .replace("type='kvm'", "type='qemu'")
+      .replace(">16<", ">128<")
+      .replace(/<serial.*<\/serial>/, "<serial type='file'><source path='/run/console'/></serial>");
+  await promise({ name: "efi", edit, devices: "<tpm model='tpm-tis'><backend type='emulator' version='2.0'/></tpm>" });
+  await expect.poll(() => readFileSync(h1.libvirtd.outsidePath("/run/console"), "latin1"), patient).toContain("Shell>");
+  await movesLive("efi");
+  const variables = (host: FleetHost) => readFileSync(host.disk("/var/lib/libvirt/qemu/nvram/efi_VARS.fd"));
+  expect(variables(h1).equals(readFileSync(template))).toBe(false);
+  await expect.poll(() => variables(h2).equals(variables(h1))).toBe(true);
+  // The certificate of its endorsement key was made on h1, and no TPM that is made anew has it.
+  const tpm = (host: FleetHost) =>
+    readFileSync(host.disk(`/var/lib/libvirt/swtpm/${uuidOf("efi")}/tpm2/tpm2-00.permall`));
+  const at = tpm(h1).indexOf("swtpm-localca");
+  expect(at).toBeGreaterThan(0);
+  expect(tpm(h2).includes(tpm(h1).subarray(at, at + 400))).toBe(true);
+});

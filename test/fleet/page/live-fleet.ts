@@ -1,0 +1,64 @@
+/** Three hosts with real agents and embedded hypervisors, of which one can lose its power. */
+import { mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { Simulation } from "../../../packages/cli/src/simulation/simulation.ts";
+import { guestsPolicy, hostNames } from "../../../packages/cli/src/simulation/simulation-plan.ts";
+import type { SimulationStatus } from "../../../packages/cli/src/simulation/simulation-status.ts";
+
+/** A machine that is busy takes this long for what takes seconds. */
+const patienceMs = 60_000;
+
+/** A running fleet. */
+export interface LiveFleet {
+  /** The socket of a host's agent. */
+  socketOf(host: string): string;
+  /** Pulls the plug of the host with the most guests that is not `spared`; resolves with its name at once. */
+  losePower(spared: string): Promise<string>;
+  /** Resolves when each guest runs on one host. */
+  allRun(): Promise<void>;
+  down(): Promise<void>;
+}
+
+/** Resolves once every guest runs. */
+export async function startLiveFleet(guests: number): Promise<LiveFleet> {
+  const directory = mkdtempSync(join(tmpdir(), "berth-page-"));
+  const plan = {
+    hosts: hostNames(3),
+    profile: "lan",
+    policy: guestsPolicy(guests),
+    folder: join(directory, "fleet"),
+    startMs: 300,
+  };
+  const simulation = await Simulation.up(plan);
+  const allRun = async () => {
+    await simulation.until("each guest runs on one host", (now) => everyGuestOnce(now, guests), patienceMs);
+  };
+  await allRun();
+  return {
+    allRun,
+    socketOf: (host) => {
+      const { run_dir: runDir } = JSON.parse(readFileSync(join(plan.folder, host, "config.yaml"), "utf8")) as {
+        run_dir: string;
+      };
+      return join(runDir, "agent.sock");
+    },
+    losePower: async (spared) => {
+      const now = simulation.status();
+      const others = now.hosts.filter(({ name }) => name !== spared).map(({ name }) => name);
+      const load = (host: string) => now.guests.filter(({ states }) => states[host] === "running").length;
+      const [victim = ""] = others.sort((a, b) => load(b) - load(a));
+      await simulation.answer({ kind: "kill", host: victim, what: "power" });
+      return victim;
+    },
+    down: async () => {
+      await simulation.down();
+      rmSync(directory, { recursive: true, force: true });
+    },
+  };
+}
+
+function everyGuestOnce({ guests }: SimulationStatus, count: number): boolean {
+  const places = guests.map(({ states }) => Object.values(states).filter((state) => state === "running").length);
+  return places.length === count && places.every((running) => running === 1);
+}

@@ -1,0 +1,29 @@
+/** `npm run picture`: the picture of the status page in README.md, of a real fleet a moment after one of its hosts has lost its power. */
+import { writeFileSync } from "node:fs";
+import { fileURLToPath } from "node:url";
+import { Browser, browserProblem } from "../../support/browser/browser.ts";
+import { startLiveFleet } from "./live-fleet.ts";
+import { servePage } from "./page-server.ts";
+
+const file = fileURLToPath(new URL("../../../docs/status-page.png", import.meta.url));
+const guestCount = 10;
+
+const problem = browserProblem();
+if (problem !== undefined) throw new TypeError(problem);
+const fleet = await startLiveFleet(guestCount);
+const server = await servePage(() => fleet.socketOf("h1"));
+const browser = await Browser.open({ width: 1280, height: 800 });
+try {
+  await browser.go(server.url);
+  await fleet.losePower("h1");
+  await fleet.allRun();
+  await browser.until(
+    "document.querySelectorAll('#story li').length > 3 && document.querySelectorAll('.quay .unknown, .quay .starts').length === 0",
+  );
+  writeFileSync(file, await browser.picture());
+  process.stdout.write(`${file}\n`);
+} finally {
+  await browser.close();
+  await server.close();
+  await fleet.down();
+}

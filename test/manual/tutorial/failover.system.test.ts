@@ -1,0 +1,154 @@
+/** The tutorial from the Debian package on stock hosts, where db1 is a real Linux guest that keeps writing to ext4. */
+import { copyFileSync, readFileSync } from "node:fs";
+import { join } from "node:path";
+import { afterAll, beforeAll, beforeEach, expect, it, vi } from "vitest";
+import { overlapsOf } from "../../support/fleet/run-record.ts";
+import { consoleLogOf, linuxGuestImage, virtInstallCommand } from "../../support/linux-guest/guest.ts";
+import { inspectDisk, lostRecords, parseConsole } from "../../support/linux-guest/records.ts";
+import { MachineRoom } from "../../support/transcript/machine-room.ts";
+import { Replay } from "../../support/transcript/replay.ts";
+import { readTranscript } from "../../support/transcript/transcript.ts";
+import { executionSpans, lostDiskAccess, recordDiskAccess, recordQemuEvents } from "./observers.ts";
+
+vi.setConfig({ testTimeout: 600_000 });
+
+const page = "docs/tutorial.md";
+const hosts = ["h1", "h2"] as const;
+const disk = "/srv/guests/db1.qcow2";
+const qemuUser = "libvirt-qemu";
+/** An emulated boot on a busy machine. */
+const patience = { timeout: 240_000, interval: 500 };
+
+const room = new MachineRoom();
+const replay = new Replay(page, room);
+const steps = readTranscript(readFileSync(new URL(`../../../${page}`, import.meta.url), "utf8")).flatMap(
+  (s) => s.steps,
+);
+let obstacle: string | undefined;
+
+/** Replays the page from where it was left, up to this command or to its end. */
+async function replayUntil(command?: string): Promise<void> {
+  const end =
+    command === undefined ? steps.length : steps.findIndex((s) => s.kind === "typed" && s.command === command);
+  if (end < 0) throw new Error(`${page} no longer has the command "${command}"`);
+  await replay.play(steps.splice(0, end));
+}
+
+const on = (host: string, command: string) => room.host(host).must(command);
+const consoleOn = (host: string) => parseConsole(on(host, `cat ${consoleLogOf("db1")}`));
+const qemuUserOn = (host: string) => on(host, "ps -o user:32= -p $(cat /run/libvirt/qemu/db1.pid)").trim();
+const withoutRepeats = <T>(all: readonly T[]) => all.filter((one, index) => one !== all[index - 1]);
+const diskOutside = () => join(room.host("h1").share, "guests/db1.qcow2");
+
+/** Waits until db1 has synced ten more records on this host. @returns the boot that wrote the last one */
+async function writesOn(host: string): Promise<string | undefined> {
+  const wanted = consoleOn(host).synced.length + 10;
+  await expect.poll(() => consoleOn(host).synced.length, patience).toBeGreaterThanOrEqual(wanted);
+  return consoleOn(host).synced.at(-1)?.boot;
+}
+
+beforeAll(async () => {
+  await room.open([...hosts, "nas"]);
+  on("nas", "systemctl mask --now libvirtd.service libvirtd.socket libvirtd-ro.socket libvirtd-admin.socket");
+  for (const host of hosts) {
+    // The shared directory stands for NFS, where libvirt cannot count a disk's users in extended attributes.
+    on(host, "echo 'remember_owner = 0' >> /etc/libvirt/qemu.conf && systemctl restart libvirtd");
+    // As after Debian's installation: inactive, and with a UUID and MAC address of the host's own.
+    on(
+      host,
+      "virsh net-destroy default; virsh net-undefine default; virsh net-define /usr/share/libvirt/networks/default.xml",
+    );
+  }
+  on("h1", "virsh net-start default && virsh net-autostart default");
+  room.startGuest("h1", "web1");
+  copyFileSync(linuxGuestImage(), diskOutside());
+  // The mode that virt-install gives to a disk that it creates.
+  on("h1", `chmod 600 ${disk} && ${virtInstallCommand({ name: "db1", disk, network: "default" })}`);
+  recordDiskAccess(room.host("nas"), qemuUser, disk);
+}, 600_000);
+
+beforeEach(({ skip }) => {
+  if (obstacle !== undefined) skip(obstacle);
+});
+
+/** A test that leaves the hosts as the next one needs them: nothing runs after one that failed. */
+function step(title: string, run: () => Promise<void>): void {
+  it(title, async ({ onTestFailed }) => {
+    onTestFailed(() => {
+      obstacle = `"${title}" failed`;
+      for (const host of hosts) console.log(room.host(host).run("journalctl -u 'berth-*' -n 40").output);
+    });
+    await run();
+  });
+}
+
+afterAll(() => room.close());
+
+const boots: { first?: string | undefined; second?: string | undefined } = {};
+let accessLost: string | undefined;
+
+step("imports the running guest and hands it to the fleet without restarting it", async () => {
+  boots.first = await writesOn("h1");
+  expect(qemuUserOn("h1")).toBe(qemuUser);
+  await replayUntil("berth policy push site.cf --wait");
+  // Not earlier, because the package restarts libvirtd. Until the push, h2 does not know the guest.
+  for (const host of hosts) recordQemuEvents(room.host(host));
+  await replayUntil("ip link set eth0 down");
+  expect(await writesOn("h1")).toBe(boots.first);
+});
+
+step("starts the network `default` on the second host, and shows it as it is", async () => {
+  await expect.poll(() => on("h2", "berth get promises"), patience).toMatch(/^default .*\bactive\b/m);
+  expect(on("h2", "berth get promises")).not.toContain("failed");
+  expect(on("h2", "virsh net-list --name")).toContain("default");
+  expect(on("h2", "virsh net-uuid default")).not.toBe(on("h1", "virsh net-uuid default"));
+});
+
+step("fails over when the cable is pulled: the guest boots on h2, writes, and gets an address", async () => {
+  await replayUntil("ip link set eth0 up");
+  expect(qemuUserOn("h2")).toBe(qemuUser);
+  boots.second = await writesOn("h2");
+  expect(boots.second).not.toBe(boots.first);
+  await expect.poll(() => consoleOn("h2").addresses[0], patience).toMatch(/^192\.168\.122\./);
+});
+
+step("keeps running on h2 when h1 returns", async () => {
+  await replayUntil();
+  expect(await writesOn("h2")).toBe(boots.second);
+});
+
+step("migrates live back to h1", async () => {
+  await vi.waitFor(() => expect(on("h1", "berth move db1 --to h1 --dry-run")).toMatch(/\blive\b/), patience);
+  expect(on("h1", "berth move db1 --to h1")).toContain("live to h1");
+  await expect.poll(() => on("h2", "virsh domstate db1"), patience).toContain("shut off");
+  expect(await writesOn("h1")).toBe(boots.second);
+});
+
+step("shuts down cleanly under a hold", async () => {
+  expect(qemuUserOn("h1")).toBe(qemuUser);
+  accessLost = lostDiskAccess(room.host("nas"));
+  on("h1", "berth hold guest/db1 --for 1h && virsh shutdown db1");
+  await expect.poll(() => on("h1", "virsh domstate db1 --reason"), patience).toContain("shut off (shutdown)");
+});
+
+it("kept the disk writable for the running QEMU", () => {
+  expect(accessLost).toBe("");
+  expect(hosts.flatMap((host) => consoleOn(host).failures)).toEqual([]);
+});
+
+it("has every synced write on a clean file system", () => {
+  const { faults, records } = inspectDisk(diskOutside());
+  const synced = hosts.flatMap((host) => consoleOn(host).synced);
+  expect(faults).toEqual([]);
+  expect(lostRecords(synced, records)).toEqual([]);
+  expect(records.map(({ number }) => number)).toEqual(records.map((_, index) => index + 1));
+  expect(withoutRepeats(records.map(({ boot }) => boot))).toEqual([boots.first, boots.second]);
+});
+
+it("never ran the guest on two hosts at once", () => {
+  const spans = hosts
+    .flatMap((host) => executionSpans(room.host(host), host, "db1"))
+    .sort((a, b) => a.fromMs - b.fromMs);
+  expect(overlapsOf(spans)).toEqual([]);
+  expect(withoutRepeats(spans.map(({ host }) => host))).toEqual(["h1", "h2", "h1"]);
+});

@@ -1,0 +1,227 @@
+/** docker-compose.yml as a user meets it: one command up, and what the README claims of a fleet. */
+import { execFile } from "node:child_process";
+import { existsSync, mkdtempDisposableSync } from "node:fs";
+import { join, relative } from "node:path";
+import { fileURLToPath } from "node:url";
+import { promisify } from "node:util";
+import { afterAll, beforeAll, describe, expect, it } from "vitest";
+import { buildDebianPackage, otherRelease } from "../../support/debian-package.ts";
+import { ComposeFleet } from "./compose-fleet.ts";
+import { type Engine, startEngine } from "./engine.ts";
+import { addNpm } from "./npm-layer.ts";
+
+const checkout = fileURLToPath(new URL("../../..", import.meta.url));
+const script = join(checkout, "deploy/compose.sh");
+const guests = ["web1", "web2", "db1"];
+const base = "berth-test-base:12";
+
+let engine: Engine | undefined;
+let environment: NodeJS.ProcessEnv = {};
+
+beforeAll(async () => {
+  engine = await startEngine();
+  environment = {
+    ...process.env,
+    ...engine.environment,
+    COMPOSE_PROJECT_NAME: "berth-test",
+    BERTH_NET: "10.78.78",
+    BERTH_IMAGE: "berth-test-node",
+    BERTH_BASE: base,
+    // All that the image needs, so that the layers above it are made without a network, but for the npm packages.
+    BERTH_BASE_PACKAGES:
+      "libvirt-daemon-system,libvirt-clients,qemu-system-x86,dnsmasq-base,iproute2,iptables,nftables,procps,tini",
+    BERTH_PROFILE: "lan",
+  };
+  const hasBase = (await run("docker", "images", "-q", base)) !== "";
+  if (!hasBase) {
+    await run(script, "base");
+    await addNpm(base, environment);
+  }
+  await run(script, "build");
+  await engine.seclude();
+}, 900_000);
+
+afterAll(() => engine?.stop(), 90_000);
+
+describe("the fleet of docker-compose.yml", () => {
+  const fleet = useFleet(["h1", "h2", "h3"]);
+
+  it("is up with one command, each guest on exactly one node, executing as fast as this machine can", async () => {
+    await fleet().settled();
+    expect(await fleet().compose("exec", "h1", "berth", "get", "hosts", "-o", "name")).toMatch(/h1.*h2.*h3/s);
+    const owner = await fleet().ownerOf("web1");
+    expect(await accelerator(fleet(), owner)).toBe(existsSync("/dev/kvm") ? "kvm" : "tcg");
+  }, 120_000);
+
+  it("can be watched: what each node's hypervisor runs, and the fleet's own word", async () => {
+    const look = await fleet().firstLook();
+    for (const guest of guests) expect(look).toContain(`${guest}: running`);
+    expect(look).toMatch(/as h1 sees it:\n(.+\n)*.*\b3\b/);
+  }, 90_000);
+
+  it("pauses the guests of a node whose cable is pulled and runs them on another, never two at once", async () => {
+    const owner = await fleet().ownerOf("web1");
+    const rest = fleet().hypervisors.filter((node) => node !== owner);
+    await fleet().compose("partition", owner);
+    await fleet().settled(rest);
+    expect((await fleet().states(owner)).get("web1")).not.toBe("running");
+    expect(fleet().overlaps()).toEqual([]);
+  }, 120_000);
+
+  it("is whole again when it heals, each guest once", async () => {
+    await fleet().compose("heal");
+    await fleet().settled(
+      undefined,
+      (all) => all.filter((states) => states.has("web1") && states.get("web1") !== "shut off").length === 1,
+    );
+    expect(fleet().overlaps()).toEqual([]);
+  }, 120_000);
+
+  it("does not start a guest by hand on the wrong node, and names the right one", async () => {
+    const owner = await fleet().ownerOf("web1");
+    const known = await Promise.all(fleet().hypervisors.map((node) => fleet().states(node)));
+    const wrong = fleet().hypervisors.find((node, index) => node !== owner && known[index]?.has("web1"));
+    if (wrong === undefined) throw new Error("no other node has the definition of web1");
+    // A node that was cut off learns the new owner by gossip, after it has dropped its copy.
+    const guestsSeen = async () =>
+      JSON.parse(await fleet().compose("exec", wrong, "berth", "get", "guests", "-o", "json")).items;
+    await expect.poll(guestsSeen, { interval: 500 }).toContainEqual(expect.objectContaining({ name: "web1", owner }));
+    const start = fleet().compose("exec", wrong, "virsh", "-q", "-c", "qemu:///system", "start", "web1");
+    await expect(start).rejects.toThrow(new RegExp(`\\b${owner}\\b`));
+    expect((await fleet().states(wrong)).get("web1")).toBe("shut off");
+  }, 60_000);
+
+  it("runs the guests of a node without power on the others, and takes the node back", async () => {
+    const victim = await fleet().ownerOf("web1");
+    await fleet().kill(victim);
+    await fleet().settled(fleet().hypervisors.filter((node) => node !== victim));
+    await fleet().powerOn(victim);
+    await fleet().settled();
+    expect(fleet().overlaps()).toEqual([]);
+  }, 240_000);
+
+  it("is taken away with one command, the state of its nodes included", async () => {
+    await fleet().down();
+    const label = "label=com.docker.compose.project=berth-test";
+    for (const kind of ["container", "volume", "network"]) {
+      expect(await run("docker", kind, "ls", "-q", ...(kind === "container" ? ["-a"] : []), "--filter", label)).toBe(
+        "",
+      );
+    }
+  }, 90_000);
+});
+
+describe("the nodes' image", () => {
+  const image = "berth-test-given";
+  const build = (file: string) =>
+    promisify(execFile)(script, ["build"], { env: { ...environment, BERTH_IMAGE: image, BERTH_PACKAGE: file } });
+  const runIn = (name: string, program: string, ...args: readonly string[]) => {
+    const alone = ["--rm", "--network=none", "--security-opt=seccomp=unconfined", "--security-opt=apparmor=unconfined"];
+    return run("docker", "run", ...alone, `--entrypoint=${program}`, name, ...args);
+  };
+
+  it("has the package that hosts get: made of the checkout, or a given file", async () => {
+    // In the checkout, because the engine gets no other files.
+    using directory = mkdtempDisposableSync(join(checkout, ".package-"));
+    const given = join(directory.path, "given.deb");
+    otherRelease(buildDebianPackage(directory.path), given, { version: "0.3.0+given" });
+    await build(relative(checkout, given));
+    expect(await runIn(image, "dpkg-query", "-W", "berth")).toBe("berth\t0.3.0+given\n");
+    const { stdout: here } = await promisify(execFile)(join(checkout, "packages/cli/bin/berth.js"), ["--version"]);
+    for (const name of [image, "berth-test-node"]) {
+      expect((await runIn(name, "berth", "--version")).replace(".dirty", "")).toBe(here.replace(".dirty", ""));
+    }
+    await run("docker", "rmi", image);
+  }, 900_000);
+
+  it("is not made of a file that is not there", async () => {
+    await expect(build("absent.deb")).rejects.toThrow("there is no file absent.deb");
+  }, 300_000);
+});
+
+describe("two hosts and a witness, without /dev/kvm in the containers", () => {
+  const fleet = useFleet(["h1", "h2"], { options: ["--witness"], environment: { BERTH_WITHOUT_KVM: "yes" } });
+
+  it("are up with one command: three votes, and no guest or hypervisor at the witness", async () => {
+    await fleet().settled();
+    expect(await fleet().compose("exec", "w", "berth", "status", "-o", "json")).toMatch(/"voters_total": 3/);
+    expect(await fleet().compose("watch", "--once")).toMatch(/^w {2}no guest$/m);
+    await expect(fleet().compose("exec", "w", "pgrep", "libvirtd")).rejects.toThrow();
+  }, 120_000);
+
+  it("have their guests executed, emulated, and say so", async () => {
+    const owner = await fleet().ownerOf("web1");
+    await expect(fleet().compose("exec", owner, "test", "-e", "/dev/kvm")).rejects.toThrow();
+    expect(await accelerator(fleet(), owner)).toBe("tcg");
+    expect(await registers(fleet(), owner)).toContain("HLT=1");
+    expect(await fleet().compose("logs", owner)).toContain("emulates");
+  }, 120_000);
+
+  it("run on where they are while the witness's cable is pulled", async () => {
+    const owners = await Promise.all(guests.map((guest) => fleet().ownerOf(guest)));
+    const before = fleet().changes;
+    await fleet().compose("partition", "w");
+    await fleet().until("h1 counts two voters", 90_000, () => countsVoters(fleet(), 2));
+    expect(await Promise.all(guests.map((guest) => fleet().ownerOf(guest)))).toEqual(owners);
+    expect(fleet().changes).toBe(before);
+    await fleet().compose("heal");
+    await fleet().until("h1 counts three voters", 90_000, () => countsVoters(fleet(), 3));
+  }, 240_000);
+
+  it("become one host and the witness when a host loses its power, and that one runs every guest", async () => {
+    const victim = await fleet().ownerOf("web1");
+    const rest = fleet().hypervisors.filter((node) => node !== victim);
+    await fleet().kill(victim);
+    await fleet().settled(rest);
+    expect(await registers(fleet(), await fleet().ownerOf("web1"))).toContain("HLT=1");
+    await fleet().powerOn(victim);
+    await fleet().settled();
+    expect(fleet().overlaps()).toEqual([]);
+  }, 240_000);
+});
+
+/** A fleet that is up for the cases of one block. */
+function useFleet(
+  hypervisors: readonly string[],
+  more: { readonly options?: readonly string[]; readonly environment?: NodeJS.ProcessEnv } = {},
+): () => ComposeFleet {
+  let fleet: ComposeFleet | undefined;
+  beforeAll(async () => {
+    fleet = new ComposeFleet({ hypervisors, guests, environment: { ...environment, ...more.environment } });
+    await fleet.up(...(more.options ?? []));
+  }, 300_000);
+  afterAll(() => fleet?.down(), 90_000);
+  return () => {
+    if (fleet === undefined) throw new Error("there is no fleet on this machine");
+    return fleet;
+  };
+}
+
+/** How QEMU executes the guest `web1` of a node. */
+async function accelerator(fleet: ComposeFleet, node: string): Promise<string | undefined> {
+  const words = await fleet.compose(
+    "exec",
+    node,
+    "sh",
+    "-c",
+    "tr '\\0' ' ' < /proc/$(cat /run/libvirt/qemu/web1.pid)/cmdline",
+  );
+  return /-accel (\w+)/.exec(words)?.[1];
+}
+
+/** The processor of the guest `web1`: halted at the end of its ROM, where only what was executed comes to. */
+function registers(fleet: ComposeFleet, node: string): Promise<string> {
+  const words = ["virsh", "-q", "-c", "qemu:///system", "qemu-monitor-command", "web1", "--hmp", "info registers"];
+  return fleet.compose("exec", node, ...words);
+}
+
+/** Whether so many voters answered the host h1 when it last renewed its lease. */
+async function countsVoters(fleet: ComposeFleet, count: number): Promise<boolean> {
+  const status = await fleet.compose("exec", "h1", "berth", "status", "-o", "json").catch(() => "");
+  return status.includes(`"voters_heard": ${count}`);
+}
+
+async function run(file: string, ...args: readonly string[]): Promise<string> {
+  const { stdout } = await promisify(execFile)(file, args, { env: environment, maxBuffer: 64 << 20 });
+  return stdout;
+}

@@ -1,0 +1,135 @@
+/** A fleet goes from Debian 12 to 13 host by host, while the recorder watches its guests. */
+import { randomUUID } from "node:crypto";
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { afterAll, beforeAll, beforeEach, expect, it, vi } from "vitest";
+import { debian13Root, debianRelease } from "../../repo/setup/prerequisites.ts";
+import { Recorder } from "../../support/fleet/recorder.ts";
+import { executingOn, handOversOf, overlapsOf } from "../../support/fleet/run-record.ts";
+import { tickingGuestXml, tickingRom, ticksFolder } from "../../support/fleet/ticking-guest.ts";
+import { MachineRoom } from "../../support/transcript/machine-room.ts";
+
+vi.setConfig({ testTimeout: 600_000, hookTimeout: 600_000 });
+
+const hosts = ["h1", "h2", "h3"] as const;
+/** Debian 13's libvirt adds a watchdog to the definition of a q35 guest, which must not count as a change. */
+const machines = { web1: "pc", db1: "q35", mail1: "pc" } as const;
+const guests = Object.keys(machines);
+const patience = { timeout: 180_000, interval: 1_000 };
+/** What a distribution upgrade leaves as it is. */
+const kept = "etc/berth var/lib/berth etc/libvirt/qemu etc/machine-id";
+
+const room = new MachineRoom();
+let recorder: Recorder;
+let obstacle =
+  debianRelease() === "12" ? undefined : "the fleet begins with this machine's release, which is not Debian 12";
+
+const on = (host: string, command: string) => room.host(host).must(command);
+const eventually = (host: string, command: string) => vi.waitFor(() => on(host, command), patience);
+const placesOfGuests = async () => {
+  const record = await recorder.look();
+  return guests.map((guest) => executingOn(record, guest).join("+"));
+};
+
+async function install(host: string): Promise<void> {
+  // The shared directory stands for NFS, where libvirt cannot count a disk's users in extended attributes.
+  on(host, `echo 'remember_owner = 0' >> /etc/libvirt/qemu.conf && systemctl restart libvirtd`);
+  on(host, `mkdir ${ticksFolder} && mount --bind /share/ticks/${host} ${ticksFolder} && dpkg -i /root/berth_*.deb`);
+  await recorder.watch(host, `qemu+unix:///system?socket=/proc/${room.host(host).pid}/root/run/libvirt/libvirt-sock`);
+}
+
+function startGuest(name: string, machine: string): void {
+  const disk = `/srv/guests/${name}.img`;
+  const devices = `<disk type='file'><driver type='raw'/><source file='${disk}'/><target dev='vda'/></disk>`;
+  const xml = tickingGuestXml({ name, uuid: randomUUID(), devices })
+    .replace("type='kvm'", "type='qemu'")
+    .replace("machine='pc'", `machine='${machine}'`)
+    .replace(/[^>]*(?=<\/loader>)/, "/srv/guests/ticking.rom");
+  writeFileSync(join(room.host("h1").share, `${name}.xml`), xml);
+  on("h1", `truncate -s 1M ${disk} && virsh define /share/${name}.xml && virsh start ${name}`);
+}
+
+async function upgrade(host: string): Promise<void> {
+  on(host, `systemctl stop berth-agent.path berth-agent berth-dead-man && tar -C / -cf /share/${host}.tar ${kept}`);
+  await recorder.unwatch(host);
+  await room.replace(host, debian13Root());
+  on(host, `tar -C / -xf /share/${host}.tar`);
+  await install(host);
+  on(host, "systemctl start berth-dead-man berth-agent");
+}
+
+beforeAll(async () => {
+  if (obstacle !== undefined) return;
+  await room.open(hosts);
+  const { share } = room.host("h1");
+  writeFileSync(join(share, "guests/ticking.rom"), tickingRom("qemu"));
+  recorder = await Recorder.start({ folder: join(share, "ticks"), hosts, guests });
+  for (const host of hosts) await install(host);
+  for (const [name, machine] of Object.entries(machines)) startGuest(name, machine);
+
+  // While one host is away, a late answer of another would pause the guests: a busy machine needs a long lease.
+  const tokens = on("h1", "berth fleet init --profile standard --tokens 2").match(/^\S{40,}$/gm) ?? [];
+  on("h2", `BERTH_TOKEN=${tokens[0]} berth fleet join`);
+  on("h3", `BERTH_TOKEN=${tokens[1]} berth fleet join`);
+  on("h1", "berth import --all --host any > /root/site.cf && berth policy push /root/site.cf --wait");
+  await eventually("h1", "berth move db1 --to h2");
+  await eventually("h1", "berth move mail1 --to h3");
+  await vi.waitFor(async () => expect(await placesOfGuests()).toEqual(hosts), patience);
+});
+
+beforeEach(({ skip, task, onTestFailed }) => {
+  if (obstacle !== undefined) skip(obstacle);
+  onTestFailed(() => {
+    obstacle = `"${task.name}" failed`;
+    for (const host of hosts) console.log(room.host(host).run("berth status; journalctl -u 'berth-*' -n 40").output);
+  });
+});
+
+afterAll(async () => {
+  await room.close();
+  await recorder?.close();
+});
+
+it.each(hosts)("drains %s, brings it back as Debian 13, and undrains it", async (host) => {
+  expect(on(host, "cat /etc/debian_version")).toMatch(/^12\./);
+  const howGuestsMove = () => new Set(on(host, "berth drain --dry-run").match(/(?<=^\w+ +h\d +\S+ +)\w+/gm));
+  await vi.waitFor(() => expect(howGuestsMove()).toEqual(new Set(["live"])), patience);
+  on(host, "berth drain --wait");
+  expect(await placesOfGuests()).not.toContain(host);
+
+  await upgrade(host);
+  expect(on(host, "cat /etc/debian_version")).toMatch(/^13\./);
+  await expect
+    .poll(() => room.host(host).run("berth get hosts").output, patience)
+    .toMatch(new RegExp(`^${host} .*drain`, "m"));
+  await eventually(host, "berth undrain");
+});
+
+it("migrates a guest that booted on Debian 12 between two hosts with Debian 13", async () => {
+  await eventually("h1", "berth move db1 --to h3");
+  await expect
+    .poll(placesOfGuests, patience)
+    .toEqual([expect.stringMatching(/^h[12]$/), "h3", expect.stringMatching(/^h[12]$/)]);
+});
+
+it("finds the guests as the policy from Debian 12 describes them", async () => {
+  for (const host of hosts) await eventually(host, "berth plan --detailed-exitcode");
+});
+
+it("booted each guest once, and never ran one on two hosts", async () => {
+  const { events, spans } = await recorder.look();
+  const unmigrated = events.filter(
+    ({ event, detail }) => ["started", "stopped"].includes(event) && detail !== "migrated",
+  );
+  expect(unmigrated.map(({ host, guest, event, detail }) => `${guest} ${event} on ${host}: ${detail}`)).toEqual(
+    guests.map((guest) => `${guest} started on h1: booted`),
+  );
+  // Every change of host that the guests' own output shows is a migration that libvirt reported.
+  const arrivals = events.filter(({ event, detail }) => event === "started" && detail === "migrated");
+  expect(
+    handOversOf(spans)
+      .map(({ guest, to }) => `${guest} ${to}`)
+      .sort(),
+  ).toEqual(arrivals.map(({ guest, host }) => `${guest} ${host}`).sort());
+  expect(overlapsOf(spans)).toEqual([]);
+});

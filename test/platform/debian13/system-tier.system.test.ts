@@ -1,0 +1,49 @@
+/** The system tier with Debian 13's libvirt, QEMU and tools. `SYSTEM_TESTS="takeover live-move"` selects files. */
+import { spawn } from "node:child_process";
+import { once } from "node:events";
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { dirname, join } from "node:path";
+import { expect, it, onTestFinished } from "vitest";
+import { debian13Root } from "../../repo/setup/prerequisites.ts";
+
+const checkout = join(import.meta.dirname, "../../..");
+const filters = process.env.SYSTEM_TESTS?.match(/\S+/g) ?? [];
+/** No root file system can make up for these. */
+const kernelLimits = /: (this kernel mounts no |there is no \/dev\/fuse)/;
+
+async function runOnDebian13(...command: readonly string[]): Promise<{ status: number | null; output: string }> {
+  const scratch = mkdtempSync(join(tmpdir(), "berth-debian13-"));
+  const PATH = `${dirname(process.execPath)}:/usr/sbin:/usr/bin`;
+  const child = spawn("test/support/debian13/run-in.sh", [debian13Root(), scratch, ...command], {
+    cwd: checkout,
+    env: { PATH, HOME: "/root", LANG: "C.UTF-8", NO_COLOR: "1" },
+    stdio: ["ignore", "pipe", "inherit"],
+  });
+  const closed = once(child, "close");
+  onTestFinished(async () => {
+    child.kill("SIGKILL");
+    await closed;
+    rmSync(scratch, { recursive: true });
+  });
+  let output = "";
+  child.stdout.setEncoding("utf8").on("data", (text: string) => {
+    output += text;
+    process.stdout.write(text);
+  });
+  const [status] = await closed;
+  return { status, output };
+}
+
+it("runs commands on Debian 13, also in the namespaces that they enter", async () => {
+  const { output } = await runOnDebian13("nsenter", "--target=1", "--mount", "cat", "/etc/debian_version");
+  expect(output).toMatch(/^13\./);
+});
+
+it("passes the system tier, and skips only what the kernel lacks", { timeout: 2 * 3_600_000 }, async () => {
+  const { status, output } = await runOnDebian13("tini", "--", "node", "test/repo/setup/run.ts", "system", ...filters);
+  const lines = output.trim().split("\n");
+  expect(lines.at(-1)).toMatch(/^[1-9]\d* passed, 0 failed, /);
+  expect(lines.filter((line) => line.startsWith("Skipped ") && !kernelLimits.test(line))).toEqual([]);
+  expect(status).toBe(0);
+});

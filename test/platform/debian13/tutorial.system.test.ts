@@ -1,0 +1,16 @@
+import { afterAll, beforeAll, expect, it } from "vitest";
+import { openShop } from "../../manual/shop.ts";
+import { debian13Root } from "../../repo/setup/prerequisites.ts";
+import { MachineRoom } from "../../support/transcript/machine-room.ts";
+import { replayPage } from "../../support/transcript/replay.ts";
+
+const room = new MachineRoom(debian13Root);
+
+beforeAll(() => openShop(room), 600_000);
+afterAll(() => room.close());
+
+it.each(["h1", "h2", "nas"])("%s runs Debian 13", (name) => {
+  expect(room.host(name).must("cat /etc/debian_version")).toMatch(/^13\./);
+});
+
+replayPage("docs/tutorial.md", room);

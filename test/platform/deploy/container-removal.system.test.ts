@@ -1,0 +1,27 @@
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { fileURLToPath } from "node:url";
+import { expect, it, onTestFinished } from "vitest";
+import { containerXml } from "../../../packages/agent/test/drivers/container-host.ts";
+import { startContainerLibvirtd } from "../../support/libvirtd.ts";
+
+const removal = fileURLToPath(new URL("../../../deploy/lib/removal.sh", import.meta.url));
+/** What set-up.sh gives to the part that it reads. */
+const surroundings = `set -eu; say() { printf '%s\\n' "$*"; }; fail() { say "$*" >&2; }; root=`;
+
+it("a removal by force switches off the containers that other hosts start then, and no others", async () => {
+  await using libvirtd = await startContainerLibvirtd();
+  const directory = mkdtempSync(join(tmpdir(), "berth-removal-"));
+  onTestFinished(() => rmSync(directory, { recursive: true }));
+  for (const name of ["ours", "theirs"]) {
+    const file = join(directory, `${name}.xml`);
+    writeFileSync(file, containerXml(name));
+    await libvirtd.virsh("define", file);
+    await libvirtd.virsh("start", name);
+  }
+  const owned = join(directory, "owned-guests");
+  writeFileSync(owned, '0 ["ours"]\n');
+  await libvirtd.run("sh", "-c", `${surroundings}; . ${removal}; owned=${owned}; switch_off`);
+  expect(await libvirtd.virsh("list", "--name")).toBe("theirs");
+});

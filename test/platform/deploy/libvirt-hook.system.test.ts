@@ -1,0 +1,111 @@
+import { spawnSync } from "node:child_process";
+import { chmodSync, mkdirSync, mkdtempSync, readFileSync, rmSync, utimesSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { fileURLToPath } from "node:url";
+import { afterEach, beforeEach, describe, expect, test } from "vitest";
+
+const script = fileURLToPath(new URL("../../../deploy/libvirt-hook.sh", import.meta.url));
+/** What `berth hook` answers in this test, to be told from everything else. */
+const asked = 7;
+
+let directory = "";
+beforeEach(() => {
+  directory = mkdtempSync(join(tmpdir(), "berth-libvirt-hook-"));
+  const bin = join(directory, "packages/cli/bin");
+  mkdirSync(bin, { recursive: true });
+  writeFileSync(join(bin, "berth.js"), `#!/bin/sh\nexit ${asked}\n`);
+  chmodSync(join(bin, "berth.js"), 0o755);
+  writeFileSync(join(directory, "hook"), readFileSync(script, "utf8").replaceAll("@BERTH@", directory));
+  writeFileSync(join(directory, "fleet.json"), "{}");
+});
+afterEach(() => rmSync(directory, { recursive: true }));
+
+function hook(guest: string, operation = "prepare"): number | null {
+  const env = { PATH: process.env.PATH ?? "", BERTH_RUN_DIR: directory, BERTH_STATE_DIR: directory };
+  return spawnSync("sh", [join(directory, "hook"), guest, operation, "begin", "-"], { env }).status;
+}
+
+function ownStarts(pid: number, guest: string, ageSeconds = 0): void {
+  const path = join(directory, "own-starts");
+  writeFileSync(path, `${pid}\n${guest}\n`);
+  const at = Date.now() / 1000 - ageSeconds;
+  utimesSync(path, at, at);
+}
+
+describe("libvirt's hook script", () => {
+  test("asks the agent before a start, and about nothing else", () => {
+    expect(hook("web1")).toBe(asked);
+    expect(hook("web1", "stopped")).toBe(0);
+  });
+
+  test("lets pass what the agent is starting itself, by its whole name", () => {
+    ownStarts(process.pid, "web1");
+    expect([hook("web1"), hook("web"), hook("web11"), hook(".*")]).toEqual([0, asked, asked, asked]);
+  });
+
+  test("asks when the agent that wrote the list is gone", () => {
+    const { pid } = spawnSync("true");
+    ownStarts(pid, "web1");
+    expect(hook("web1")).toBe(asked);
+  });
+
+  test("asks when the list is older than a start's first moments: its agent may be frozen, and its pid another's", () => {
+    ownStarts(process.pid, "web1", 10);
+    expect(hook("web1")).toBe(asked);
+  });
+});
+
+describe("libvirt's hook script, for a guest that no list of Berth's names", () => {
+  const answer = (script: string) =>
+    writeFileSync(join(directory, "packages/cli/bin/berth.js"), `#!/bin/sh\n${script}\n`);
+
+  test("lets it start within a second when Berth hangs, fails or is broken", () => {
+    writeFileSync(join(directory, "promised-guests"), '00000000 ["web1"]\n');
+    for (const script of ["exec sleep 20", "exit 127", "kill -9 $$", "echo SyntaxError >&2; exit 1", "exit 64"]) {
+      answer(script);
+      expect([script, hook("stray")]).toEqual([script, 0]);
+    }
+  });
+
+  test("refuses it in Berth's own words, and waits for them where a list names the guest", () => {
+    answer("cat > /dev/null; echo 'berth: stray has the disk of web1' >&2; exit 1");
+    expect(hook("stray")).toBe(1);
+    writeFileSync(join(directory, "promised-guests"), '00000000 ["web1"]\n');
+    answer("sleep 1.2; exit 1");
+    expect(hook("web1")).toBe(1);
+  });
+});
+
+/**
+ * Debian's AppArmor profile of libvirtd lets a hook start what lies in /usr/bin and /usr/sbin, and nothing else. Mounts without the right to
+ * execute refuse the same on a kernel that has no AppArmor; shared libraries need it too.
+ */
+const asConfined = `set -e
+for allowed in /usr/bin /usr/sbin /usr/lib /usr/lib64; do [ ! -d $allowed ] || mount --rbind $allowed $allowed; done
+mount -o remount,bind,noexec /
+mount --bind "$1" "$1"
+mount -o remount,bind,noexec "$1"
+shift
+exec /bin/sh "$@"`;
+
+describe("libvirt's hook script, where only the system's own programs may be started", () => {
+  const confined = (...args: readonly string[]) => {
+    const env = { PATH: "/usr/sbin:/usr/bin:/sbin:/bin", BERTH_RUN_DIR: directory, BERTH_STATE_DIR: directory };
+    const words = ["--mount", "sh", "-c", asConfined, "sh", directory, ...args];
+    return spawnSync("unshare", words, { env, encoding: "utf8" });
+  };
+
+  test("asks Berth all the same, about a guest that a list names and about any other", () => {
+    writeFileSync(join(directory, "packages/cli/bin/berth.js"), "#!/bin/sh\necho 'berth: it runs on h2' >&2\nexit 1\n");
+    // Berth itself cannot be started there.
+    expect(confined("-c", join(directory, "packages/cli/bin/berth.js")).status).toBe(126);
+    for (const list of ["[]", '["web1"]']) {
+      writeFileSync(join(directory, "promised-guests"), `00000000 ${list}`);
+      const said = confined(join(directory, "hook"), "web1", "prepare", "begin", "-");
+      expect([list, said]).toEqual([list, expect.objectContaining({ status: 1, stderr: "berth: it runs on h2\n" })]);
+    }
+    ownStarts(process.pid, "web1");
+    expect(confined(join(directory, "hook"), "web1", "prepare", "begin", "-")).toMatchObject({ status: 0, stderr: "" });
+  });
+});

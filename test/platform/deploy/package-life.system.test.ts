@@ -1,0 +1,216 @@
+/**
+ * The life of the Debian package on a host with systemd, libvirt and running guests: install, upgrade, a broken upgrade, back, downgrade,
+ * removal and purge. Each case goes on where the one before has left the host.
+ */
+import { copyFileSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { afterAll, beforeAll, describe, expect, it } from "vitest";
+import { buildDebianPackage, otherRelease } from "../../support/debian-package.ts";
+import { uuidOf } from "../../support/fleet/fleet-policy.ts";
+import { tickingRom } from "../../support/fleet/ticking-guest.ts";
+import { releasedPackage } from "../../support/released-checkout.ts";
+import { SystemdHost } from "../../support/systemd-host.ts";
+
+const patient = { timeout: 120_000, interval: 250 };
+const directory = mkdtempSync(join(tmpdir(), "berth-package-life-"));
+let host: SystemdHost;
+
+beforeAll(async () => {
+  host = await SystemdHost.boot();
+  const first = buildDebianPackage(directory);
+  const at = (name: string) => join(host.share, `${name}.deb`);
+  otherRelease(first, at("first"), { version: "0.3.0+1" });
+  otherRelease(first, at("second"), { version: "0.3.0+2" });
+  // It answers to its version and cannot be an agent: once as soon as it is tried, once only where it takes over.
+  const isAgent = `process.argv[2] === "agent"`;
+  otherRelease(first, at("broken"), { version: "0.3.0+3", code: `if (${isAgent}) process.exit(1);` });
+  const takesOver = `${isAgent} && process.env.NOTIFY_SOCKET`;
+  otherRelease(first, at("faulty"), { version: "0.3.0+4", code: `if (${takesOver}) process.exit(1);` });
+  copyFileSync(releasedPackage, at("released"));
+  writeFileSync(join(host.share, "ticking.rom"), tickingRom("qemu"));
+  writeFileSync(join(host.share, "promises.cf"), policy);
+  writeFileSync(join(host.share, "stray.xml"), guestXml("stray"));
+}, 600_000);
+
+afterAll(async () => {
+  await host?.[Symbol.asyncDispose]();
+  rmSync(directory, { recursive: true, force: true });
+}, 60_000);
+
+/** Each writes a byte fifty times a second into a file of its host, as long as it executes. Emulated: /dev/kvm may be root's alone. */
+function guestXml(name: string): string {
+  return [
+    `<domain type='qemu'><name>${name}</name><uuid>${uuidOf(name)}</uuid>`,
+    "<memory unit='MiB'>16</memory><vcpu>1</vcpu>",
+    "<os><type arch='x86_64' machine='pc'>hvm</type><loader readonly='yes' type='rom'>/share/ticking.rom</loader></os>",
+    "<devices><emulator>/usr/bin/qemu-system-x86_64</emulator>",
+    "<controller type='usb' model='none'/><memballoon model='none'/>",
+    `<serial type='file'><source path='/var/log/${name}'/><target port='0'/></serial></devices></domain>`,
+  ].join("");
+}
+
+const policy = `body common control { bundlesequence => { "fleet" }; }
+bundle agent fleet
+{
+guest_environments:
+  "web1" environment_resources => web1, environment_type => "kvm", environment_host => "any", environment_state => "running";
+}
+body environment_resources web1 { env_spec => "${guestXml("web1")}"; }
+`;
+
+const guests = ["web1", "stray"];
+const ticks = () => guests.map((name) => Number(host.run(`stat -c %s /var/log/${name}`).output));
+const processes = () => guests.map((name) => host.must(`cat /run/libvirt/qemu/${name}.pid`));
+const release = () => host.must("readlink /usr/lib/berth/current");
+/** How often the dead-man has had to pause a guest. */
+const pauses = () =>
+  host.run("journalctl -u berth-dead-man --no-pager | grep -c 'DEADLINE_PASSED.* 1 protected'").output;
+
+/** Waits until both guests execute, from now on. */
+async function executing(): Promise<void> {
+  const before = ticks();
+  await expect.poll(() => ticks().every((count, index) => count > (before[index] ?? 0)), patient).toBe(true);
+}
+
+/** Does something to the host; its guests' processes must live through it unpaused, and libvirt's hook and the command answer all the while. */
+async function undisturbed(act: () => void): Promise<void> {
+  const [before, paused] = [processes(), pauses()];
+  const asking = host.start(`rm -f /run/enough /run/answers; while [ ! -e /run/enough ]; do
+    /etc/libvirt/hooks/qemu.d/50-berth other prepare begin - < /dev/null && berth --version > /dev/null; echo $? >> /run/answers; sleep 0.2
+  done`);
+  const asked = new Promise((resolve) => asking.once("exit", resolve));
+  try {
+    act();
+    await executing();
+    await expect.poll(() => host.run("cat /run/answers").output, patient).toMatch(/^0$/m);
+  } finally {
+    host.run("touch /run/enough");
+    await asked;
+  }
+  expect(host.must("sort -u /run/answers")).toBe("0\n");
+  expect([processes(), pauses()]).toEqual([before, paused]);
+}
+
+const leaseOfProfile = 10;
+const leaseSeconds = (): number => JSON.parse(host.run("berth status -o json").output).items[0].lease.remaining_seconds;
+
+async function withSlowStart(work: () => Promise<void>): Promise<void> {
+  const dropIn = "/run/systemd/system/berth-agent.service.d";
+  const slowly = `[Service]\\nExecStartPre=/bin/sleep ${leaseOfProfile + 2}\\n`;
+  host.must(`mkdir -p ${dropIn}; printf '${slowly}' > ${dropIn}/slow.conf; systemctl daemon-reload`);
+  try {
+    await work();
+  } finally {
+    host.must(`rm -r ${dropIn}; systemctl daemon-reload`);
+  }
+}
+
+describe("the Debian package on a host with systemd and running guests", () => {
+  it("installs, and leaves a guest alone that runs already", async () => {
+    host.must("virsh define /share/stray.xml && virsh start stray");
+    host.must("dpkg -i /share/first.deb");
+    expect(host.must("systemctl is-enabled berth-agent berth-dead-man")).toBe("enabled\nenabled\n");
+    host.must("cp /share/promises.cf /etc/berth/policy/promises.cf");
+    host.must("berth fleet init --host h1 --profile standard --listen /ip4/127.0.0.1/tcp/7946");
+    await expect.poll(() => host.run("virsh domstate web1").output, patient).toContain("running");
+    await executing();
+  }, 300_000);
+
+  it("upgrades while both guests run on, and hook and command answer at every moment", async () => {
+    const before = release();
+    await undisturbed(() => host.must("dpkg -i /share/second.deb"));
+    expect(release()).not.toBe(before);
+    expect(host.must("readlink /usr/lib/berth/previous")).toBe(before);
+  }, 300_000);
+
+  it("pauses no guest over a restart or an upgrade whose agent takes longer than a lease to start", async () => {
+    await withSlowStart(async () => {
+      await undisturbed(() => host.must("systemctl restart berth-agent berth-dead-man"));
+      await undisturbed(() => host.must("dpkg -i --force-downgrade /share/first.deb"));
+    });
+    await expect.poll(leaseSeconds, patient).toBeLessThanOrEqual(leaseOfProfile);
+  }, 400_000);
+
+  it("holds the host during an upgrade from an agent that takes no long lease, and ends only that hold", async () => {
+    const asReleased = `sed -i /final-stop/d /usr/lib/berth/current/deploy/host-shutdown.sh
+      echo 'restart_grace: 0' > /etc/berth/conf.d/grace.yaml; systemctl restart berth-agent; rm /etc/berth/conf.d/grace.yaml`;
+    host.must(asReleased);
+    host.must("berth hold guest/web1 --for 1h");
+    await withSlowStart(() =>
+      undisturbed(() => expect(host.must("dpkg -i /share/second.deb")).toContain("holding fleet during the restart")),
+    );
+    expect(host.must("berth hold -o name")).toBe("guest/web1\n");
+    expect(leaseSeconds()).toBeLessThanOrEqual(leaseOfProfile);
+    host.must("berth hold guest/web1 --end");
+  }, 400_000);
+
+  it.each(["broken", "faulty"])(
+    "keeps the release in use where the new one is %s, and says so",
+    async (name) => {
+      const before = release();
+      await undisturbed(() => {
+        const { status, output } = host.run(`dpkg -i /share/${name}.deb`);
+        expect(output).toMatch(name === "broken" ? /failed to run .*: nothing was changed/ : /was rolled back/);
+        expect(status).toBe(1);
+      });
+      expect(release()).toBe(before);
+      expect(host.must("systemctl is-active berth-agent berth-dead-man")).toBe("active\nactive\n");
+      host.must("dpkg -i /share/second.deb");
+    },
+    300_000,
+  );
+
+  it("goes back to the release before with one command, and to an older package", async () => {
+    const second = release();
+    await undisturbed(() => host.must("/usr/lib/berth/current/deploy/set-up.sh back"));
+    expect(release()).not.toBe(second);
+    host.must("/usr/lib/berth/current/deploy/set-up.sh back");
+    expect(release()).toBe(second);
+    await undisturbed(() => host.must("dpkg -i --force-downgrade /share/first.deb"));
+    expect(release()).not.toBe(second);
+  }, 300_000);
+
+  it("returns to release 0.2.0+500fbbe after a failed upgrade and on request, and warns of a cordon", async () => {
+    const [released, back] = [/^0\.2\.0\+500fbbe/, "/usr/lib/berth/current/deploy/set-up.sh back"];
+    await undisturbed(() => {
+      expect(host.must("dpkg -i --force-downgrade /share/released.deb")).not.toContain("ignores stops");
+      expect(host.run("dpkg -i /share/faulty.deb").output).toContain("was rolled back");
+    });
+    expect(release()).toMatch(released);
+    expect(host.must("systemctl is-active berth-agent berth-dead-man")).toBe("active\nactive\n");
+
+    await undisturbed(() => host.must("dpkg -i /share/second.deb"));
+    await expect.poll(() => host.run("berth cordon --anyway").status, patient).toBe(0);
+    await undisturbed(() => expect(host.must(back)).toMatch(/ignores stops and cordons[\s\S]*is now active/));
+    expect(release()).toMatch(released);
+    expect(host.must("berth get guests")).toMatch(/web1 +running/);
+
+    await undisturbed(() => host.must(back));
+    await expect.poll(() => host.run("berth uncordon").status, patient).toBe(0);
+  }, 600_000);
+
+  it("is not removed while it owns guests; the last host leaves its fleet, and the guests run on without Berth", async () => {
+    const refused = host.run("dpkg -r berth");
+    expect(refused).toMatchObject({ status: 1, output: expect.stringMatching(/"web1"[\s\S]*berth fleet leave/) });
+    const before = processes();
+    host.must("berth fleet leave --operator test");
+    expect(host.must("dpkg -r berth")).toMatch(/policy \(\/etc\/berth\) are kept[\s\S]*A purge/);
+    await executing();
+    expect(processes()).toEqual(before);
+    expect(host.run("pgrep -f 'berth.js (agent|dead-man)'").output).toBe("");
+    expect(host.must("ls /etc/berth/policy")).toBe("promises.cf\n");
+  }, 300_000);
+
+  it("leaves no guest behind, when it is removed by force, that another host may start", async () => {
+    host.must("virsh destroy web1; dpkg -i /share/first.deb");
+    host.must("berth fleet init --host h1 --listen /ip4/127.0.0.1/tcp/7946 --tokens 1 > /run/token");
+    await expect.poll(() => host.run("virsh domstate web1").output, patient).toContain("running");
+    const witness = "--witness --host w --state-dir /var/lib/witness --listen /ip4/127.0.0.2/tcp/7946";
+    host.must(`berth fleet join $(cat /run/token) ${witness}`);
+    expect(host.must("/usr/lib/berth/current/deploy/set-up.sh uninstall --force")).toContain("powering off web1");
+    expect(host.must("virsh list --name")).toBe("stray\n\n");
+    expect(host.must("dpkg -P berth")).toContain("removing /var/lib/berth");
+    expect(host.must("ls -d /etc/berth /var/lib/berth /run/berth /usr/lib/berth 2> /dev/null || true")).toBe("");
+  }, 300_000);
+});

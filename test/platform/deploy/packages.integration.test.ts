@@ -1,0 +1,125 @@
+/** What users get: npm's package outside of any checkout, the libvirt client alone, and the Debian package in a root of its own. */
+import { execFileSync, spawnSync } from "node:child_process";
+import { createHash } from "node:crypto";
+import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { dirname, join } from "node:path";
+import { fileURLToPath } from "node:url";
+import { afterAll, beforeAll, describe, expect, it } from "vitest";
+
+const checkout = fileURLToPath(new URL("../../..", import.meta.url));
+const directory = mkdtempSync(join(tmpdir(), "berth-packages-"));
+afterAll(() => rmSync(directory, { recursive: true, force: true }));
+
+/** Packs what is in `source`, and installs it into an empty project. Node is this one: nothing is fetched. */
+function installed(source: string): string {
+  const name = execFileSync("npm", ["pack", "--silent", "--pack-destination", directory, source], {
+    cwd: checkout,
+    encoding: "utf8",
+  });
+  const project = mkdtempSync(join(directory, "project-"));
+  writeFileSync(join(project, "package.json"), "{}");
+  const tarball = join(directory, name.trim().split("\n").at(-1) ?? "");
+  execFileSync("npm", ["install", "--silent", "--offline", "--omit=optional", tarball], { cwd: project });
+  return project;
+}
+
+describe("npm's package", () => {
+  it("gives a berth that checks a policy, converges a host and watches it, with no checkout and no other package", () => {
+    const project = installed(".");
+    expect(readdirSync(join(project, "node_modules")).filter((name) => !name.startsWith("."))).toEqual(["berth"]);
+    const berth = (...args: readonly string[]) => {
+      const environment = { HOME: directory, PATH: `${dirname(process.execPath)}:/usr/bin:/bin` };
+      return spawnSync(join(project, "node_modules/.bin/berth"), args, {
+        cwd: project,
+        encoding: "utf8",
+        env: environment,
+      });
+    };
+    expect(berth("--version").stdout).toMatch(/^\d+\.\d+\.\d+\+[0-9a-f]{10}(\.dirty)?\n$/);
+    const policy = join(project, "node_modules/berth/deploy/examples/web-shop.cf");
+    expect(berth("check", policy)).toMatchObject({ status: 0 });
+    expect(berth("demo", "--one-host")).toMatchObject({ status: 0, stdout: expect.stringMatching(/running/) });
+    expect(berth("dead-man", "--help")).toMatchObject({ status: 0 });
+  });
+});
+
+describe("node-libvirt", () => {
+  it("installs alone, and is imported by plain JavaScript, with its types beside it", () => {
+    execFileSync(process.execPath, ["packages/node-libvirt/build/package.ts"], { cwd: checkout });
+    const project = installed("./packages/node-libvirt/dist");
+    const program =
+      "import { connect, LibvirtError } from 'node-libvirt'; console.log(typeof connect, LibvirtError.name)";
+    const { stdout } = spawnSync(process.execPath, ["--input-type=module", "-e", program], {
+      cwd: project,
+      encoding: "utf8",
+    });
+    expect(stdout).toBe("function LibvirtError\n");
+    expect(existsSync(join(project, "node_modules/node-libvirt/index.d.ts"))).toBe(true);
+  });
+});
+
+describe("the Debian package", { tags: "dpkg" }, () => {
+  const root = join(directory, "root");
+  const build = (environment: Readonly<Record<string, string>>) =>
+    execFileSync("deploy/deb.sh", [mkdtempSync(join(directory, "deb-"))], {
+      cwd: checkout,
+      encoding: "utf8",
+      env: { ...process.env, DEB_COMPRESS: "-Znone", ...environment },
+    }).trim();
+  const dpkg = (...args: readonly string[]) => {
+    // An ordinary user has no sbin in PATH.
+    const force = "--force-script-chrootless,depends,not-root,bad-path";
+    const all = [`--root=${root}`, force, "--log=/dev/null", ...args];
+    const { status, stdout, stderr } = spawnSync("dpkg", all, { encoding: "utf8" });
+    return { status, output: stdout + stderr };
+  };
+  let file: string;
+
+  beforeAll(() => {
+    for (const name of ["info", "updates", "triggers"])
+      mkdirSync(join(root, "var/lib/dpkg", name), { recursive: true });
+    for (const name of ["status", "available"]) writeFileSync(join(root, "var/lib/dpkg", name), "");
+    file = build({});
+  });
+
+  it("is the same bytes each time, whatever the time zone", () => {
+    const sum = (path: string) => createHash("sha256").update(readFileSync(path)).digest("hex");
+    expect(sum(build({ TZ: "Asia/Tokyo" }))).toBe(sum(file));
+  });
+
+  it("has a bill of materials: its Node, and the libraries in it as the lockfile has them, but no tool", () => {
+    const unpack = 'dpkg-deb --fsys-tarfile "$0" | tar xO ./usr/share/doc/berth/sbom.cdx.json';
+    const bom = JSON.parse(execFileSync("sh", ["-c", unpack, file], { encoding: "utf8" }));
+    const listed = bom.components.map(({ name, version }: Record<string, string>) => `${name} ${version}`);
+    const { packages } = JSON.parse(readFileSync(join(checkout, "package-lock.json"), "utf8"));
+    const locked = (name: string) => `${name} ${packages[`node_modules/${name}`].version}`;
+    const inside = ["libp2p", "@libp2p/crypto", "classic-level", "commander"].map(locked);
+    expect(listed).toEqual(expect.arrayContaining([`node ${process.versions.node}`, ...inside]));
+    expect(listed).not.toContain(locked("vitest"));
+  });
+
+  it("puts a whole host in place, with Node in it; leaves policy and keys when it is removed, and takes them in a purge", () => {
+    const into = dpkg("-i", file);
+    expect(into, into.output).toMatchObject({ status: 0 });
+    const berth = join(root, "usr/lib/berth/current/packages/cli/bin/berth.js");
+    expect(
+      spawnSync(berth, ["--version"], { encoding: "utf8", env: { HOME: directory, PATH: "/usr/bin:/bin" } }).status,
+    ).toBe(0);
+    expect(readdirSync(join(root, "etc/systemd/system/multi-user.target.wants"))).toContain("berth-agent.path");
+    const manPage = join(root, "usr/share/man/man1/berth.1.gz");
+    expect(execFileSync("gzip", ["-dc", manPage], { encoding: "utf8" })).toContain(".TH BERTH 1");
+    writeFileSync(join(root, "var/lib/berth/host.key"), "key");
+
+    writeFileSync(join(root, "var/lib/berth/owned-guests"), '["web1"]\n');
+    expect(dpkg("-r", "berth")).toMatchObject({ status: 1, output: expect.stringContaining("berth drain") });
+    expect(existsSync(berth)).toBe(true);
+    rmSync(join(root, "var/lib/berth/owned-guests"));
+
+    expect(dpkg("-r", "berth").status).toBe(0);
+    expect([berth, manPage].filter((path) => existsSync(path))).toEqual([]);
+    expect(existsSync(join(root, "var/lib/berth/host.key"))).toBe(true);
+    expect(dpkg("-P", "berth").status).toBe(0);
+    expect(existsSync(join(root, "var/lib/berth"))).toBe(false);
+  });
+});

@@ -1,0 +1,247 @@
+/** deploy/set-up.sh on a root of its own (DESTDIR): nothing of this machine is touched, and nothing is started. */
+import { execFile, spawnSync } from "node:child_process";
+import {
+  cpSync,
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  readlinkSync,
+  rmSync,
+  statSync,
+  symlinkSync,
+  writeFileSync,
+} from "node:fs";
+import { tmpdir } from "node:os";
+import { dirname, join } from "node:path";
+import { fileURLToPath } from "node:url";
+import { promisify } from "node:util";
+import { afterEach, beforeEach, describe, expect, it } from "vitest";
+
+const checkout = fileURLToPath(new URL("../../..", import.meta.url)).replace(/\/$/, "");
+const releases = "/usr/lib/berth";
+const launcher = `${releases}/current/packages/cli/bin/berth.js`;
+const hookInDirectory = "/etc/libvirt/hooks/qemu.d/50-berth";
+const hookAlone = "/etc/libvirt/hooks/qemu";
+
+let root: string;
+
+beforeEach(() => {
+  root = mkdtempSync(join(tmpdir(), "berth-set-up-"));
+});
+
+afterEach(() => {
+  rmSync(root, { recursive: true, force: true });
+});
+
+describe("deploy/set-up.sh", () => {
+  it("puts units, hook, folders, command and a configuration in place, and says what comes next", () => {
+    const { status, output } = setUp();
+    expect({ status, output }).toMatchObject({ status: 0 });
+    expect(filesBelow(root).filter((path) => !path.startsWith(releases))).toEqual([
+      "/etc/berth/config.yaml",
+      "/etc/libvirt/hooks/libxl.d/50-berth",
+      "/etc/libvirt/hooks/lxc.d/50-berth",
+      hookInDirectory,
+      "/etc/needrestart/conf.d/berth.conf",
+      "/etc/systemd/system/berth-agent.path",
+      "/etc/systemd/system/berth-agent.service",
+      "/etc/systemd/system/berth-dead-man.service",
+      "/etc/ufw/applications.d/berth",
+      "/usr/lib/firewalld/services/berth-direct.xml",
+      "/usr/lib/firewalld/services/berth-status.xml",
+      "/usr/lib/firewalld/services/berth.xml",
+      "/usr/local/bin/berth",
+      "/usr/local/share/man/man1/berth.1",
+    ]);
+    expect(output).toContain("berth fleet init");
+    expect(statSync(join(root, "/var/lib/berth")).mode & 0o777).toBe(0o700);
+    expect(read("/etc/systemd/system/berth-agent.service")).toContain(`ExecStart=${launcher} agent`);
+    expect(filesBelow(join(root, "etc")).filter((path) => read(`/etc${path}`).includes("@BERTH@"))).toEqual([]);
+  });
+
+  it("changes nothing when it runs again, and keeps a configuration that an operator edited", () => {
+    setUp();
+    writeFileSync(join(root, "/etc/berth/config.yaml"), "classes: [rack_b]\n");
+    const { status, output } = setUp();
+    expect(status).toBe(0);
+    expect(output).not.toMatch(/^(wrote|created)/m);
+    expect(read("/etc/berth/config.yaml")).toBe("classes: [rack_b]\n");
+  });
+
+  it("leaves another tool's hook beside its own where libvirt asks a folder of them", () => {
+    write(hookAlone, "#!/bin/sh\nexit 0\n");
+    expect(setUp().status).toBe(0);
+    expect(read(hookAlone)).toBe("#!/bin/sh\nexit 0\n");
+    expect(existsSync(join(root, hookInDirectory))).toBe(true);
+  });
+
+  it("installs the one hook that an older libvirt asks, and never over another tool's", () => {
+    expect(setUp({ BERTH_LIBVIRT_VERSION: "6.4.0" }).status).toBe(0);
+    expect(read(hookAlone)).toContain(`berth="${launcher}"`);
+    write(hookAlone, "#!/bin/sh\nexit 0\n");
+    const { status, output } = setUp({ BERTH_LIBVIRT_VERSION: "6.4.0" });
+    expect({ status, output }).toMatchObject({
+      status: 1,
+      output: expect.stringContaining("was not installed by Berth"),
+    });
+    expect(read(hookAlone)).toBe("#!/bin/sh\nexit 0\n");
+  });
+
+  it("keeps a whole release in a folder of its own, and the one before as the way back", () => {
+    setUp();
+    const first = readlinkSync(join(root, releases, "current"));
+    expect(first).toMatch(/^\d+\.\d+\.\d+.*-[0-9a-f]{8}$/);
+    const command = join(root, launcher);
+    expect(spawnSync(command, ["--version"], { encoding: "utf8", env: {} }).stdout).toContain(first.slice(0, -9));
+    expect(setUp({}, "back")).toMatchObject({ status: 1, output: expect.stringContaining("no earlier release") });
+    const second = "9.9.9-00000000";
+    cpSync(join(root, releases, first), join(root, releases, second), { recursive: true });
+    symlinkSync(second, join(root, releases, "previous"));
+    expect(setUp({}, "back").status).toBe(0);
+    expect(readlinkSync(join(root, releases, "current"))).toBe(second);
+    expect(setUp().status).toBe(0);
+    expect(readlinkSync(join(root, releases, "current"))).toBe(first);
+    expect(readlinkSync(join(root, releases, "previous"))).toBe(second);
+  });
+
+  it("takes away what it made and leaves configuration, policy and state", () => {
+    setUp();
+    write("/var/lib/berth/host.key", "key");
+    write("/etc/libvirt/hooks/qemu.d/10-other", "#!/bin/sh\nexit 0\n");
+    expect(setUp({}, "uninstall").status).toBe(0);
+    expect(filesBelow(root)).toEqual([
+      "/etc/berth/config.yaml",
+      "/etc/libvirt/hooks/qemu.d/10-other",
+      "/var/lib/berth/host.key",
+    ]);
+  });
+
+  it("does not leave a host that still owns guests unless it is told twice", () => {
+    setUp();
+    write("/var/lib/berth/owned-guests", '["web1"]\n');
+    const { status, output } = setUp({}, "uninstall");
+    expect({ status, output }).toMatchObject({ status: 1, output: expect.stringContaining("berth drain") });
+    expect(existsSync(join(root, "/etc/systemd/system/berth-dead-man.service"))).toBe(true);
+    expect(setUp({}, "uninstall", "--force").status).toBe(0);
+  });
+});
+
+describe("the units", () => {
+  const unit = (name: string) => readFileSync(`${checkout}/deploy/systemd/${name}.service`, "utf8");
+
+  it("are units that systemd accepts", { tags: "systemd" }, async () => {
+    setUp();
+    const directory = join(root, "/etc/systemd/system");
+    const paths = readdirSync(directory)
+      .filter((name) => name.startsWith("berth-"))
+      .map((name) => join(directory, name));
+    // systemd looks whether the program is there, and on this machine it is in another root.
+    for (const path of paths)
+      writeFileSync(path, readFileSync(path, "utf8").replaceAll(releases, join(root, releases)));
+    const { stderr } = await promisify(execFile)("systemd-analyze", ["verify", ...paths]);
+    expect(stderr).toBe("");
+  });
+
+  it("end the agent before libvirt-guests at shutdown, and the dead-man after it", () => {
+    expect(unit("berth-agent")).toMatch(/^After=libvirt-guests\.service$/m);
+    expect(unit("berth-dead-man")).toMatch(/^Before=.*libvirt-guests\.service/m);
+  });
+
+  it("start libvirt only once the dead-man has polled, and end a dead-man that is silent, also one that is stopped", () => {
+    const text = unit("berth-dead-man");
+    expect(text).toMatch(/^Before=libvirtd\.service virtqemud\.service/m);
+    expect(text).toMatch(/^Type=notify$/m);
+    expect(text).toMatch(/^WatchdogSec=/m);
+    // SIGABRT would wait in a stopped process for ever.
+    for (const name of ["berth-agent", "berth-dead-man"]) expect(unit(name)).toMatch(/^WatchdogSignal=SIGKILL$/m);
+  });
+
+  it("never end the dead-man because the agent ends", () => {
+    expect(unit("berth-dead-man")).not.toMatch(/^(PartOf|BindsTo|Requires|Requisite|StopPropagatedFrom)=/m);
+    expect(unit("berth-agent")).not.toMatch(/^(Conflicts|PropagatesStopTo|RefuseManualStart)=/m);
+    for (const name of ["berth-agent", "berth-dead-man"]) {
+      expect(unit(name)).toMatch(/^RuntimeDirectoryPreserve=yes$/m);
+    }
+  });
+
+  it("start the agent once a fleet is there, and let it be stopped afterwards", () => {
+    const path = readFileSync(`${checkout}/deploy/systemd/berth-agent.path`, "utf8");
+    expect(path).toMatch(/^PathChanged=\/var\/lib\/berth\/fleet\.json$/m);
+    // PathExists would start it again at once.
+    expect(path).not.toMatch(/^PathExists=/m);
+  });
+
+  it("rank the agent above other services for CPU, I/O and memory, and the dead-man above the agent", () => {
+    const setting = (name: string, key: string) => Number(new RegExp(`^${key}=(.*)$`, "m").exec(unit(name))?.[1]);
+    for (const [key, usual, sign] of [
+      ["CPUWeight", 100, 1],
+      ["IOWeight", 100, 1],
+      ["OOMScoreAdjust", 0, -1],
+    ] as const) {
+      expect(sign * setting("berth-agent", key)).toBeGreaterThan(sign * usual);
+      expect(sign * setting("berth-dead-man", key)).toBeGreaterThan(sign * setting("berth-agent", key));
+    }
+  });
+
+  it("let Node compile", () => {
+    for (const name of ["berth-agent", "berth-dead-man"]) expect(unit(name)).not.toMatch(/^MemoryDenyWriteExecute=/m);
+  });
+});
+
+describe("libvirt's hook", () => {
+  it("asks only before a guest starts, and only on a host of a fleet", () => {
+    const state = join(root, "state");
+    const place = join(root, "berth");
+    write("/berth/packages/cli/bin/berth.js", '#!/bin/sh\necho "asked: $*"; cat\nexit 1\n', 0o755);
+    const text = readFileSync(`${checkout}/deploy/libvirt-hook.sh`, "utf8").replaceAll("@BERTH@", place);
+    write("/hook", text, 0o755);
+    const hook = (operation: string) =>
+      spawnSync(join(root, "hook"), ["web1", operation, "begin", "-"], {
+        env: { ...process.env, BERTH_STATE_DIR: state, BERTH_RUN_DIR: join(root, "run") },
+        input: "<domain/>",
+        encoding: "utf8",
+      });
+    expect(hook("prepare").status).toBe(0);
+    write("/state/fleet.json", "{}");
+    write("/state/owned-guests", '["web1"]');
+    for (const operation of ["start", "started", "stopped", "release", "reconnect"]) {
+      expect(hook(operation)).toMatchObject({ status: 0, stdout: "" });
+    }
+    expect(hook("prepare")).toMatchObject({ status: 1, stdout: "asked: hook qemu -- web1 prepare begin -\n<domain/>" });
+    // What a living agent says that it starts is not asked about; a dead one's word counts for nothing.
+    write("/run/own-starts", `${process.pid}\nweb1\n`);
+    expect(hook("prepare")).toMatchObject({ status: 0, stdout: "" });
+    write("/run/own-starts", `${process.pid}\nweb10\n`);
+    expect(hook("prepare").status).toBe(1);
+    write("/run/own-starts", "4194305\nweb1\n");
+    expect(hook("prepare").status).toBe(1);
+    rmSync(place, { recursive: true });
+    expect(hook("prepare").status).toBe(0);
+  });
+});
+
+function setUp(environment: Readonly<Record<string, string>> = {}, ...args: readonly string[]) {
+  const { status, stdout, stderr } = spawnSync(`${checkout}/deploy/set-up.sh`, args, {
+    env: { ...process.env, BERTH_LIBVIRT_VERSION: "9.0.0", ...environment, DESTDIR: root },
+    encoding: "utf8",
+  });
+  return { status, output: stdout + stderr };
+}
+
+function read(path: string): string {
+  return readFileSync(join(root, path), "utf8");
+}
+
+function write(path: string, text: string, mode = 0o644): void {
+  mkdirSync(dirname(join(root, path)), { recursive: true });
+  writeFileSync(join(root, path), text, { mode });
+}
+
+function filesBelow(directory: string): string[] {
+  return readdirSync(directory, { recursive: true, withFileTypes: true })
+    .filter((entry) => entry.isFile())
+    .map((entry) => join(entry.parentPath, entry.name).slice(directory.length))
+    .sort();
+}

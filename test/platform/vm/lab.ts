@@ -1,0 +1,64 @@
+/** What machines need before they can be switched on: the image, and a disk with Berth's package. */
+import { execFileSync } from "node:child_process";
+import { mkdirSync, mkdtempSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { buildDebianPackage } from "../../support/debian-package.ts";
+import { tickingRom } from "../../support/fleet/ticking-guest.ts";
+import { guestPolicy, guestXml } from "./guest-policy.ts";
+import { debianImage } from "./image.ts";
+import { Machine, type MachineInit } from "./machine.ts";
+
+/** Machines of one test, on one wire. */
+export class Lab {
+  readonly folder = mkdtempSync(join(tmpdir(), "berth-vm-"));
+  readonly guests: readonly string[];
+  readonly #machines: Machine[] = [];
+  // Two runs side by side hear each other otherwise.
+  readonly #wire = 20_000 + (process.pid % 20_000);
+
+  constructor(init: { readonly guests: readonly string[] }) {
+    this.guests = init.guests;
+    this.#packLoad();
+  }
+
+  /** A machine of its own disk, switched on, with Berth's package in /var/tmp, and nothing installed. */
+  async machine(name: string, more: Partial<MachineInit> = {}): Promise<Machine> {
+    const directory = join(this.folder, name);
+    const image = debianImage("kvm");
+    mkdirSync(directory);
+    execFileSync("cp", ["--sparse=always", "--reflink=auto", join(image, "root.img"), join(directory, "disk.img")]);
+    const number = this.#machines.length + 1;
+    const places = { name, number, image, folder: directory, load: join(this.folder, "load.tar"), wire: this.#wire };
+    const machine = new Machine({ watchdog: false, guests: this.guests, ...places, ...more });
+    this.#machines.push(machine);
+    await machine.powerOn();
+    const network = `[Match]\\nName=e*\\n[Network]\\nAddress=10.79.0.${number}/24\\n`;
+    await machine.must(
+      [
+        `hostnamectl set-hostname ${name}`,
+        `printf '${network}' > /etc/systemd/network/20-wire.network`,
+        "networkctl reload",
+        "tar -xf /dev/vdb -C /var/tmp",
+      ].join(" && "),
+    );
+    return machine;
+  }
+
+  async close(): Promise<void> {
+    await Promise.all(this.#machines.map((machine) => machine.powerOff()));
+    rmSync(this.folder, { recursive: true, force: true });
+  }
+
+  /** What a person copies to a host: the package. With it go the guests' ROM, their policy, and their definitions for starts by hand. */
+  #packLoad(): void {
+    const tree = join(this.folder, "load");
+    mkdirSync(tree);
+    renameSync(buildDebianPackage(tree), join(tree, "berth.deb"));
+    writeFileSync(join(tree, "ticking.rom"), tickingRom("qemu"));
+    writeFileSync(join(tree, "promises.cf"), guestPolicy(this.guests));
+    writeFileSync(join(tree, "stray.xml"), guestXml("stray", "/dev/null"));
+    execFileSync("tar", ["-C", tree, "-cf", join(this.folder, "load.tar"), "."]);
+    rmSync(tree, { recursive: true });
+  }
+}

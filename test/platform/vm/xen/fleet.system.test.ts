@@ -1,0 +1,119 @@
+/**
+ * Two hosts of Xen and a witness, as docs/installation.md makes them: the package, systemd's units with their hardening, libvirt's hook. Whether
+ * the guest executes is told by its own signs of life, on the clock of this machine. `npm run xen`
+ */
+import { spawnSync } from "node:child_process";
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { afterAll, beforeAll, beforeEach, expect, it, vi } from "vitest";
+import { fleetPolicy } from "../../../../packages/agent/test/dead-man/fleet-policy.ts";
+import type { Machine } from "../machine.ts";
+import { describeXen } from "./suite.ts";
+import { xenGuestXml } from "./xen-host.ts";
+import { besideAddress, hostMemory, XenLab } from "./xen-lab.ts";
+
+const patient = { timeout: 600_000, interval: 2_000 };
+const launcher = join(import.meta.dirname, "../../../../packages/cli/bin/berth.js");
+const virsh = "virsh -c xen:///system";
+/** More than the host's Linux has: it is placed only if Xen is asked what is free. */
+const spec = xenGuestXml("web1").replace(">32<", `>${hostMemory.dom0Mib + 64}<`);
+const policy = fleetPolicy([{ name: "web1", type: "xen", state: "running", resources: { env_spec: spec } }]);
+
+let lab: XenLab;
+let hosts: readonly [Machine, Machine];
+
+const witnessConfig = () => ["--config", join(lab.folder, "witness.yaml")] as const;
+const ticksOf = (host: Machine) => host.ticks.get("web1") ?? [];
+const flagsOn = async (host: Machine) => /^web1 .* ([-a-z]{6}) /m.exec(await host.must("xl list"))?.[1] ?? "gone";
+
+async function installed(name: string): Promise<Machine> {
+  const host = await lab.host(name, ["web1"]);
+  await host.must(`set -e
+    dpkg --force-unsafe-io -i /var/tmp/berth.deb
+    cat > /etc/berth/policy/promises.cf <<'END'\n${policy}\nEND
+    # systemd would else end an agent that a test has stopped, and the next one be back before its lease is over.
+    mkdir /etc/systemd/system/berth-agent.service.d
+    printf '[Service]\\nWatchdogSec=0\\n' > /etc/systemd/system/berth-agent.service.d/stays.conf
+    systemctl daemon-reload
+    systemd-run -q sh -c 'xenstore-watch /local/domain | grep --line-buffered data/tick > /dev/virtio-ports/ticks.web1'`);
+  return host;
+}
+
+async function startWitness(token: string): Promise<void> {
+  const [, config] = witnessConfig();
+  writeFileSync(config, JSON.stringify({ state_dir: join(lab.folder, "w"), run_dir: join(lab.folder, "w-run") }));
+  const own = ["--host", "w", "--listen", `/ip4/${besideAddress}/tcp/7946`, "--config", config];
+  // Its clock is real, so an emulated host that is busy may answer it too late.
+  await vi.waitFor(() => lab.run(launcher, "fleet", "join", token, "--witness", ...own), patient);
+  lab.beside(launcher, "agent", "--config", config).stdout.resume();
+}
+
+/** Waits for a sign of life from one of these hosts. @returns that host, and the other one */
+function executing(among: readonly Machine[] = hosts): Promise<readonly [owner: Machine, other: Machine]> {
+  const since = performance.now();
+  return vi.waitFor(() => {
+    const owner = among.find((host) => (ticksOf(host).at(-1) ?? 0) > since);
+    if (owner === undefined) throw new Error(`web1 does not execute on ${among.map(({ name }) => name).join(" or ")}`);
+    return [owner, owner === hosts[0] ? hosts[1] : hosts[0]] as const;
+  }, patient);
+}
+
+/** Has the other host take the guest over, and holds that its first sign of life there came after its last one here. */
+async function takeover(fault: (owner: Machine) => Promise<unknown>): Promise<Machine> {
+  const [owner, other] = await executing();
+  const atMs = performance.now();
+  await fault(owner);
+  await executing([other]);
+  const firstMs = ticksOf(other).find((ms) => ms > atMs) ?? 0;
+  await executing([other]);
+  const lastMs = ticksOf(owner).at(-1) ?? 0;
+  const after = (ms: number) => `${((ms - atMs) / 1000).toFixed(0)} s`;
+  console.log(`last seen on ${owner.name} after ${after(lastMs)}, first on ${other.name} after ${after(firstMs)}`);
+  expect(lastMs).toBeLessThan(firstMs);
+  return owner;
+}
+
+async function tellJournals(): Promise<void> {
+  for (const host of hosts) console.log((await host.run("xl list; journalctl -n 50 --no-pager -u 'berth-*'")).out);
+}
+
+describeXen("a fleet of Xen hosts", () => {
+  beforeAll(async () => {
+    lab = await XenLab.open({ withPackage: true });
+    hosts = await Promise.all([installed("h1"), installed("h2")]);
+    const founding = "berth fleet init --profile wan --tokens 2 --listen /ip4/10.79.0.1/tcp/7946 2> /dev/null";
+    const [first = "", second = ""] = (await hosts[0].must(founding)).trim().split("\n");
+    const joining = `berth fleet join ${second} --listen /ip4/10.79.0.2/tcp/7946`;
+    await vi.waitFor(() => hosts[1].must(joining), patient);
+    await startWitness(first);
+  }, 1_800_000);
+  afterAll(() => lab?.close());
+  beforeEach(({ onTestFailed }) => onTestFailed(tellJournals, 60_000));
+
+  it("runs its guest on one host, and libvirt's hook keeps the other from starting it by hand", async () => {
+    const [owner, other] = await executing();
+    const status = () => spawnSync(launcher, ["status", "-o", "json", ...witnessConfig()], { encoding: "utf8" }).stdout;
+    await vi.waitFor(() => expect(status()).toContain('"voters_total": 3'), patient);
+    const xml = await owner.must(`${virsh} dumpxml --inactive web1`);
+    const byHand = await other.run(`${virsh} create /dev/stdin <<'END'\n${xml}\nEND`);
+    expect(byHand).toMatchObject({ status: 1, out: expect.stringContaining("berth: web1 ") });
+    expect(ticksOf(other)).toEqual([]);
+  });
+
+  it("has the dead-man stop the guest of a host whose agent and libvirtd hang, before the other host starts it", async () => {
+    const signal = (host: Machine, name: string) => host.must(`systemctl kill -s ${name} berth-agent libvirtd`);
+    const hung = await takeover((owner) => signal(owner, "STOP"));
+    const told = await hung.must("journalctl -q --no-pager -u berth-dead-man");
+    expect(told).toContain("DISK_LET_GO web1");
+    expect(await flagsOn(hung)).toContain("p");
+    const ticks = ticksOf(hung).length;
+    await signal(hung, "CONT");
+    await vi.waitFor(async () => expect(await hung.must(`${virsh} domstate web1`)).toContain("shut off"), patient);
+    expect(await flagsOn(hung)).toBe("gone");
+    expect(ticksOf(hung)).toHaveLength(ticks);
+  });
+
+  it("starts the guest of a host that has lost its power on the other one", async () => {
+    await takeover((owner) => owner.powerOff());
+  });
+});

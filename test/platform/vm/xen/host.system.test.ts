@@ -1,0 +1,27 @@
+/** One host of Xen: the contract of hypervisors, the five states, and what only Xen has. `npm run xen` */
+import { afterAll, beforeAll } from "vitest";
+import { describeHypervisorContract } from "../../../../packages/agent/test/drivers/hypervisor-contract.ts";
+import { describeStateMatrix } from "../../../../packages/agent/test/drivers/state-matrix.ts";
+import { Shells } from "./shells.ts";
+import { describeXen } from "./suite.ts";
+import { xenHost } from "./xen-host.ts";
+import { XenLab } from "./xen-lab.ts";
+import { describeXenWays } from "./xen-ways.ts";
+
+describeXen("a host of Xen", () => {
+  let lab: XenLab | undefined;
+  let shells: Shells;
+  let uri: string;
+
+  beforeAll(async () => {
+    lab = await XenLab.open({ withPackage: false });
+    const machine = await lab.host("h1");
+    shells = new Shells(await lab.leadOut(machine, 1, "EXEC:sh,nofork"));
+    uri = `xen+unix:///system?socket=${await lab.leadOut(machine, 2, "UNIX:/run/libvirt/libvirt-sock")}`;
+  }, 1_800_000);
+  afterAll(() => lab?.close());
+
+  describeXenWays(() => ({ shells, uri }));
+  describeStateMatrix("states of Xen's guests", async () => xenHost(shells, uri));
+  describeHypervisorContract("the contract on Xen", async () => xenHost(shells, uri));
+});

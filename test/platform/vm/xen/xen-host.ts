@@ -1,0 +1,73 @@
+/** A host of Xen for the contract. The adapter runs out here, where it is fast: libvirt's socket is led out, and `xl` is run inside. */
+
+import type { MatrixHost } from "../../../../packages/agent/test/drivers/state-matrix.ts";
+import { openLibvirtHypervisor } from "../../../../packages/drivers/src/libvirt/libvirt-hypervisor.ts";
+import { XenHypervisor } from "../../../../packages/drivers/src/xen/xen-hypervisor.ts";
+import { Xl } from "../../../../packages/drivers/src/xen/xl.ts";
+import type { Shells } from "./shells.ts";
+import { guestKernel } from "./xen-lab.ts";
+
+/** A guest of `guest.c`. */
+export const xenGuestXml: MatrixHost["guestXml"] = (name, { uuid, vcpus = 1, vcpusMaximum = vcpus, deaf } = {}) =>
+  `<domain type='xen'>
+  <name>${name}</name>${uuid === undefined ? "" : `<uuid>${uuid}</uuid>`}
+  <memory unit='MiB'>32</memory>
+  <vcpu current='${vcpus}'>${vcpusMaximum}</vcpu>
+  <os><type machine='xenpv'>linux</type><kernel>${guestKernel}</kernel>${deaf === true ? "<cmdline>deaf</cmdline>" : ""}</os>
+  <devices></devices>
+</domain>`;
+
+const subnets = new Map<string, number>();
+
+/** A bridge with an address, and no firewall: its rules would take the emulated processor longer than libvirt is waited for. */
+function networkXml(name: string): string {
+  if (!subnets.has(name)) subnets.set(name, subnets.size);
+  const address = `<ip address='10.80.${subnets.get(name)}.1' prefix='24'/>`;
+  return `<network><name>${name}</name><forward mode='open'/><dns enable='no'/>${address}</network>`;
+}
+
+/** The `xl` of that machine. */
+export function xlOf(machine: Shells, isBroken = () => false): Xl {
+  return new Xl({
+    run: async (words) => {
+      if (isBroken()) return { failed: true, out: "", complaints: "cannot init xl context" };
+      const { status, out } = await machine.run(`/usr/lib/xen-4.17/bin/xl ${words.join(" ")}`);
+      return { failed: status !== 0, out, complaints: out };
+    },
+  });
+}
+
+/** @param uri of its libvirt. The machine outlives the host: it takes long to boot. */
+export function xenHost(machine: Shells, uri: string): MatrixHost {
+  let isXlBroken = false;
+  const open = async () =>
+    new XenHypervisor({ libvirt: await openLibvirtHypervisor(uri), xl: xlOf(machine, () => isXlBroken) });
+  const virsh = async (words: string, input = "") => {
+    await machine.must(`virsh -c xen:///system ${words} <<'END'\n${input}\nEND`);
+  };
+  return {
+    ...{ open, openHypervisor: open, networkXml },
+    // Signs of life cost the emulated processor time, and the contract waits for none.
+    guestXml: (name, init) => xenGuestXml(name, { ...init, deaf: true }),
+    type: "xen",
+    config: { uris: { xen: uri } },
+    volumeFolder: "/var/lib/libvirt/contract",
+    undefineOfActiveNetwork: "active transient",
+    // The driver gives no guest more processors than the host has, and this one has one.
+    refuses: { "set-vcpus of the next boot": /greater than max allowable/ },
+    differs: { "set-vcpus of the next boot": { transient: "OPERATION_INVALID" } },
+    arrangeTransient: (name) => virsh("create /dev/stdin", xenGuestXml(name, { deaf: true })),
+    arrangeTransientNetwork: (name) => virsh("net-create /dev/stdin", networkXml(name)),
+    arrangeCrashed: async (name) => {
+      await machine.must(`xl destroy ${name}; while [ -e /run/libvirt/libxl/${name}.xml ]; do sleep 0.5; done`);
+    },
+    // XenStore cannot be restarted, so its failure is imitated.
+    arrangeUnknown: async () => {
+      isXlBroken = true;
+      return async () => {
+        isXlBroken = false;
+      };
+    },
+    close: async () => {},
+  };
+}

@@ -1,0 +1,104 @@
+/** Hosts of Xen as Debian sets them up, each in an emulated machine, on a wire that is a network namespace of the test's own. */
+import { type ChildProcess, execFileSync, spawn } from "node:child_process";
+import { once } from "node:events";
+import { mkdirSync, mkdtempSync, renameSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { buildDebianPackage } from "../../../support/debian-package.ts";
+import { debianImage } from "../image.ts";
+import { Machine } from "../machine.ts";
+
+/** Where every host has the kernel of the guests (`guest.c`). */
+export const guestKernel = "/var/tmp/guest";
+/** Address on the wire of what runs `beside` the hosts. */
+export const besideAddress = "10.79.0.254";
+/** Memory of a host, and the part of it that its Linux has. */
+export const hostMemory = { memoryMib: 3072, dom0Mib: 1024 };
+
+/** The hosts of one test. */
+export class XenLab {
+  readonly folder = mkdtempSync(join(tmpdir(), "berth-xen-"));
+  readonly #machines: Machine[] = [];
+  readonly #processes: ChildProcess[] = [];
+  #namespace = "";
+
+  /** @param init.withPackage whether the hosts get Berth's package, as /var/tmp/berth.deb */
+  static async open(init: { readonly withPackage: boolean }): Promise<XenLab> {
+    const lab = new XenLab();
+    lab.#packLoad(init.withPackage);
+    const bridge = `ip link add wire up type bridge && ip address add ${besideAddress}/24 dev wire && ip link set lo up`;
+    const holder = lab.#start(["unshare", "--net", "sh", "-c", `${bridge}; echo; exec sleep infinity`]);
+    await once(holder.stdout, "readable");
+    lab.#namespace = `/proc/${holder.pid}/ns/net`;
+    return lab;
+  }
+
+  /** A host whose libvirt answers. @param guests those whose signs of life have a way out */
+  async host(name: string, guests: readonly string[] = []): Promise<Machine> {
+    const [image, directory] = [debianImage("xen"), join(this.folder, name)];
+    mkdirSync(directory);
+    execFileSync("cp", ["--sparse=always", "--reflink=auto", join(image, "root.img"), join(directory, "disk.img")]);
+    this.run("sh", "-c", `ip tuntap add ${name} mode tap && ip link set ${name} master wire up`);
+    const number = this.#machines.length + 1;
+    const places = {
+      image,
+      folder: directory,
+      load: join(this.folder, "load.tar"),
+      wire: { namespace: this.#namespace },
+    };
+    const machine = new Machine({ name, number, watchdog: false, guests, ...hostMemory, ...places });
+    this.#machines.push(machine);
+    await machine.powerOn();
+    await machine.must(`set -e
+      tar -xf /dev/vdb -C /var/tmp
+      printf '[Match]\\nName=e*\\n[Network]\\nAddress=10.79.0.${number}/24\\n' > /etc/systemd/network/20-wire.network
+      systemctl is-system-running --wait || true
+      networkctl reload
+      # Debian starts libvirtd beside the daemons of Xen, and it may have come first.
+      timeout 60 virsh -c xen:///system version || systemctl restart libvirtd`);
+    return machine;
+  }
+
+  /** Leads something of a host out of it, by way of a port on the wire. @param what in socat's words @returns a socket for it */
+  async leadOut(host: Machine, port: number, what: string): Promise<string> {
+    const socket = join(this.folder, host.name, `${port}.sock`);
+    await host.must(`systemd-run -q socat TCP-LISTEN:${port},fork,nodelay,backlog=64 ${what}`);
+    const there = `TCP:10.79.0.${this.#machines.indexOf(host) + 1}:${port},nodelay,retry=60`;
+    // Its first line says that it listens.
+    await once(this.beside("socat", "-d", "-d", `UNIX-LISTEN:${socket},fork,backlog=64`, there).stderr, "data");
+    return socket;
+  }
+
+  /** Runs a program of this machine on the wire, to its end. */
+  run(...words: readonly string[]): string {
+    return execFileSync("nsenter", [`--net=${this.#namespace}`, ...words], { encoding: "utf8" });
+  }
+
+  /** Starts one there, which lives as long as the lab. */
+  beside(...words: readonly string[]) {
+    return this.#start(["nsenter", `--net=${this.#namespace}`, ...words]);
+  }
+
+  async close(): Promise<void> {
+    await Promise.all(this.#machines.map((machine) => machine.powerOff()));
+    for (const child of this.#processes) child.kill("SIGKILL");
+    rmSync(this.folder, { recursive: true, force: true, maxRetries: 3 });
+  }
+
+  #start(words: readonly string[]) {
+    const child = spawn("setpriv", ["--pdeathsig", "KILL", ...words]);
+    this.#processes.push(child);
+    child.stderr.resume();
+    return child;
+  }
+
+  #packLoad(withPackage: boolean): void {
+    const tree = join(this.folder, "load");
+    mkdirSync(tree);
+    if (withPackage) renameSync(buildDebianPackage(tree), join(tree, "berth.deb"));
+    const bare = "-O1 -ffreestanding -mgeneral-regs-only -fno-stack-protector -fno-pie -no-pie -nostdlib -static";
+    execFileSync("gcc", [...bare.split(" "), "-o", join(tree, "guest"), join(import.meta.dirname, "guest.c")]);
+    execFileSync("tar", ["-cf", `${tree}.tar`, "-C", tree, "."]);
+    rmSync(tree, { recursive: true });
+  }
+}

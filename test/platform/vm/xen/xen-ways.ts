@@ -1,0 +1,162 @@
+/** Where Xen and libvirt's driver for it have ways of their own. */
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { BerthHost } from "../../../../packages/agent/src/converge/converge.ts";
+import { fleetPolicy, type GuestLine } from "../../../../packages/agent/test/dead-man/fleet-policy.ts";
+import { expectQuiet } from "../../../../packages/agent/test/drivers/state-matrix.ts";
+import { openContainerFenceDriver } from "../../../../packages/drivers/src/lxc/container-fence-driver.ts";
+import { XenFenceDriver } from "../../../../packages/drivers/src/xen/xen-fence-driver.ts";
+import { defaultConfig } from "../../../../packages/runtime/src/config/berth-config.ts";
+import { ContractGround, stepOf } from "../../../support/drivers/contract-host.ts";
+import { inWords } from "../../../support/drivers/domain-words.ts";
+import type { Shells } from "./shells.ts";
+import { xenGuestXml, xenHost, xlOf } from "./xen-host.ts";
+import { guestKernel, hostMemory } from "./xen-lab.ts";
+
+const patient = { timeout: 120_000, interval: 1_000 };
+
+/** Declares the tests. @param booted the host, once they run */
+export function describeXenWays(booted: () => { readonly shells: Shells; readonly uri: string }): void {
+  describe("Xen's own ways", () => {
+    const ground = new ContractGround();
+    let directory: string;
+    beforeAll(async () => {
+      directory = mkdtempSync(join(tmpdir(), "berth-xen-ways-"));
+      await ground.open(async () => xenHost(booted().shells, booted().uri));
+    });
+    afterAll(async () => {
+      await ground.close();
+      rmSync(directory, { recursive: true });
+    });
+    const inside = (line: string) => booted().shells.must(line);
+    const stateOf = async (name: string) => inWords(await ground.domainNamed(name));
+    const promised = (name: string, env_spec: string, type = "xen"): GuestLine => ({
+      name,
+      type,
+      state: "create",
+      resources: { env_spec },
+    });
+
+    async function converge(...lines: readonly GuestLine[]) {
+      const config = { ...defaultConfig, stateDir: directory, uris: { xen: booted().uri } };
+      await using berth = new BerthHost({ config, openHypervisor: () => ground.host.open() });
+      writeFileSync(join(directory, "policy.cf"), fleetPolicy(lines));
+      const report = await berth.converge({ files: [join(directory, "policy.cf")], ignoreLocks: true });
+      for (const { outcome, reason } of report.promises) expect(outcome, reason).not.toBe("failed");
+      expect(report.promises).toHaveLength(lines.length);
+      return report;
+    }
+
+    test("the host is no guest, and memory for guests is what its Linux has not", async () => {
+      const { domains, memory } = await ground.hypervisor.observe();
+      expect(domains.map(({ name }) => name)).not.toContain("Domain-0");
+      expect((memory?.totalKib ?? 0) / 1024 / (hostMemory.memoryMib - hostMemory.dom0Mib)).toBeCloseTo(1, 1);
+    });
+
+    test("a guest that hears powers off by itself when it is asked", async () => {
+      await converge(promised("hearing", xenGuestXml("hearing")));
+      await ground.perform({ kind: "shutdown-domain", domain: "hearing", timeoutMs: 120_000, askOnly: true });
+      expect(await stateOf("hearing")).toBe("off");
+      await ground.remove("hearing");
+    });
+
+    test("the dead-man pauses and ends a guest while libvirtd hangs, and only a lease lets it go on", async () => {
+      const driver = new XenFenceDriver({
+        rest: openContainerFenceDriver({ cgroupRoot: directory }),
+        xl: xlOf(booted().shells),
+      });
+      // xl would take this name for the host itself.
+      const named = { guest: "0", uuid: "" };
+      const seen = async () => (await driver.poll([named]))[0]?.state;
+      const withoutLibvirt = async (work: () => Promise<void>) => {
+        await inside("kill -STOP $(cat /run/libvirtd.pid)");
+        await work().finally(() => inside("kill -CONT $(cat /run/libvirtd.pid)"));
+      };
+      await ground.arrange("0", "running");
+      expect(await seen()).toBe("running");
+      await withoutLibvirt(async () => expect(await driver.suspend(named)).toBe("done"));
+      expect([await seen(), await stateOf("0")]).toEqual(["paused", "paused"]);
+      // The agent's own pause comes on top.
+      await ground.perform({ kind: "suspend-domain", domain: "0" });
+      const resume = stepOf({ kind: "resume-domain", domain: "0" });
+      let asked = 0;
+      const leaseEnds = () => {
+        asked += 1;
+        if (asked > 1) throw new Error("the lease is over");
+      };
+      await expect(ground.hypervisor.perform(resume, undefined, leaseEnds)).rejects.toThrow("the lease is over");
+      expect(await seen()).toBe("paused");
+      await ground.hypervisor.perform(resume);
+      expect(await seen()).toBe("running");
+      await withoutLibvirt(async () => {
+        driver.kill(named, undefined);
+        await expect.poll(seen, patient).toBe("off");
+      });
+      await expect.poll(() => stateOf("0"), patient).toBe("off");
+      await ground.remove("0");
+    });
+
+    test("a guest that was made with xl is seen, not started again, paused and ended", async () => {
+      await inside(`xl create -e /dev/null 'name="stray"' 'kernel="${guestKernel}"' 'extra="deaf"' memory=32`);
+      expect(await stateOf("stray")).toBe("running transient");
+      const line = { ...promised("stray", xenGuestXml("stray")), state: "suspended" };
+      await expect(converge(line)).rejects.toThrow("it was created with xl");
+      await ground.arrange("stray", "off");
+      await converge(line);
+      expect((await inside("xl list")).match(/^stray .*/gm)).toEqual([expect.stringContaining("p---")]);
+      await ground.remove("stray");
+      expect(await stateOf("stray")).toBe("absent");
+    });
+
+    test("a changed definition waits for the next start, and is then as promised", async () => {
+      await converge(promised("grown", ground.host.guestXml("grown")));
+      const larger = promised("grown", ground.host.guestXml("grown").replace(">32<", ">48<"));
+      expect((await converge(larger)).promises[0]?.pending).not.toEqual([]);
+      await ground.perform({ kind: "destroy-domain", domain: "grown" });
+      await converge(larger);
+      expect(await inside("xl list grown")).toMatch(/^grown +\d+ +48 /m);
+      expectQuiet(await converge(larger));
+      await ground.remove("grown");
+    });
+
+    test("a guest without XML is a whole machine with its disk, on its network", async () => {
+      const sized = { resources: { env_memory: "65536", env_disk: "16" }, interface: { env_network: "wired" } };
+      const lines = [
+        promised("wired", ground.host.networkXml("wired"), "xen_net"),
+        { name: "sized", type: "xen", state: "suspended", ...sized },
+      ];
+      // libvirt 9 makes it only for a network that has DNS or DHCP, and needs it for every one.
+      await inside("mkdir -p /var/lib/libvirt/dnsmasq");
+      await converge(...lines);
+      expect(await stateOf("sized")).toBe("paused");
+      expect(await inside("ls /sys/class/net/virbr*/brif; xl list -l sized")).toMatch(
+        /vif\d+\.0.*"hvm".*sized\.qcow2/s,
+      );
+      expectQuiet(await converge(...lines));
+      await converge(...lines.map((line) => ({ ...line, state: "delete" })));
+    });
+
+    test.each(["berth-dead-man", "berth-agent"])(
+      "xl ends a guest with a disk under the hardening of %s, and it starts again",
+      async (unit) => {
+        const text = readFileSync(join(import.meta.dirname, `../../../../deploy/systemd/${unit}.service`), "utf8");
+        const hardening =
+          text.slice(text.indexOf("NoNewPrivileges="), text.indexOf("[Install]")).match(/^\w+=.*/gm) ?? [];
+        const disk = `<disk type='file'><driver name='qemu' type='raw'/><source file='/var/lib/${unit}.img'/><target dev='xvda'/></disk>`;
+        const line = promised(unit, ground.host.guestXml(unit).replace("<devices>", `<devices>${disk}`));
+        await inside(`truncate -s 1M /var/lib/${unit}.img`);
+        await converge(line);
+        const orders = ["pause", "unpause", "destroy"].map((order) => `xl ${order} ${unit}`).join(" && ");
+        expect(
+          await inside(`systemd-run -qP --wait ${hardening.map((one) => `-p '${one}'`).join(" ")} sh -c '${orders}'`),
+        ).toBe("");
+        await expect.poll(() => stateOf(unit), patient).toBe("off");
+        await converge(line);
+        expectQuiet(await converge(line));
+        await ground.remove(unit);
+      },
+    );
+  });
+}

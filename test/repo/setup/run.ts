@@ -1,0 +1,27 @@
+/** `run.ts NAME... [--strict] [VITEST ARGUMENTS]`: runs the named suites. With `--strict` a skipped test fails the run. */
+import { existsSync } from "node:fs";
+import { fileURLToPath } from "node:url";
+import { inLoopbackNamespace } from "../../support/loopback-namespace.ts";
+import { unmet } from "./prerequisites.ts";
+import { requireSuites, suites } from "./suites.ts";
+
+const args = process.argv.slice(2);
+// The first argument must name a suite; after the names come options and file filters.
+const end = args.findIndex((arg, index) => arg.startsWith("-") || (index > 0 && !Object.hasOwn(suites, arg)));
+const names = end < 0 ? args : args.slice(0, end);
+requireSuites(names, "test:extended");
+
+const vitest = [
+  process.execPath,
+  fileURLToPath(new URL("../../../node_modules/vitest/vitest.mjs", import.meta.url)),
+  "run",
+  ...names.map((name) => `--project=${name}`),
+  ...args.slice(names.length).map((arg) => (arg === "--strict" ? "--mode=strict" : arg)),
+];
+// Tests kill whole hosts. Where pid 1 reaps no orphans, as in many containers, such a host would never be gone.
+const tini = "/usr/bin/tini";
+const isolated = names.every((name) => suites[name]?.loopbackOnly && unmet(suites[name].needs) === undefined);
+const command = isolated ? inLoopbackNamespace(vitest) : vitest;
+if (existsSync(tini)) process.execve?.(tini, [tini, "-s", "--", ...command], process.env);
+else process.execve?.(process.execPath, vitest, process.env);
+throw new Error("The tests need Linux and Node 24: run them through npm, after npm ci");

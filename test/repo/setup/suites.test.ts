@@ -1,0 +1,45 @@
+import { spawnSync } from "node:child_process";
+import { matchesGlob } from "node:path";
+import { fileURLToPath } from "node:url";
+import { expect, it } from "vitest";
+import { listFiles } from "../tidy/source-file.ts";
+import { excludedFrom, extendedSuites, suites } from "./suites.ts";
+
+const root = fileURLToPath(new URL("../../..", import.meta.url));
+const testFiles = listFiles(root).filter((path) => /\.(test|spec)\.[a-z]+$/.test(path));
+
+function suitesOf(path: string): string[] {
+  const matches = (globs: readonly string[]) => globs.some((glob) => matchesGlob(path, glob));
+  return Object.keys(suites).filter((name) => matches(suites[name]?.files ?? []) && !matches(excludedFrom(name)));
+}
+
+it.each([
+  ["packages/agent/test/a.test.ts", "unit"],
+  ["packages/agent/test/a.integration.test.ts", "integration"],
+  ["test/fleet/failures/a.system.test.ts", "system"],
+  ["test/fleet/migration/long/a.system.test.ts", "moves"],
+])("puts %s into %s", (path, suite) => {
+  expect(suitesOf(path)).toEqual([suite]);
+});
+
+it("puts every test file into exactly one suite", () => {
+  expect(testFiles.filter((path) => suitesOf(path).length !== 1)).toEqual([]);
+});
+
+it("finds no misspelt tier in a file name", () => {
+  expect(testFiles.filter((path) => !/\/[^./]+(\.property|\.integration|\.system)?\.test\.ts$/.test(path))).toEqual([]);
+});
+
+it("has no glob that matches nothing", () => {
+  const globs = Object.values(suites).flatMap(({ files }) => files);
+  expect(globs.filter((glob) => !testFiles.some((path) => matchesGlob(path, glob)))).toEqual([]);
+});
+
+it.each([[[]], [["nonsense"]]])("lists the extended suites when asked for %j", (args) => {
+  const { status, stderr } = spawnSync(process.execPath, ["test/repo/setup/run.ts", ...args], {
+    cwd: root,
+    encoding: "utf8",
+  });
+  expect(status).toBe(2);
+  for (const name of Object.keys(extendedSuites)) expect(stderr).toContain(`\n  ${name} `);
+});

@@ -1,0 +1,168 @@
+/**
+ * Which test file belongs to which suite. Its suffix puts a file into one of the three tiers that `npm test` runs,
+ * unless an extended suite lists it. Each suite is a Vitest project.
+ */
+import type { PrerequisiteName } from "./prerequisites.ts";
+
+export interface Suite {
+  readonly description: string;
+  /** Globs, relative to the repository's root. */
+  readonly files: readonly string[];
+  /** What every test of the suite needs. A single test or file names more with Vitest's `tags` or `@module-tag`. */
+  readonly needs: readonly PrerequisiteName[];
+  /** One file at a time, because each keeps two CPUs busy. */
+  readonly serial?: true;
+  /** When it runs alone, the tests themselves run in a network namespace that has only loopback. */
+  readonly loopbackOnly?: true;
+}
+
+export const tiers = {
+  unit: { description: "no daemons, no long simulations", files: ["**/*.test.ts"], needs: [] },
+  integration: {
+    description: "seed sweeps, mutants, real agents on the embedded hypervisor, the bundle",
+    files: ["**/*.integration.test.ts"],
+    needs: [],
+  },
+  system: { description: "real libvirt and QEMU", files: ["**/*.system.test.ts"], needs: ["libvirt"] },
+} as const satisfies Record<string, Suite>;
+
+/** Too slow for `npm test`, or in need of large packages: `npm run test:extended -- NAME`. */
+export const extendedSuites: Readonly<Record<string, Suite>> = {
+  ansible: {
+    description: "the Ansible playbook on two systemd hosts",
+    files: ["test/platform/deploy/ansible.system.test.ts"],
+    needs: ["libvirt", "systemd-host", "ansible"],
+  },
+  compose: {
+    description: "the fleet of docker-compose.yml, in a private Docker engine",
+    files: ["test/platform/compose/compose.system.test.ts"],
+    needs: ["docker"],
+  },
+  containers: {
+    description: "Linux containers as guests",
+    files: ["**/container*.system.test.ts"],
+    needs: ["libvirt", "lxc"],
+  },
+  debian13: {
+    description: "Debian 13: the system tier, the tutorial's transcript, and a rolling upgrade from Debian 12",
+    files: ["test/platform/debian13/*.test.ts"],
+    needs: ["libvirt", "systemd-host", "debian13", "agent-guest"],
+    serial: true,
+  },
+  editor: {
+    description: "the language server in Emacs",
+    files: ["packages/cli/test/editor/emacs.integration.test.ts"],
+    needs: ["emacs"],
+  },
+  everyday: {
+    description: "everyday work with guests on real hosts",
+    files: ["test/fleet/everyday/*.test.ts"],
+    needs: ["libvirt", "agent-guest", "systemd-host", "cloud-image"],
+    serial: true,
+  },
+  firewall: {
+    description: "the firewalld and ufw definitions, blocked ports and doctor's probes on systemd hosts",
+    files: ["test/platform/firewall/*.system.test.ts"],
+    needs: ["libvirt", "systemd-host", "firewalls"],
+  },
+  firmware: {
+    description: "a real Linux guest with UEFI and TPM through snapshot, power cuts and live migration",
+    files: ["test/fleet/firmware/*.test.ts"],
+    needs: ["libvirt", "systemd-host", "linux-guest"],
+  },
+  manual: {
+    description: "the transcripts of the operations manual, typed on systemd hosts",
+    files: ["test/manual/{maintenance,operations}.system.test.ts"],
+    needs: ["libvirt", "systemd-host"],
+  },
+  monitoring: {
+    description: "the status page in Chromium, alerts and dashboard in promtool",
+    files: ["test/fleet/page/*.test.ts", "test/platform/deploy/prometheus/promtool.integration.test.ts"],
+    needs: ["chromium", "promtool"],
+  },
+  moto: {
+    description: "the EC2 driver against moto, an independent implementation of the API",
+    files: ["packages/agent/test/drivers/cloud/moto.system.test.ts"],
+    needs: ["moto"],
+    loopbackOnly: true,
+  },
+  moves: {
+    description: "live migration under cut links and power cuts, with UEFI and TPM",
+    files: ["test/fleet/migration/long/*.test.ts"],
+    needs: ["libvirt"],
+    serial: true,
+  },
+  package: {
+    description: "installation, upgrade, rollback and removal of the Debian package under systemd",
+    files: ["test/platform/deploy/package-life.system.test.ts", "test/platform/deploy/shutdown-order.system.test.ts"],
+    needs: ["libvirt", "systemd-host", "released-package"],
+  },
+  placement: {
+    description: "holds, crashes and memory shortage on real hosts",
+    files: ["test/fleet/placement/*.system.test.ts"],
+    needs: ["libvirt", "gcc"],
+  },
+  seeds: {
+    description: "the simulator on 2,300 more seeds",
+    files: ["packages/sim/test/seeds/seeds-long-*.test.ts"],
+    needs: [],
+  },
+  storage: {
+    description: "failover and fencing on Ceph, and on NFS, iSCSI and DRBD in User-mode Linux",
+    files: ["test/storage/*.test.ts"],
+    needs: ["libvirt", "ceph", "fence-agents", "storage-lab"],
+    serial: true,
+  },
+  transcript: {
+    description: "the tutorial's transcript, typed on systemd hosts with ROM guests",
+    files: ["test/manual/tutorial.system.test.ts"],
+    needs: ["libvirt", "systemd-host"],
+  },
+  tutorial: {
+    description: "the tutorial on stock hosts with a real Linux guest: failover, live migration, no synced write lost",
+    files: ["test/manual/tutorial/*.test.ts"],
+    needs: ["libvirt", "systemd-host", "linux-guest"],
+    serial: true,
+  },
+  upgrade: {
+    description: "a host-by-host upgrade from the first release",
+    files: ["test/fleet/failures/mixed-releases.integration.test.ts"],
+    needs: ["first-release"],
+  },
+  vm: {
+    description: "a whole Debian machine in QEMU, with a watchdog device",
+    files: ["test/platform/vm/*.test.ts"],
+    needs: ["libvirt", "vm-image"],
+    serial: true,
+  },
+  vsphere: {
+    description: "the vSphere driver against VMware's simulator",
+    files: ["**/vsphere-*.integration.test.ts"],
+    needs: ["vsphere-simulator"],
+  },
+  xen: {
+    description: "Xen hosts, booted in QEMU",
+    files: ["test/platform/vm/xen/*.test.ts"],
+    needs: ["libvirt", "vm-image"],
+    serial: true,
+  },
+};
+
+export const suites: Readonly<Record<string, Suite>> = { ...tiers, ...extendedSuites };
+
+/** Globs of the files that a suite's own globs match, but that belong to a more specific suite. */
+export function excludedFrom(name: string): readonly string[] {
+  if (name in extendedSuites) return [];
+  const extended = Object.values(extendedSuites).flatMap(({ files }) => files);
+  return name === "unit" ? [...tiers.integration.files, ...tiers.system.files, ...extended] : extended;
+}
+
+/** Ends the process with the list of suites unless `names` has at least one, and only known ones. */
+export function requireSuites(names: readonly string[], command: string): void {
+  const unknown = names.filter((name) => !Object.hasOwn(suites, name));
+  if (names.length > 0 && unknown.length === 0) return;
+  const problem = unknown.length > 0 ? `There is no test suite "${unknown[0]}".` : "Name a test suite.";
+  const rows = Object.entries(extendedSuites).map(([name, { description }]) => `  ${name.padEnd(12)}${description}`);
+  console.error([`${problem} Usage: npm run ${command} -- NAME...`, "", ...rows].join("\n"));
+  process.exit(2);
+}

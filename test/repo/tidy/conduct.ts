@@ -1,0 +1,106 @@
+/** How code and tests behave: errors carry codes, tests wait for conditions, and none is left disabled. */
+import { packageOf } from "./imports.ts";
+import { type Finding, findingAt, isNode, nameOf, type SourceFile, type SyntaxNode, walk } from "./source-file.ts";
+
+/** `new Error(...)` and thrown texts in the packages' sources: callers tell failures apart by class and code. */
+export function checkErrors(files: readonly SourceFile[]): Finding[] {
+  return files.filter(isPackageSource).flatMap((file) => {
+    const findings: Finding[] = [];
+    walk(file.ast, (node) => {
+      const bare = (node.type === "NewExpression" || node.type === "CallExpression") && nameOf(node.callee) === "Error";
+      const text = node.type === "ThrowStatement" && isText(node.argument);
+      if (!bare && !text) return;
+      const remedy =
+        "throw the error class of the package with a code and its cause, TypeError for misuse, or return a value";
+      findings.push(findingAt(file, node.start, bare ? "a bare Error" : "a thrown text", remedy));
+    });
+    return findings;
+  });
+}
+
+/** The bounded reader itself, files that ship with Berth, and the simulator, which cannot import the runtime. */
+const mayReadFreely = /^packages\/(?:runtime\/src\/state\/read-file|agent\/src\/api\/page\/page-assets|sim\/)/;
+
+export function checkUnboundedReads(files: readonly SourceFile[]): Finding[] {
+  return files
+    .filter((file) => isPackageSource(file) && !mayReadFreely.test(file.path))
+    .flatMap((file) => {
+      const at = file.text.search(/^import \{[^}]*\breadFile(?:Sync)?\b[^}]*\} from "node:fs/m);
+      const remedy = "use readUtf8, readBytes or readBytesAsync of @berth/runtime/state/read-file";
+      return at < 0 ? [] : [findingAt(file, at, "a file is read without a limit", remedy)];
+    });
+}
+
+function isText(node: unknown): boolean {
+  return (
+    isNode(node) && (node.type === "TemplateLiteral" || (node.type === "Literal" && typeof node.value === "string"))
+  );
+}
+
+function isPackageSource(file: SourceFile): boolean {
+  return file.path.startsWith(`packages/${packageOf(file.path)}/src/`);
+}
+
+/** Tests that wait for time instead of a condition. A pause inside a loop is a poll, and fine. */
+export function checkSleeps(files: readonly SourceFile[]): Finding[] {
+  return files
+    .filter((file) => isTestFile(file.path))
+    .flatMap((file) => {
+      const findings: Finding[] = [];
+      walk(file.ast, (node, ancestors) => {
+        if (!isPause(node) || isInLoop(ancestors)) return;
+        const remedy = "wait for the condition: vi.waitFor, expect.poll, an event, or a virtual clock";
+        findings.push(findingAt(file, node.start, "a test that sleeps", remedy));
+      });
+      return findings;
+    });
+}
+
+function isTestFile(path: string): boolean {
+  return path.startsWith("test/") || /^packages\/[^/]+\/test\//.test(path);
+}
+
+function isPause(node: SyntaxNode): boolean {
+  if (node.type === "AwaitExpression") {
+    const call = node.argument;
+    return (
+      isNode(call) &&
+      call.type === "CallExpression" &&
+      /^(setTimeout|sleep|delay|wait)$/.test(nameOf(call.callee) ?? "")
+    );
+  }
+  if (node.type !== "NewExpression" || nameOf(node.callee) !== "Promise") return false;
+  const executor = (node.arguments as SyntaxNode[])[0];
+  const resolve = nameOf((executor?.params as SyntaxNode[] | undefined)?.[0]);
+  if (executor === undefined || resolve === undefined || !isNode(executor.body)) return false;
+  let pauses = false;
+  walk(executor.body, (inner) => {
+    if (inner.type !== "CallExpression" || nameOf(inner.callee) !== "setTimeout") return;
+    if (nameOf((inner.arguments as SyntaxNode[])[0]) === resolve) pauses = true;
+  });
+  return pauses;
+}
+
+const loops = new Set(["ForStatement", "ForOfStatement", "WhileStatement", "DoWhileStatement"]);
+
+function isInLoop(ancestors: readonly SyntaxNode[]): boolean {
+  return ancestors.some((ancestor) => loops.has(ancestor.type));
+}
+
+/** Tests that run on no machine, or that keep the others from running. */
+export function checkSkips(files: readonly SourceFile[]): Finding[] {
+  return files
+    .filter((file) => isTestFile(file.path))
+    .flatMap((file) => {
+      const findings: Finding[] = [];
+      walk(file.ast, (node) => {
+        if (node.type !== "MemberExpression" || !/^(it|test|describe)$/.test(nameOf(node.object) ?? "")) return;
+        const modifier = nameOf(node.property) ?? "";
+        if (!/^(only|skip|todo|fails)$/.test(modifier)) return;
+        const remedy =
+          "fix it or delete it; a test that needs something of the machine declares that (test/repo/setup)";
+        findings.push(findingAt(file, node.start, `a test with .${modifier}`, remedy));
+      });
+      return findings;
+    });
+}

@@ -1,0 +1,259 @@
+/** Who imports whom: dependency direction, declared packages, cycles. */
+import { dirname, join, normalize } from "node:path/posix";
+import { type Finding, findingAt, isNode, type SourceFile, type SyntaxNode, walk } from "./source-file.ts";
+
+/** Which workspaces each package may import; the table of docs/architecture.md. */
+export const layers: Readonly<Record<string, readonly string[]>> = {
+  model: [],
+  policy: ["model"],
+  "domain-xml": ["model"],
+  claims: [],
+  planner: ["model", "domain-xml"],
+  "node-libvirt": [],
+  runtime: ["model", "domain-xml", "claims"],
+  storage: ["model", "domain-xml", "claims", "runtime"],
+  drivers: ["model", "domain-xml", "claims", "planner", "node-libvirt", "runtime", "storage"],
+  p2p: ["model", "claims", "runtime"],
+  agent: ["model", "policy", "domain-xml", "claims", "planner", "node-libvirt", "runtime", "storage", "drivers", "p2p"],
+  cli: ["model", "policy", "claims", "planner", "runtime", "storage", "drivers", "p2p", "agent"],
+  sim: ["claims"],
+};
+
+/** The directories of `packages/agent/src` in dependency order. Each imports only from those before it. */
+export const agentLayers: readonly string[] = [
+  "store",
+  "dead-man",
+  "core",
+  "membership",
+  "policy",
+  "guests",
+  "storage",
+  "readiness",
+  "migration",
+  "converge",
+  "status",
+  "operations",
+  "api",
+  "doctor",
+  "daemon",
+];
+
+const againstLayers = "move the shared code to a lower layer, or emit an event that the higher layer subscribes to";
+
+/** Imports from one directory of the agent to another that is not in a lower layer. */
+export function checkAgentLayers(files: readonly SourceFile[]): Finding[] {
+  const directoryOf = (path: string) => /^packages\/agent\/src\/([^/]+)\//.exec(path)?.[1];
+  const layerOf = (directory: string) => agentLayers.indexOf(directory);
+  return files.flatMap((file) => {
+    const own = directoryOf(file.path);
+    if (own === undefined) return [];
+    if (layerOf(own) < 0) {
+      return [findingAt(file, 0, `${own} is in no layer`, "add it to agentLayers in test/repo/tidy/imports.ts")];
+    }
+    return importsOf(file).flatMap(({ target, offset }) => {
+      const other = target.startsWith(".") ? directoryOf(normalize(join(dirname(file.path), target))) : undefined;
+      if (other === undefined || other === own || layerOf(other) < layerOf(own)) return [];
+      return [findingAt(file, offset, `${own} imports ${other}, which is not in a lower layer`, againstLayers)];
+    });
+  });
+}
+
+/** Workspaces whose interface is the list in `exports`. */
+const explicitExports = ["runtime", "storage", "drivers", "p2p", "agent"];
+
+/** Wildcard exports where the interface must be listed, and exports of files that do not exist. */
+export function checkExports(manifests: ReadonlyMap<string, Manifest>, paths: readonly string[]): Finding[] {
+  return [...manifests].flatMap(([own, manifest]) =>
+    Object.entries(manifest.exports ?? {}).flatMap(([subpath, target]) => {
+      const at = `packages/${own}/package.json:1`;
+      if (subpath.includes("*")) {
+        const remedy = "list each module that other packages may import";
+        return explicitExports.includes(own) ? [{ at, problem: `${own} exports ${subpath}`, remedy }] : [];
+      }
+      if (paths.includes(join("packages", own, target))) return [];
+      return [{ at, problem: `${subpath} exports ${target}, which does not exist`, remedy: "correct or remove it" }];
+    }),
+  );
+}
+
+/** The part of a package.json that the rules read. */
+export interface Manifest {
+  readonly name: string;
+  readonly exports?: Readonly<Record<string, string>>;
+  readonly dependencies?: Readonly<Record<string, string>>;
+  readonly optionalDependencies?: Readonly<Record<string, string>>;
+  readonly devDependencies?: Readonly<Record<string, string>>;
+}
+
+/** One import, export-from, `import()` or type import. */
+export interface Import {
+  readonly target: string;
+  readonly offset: number;
+}
+
+/** All imports of a file, those of types and `import()` included. */
+export function importsOf(file: SourceFile): Import[] {
+  const found: Import[] = [];
+  walk(file.ast, (node) => {
+    if (!importing.has(node.type)) return;
+    const source = node.source as SyntaxNode | null;
+    if (isNode(source) && typeof source.value === "string") found.push({ target: source.value, offset: node.start });
+  });
+  return found;
+}
+
+const importing = new Set([
+  "ImportDeclaration",
+  "ExportNamedDeclaration",
+  "ExportAllDeclaration",
+  "ImportExpression",
+  "TSImportType",
+]);
+
+/** `agent` for `packages/agent/src/x.ts`, undefined outside the packages. */
+export function packageOf(path: string): string | undefined {
+  return /^packages\/([^/]+)\//.exec(path)?.[1];
+}
+
+/** The workspace behind an import by name: `agent` for `@berth/agent/config`, undefined for third-party packages. */
+function workspaceOf(target: string): string | undefined {
+  const name = /^@berth\/([^/]+)/.exec(target)?.[1] ?? /^(node-libvirt)(\/|$)/.exec(target)?.[1];
+  return name !== undefined && name in layers ? name : undefined;
+}
+
+/** Imports that go against the layers, whether by name or by a path that leaves the package. */
+export function checkDirection(files: readonly SourceFile[]): Finding[] {
+  return files.flatMap((file) => {
+    const own = packageOf(file.path);
+    if (own === undefined) return [];
+    const allowed = [own, ...(layers[own] ?? [])];
+    return importsOf(file).flatMap(({ target, offset }) => {
+      if (target.startsWith(".")) return checkRelative(file, own, target, offset);
+      const name = workspaceOf(target);
+      if (name === undefined || allowed.includes(name)) return [];
+      return [
+        findingAt(
+          file,
+          offset,
+          `${own} imports ${name}`,
+          `${own} may import ${allowed.slice(1).join(", ") || "no other workspace"}: ${againstLayers}; ` +
+            `to change the layers, edit test/repo/tidy/imports.ts and docs/architecture.md`,
+        ),
+      ];
+    });
+  });
+}
+
+function checkRelative(file: SourceFile, own: string, target: string, offset: number): Finding[] {
+  const path = normalize(join(dirname(file.path), target));
+  if (path.startsWith(`packages/${own}/`)) return [];
+  const isTest = file.path.startsWith(`packages/${own}/test/`);
+  if (isTest && path.startsWith("test/")) return [];
+  return [findingAt(file, offset, `${target} leaves its package`, "import the other package by its name, @berth/...")];
+}
+
+/** Dependencies in a package.json that go against the layers. */
+export function checkManifests(manifests: ReadonlyMap<string, Manifest>): Finding[] {
+  return [...manifests].flatMap(([own, manifest]) =>
+    Object.keys({ ...manifest.dependencies, ...manifest.devDependencies }).flatMap((dependency) => {
+      const name = workspaceOf(dependency);
+      if (name === undefined || (layers[own] ?? []).includes(name)) return [];
+      return [
+        {
+          at: `packages/${own}/package.json:1`,
+          problem: `${own} depends on ${name}`,
+          remedy: `take ${dependency} out: ${own} may depend on ${(layers[own] ?? []).join(", ") || "no other workspace"}`,
+        },
+      ];
+    }),
+  );
+}
+
+/** Packages that a file imports and that its package.json (or the root's, for tests) does not declare. */
+export function checkDeclared(
+  files: readonly SourceFile[],
+  manifests: ReadonlyMap<string, Manifest>,
+  root: Manifest,
+): Finding[] {
+  return files.flatMap((file) => {
+    const own = packageOf(file.path);
+    const manifest = own === undefined ? root : manifests.get(own);
+    // Tests and builds may use what the root declares for development.
+    const inSource = own !== undefined && /^packages\/[^/]+\/(src|bin)\//.test(file.path);
+    const declared = new Set([
+      manifest?.name,
+      ...Object.keys({ ...manifest?.dependencies, ...manifest?.optionalDependencies }),
+      ...Object.keys(manifest?.devDependencies ?? {}),
+      ...(inSource ? [] : Object.keys(root.devDependencies ?? {})),
+      // Shared test support may use the libraries of the packages that it drives.
+      ...(own === undefined ? [...manifests.values()].flatMap((each) => Object.keys(each.dependencies ?? {})) : []),
+    ]);
+    return importsOf(file).flatMap(({ target, offset }) => {
+      if (target.startsWith(".") || target.startsWith("node:")) return [];
+      if (!inSource && workspaceOf(target) !== undefined) return [];
+      const name = target.split("/", target.startsWith("@") ? 2 : 1).join("/");
+      if (declared.has(name)) return [];
+      const where = own === undefined ? "package.json" : `packages/${own}/package.json`;
+      return [findingAt(file, offset, `${name} is not declared`, `add ${name} to the dependencies in ${where}`)];
+    });
+  });
+}
+
+/** Groups of files that import each other in a cycle, types and `import()` included. */
+export function checkCycles(files: readonly SourceFile[], manifests: ReadonlyMap<string, Manifest>): Finding[] {
+  const graph = new Map(files.map((file) => [file.path, targetsOf(file, manifests)]));
+  return cycles(graph).map((cycle) => ({
+    at: `${cycle[0]}:1`,
+    problem: `import cycle ${[...cycle, cycle[0]].join(" -> ")}`,
+    remedy: "move the shared code into a third file, or replace one direction by an event",
+  }));
+}
+
+function targetsOf(file: SourceFile, manifests: ReadonlyMap<string, Manifest>): string[] {
+  return importsOf(file).flatMap(({ target }) => {
+    if (target.startsWith(".")) return [normalize(join(dirname(file.path), target))];
+    const name = workspaceOf(target);
+    const exported = name === undefined ? undefined : exportedPath(target, manifests.get(name));
+    return exported === undefined ? [] : [normalize(`packages/${name}/${exported}`)];
+  });
+}
+
+function exportedPath(target: string, manifest: Manifest | undefined): string | undefined {
+  if (manifest?.exports === undefined) return undefined;
+  const key = `.${target.slice(manifest.name.length)}`;
+  return manifest.exports[key] ?? manifest.exports["./*"]?.replace("*", key.slice(2));
+}
+
+/** One shortest cycle through each file that is in one; each is reported once. */
+function cycles(graph: ReadonlyMap<string, readonly string[]>): string[][] {
+  const reported = new Set<string>();
+  const found: string[][] = [];
+  for (const start of graph.keys()) {
+    if (reported.has(start)) continue;
+    const cycle = shortestCycle(graph, start);
+    if (cycle === undefined) continue;
+    for (const path of cycle) reported.add(path);
+    found.push(cycle);
+  }
+  return found;
+}
+
+function shortestCycle(graph: ReadonlyMap<string, readonly string[]>, start: string): string[] | undefined {
+  const cameFrom = new Map<string, string>();
+  const queue = [start];
+  for (let current = queue.shift(); current !== undefined; current = queue.shift()) {
+    for (const next of graph.get(current) ?? []) {
+      if (next === start) return pathTo(cameFrom, start, current);
+      if (cameFrom.has(next) || !graph.has(next)) continue;
+      cameFrom.set(next, current);
+      queue.push(next);
+    }
+  }
+  return undefined;
+}
+
+function pathTo(cameFrom: ReadonlyMap<string, string>, start: string, end: string): string[] {
+  const path = [end];
+  while (path[0] !== start) path.unshift(cameFrom.get(path[0] as string) as string);
+  return path;
+}

@@ -1,0 +1,93 @@
+/** A fleet whose guests all begin on h1, and what an operator does with it. */
+import { execFile, spawn } from "node:child_process";
+import { mkdirSync, readdirSync } from "node:fs";
+import { createInterface } from "node:readline";
+import { fileURLToPath } from "node:url";
+import { promisify } from "node:util";
+import { agentClient } from "@berth/agent/api/client";
+import type { MoveItem } from "@berth/agent/migration/calls";
+import { makeDisk } from "./disk-record.ts";
+import { Fleet, type FleetInit } from "./fleet.ts";
+import { type FleetHost, launcher } from "./fleet-host.ts";
+import { cardOf, localFolder } from "./moving-guests.ts";
+
+/** A guest called `local` has its disk on h1. Hosts have the bridge `br0` until their next boot. */
+export async function startMovingFleet(init: FleetInit): Promise<Fleet> {
+  const guests = init.guests.map((guest) => ({ ...guest, host: "web" }));
+  const fleet = await Fleet.start({ profile: "lan", ...init, guests, berth: false });
+  for (const host of fleet.hosts) {
+    mkdirSync(host.disk(localFolder), { recursive: true });
+    const bridge = `ip link add br0 address $(cat /sys/class/net/eth0/address) type bridge; ip addr flush eth0; ip link set eth0 master br0`;
+    await host.libvirtd.run("sh", "-ec", `${bridge}; ip addr add ${host.address}/24 dev br0; ip link set br0 up`);
+  }
+  makeDisk(fleet.host("h1").disk(`${localFolder}/local.img`));
+  fleet.host("h1").setClass("web", true);
+  await fleet.startBerth();
+  await fleet.calm(fleet.guests);
+  for (const host of fleet.hosts) host.setClass("web", true);
+  await Promise.all(fleet.hosts.map((host) => agentOf(host).reload()));
+  return fleet;
+}
+
+/** Types a command on a host. */
+export function berth(host: FleetHost, line: string): Promise<{ code: number; stdout: string; stderr: string }> {
+  return host.libvirtd.run(launcher, ...line.split(" ")).then(
+    (said) => ({ code: 0, ...said }),
+    ({ code, stdout, stderr }) => ({ code, stdout, stderr }),
+  );
+}
+
+/** The guest's owner and the other hosts, once all is calm and the first of those would take it live. */
+export async function route(fleet: Fleet, guest: string): Promise<[from: FleetHost, to: FleetHost, third: FleetHost]> {
+  const from = await fleet.ownerOf(guest);
+  const [to = from, third = from] = fleet.hosts.filter((host) => host !== from);
+  await fleet.calm([guest]);
+  const plan = () => agentOf(from).move(from.name, "plan", { guest, to: to.name });
+  await fleet
+    .until("it can go live", async () => (await plan()).how === "live", { withinMs: 20_000 })
+    .catch(async () => {
+      throw new Error(`${guest} cannot go live: ${(await plan()).reason}`);
+    });
+  return [from, to, third];
+}
+
+/** How the guest's last move from this host stands. */
+export async function moveOf(from: FleetHost, guest: string): Promise<MoveItem | undefined> {
+  return (await agentOf(from).move(from.name, "list", {})).items.find((item) => item.guest === guest);
+}
+
+/** Names in the host's own folder of disks. */
+export function localFiles(host: FleetHost): string[] {
+  return readdirSync(host.disk(localFolder));
+}
+
+/** What the answering guest with this number tells a client on that host, from now until the host ends. */
+export async function answersAt(host: FleetHost, number: number): Promise<readonly number[]> {
+  const { mac, address } = cardOf(number);
+  await host.libvirtd.run("ip", "neigh", "replace", address, "lladdr", mac, "dev", "br0");
+  const [command, ...args] = host.libvirtd.inside(
+    process.execPath,
+    fileURLToPath(new URL("asker.ts", import.meta.url)),
+    address,
+  );
+  const answers: number[] = [];
+  createInterface(spawn(command, args, { stdio: ["ignore", "pipe", "inherit"] }).stdout).on("line", (line) =>
+    answers.push(Number(line)),
+  );
+  return answers;
+}
+
+/** `virsh migrate` as an operator types it. `--unsafe`: libvirt cannot know that these hosts share a local folder. */
+export async function virshMigrate(
+  from: FleetHost,
+  to: FleetHost,
+  guest: string,
+  ...more: readonly string[]
+): Promise<void> {
+  const ends = ["-c", from.libvirtd.qemuUri(), "migrate", guest, to.libvirtd.qemuUri(), `tcp://${to.address}`];
+  await promisify(execFile)("virsh", [...ends, "--live", "--unsafe", ...more]);
+}
+
+export function agentOf({ socketPath }: FleetHost) {
+  return agentClient({ socketPath });
+}

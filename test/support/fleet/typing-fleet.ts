@@ -1,0 +1,50 @@
+/** Agents of this process with their sockets, and an operator who types on any of them. */
+import { startApi } from "@berth/agent/api/start-api";
+import { profiles } from "@berth/claims";
+import { expect, onTestFinished } from "vitest";
+import { DaemonFleet, type DaemonFleetInit } from "../../../packages/agent/test/daemon/daemon-fleet.ts";
+import { run } from "../../../packages/cli/test/support/terminal-double.ts";
+
+const log = { debug() {}, info() {}, warn() {}, error() {}, child: () => log };
+
+/** Ends with the test. */
+export async function typingFleet(init: DaemonFleetInit) {
+  const fleet = await DaemonFleet.start({ profile: profiles.lan, ...init });
+  onTestFinished(() => fleet[Symbol.asyncDispose]());
+  const type = async (host: string, line: string) => {
+    const { agentConfig, config } = fleet.host(host);
+    const api = await startApi({ agent: fleet.agent(host), config: { ...agentConfig, httpListen: "" }, log });
+    const environment = { USER: "ops", BERTH_SOCKET: agentConfig.socketPath, BERTH_STATE_DIR: config.stateDir };
+    return run(line.split(" "), { environment }).finally(() => api.close());
+  };
+  /** All that it printed, once it has ended as expected. */
+  const berth = async (host: string, line: string, exitCode = 0) => {
+    const said = await type(host, line);
+    expect(said.exitCode, `${line}: ${said.stderr}`).toBe(exitCode);
+    return said.stdout + said.stderr;
+  };
+  const items = async <Item = Record<string, unknown>>(host: string, line: string): Promise<Item[]> =>
+    JSON.parse((await type(host, `${line} -o json`)).stdout).items;
+  /** Each guest runs once, and every agent knows where, and that the others are up and hold a lease. */
+  const calm = async () => {
+    const places = await fleet.settled(
+      init.guests.map(({ name }) => name),
+      60_000,
+    );
+    const up = fleet.hosts.filter(({ agent }) => agent !== undefined).map(({ host }) => host);
+    for (const host of up) {
+      const isFit = (other: string) => {
+        const { peers, gossip } = fleet.snapshot(host);
+        const isUp = other === host || peers.some(({ member, state }) => member.hostId === other && state === "up");
+        return (
+          isUp && gossip.some(({ what: { origin, body } }) => origin === other && body?.kind === "host" && body.leased)
+        );
+      };
+      await fleet.until(() => up.filter(isFit), up);
+      const running = async () => (await items(host, "get guests")).filter(({ state }) => state === "running");
+      await fleet.until(async () => new Map((await running()).map((one) => [one.name, one.host])), new Map(places));
+    }
+    return places;
+  };
+  return { fleet, berth, items, calm };
+}
